@@ -68,11 +68,15 @@ pub enum Mutant {
     RemovedLetIn,
     /// The cluster ignores the new address that a node announces.
     MoveUnnoticed,
+    /// A script shares a store batch with earlier log entries, whose changes it takes for conflicts.
+    ScriptSharesBatch,
+    /// Rows that a transaction wrote before it added a column lack the column's default.
+    DefaultNotBackfilled,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 29] = [
+    pub const ALL: [(&str, Mutant); 31] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -102,6 +106,8 @@ impl Mutant {
         ("yes-not-asked", Mutant::YesNotAsked),
         ("removed-let-in", Mutant::RemovedLetIn),
         ("move-unnoticed", Mutant::MoveUnnoticed),
+        ("script-shares-batch", Mutant::ScriptSharesBatch),
+        ("default-not-backfilled", Mutant::DefaultNotBackfilled),
     ];
 }
 

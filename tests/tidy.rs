@@ -38,7 +38,7 @@ fn below(room: &str) -> &'static [&'static str] {
         "world" => &["disk"],
         "tls" => &["world"],
         "backup" => &["store", "disk", "mutants", "model"],
-        "sql" => &["store", "model"],
+        "sql" => &["store", "mutants", "model"],
         "replication" => &["store", "world", "disk", "mutants", "config", "model"],
         "client" => &["ingest", "protocol", "tls", "model"],
         "watch" => &["protocol", "replication", "store", "world", "mutants", "model"],

@@ -1,7 +1,7 @@
 //! Tests: a backup has everything that its header lists, and an incomplete one is refused.
 
 use super::{About, Backup, BadBackup, Held, Reader};
-use crate::model::{BackupHeader, Cell, ColumnSpec, Precondition, Proposal, PutMode, Value, Write};
+use crate::model::{Alteration, BackupHeader, Cell, ColumnSpec, Precondition, Proposal, PutMode, Script, Value, Write};
 use crate::store::{RaftMetadata, Store};
 
 const FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/formats");
@@ -132,4 +132,21 @@ fn the_first_backup_is_read_by_every_later_release() {
     let (header, held) = read(&std::fs::read(&path).unwrap(), 4096).unwrap();
     assert_eq!((header.format, header.cluster.as_str(), header.revision), (1, "demo", 25));
     assert_eq!(told(&held), wanted());
+}
+
+#[test]
+fn a_null_that_release_0_2_left_in_a_not_null_column_is_restored_as_the_default() {
+    let (store, mode, when) = (store(), PutMode::Replace, Precondition::Always);
+    let add = |word| Alteration::Add(ColumnSpec::parse(word).unwrap());
+    let steps = vec![
+        Write::Put { table: "b".into(), row_id: "7".into(), cells: vec![], mode, when },
+        Write::AlterTable { name: "b".into(), changes: vec![add("n:int:not-null:default=9"), add("m:int:default=8")] },
+    ];
+    let write = Script { revision: 0, seen: vec![], steps, choices: vec![], answer: None }.into_write(vec![]);
+    store.apply(&[Proposal { write, key: None, at_ms: 1 }], RaftMetadata::default()).unwrap().remove(0).unwrap();
+    let rows = read(&backup(&store), 4_096).unwrap().1.into_iter().find_map(|part| match part {
+        Held::Rows(table, rows) if table.name == "b" => Some(rows),
+        _ => None,
+    });
+    assert_eq!(rows.unwrap()[0].1, [Value::Null, Value::Int(9), Value::Null]);
 }

@@ -5,7 +5,7 @@
 //! applied. A cluster uses one edition, which `Write::RaiseEdition` raises; docs/developing.md describes how to add a
 //! rule.
 
-use super::{Alteration, Write};
+use super::{Alteration, ColumnSpec, RestoreStep, Write};
 
 /// The edition of release 0.1.
 pub const FIRST_EDITION: u32 = 1;
@@ -42,23 +42,62 @@ impl Write {
     pub fn needs(&self) -> u32 {
         match self {
             Write::RaiseEdition { to } => SECOND_EDITION.max(*to),
-            Write::FitRows { .. } | Write::Restore(_) | Write::SetMembers { .. } => SECOND_EDITION,
-            Write::TrimHistory { .. } | Write::LimitHistory(_) | Write::Continue { .. } | Write::Access(_) => {
-                SECOND_EDITION
+            Write::CreateTable { columns, .. } => of_columns(columns),
+            Write::CreateExpiring { columns, .. } | Write::CreateKeyless { columns, .. } => {
+                of_columns(columns).max(SECOND_EDITION)
             }
-            Write::CreateExpiring { .. } | Write::Expire { .. } => SECOND_EDITION,
-            Write::CreateTable { columns, .. } => newest(columns.iter().map(|column| column.kind.edition())),
-            Write::Script(script) | Write::TakeNext { script, .. } => {
-                newest(script.steps.iter().map(Write::needs)).max(SECOND_EDITION)
-            }
-            Write::CreateKeyless { .. } | Write::InsertNew { .. } | Write::TakeRows { .. } => SECOND_EDITION,
-            Write::ReserveIds { .. } => SECOND_EDITION,
             Write::AlterTable { changes, .. } => newest(changes.iter().map(Alteration::needs)),
+            Write::Script(script) | Write::TakeNext { script, .. } => {
+                newest(script.writes().map(Write::needs)).max(SECOND_EDITION)
+            }
+            Write::Continue { write, .. } => write.needs().max(SECOND_EDITION),
+            Write::Restore(step) => step.needs(),
+            Write::DropTable { .. }
+            | Write::Put { .. }
+            | Write::Delete { .. }
+            | Write::PutRows { .. }
+            | Write::Transaction { .. }
+            | Write::ChangeRows { .. }
+            | Write::CreateIndex { .. }
+            | Write::DropIndex { .. }
+            | Write::BuildIndex { .. } => FIRST_EDITION,
+            Write::FitRows { .. }
+            | Write::SetMembers { .. }
+            | Write::TrimHistory { .. }
+            | Write::LimitHistory(_)
+            | Write::Access(_)
+            | Write::Expire { .. }
+            | Write::InsertNew { .. }
+            | Write::TakeRows { .. }
+            | Write::ReserveIds { .. } => SECOND_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
-            _ => FIRST_EDITION,
         }
     }
+}
+
+impl RestoreStep {
+    /// The first edition that can apply it.
+    fn needs(&self) -> u32 {
+        match self {
+            RestoreStep::Table(table) => {
+                newest(table.columns.iter().map(|column| column.kind.edition())).max(SECOND_EDITION)
+            }
+            RestoreStep::Begin { .. }
+            | RestoreStep::Rows { .. }
+            | RestoreStep::Show { .. }
+            | RestoreStep::Copy { .. }
+            | RestoreStep::Replace { .. }
+            | RestoreStep::Abandon { .. }
+            | RestoreStep::ShowAll { .. }
+            | RestoreStep::Finish { .. }
+            | RestoreStep::CopyWhole { .. } => SECOND_EDITION,
+        }
+    }
+}
+
+fn of_columns(columns: &[ColumnSpec]) -> u32 {
+    newest(columns.iter().map(|column| column.kind.edition()))
 }
 
 fn newest(editions: impl Iterator<Item = u32>) -> u32 {
@@ -68,7 +107,17 @@ fn newest(editions: impl Iterator<Item = u32>) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::ColumnSpec;
+    use crate::model::{Choice, RowKey, Script};
+
+    #[test]
+    fn nested_writes_raise_the_required_edition() {
+        let newer = Write::RaiseEdition { to: 9 };
+        let script = |steps, choices| Script { revision: 1, seen: vec![], steps, choices, answer: None };
+        let choice = Choice { table: "t".into(), row: RowKey(vec![1]), steps: vec![newer.clone()], answer: None };
+        assert_eq!(script(vec![newer.clone()], vec![]).into_write(vec![]).needs(), 9);
+        assert_eq!(script(vec![], vec![choice]).into_write(vec![]).needs(), 9);
+        assert_eq!(Write::Continue { command: 1, write: Box::new(newer) }.needs(), 9);
+    }
 
     #[test]
     fn only_what_is_new_needs_the_second_edition() {

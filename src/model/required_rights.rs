@@ -51,8 +51,7 @@ impl Write {
             Write::Access(step) => check(step.need()),
             Write::Script(script) | Write::TakeNext { script, .. } => {
                 script.seen.iter().try_for_each(|own| check(of(TableRight::Read, &own.table)))?;
-                let chosen = script.choices.iter().flat_map(|choice| &choice.steps);
-                script.steps.iter().chain(chosen).try_for_each(|write| write.each_need(check))
+                script.writes().try_for_each(|write| write.each_need(check))
             }
             Write::CreateKeyless { name, .. } => check(of(TableRight::Schema, name)),
             Write::InsertNew { table, .. } | Write::ReserveIds { table, .. } => check(of(TableRight::Insert, table)),

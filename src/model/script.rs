@@ -34,6 +34,11 @@ pub struct Script {
 }
 
 impl Script {
+    /// Every write that it may apply: its steps, and those of all its choices.
+    pub fn writes(&self) -> impl Iterator<Item = &Write> {
+        self.steps.iter().chain(self.choices.iter().flat_map(|choice| &choice.steps))
+    }
+
     /// The write that applies it. For a queue, `filters` are those that its rows pass.
     pub fn into_write(self, filters: Vec<Filter>) -> Write {
         let (takes, script) = (!self.choices.is_empty(), Box::new(self));

@@ -305,7 +305,68 @@ impl Write {
             }
             Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
             Write::ReserveIds { .. } => true,
-            _ => false,
+            Write::CreateTable { .. }
+            | Write::DropTable { .. }
+            | Write::Put { .. }
+            | Write::Delete { .. }
+            | Write::PutRows { .. }
+            | Write::Transaction { .. }
+            | Write::ChangeRows { .. }
+            | Write::AlterTable { .. }
+            | Write::CreateIndex { .. }
+            | Write::DropIndex { .. }
+            | Write::BuildIndex { .. }
+            | Write::RaiseEdition { .. }
+            | Write::FitRows { .. }
+            | Write::Restore(_)
+            | Write::SetMembers { .. }
+            | Write::TrimHistory { .. }
+            | Write::LimitHistory(_)
+            | Write::Continue { .. }
+            | Write::Access(_)
+            | Write::CreateExpiring { .. }
+            | Write::Expire { .. }
+            | Write::CreateKeyless { .. }
+            | Write::InsertNew { .. } => false,
+            #[cfg(feature = "next-edition")]
+            Write::Truncate { .. } => false,
+        }
+    }
+
+    /// Whether its log entry must be the first of a store batch. Nodes group entries differently, so a write that can
+    /// tell the changes of its batch from earlier ones would have another result on each.
+    pub fn starts_batch(&self) -> bool {
+        match self {
+            // Any change of the batch within a range that the script read is a conflict.
+            Write::Script(_) | Write::TakeNext { .. } => true,
+            // Generated ids follow those of rows that the batch deleted. Edition 1 does not store such ids.
+            Write::RaiseEdition { .. } => true,
+            Write::Continue { write, .. } => write.starts_batch(),
+            Write::CreateTable { .. }
+            | Write::DropTable { .. }
+            | Write::Put { .. }
+            | Write::Delete { .. }
+            | Write::PutRows { .. }
+            | Write::Transaction { .. }
+            | Write::ChangeRows { .. }
+            | Write::AlterTable { .. }
+            | Write::CreateIndex { .. }
+            | Write::DropIndex { .. }
+            | Write::BuildIndex { .. }
+            | Write::FitRows { .. }
+            | Write::Restore(_)
+            | Write::SetMembers { .. }
+            | Write::TrimHistory { .. }
+            | Write::LimitHistory(_)
+            | Write::Access(_)
+            | Write::CreateExpiring { .. }
+            | Write::Expire { .. }
+            | Write::CreateKeyless { .. }
+            | Write::InsertNew { .. }
+            | Write::TakeRows { .. }
+            | Write::ReserveIds { .. } => false,
+            #[cfg(feature = "next-edition")]
+            Write::Truncate { .. } => false,
         }
     }
 }

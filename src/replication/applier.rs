@@ -79,16 +79,42 @@ struct PendingEntry {
     responder: Option<ApplyResponder<TypeConfig>>,
 }
 
+impl Pending {
+    /// Adds the entries that follow its own.
+    fn append(&mut self, mut next: Pending) {
+        if self.entries.is_empty() {
+            *self = next;
+            return;
+        }
+        self.proposals.append(&mut next.proposals);
+        self.entries.append(&mut next.entries);
+        self.marks.membership = next.marks.membership.or(self.marks.membership.take());
+        self.last = next.last;
+        self.bytes += next.bytes;
+    }
+
+    /// Whether no earlier entry may share the batch.
+    fn starts_batch(&self) -> bool {
+        self.proposals.iter().any(|(_, proposal)| proposal.write.starts_batch()) && !on(Mutant::ScriptSharesBatch)
+    }
+
+    /// Whether no later entry may share the batch.
+    fn ends_batch(&self) -> bool {
+        let has_digest = self.entries.last().is_some_and(|entry| !entry.digests.is_empty());
+        has_digest || self.proposals.len() >= MAX_ITEMS || self.bytes > LARGE_BATCH_BYTES
+    }
+}
+
 impl Applier {
     /// An applier for `store`, which reports its progress through `applied`.
     pub(crate) fn new(node: u64, store: Store, applied: watch::Sender<u64>, digests: Digests) -> Applier {
         Applier { node, store, applied, digests, plays: None }
     }
 
-    /// Adds an entry to the pending batch; returns whether the batch must be applied now.
-    fn take(&mut self, entry: EntryResponder<TypeConfig>, pending: &mut Pending) -> io::Result<bool> {
+    /// Decodes an entry into a batch of its own.
+    fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<Pending> {
         let (entry, responder) = entry;
-        let before = pending.proposals.len();
+        let mut pending = Pending::default();
         let mut digests = Vec::new();
         match entry.payload {
             EntryPayload::Blank => {}
@@ -119,9 +145,16 @@ impl Applier {
             }
         }
         pending.last = Some(entry.log_id);
-        let now = !digests.is_empty() || pending.proposals.len() >= MAX_ITEMS || pending.bytes > LARGE_BATCH_BYTES;
-        pending.entries.push(PendingEntry { writes: pending.proposals.len() - before, digests, responder });
-        Ok(now)
+        pending.entries.push(PendingEntry { writes: pending.proposals.len(), digests, responder });
+        Ok(pending)
+    }
+
+    /// Applies the pending batch, and lets other tasks run before the next one.
+    async fn flush(&mut self, pending: &mut Pending) -> io::Result<()> {
+        self.keep_pace().await;
+        self.apply_pending(std::mem::take(pending))?;
+        yield_now().await;
+        Ok(())
     }
 
     /// Waits while a checkpoint does not keep up. So writes are only as fast as the disk, and memory stays bounded.
@@ -247,10 +280,13 @@ impl RaftStateMachine<TypeConfig> for Applier {
     {
         let mut pending = Pending::default();
         while let Some(entry) = entries.next().await {
-            if self.take(entry?, &mut pending)? {
-                self.keep_pace().await;
-                self.apply_pending(std::mem::take(&mut pending))?;
-                yield_now().await;
+            let next = self.decode(entry?)?;
+            if !pending.entries.is_empty() && next.starts_batch() {
+                self.flush(&mut pending).await?;
+            }
+            pending.append(next);
+            if pending.ends_batch() {
+                self.flush(&mut pending).await?;
             }
         }
         self.keep_pace().await;
@@ -308,16 +344,53 @@ mod tests {
 
     use super::super::types::{Batch, Entry};
     use super::*;
-    use crate::model::{IdempotencyKey, Write};
+    use crate::model::{ColumnSpec, IdempotencyKey, KeyRange, Precondition, PutMode, Script, Seen, SeenPart, Write};
+
+    /// Applies entries with these writes in one call, as a node does that catches up; returns the row ids of `t`.
+    async fn catch_up(entries: Vec<Vec<Write>>) -> Vec<String> {
+        let create = Write::CreateTable { name: "t".into(), columns: vec![ColumnSpec::parse("id:int").unwrap()] };
+        let item = |write| Item::Write(Proposal { write, key: None, at_ms: 1 }).encode().unwrap();
+        let batch = |writes: Vec<Write>| Batch::from(writes.into_iter().map(item).collect::<Vec<_>>().concat());
+        let view = apply_all([vec![create]].into_iter().chain(entries).map(batch).collect()).await.unwrap();
+        let table = view.table("t").unwrap();
+        view.scan(&table, None).map(|row| row.unwrap().0.text(&table)).collect()
+    }
+
+    fn insert(id: &str) -> Write {
+        let (mode, when) = (PutMode::Insert, Precondition::Always);
+        Write::Put { table: "t".into(), row_id: id.into(), cells: vec![], mode, when }
+    }
+
+    #[tokio::test]
+    async fn a_script_conflicts_with_its_own_entry_but_not_with_entries_that_it_read() {
+        let parts = vec![SeenPart { index: None, range: KeyRange::default(), rows: 1 }];
+        let seen = vec![Seen { table: "t".into(), id: Some(0), parts, ..Seen::default() }];
+        let script = Script { revision: 2, seen, steps: vec![insert("2")], choices: vec![], answer: None };
+        let (raise, script) = (vec![Write::RaiseEdition { to: 2 }], script.into_write(vec![]));
+        assert_eq!(catch_up(vec![raise.clone(), vec![insert("1")], vec![script.clone()]]).await, ["1", "2"]);
+        assert_eq!(catch_up(vec![raise, vec![insert("1"), script]]).await, ["1"]);
+    }
+
+    #[tokio::test]
+    async fn generated_ids_ignore_deletions_of_edition_1_in_any_batch() {
+        let delete = Write::Delete { table: "t".into(), row_id: "7".into(), when: Precondition::Always };
+        let generate = Write::InsertNew { table: "t".into(), row_id: String::new(), cells: vec![] };
+        let writes = [insert("7"), delete, Write::RaiseEdition { to: 2 }, generate];
+        assert_eq!(catch_up(writes.map(|write| vec![write]).into()).await, ["1"]);
+    }
 
     /// Applies entries of one batch each; returns the state of the replica.
     async fn replica(batches: Vec<Batch>) -> io::Result<String> {
+        Ok(format!("{:?}", apply_all(batches).await?.digest().unwrap()))
+    }
+
+    async fn apply_all(batches: Vec<Batch>) -> io::Result<View> {
         let store = Store::in_memory().unwrap();
         let mut applier = Applier::new(1, store.clone(), watch::Sender::new(0), Digests::default());
         let entry = |(index, batch)| Entry::new(LogId::new_term_index(1, index), EntryPayload::Normal(batch));
         let entries = (0..).zip(batches).map(entry).map(|entry| Ok((entry, None)));
         applier.apply(stream::iter(entries)).await?;
-        Ok(format!("{:?}", store.view().digest().unwrap()))
+        Ok(store.view())
     }
 
     /// A write whose time is part of the replica's state.

@@ -59,12 +59,25 @@ fn write_frees(write: &Write) -> bool {
         Write::ChangeRows { change, .. } | Write::TakeRows { change, .. } => *change == Change::Delete,
         Write::Continue { write, .. } => write_frees(write),
         Write::Script(script) | Write::TakeNext { script, .. } => {
-            let mut steps =
-                script.steps.iter().chain(script.choices.iter().flat_map(|choice| &choice.steps)).peekable();
+            let mut steps = script.writes().peekable();
             steps.peek().is_some() && steps.all(write_frees)
         }
         Write::Transaction { operations, .. } => !operations.iter().any(|o| matches!(o, Operation::Put { .. })),
-        _ => false,
+        Write::CreateTable { .. }
+        | Write::Put { .. }
+        | Write::PutRows { .. }
+        | Write::AlterTable { .. }
+        | Write::CreateIndex { .. }
+        | Write::BuildIndex { .. }
+        | Write::RaiseEdition { .. }
+        | Write::FitRows { .. }
+        | Write::SetMembers { .. }
+        | Write::LimitHistory(_)
+        | Write::Access(_)
+        | Write::CreateExpiring { .. }
+        | Write::CreateKeyless { .. }
+        | Write::InsertNew { .. }
+        | Write::ReserveIds { .. } => false,
     }
 }
 

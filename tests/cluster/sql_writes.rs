@@ -346,3 +346,22 @@ async fn more_statements_than_run_at_a_time_wait_their_turn() {
     }
     assert_eq!(rows(&cluster, 1, "SELECT count(*) FROM t").await, json!([[20]]));
 }
+
+#[tokio::test]
+async fn updates_by_a_scan_survive_catching_up_and_a_crash_of_all_nodes() {
+    let mut cluster = Cluster::start(3).await;
+    cluster.type_in("table create c id:int name:text n:int", 0);
+    cluster.type_in("insert c 1 name=a n=0", 0);
+    cluster.terminate(3);
+    for _ in 0..10 {
+        cluster.ddb(&["sql", "--write", "UPDATE c SET n = n + 1 WHERE name = 'a'"]).assert().success();
+    }
+    cluster.spawn(3);
+    cluster.verify().await;
+    cluster.ids().into_iter().for_each(|id| cluster.kill(id));
+    cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
+    cluster.led_by(1).await;
+    for id in cluster.ids() {
+        assert_eq!(cluster.get(id, "/v1/tables/c/rows/1").await.expect(200).json["data"]["n"], 10, "node {id}");
+    }
+}

@@ -1,11 +1,16 @@
 //! Statements that change tables and indexes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::execute::{Run, column_of};
 use super::refused::refused;
 use super::table::Declared;
-use crate::model::{Alteration, Code, ColumnSpec, Failure, IndexSpec, SqlResult, Table, Write, suggestion};
+use crate::model::{
+    Alteration, Cell, Code, Column, ColumnSpec, Failure, IndexSpec, Precondition, PutMode, RowKey, SqlResult, Table,
+    Write, suggestion,
+};
+use crate::mutants::{Mutant, on};
 use crate::sql::error::{SqlError, ended};
 use crate::store::View;
 
@@ -71,8 +76,43 @@ impl Run<'_> {
             effect.map_err(Failure::from)?;
         }
         self.steps.extend(writes);
+        if let Declared::Alter { table, change: Alteration::Add(_) } = own
+            && !on(Mutant::DefaultNotBackfilled)
+        {
+            self.backfill_default(&*self.named(table)?)?;
+        }
         self.reopen()?;
         Ok(SqlResult { changed: Some(0), ..SqlResult::default() })
+    }
+
+    /// Writes the default of the column that was just added into the rows that this transaction wrote before. A read
+    /// supplies it only for rows that are older than the column, and these have the same revision.
+    fn backfill_default(&mut self, table: &Table) -> Result<(), SqlError> {
+        let Some(Column { name, default: Some(default), .. }) = table.columns.last() else { return Ok(()) };
+        let written = self.steps.iter().filter_map(|step| match step {
+            Write::Put { table: name, row_id, .. } if *name == table.name => RowKey::new(table, row_id).ok(),
+            _ => None,
+        });
+        let (view, mut updates) = (self.draft.view(), Vec::new());
+        for key in written.collect::<BTreeSet<RowKey>>() {
+            if view.row(table, &key)?.is_none() {
+                continue;
+            }
+            let update = Write::Put {
+                table: table.name.clone(),
+                row_id: key.text(table),
+                cells: vec![(name.clone(), Cell::Exact(default.clone()))],
+                mode: PutMode::Update,
+                when: Precondition::Always,
+            };
+            self.charge_bytes(&update)?;
+            updates.push(update);
+        }
+        for effect in self.draft.apply(&updates)? {
+            effect.map_err(Failure::from)?;
+        }
+        self.steps.extend(updates);
+        Ok(())
     }
 
     /// Creates an index on a table that these statements have created and filled, as dumps do. Its step is moved before

@@ -103,3 +103,34 @@ fn an_error_names_the_line_of_its_statement() {
     let failure = tables.write("SELECT 1;\nCREATE TABLE t (a DECIMAL)").unwrap_err();
     assert!(failure.message.ends_with("to have (line 2); nothing was written"), "{}", failure.message);
 }
+
+#[test]
+fn an_added_default_reaches_rows_written_earlier_in_the_transaction() {
+    let tables = Tables::new();
+    tables
+        .write("CREATE TABLE t (id INTEGER PRIMARY KEY, a INT); INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)")
+        .unwrap();
+    let migration = "UPDATE t SET a = 5 WHERE id = 1; INSERT INTO t VALUES (4, 4), (5, 5); DELETE FROM t WHERE id = 5;
+        UPDATE t SET id = 6 WHERE id = 3; ALTER TABLE t ADD COLUMN b INT NOT NULL DEFAULT 9;
+        ALTER TABLE t ADD COLUMN c INT DEFAULT 8; UPDATE t SET c = NULL, a = b WHERE id = 4";
+    tables.write(migration).unwrap();
+    let expected = tables.line("VALUES (1, 5, 9, 8), (2, 2, 9, 8), (4, 9, 9, NULL), (6, 3, 9, 8)");
+    assert_eq!(tables.line("SELECT * FROM t"), expected);
+}
+
+#[test]
+fn a_backfilled_default_equals_that_of_older_rows_for_every_type() {
+    for column in [
+        "TEXT DEFAULT 'now'",
+        "REAL DEFAULT 1",
+        "BOOL DEFAULT TRUE",
+        "JSON DEFAULT '[1]'",
+        "DEFAULT '05'",
+        "DATETIME DEFAULT '2024-06-01 10:00:00'",
+    ] {
+        let tables = Tables::new();
+        tables.write("CREATE TABLE t (k INT PRIMARY KEY); INSERT INTO t VALUES (1)").unwrap();
+        tables.write(&format!("INSERT INTO t VALUES (2); ALTER TABLE t ADD COLUMN b {column}")).unwrap();
+        assert_eq!(tables.line("SELECT b FROM t WHERE k = 2"), tables.line("SELECT b FROM t WHERE k = 1"), "{column}");
+    }
+}

@@ -259,6 +259,12 @@ impl<'a> Run<'a> {
         Ok(effects)
     }
 
+    /// Counts a step against the transaction's size; its row was counted before.
+    pub(super) fn charge_bytes(&mut self, step: &Write) -> Result<(), SqlError> {
+        self.bytes += weight(step);
+        if self.bytes > MAX_TRANSACTION_BYTES { Err(too_large()) } else { Ok(()) }
+    }
+
     /// As `write`, for writes that must all succeed.
     pub(super) fn write_all(&mut self, writes: Vec<Write>) -> Result<(), SqlError> {
         match self.write(writes)?.into_iter().find_map(Result::err) {

@@ -94,7 +94,7 @@ impl WriteExecutor<'_, '_> {
     fn is_part_as_seen(&self, table: &Table, part: &SeenPart, revision: u64) -> Result<bool, StoreError> {
         let prefix = part.index.map_or_else(|| keys::rows(table.id), |index| keys::index(table.id, index));
         let (from, to) = bounds(&prefix, &part.range);
-        // All changes in this batch are later.
+        // All changes in this batch are later, as it begins with the script's own log entry (`Write::starts_batch`).
         if self.batch.changed(&from, &to).next().is_some() {
             return Ok(false);
         }

@@ -141,7 +141,14 @@ impl Contents {
         if !RowKey::new(table, &id.text(table)).is_ok_and(|same| same == id) {
             return Err(bad(&format!("a row of table \"{}\" has an id that is invalid", table.name)));
         }
-        let row = (id, RowRecord::read(BACKUP, table, record)?.values);
+        let mut values = RowRecord::read(BACKUP, table, record)?.values;
+        // Release 0.2 left a null in rows that a transaction wrote before it added such a column.
+        for (column, value) in table.columns.iter().zip(&mut values) {
+            if let (true, Value::Null, Some(default)) = (column.not_null, &*value, &column.default) {
+                value.clone_from(default);
+            }
+        }
+        let row = (id, values);
         *count += 1;
         match held.last_mut() {
             Some(Held::Rows(of, rows)) if of.id == table.id && rows.len() < ROWS => rows.push(row),
