@@ -81,8 +81,15 @@ groups:
           summary: The disk of {{ $labels.instance }} is full within two days if it goes on like this.
           description: Give it more room, or delete what is not needed; ddb table list --sizes says which tables are large.
 
+      - alert: DdbReplicasDiffer
+        expr: max by (job, node) (ddb_alarm{code="replicas_differ"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.node }} of {{ $labels.job }} has other data than its peers.
+          description: Either side may lack acknowledged writes. ddb status says how to save the rows of both, and repair.
+
       - alert: DdbAlarm
-        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full"}) == 1
+        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -104,6 +104,12 @@ pub struct NodeStatus {
     /// The members that do not respond to it at the addresses that they announce, but at others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub elsewhere: Vec<u64>,
+    /// The members whose data it has found to differ from its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differs_from: Vec<u64>,
+    /// Whether it serves only stale reads and backups, because its data differs from that of a majority.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub quarantined: bool,
 }
 
 /// A node that contacted another one without being a member.
@@ -145,6 +151,8 @@ impl NodeStatus {
             last_log_term: None,
             waiting: Vec::new(),
             elsewhere: Vec::new(),
+            differs_from: Vec::new(),
+            quarantined: false,
         }
     }
 }
@@ -166,7 +174,7 @@ pub struct ClusterStatus {
     pub quorum: bool,
     /// The id of the configured master.
     pub preferred_leader: Option<u64>,
-    /// Whether there is a quorum, every node is up, and the preferred leader leads.
+    /// Whether there is a quorum, every node is up, no replicas differ, and the preferred leader leads.
     pub healthy: bool,
     /// The problems, one sentence each.
     pub problems: Vec<String>,
@@ -261,6 +269,13 @@ pub struct NodeDigest {
     pub rows: Option<u64>,
     /// Why there is no hash.
     pub error: Option<String>,
+}
+
+impl NodeDigest {
+    /// The answer for a node without a hash.
+    pub(crate) fn failed(id: u64, error: String) -> NodeDigest {
+        NodeDigest { id, hash: None, tables: None, rows: None, error: Some(error) }
+    }
 }
 
 /// A comparison of all replicas at one revision.

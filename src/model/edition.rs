@@ -13,8 +13,11 @@ pub const FIRST_EDITION: u32 = 1;
 /// Since this edition the leader's clock stamps each log entry, and refusals are stored as facts.
 pub const SECOND_EDITION: u32 = 2;
 
+/// Since this edition the store keeps a running checksum of its writes.
+pub const THIRD_EDITION: u32 = 3;
+
 /// The newest edition that this release knows.
-pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 3 } else { 2 };
+pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 4 } else { 3 };
 
 /// What an edition brings, for people.
 pub fn brought_by(edition: u32) -> &'static [&'static str] {
@@ -32,6 +35,10 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "times can be relative to now: ddb insert jobs 1 due=+30m",
             "the next rows of a queue can be taken: ddb update --where state=queued --limit 1",
             "an import can replace all rows of a table: ddb import --replace-table",
+        ],
+        3 => &[
+            "nodes compare a checksum of their writes every second",
+            "a node whose data differs from that of a majority is quarantined",
         ],
         _ => &[],
     }

@@ -63,7 +63,7 @@ pub use column_type::ColumnType;
 pub use compare::compare_numbers;
 pub use condition::Condition;
 pub use did_you_mean::{nearest, suggestion};
-pub use edition::{FIRST_EDITION, NEWEST_EDITION, SECOND_EDITION, brought_by};
+pub use edition::{FIRST_EDITION, NEWEST_EDITION, SECOND_EDITION, THIRD_EDITION, brought_by};
 pub use failure::{Code, Failure, WriteOutcome};
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op};

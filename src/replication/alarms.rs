@@ -1,7 +1,7 @@
 //! Alarms: conditions that need attention although the cluster may serve requests.
 //!
 //! They are computed from the last reports of the peers, so a request for them waits for no peer. Each clears when its
-//! cause is gone. They do not affect whether the cluster is `healthy` (`report`).
+//! cause is gone. Only `replicas_differ` affects whether the cluster is `healthy` (`report`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -102,7 +102,8 @@ impl GroupState {
         let said: BTreeMap<u64, &NodeStatus> =
             peers.iter().filter_map(|(id, said)| Some((*id, said.as_ref()?))).collect();
         let mut causes: Vec<Cause> = silent.iter().map(|id| self.silence(*id)).collect();
-        causes.extend(no_tolerance(&silent, &self.voting_nodes()));
+        causes.extend(self.replica_alarms(&said));
+        causes.extend(no_tolerance(&(&silent | &self.quarantined_nodes(&said)), &self.voting_nodes()));
         let mut free: BTreeMap<u64, u64> =
             said.iter().filter_map(|(id, status)| Some((*id, status.disk_free?))).collect();
         free.extend(self.disk_space.free().map(|own| (self.id, own)));

@@ -3,9 +3,7 @@
 //! Apply is deterministic: a refusal is an answer, and the same on every replica. An error here is local damage; it
 //! stops this node's Raft, so that the replica cannot diverge.
 
-use std::collections::VecDeque;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
@@ -15,16 +13,15 @@ use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
+use super::consistency::hashes::ReplicaHashes;
 use super::encoding::Encoded;
 use super::log::io_error;
 use super::types::{Answers, Item, LogId, Membership, SnapshotMeta, TypeConfig, is_newer};
 use crate::disk::fail_point;
-use crate::model::{Actor, Answer, Applied, Effect, NodeDigest, Proposal};
+use crate::model::{Actor, Answer, Applied, Effect, Proposal};
 use crate::mutants::{Mutant, on};
 use crate::store::{RaftMetadata, Received, Store, StoreError, View};
 
-/// How many digests are kept for late requests.
-const KEPT_DIGESTS: usize = 16;
 /// The most items in a store batch.
 const MAX_ITEMS: usize = 4096;
 /// A store batch with more bytes is applied before the next entry is added. Other tasks run between such batches, so
@@ -45,17 +42,13 @@ pub(crate) enum SnapshotData {
 
 type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
-/// Hashes of this replica at positions given in the log, by token, the oldest first; `None` while one is being
-/// computed.
-pub(crate) type Digests = Arc<Mutex<VecDeque<(u64, Option<NodeDigest>)>>>;
-
 /// Applies committed entries to the store.
 pub(crate) struct Applier {
     node: u64,
     store: Store,
     /// The last applied log index, for tasks that wait for it.
     applied: watch::Sender<u64>,
-    digests: Digests,
+    hashes: ReplicaHashes,
     /// The newest edition that it knows, if the node simulates an earlier release.
     pub(crate) plays: Option<u32>,
 }
@@ -72,6 +65,7 @@ struct Pending {
 }
 
 struct PendingEntry {
+    index: u64,
     /// How many of the proposals belong to the entry.
     writes: usize,
     /// The requested digests: their positions among the entry's items, and their tokens.
@@ -107,8 +101,8 @@ impl Pending {
 
 impl Applier {
     /// An applier for `store`, which reports its progress through `applied`.
-    pub(crate) fn new(node: u64, store: Store, applied: watch::Sender<u64>, digests: Digests) -> Applier {
-        Applier { node, store, applied, digests, plays: None }
+    pub(crate) fn new(node: u64, store: Store, applied: watch::Sender<u64>, hashes: ReplicaHashes) -> Applier {
+        Applier { node, store, applied, hashes, plays: None }
     }
 
     /// Decodes an entry into a batch of its own.
@@ -145,7 +139,12 @@ impl Applier {
             }
         }
         pending.last = Some(entry.log_id);
-        pending.entries.push(PendingEntry { writes: pending.proposals.len(), digests, responder });
+        pending.entries.push(PendingEntry {
+            index: entry.log_id.index,
+            writes: pending.proposals.len(),
+            digests,
+            responder,
+        });
         Ok(pending)
     }
 
@@ -170,18 +169,21 @@ impl Applier {
         pending.marks.applied = Some(postcard::to_allocvec(&Encoded(&last)).map_err(io_error)?);
         fail_point("apply")?;
         let proposals = pending.proposals.iter().map(|(actor, proposal)| (actor, proposal));
-        let answers = self.store.apply_for(proposals, pending.marks).map_err(io_error)?;
+        let (answers, checksums) = self.store.apply_checksummed(proposals, pending.marks).map_err(io_error)?;
         fail_point("applied")?;
         metrics::counter!("ddb_proposals_applied_total").increment(answers.len() as u64);
         self.applied.send_replace(last.index);
         let mut answers = answers.into_iter();
-        for PendingEntry { writes, digests, responder } in pending.entries {
+        let mut applied_writes = 0;
+        for PendingEntry { index, writes, digests, responder } in pending.entries {
+            applied_writes += writes;
+            self.hashes.record_checksum(index, checksums[applied_writes]);
             let mut own: Vec<Answer> = answers.by_ref().take(writes).collect();
             for (place, token) in digests {
                 let view = self.store.view();
                 // Nothing changed, so the answer only has the revision.
                 own.insert(place, Ok(Applied { revision: view.revision(), effect: Effect::Built }));
-                self.start_digest(token, view);
+                self.hashes.start_digest(self.node, token, index, view);
             }
             if let Some(responder) = responder {
                 responder.send(Answers(own));
@@ -190,33 +192,13 @@ impl Applier {
         Ok(())
     }
 
-    /// Hashes a view in the background while the applier continues.
-    fn start_digest(&self, token: u64, view: View) {
-        let (node, digests) = (self.node, self.digests.clone());
-        let keep = move |digests: &Digests, digest| {
-            let mut kept = digests.lock().unwrap_or_else(PoisonError::into_inner);
-            match kept.iter_mut().find(|(other, _)| *other == token) {
-                Some((_, known)) => *known = digest,
-                None => kept.push_back((token, digest)),
-            }
-            while kept.len() > KEPT_DIGESTS {
-                kept.pop_front();
-            }
-        };
-        keep(&digests, None);
-        crate::world::spawn_blocking(move || {
-            let none = NodeDigest { id: node, hash: None, tables: None, rows: None, error: None };
-            let digest = match view.digest() {
-                Ok(digest) => NodeDigest {
-                    hash: Some(format!("{:032x}", digest.hash)),
-                    tables: Some(digest.tables),
-                    rows: Some(digest.rows),
-                    ..none
-                },
-                Err(e) => NodeDigest { error: Some(e.to_string()), ..none },
-            };
-            keep(&digests, Some(digest));
-        });
+    /// Records the checksum of the store as it was opened or installed.
+    fn record_checksum(&self) -> io::Result<()> {
+        let view = self.store.view();
+        if let (Some(applied), _) = read_marks(&view.marks())? {
+            self.hashes.record_checksum(applied.index, view.checksum().map_err(io_error)?);
+        }
+        Ok(())
     }
 }
 
@@ -271,6 +253,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
     type SnapshotBuilder = Checkpointer;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
+        self.record_checksum()?;
         read_marks(&self.store.marks())
     }
 
@@ -303,7 +286,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
         metrics::counter!("ddb_snapshots_installed_total").increment(1);
         tracing::info!("installed a snapshot up to log index {}", meta.last_log_id.map_or(0, |id| id.index));
         self.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index));
-        Ok(())
+        self.record_checksum()
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
@@ -386,7 +369,7 @@ mod tests {
 
     async fn apply_all(batches: Vec<Batch>) -> io::Result<View> {
         let store = Store::in_memory().unwrap();
-        let mut applier = Applier::new(1, store.clone(), watch::Sender::new(0), Digests::default());
+        let mut applier = Applier::new(1, store.clone(), watch::Sender::new(0), ReplicaHashes::default());
         let entry = |(index, batch)| Entry::new(LogId::new_term_index(1, index), EntryPayload::Normal(batch));
         let entries = (0..).zip(batches).map(entry).map(|entry| Ok((entry, None)));
         applier.apply(stream::iter(entries)).await?;

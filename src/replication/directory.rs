@@ -363,7 +363,7 @@ fn read(disk: &Arc<dyn Disk>, name: &str) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn read_json<T: Serialize + serde::de::DeserializeOwned>(
+pub(super) fn read_json<T: Serialize + serde::de::DeserializeOwned>(
     disk: &Arc<dyn Disk>,
     path: &Path,
     name: &str,

@@ -3,8 +3,8 @@
 //! `tests/data/formats/RELEASE/log` is a log with every kind of write and refusal, and `states.txt` has the hash of the
 //! tables after each part of it, as computed by that release. The meaning of an entry never changes: if a test here
 //! fails, the change needs a new kind of entry, not another expected value. `protocol-3.txt` has the bytes of the
-//! messages that release 0.1 also knows, `protocol-4.txt` those of newer messages, `records.txt` the records in the log
-//! and in the store's metadata, and `scripts.txt` the writes of SQL.
+//! messages that release 0.1 also knows, each later `protocol-N.txt` those that it added, `records.txt` the records in
+//! the log and in the store's metadata, and `scripts.txt` the writes of SQL.
 //!
 //! A release adds its own directory: `make format RELEASE=0.2`.
 
@@ -20,7 +20,8 @@ use openraft::raft::{
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMachine as _};
 use openraft::{EntryPayload, RaftLogReader as _};
 
-use super::applier::{Applier, Digests};
+use super::applier::Applier;
+use super::consistency::hashes::ReplicaHashes;
 use super::encoding::Encoded;
 use super::log::LogStore;
 use super::members::join::Invitation;
@@ -29,8 +30,8 @@ use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
 use crate::disk::{Disk as _, RealDisk};
 use crate::model::{
     Applied, Cell, Change, Choice, Code, ColumnSpec, ColumnType, Configured, Effect, Failure, Filter, IdempotencyKey,
-    Ids, KeyRange, NodeDigest, NodeStatus, Op, Precondition, Proposal, ReadRow, Role, RowKey, Script, ScriptAnswer,
-    Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
+    Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Precondition, Proposal, ReadRow, Role, RowKey, Script,
+    ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
 };
 use crate::store::Store;
 use crate::store::tests::goldens;
@@ -79,7 +80,7 @@ fn part(name: &str, batches: Vec<Vec<Proposal>>, now_ms: &mut u64) -> Vec<Vec<It
 /// The hash of the tables after each entry that requests one.
 async fn replay(log: &mut LogStore) -> Vec<String> {
     let store = Store::in_memory().unwrap();
-    let mut applier = Applier::new(1, store.clone(), tokio::sync::watch::Sender::new(0), Digests::default());
+    let mut applier = Applier::new(1, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
     let mut states = Vec::new();
     for entry in log.try_get_log_entries(..).await.unwrap() {
         let asks = match &entry.payload {
@@ -113,7 +114,7 @@ async fn the_logs_of_all_releases_replay_to_the_states_that_they_had() {
         }
         releases += 1;
     }
-    assert!(releases >= 1);
+    assert!(releases >= 3);
 }
 
 #[tokio::test]
@@ -124,7 +125,8 @@ async fn writes_the_log_of_this_release() {
     fs::create_dir_all(dir.join("log")).unwrap();
     let mut log = open(&dir);
     log.save_vote(&Vote::new_committed(1, 1)).await.unwrap();
-    let mut payloads = vec![EntryPayload::Membership(members()), EntryPayload::Blank];
+    let raise = Item::Write(Proposal { write: Write::RaiseEdition { to: NEWEST_EDITION }, key: None, at_ms: 0 });
+    let mut payloads = vec![EntryPayload::Membership(members()), EntryPayload::Blank, batch(&[raise])];
     let (mut now_ms, mut names) = (1_764_547_200_000, Vec::new());
     for (name, batches) in goldens::writes() {
         if batches.iter().map(Vec::len).sum::<usize>() <= MOST_WRITES {
@@ -262,9 +264,15 @@ fn compare(name: &str, text: &str) {
 /// The nodes of a connection may run different releases, so each must send bytes that the other knows.
 #[tokio::test]
 async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
-    for (name, requests, responses) in
-        [("protocol-3.txt", requests(), responses()), ("protocol-4.txt", later_requests(), later_responses())]
-    {
+    for (name, requests, responses) in [
+        ("protocol-3.txt", requests(), responses()),
+        ("protocol-4.txt", later_requests(), later_responses()),
+        (
+            "protocol-5.txt",
+            vec![Request::Checksum(300)],
+            vec![Response::Checksum(None), Response::Checksum(Some((299, u64::MAX)))],
+        ),
+    ] {
         let frames: String = requests.iter().map(line).chain(responses.iter().map(line)).collect();
         compare(name, &frames);
         for request in requests {
@@ -285,6 +293,7 @@ fn a_request_says_which_protocol_it_needs() {
     assert!(requests().iter().all(|request| request.protocol() == 3));
     let later: Vec<u32> = later_requests().iter().map(Request::protocol).collect();
     assert_eq!(later, [4; 6]);
+    assert_eq!(Request::Checksum(1).protocol(), 5);
 }
 
 /// Raft's records in the log and the store, without their checksums.

@@ -124,6 +124,7 @@ impl Group {
     /// `no_leader` or `timeout` if that freshness cannot be confirmed in time; `unauthenticated`.
     pub async fn read(&self, by: &Requester, want: ReadWant, deadline: Instant) -> Result<View, Failure> {
         if want.level == Level::Linearizable && !on(Mutant::LocalRead) {
+            self.core.check_quarantine("nothing was read")?;
             let until = self.leader_until(deadline);
             match self.read_barrier(until).await {
                 Ok(()) => {}
@@ -273,6 +274,7 @@ impl Group {
                 "disk",
                 self.core.check_accepts_writes().and_then(|()| self.core.own_disk()).map_err(|failure| failure.message),
             ),
+            check("replica", if self.core.is_quarantined() { Err(self.core.quarantine_reason()) } else { Ok(()) }),
         ]
     }
 
@@ -311,7 +313,8 @@ impl Group {
     /// # Errors
     /// The reason if they do not.
     pub fn alive(&self) -> Result<(), String> {
-        self.core.metrics().running_state.map_err(|e| e.to_string())
+        let state = self.core.metrics().running_state.map_err(|e| e.to_string());
+        if self.core.is_quarantined() { Ok(()) } else { state }
     }
 
     /// Serves the connection of a peer until it closes or `ending` becomes true; the headers of the request were

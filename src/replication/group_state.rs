@@ -15,10 +15,11 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::alarms::Alarms;
-use super::applier::Digests;
 use super::ask_nodes::Responder;
 use super::batcher::InFlightPermit;
 use super::clock_skew::Clocks;
+use super::consistency::differences::Differences;
+use super::consistency::hashes::ReplicaHashes;
 use super::directory::Directory;
 use super::disk_space::{DiskSpace, SpaceLeft, frees};
 use super::disk_stats;
@@ -96,7 +97,8 @@ pub(crate) struct GroupState {
     pub(crate) health: watch::Sender<Health>,
     /// The last leader that was found dead.
     pub(crate) gone: watch::Sender<Option<DeadLeader>>,
-    pub(crate) digests: Digests,
+    pub(crate) hashes: ReplicaHashes,
+    pub(crate) differences: Differences,
     /// Damaged data or a failed disk of this node, which then stops.
     pub(crate) damage: watch::Sender<Option<String>>,
     /// What prevents this node from taking part in a new cluster.
@@ -258,6 +260,7 @@ impl GroupState {
         let dir = self.data_dir();
         let metrics = self.metrics();
         let role = match metrics.state {
+            _ if self.is_quarantined() => Role::Follower,
             openraft::ServerState::Leader => Role::Leader,
             openraft::ServerState::Candidate => Role::Candidate,
             openraft::ServerState::Follower => Role::Follower,
@@ -289,6 +292,8 @@ impl GroupState {
             last_log_term: self.log.last_term(),
             waiting: self.network.book().non_members(NonMember::Waiting),
             elsewhere: self.network.book().elsewhere(),
+            differs_from: self.differs_from(),
+            quarantined: self.is_quarantined(),
         }
     }
 
@@ -346,6 +351,8 @@ impl GroupState {
             return fault(why);
         }
         match request {
+            Request::Append(_) if self.is_quarantined() => fault(self.quarantine_reason()),
+            Request::Forward(..) if self.is_quarantined() => Response::Forward(Err(Refusal::NotLeader(None))),
             // Without space, no entries are accepted. Heartbeats have none, so they still pass.
             Request::Append(rpc) if self.has_no_room() && !rpc.entries.is_empty() => {
                 fault(format!("the disk of node {} is nearly full", self.id))
@@ -386,11 +393,8 @@ impl GroupState {
             Request::Upgrade { without } => Response::Upgraded(Box::pin(self.finish_upgrade(&without)).await),
             Request::Join(invitation) => Response::Joined(Box::pin(self.join(invitation)).await),
             Request::Order(order) => Response::Ordered(Box::pin(self.order(&order)).await),
-            Request::Digest(token) => {
-                let digests = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
-                let digest = digests.iter().find(|(other, _)| *other == token);
-                Response::Digest(digest.and_then(|(_, digest)| digest.clone()))
-            }
+            Request::Digest(token) => Response::Digest(self.own_digest(token)),
+            Request::Checksum(index) => Response::Checksum(self.hashes.checksum_up_to(index)),
             Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd => {
                 fault("a snapshot message out of place".into())
             }

@@ -62,10 +62,26 @@ pub(crate) async fn run(core: Arc<GroupState>) {
             };
             checkpointed = Instant::now();
         }
+        purge_first_entry(&core).await;
         kept = compact_log(&core, kept).await;
         let soon = !failed && core.store.pending_rows() > QUICK_TICK_BYTES;
         tokio::time::sleep(if soon { QUICK_TICK } else { TICK }).await;
     }
+}
+
+/// While nodes join, makes sure that the log lacks its beginning, so that they get a snapshot from whoever leads. From
+/// the whole log they would compute rows of their own, including writes that the members lost under release 0.2.
+async fn purge_first_entry(core: &GroupState) {
+    let is_joining =
+        core.stored_members.borrow().members.change.as_ref().is_some_and(|change| !change.joins.is_empty());
+    if !is_joining || core.metrics().purged.is_some() {
+        return;
+    }
+    // These fail only once Raft has stopped.
+    let _ = match core.metrics().snapshot.and(core.store.durable_marks().applied) {
+        Some(_) => core.raft().trigger().purge_log(0).await,
+        None => core.raft().trigger().snapshot().await,
+    };
 }
 
 /// Compacts the log once it has grown much beyond `kept`, its smallest size since the last compaction; returns the new

@@ -16,6 +16,7 @@ mod barrier;
 mod batcher;
 mod checksummed_json;
 mod clock_skew;
+mod consistency;
 mod directory;
 mod disk_space;
 mod disk_stats;

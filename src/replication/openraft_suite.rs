@@ -2,7 +2,8 @@
 
 use openraft::testing::log::{StoreBuilder, Suite};
 
-use super::applier::{Applier, Digests};
+use super::applier::Applier;
+use super::consistency::hashes::ReplicaHashes;
 use super::log::LogStore;
 use super::types::TypeConfig;
 use crate::disk::{Disk as _, RealDisk};
@@ -16,7 +17,7 @@ impl StoreBuilder<TypeConfig, LogStore, Applier, tempfile::TempDir> for Builder 
         let log = LogStore::open(RealDisk::new(dir.path()).directory("log").unwrap(), 0).unwrap();
         let store = Store::open(&dir.path().join("store.redb")).unwrap();
         let applied = tokio::sync::watch::Sender::new(0);
-        Ok((dir, log, Applier::new(1, store, applied, Digests::default())))
+        Ok((dir, log, Applier::new(1, store, applied, ReplicaHashes::default())))
     }
 }
 

@@ -113,6 +113,9 @@ impl Group {
 
     /// Waits for a leader that has a quorum.
     pub(super) async fn leader(&self, until: Instant) -> Option<u64> {
+        if self.core.is_quarantined() {
+            return None;
+        }
         let mut health = self.core.health.subscribe();
         let found = timeout_at(until, health.wait_for(|health| health.fresh && health.leader.is_some())).await;
         found.ok()?.ok()?.leader

@@ -14,7 +14,8 @@ use futures::stream;
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{BasicNode, EntryPayload, RaftLogReader as _};
 
-use super::applier::{Applier, Digests, read_marks};
+use super::applier::{Applier, read_marks};
+use super::consistency::hashes::ReplicaHashes;
 use super::directory::{Directory, DirectoryError, sync_directory};
 use super::encoding::Encoded;
 use super::members::disk_ids::{disk_of, node_of};
@@ -97,7 +98,7 @@ impl Recovery {
             _ => None,
         };
         self.time_ms = log.try_get_log_entries(..).await?.iter().rev().find_map(time);
-        let mut applier = Applier::new(id, store.clone(), tokio::sync::watch::Sender::new(0), Digests::default());
+        let mut applier = Applier::new(id, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
         applier.apply(stream::iter(entries.into_iter().map(|entry| Ok((entry, None))))).await?;
         let (applied, list) = read_marks(&store.marks())?;
         let empty = || io::Error::new(io::ErrorKind::InvalidData, "the node has no data");

@@ -1,30 +1,25 @@
-//! Reports about the whole cluster: its status, and the comparison of its replicas.
+//! The status of the whole cluster.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
+use super::consistency::alarm::REPLICAS_DIFFER;
 use super::group::Group;
 use super::group_state::GroupState;
 use super::members::disk_ids::node_of;
 use super::peer::handshake::FIRST_PROTOCOL;
 use super::peer::wire::{Request, Response};
 use super::read_index::missing;
-use super::types::Item;
 use crate::model::{
-    ClusterStatus, Code, Failure, HistoryStatus, Leader, Member, NodeDigest, NodeStatus, Role, VerifyReport,
-    editions_up_to, utc_ms,
+    ClusterStatus, Code, Failure, HistoryStatus, Leader, Member, NodeStatus, Role, editions_up_to, utc_ms,
 };
 use crate::store::View;
 
 /// The timeout of a peer's status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
-/// The pause between two requests for a digest that is being computed.
-const DIGEST_PAUSE: Duration = Duration::from_millis(20);
-/// With less time than this, the replicas are not hashed again.
-const LAST_DIGEST: Duration = Duration::from_secs(1);
 
 impl GroupState {
     /// The status of a peer, as reported by itself; the error is a sentence.
@@ -82,8 +77,14 @@ impl Group {
     pub async fn status(&self) -> ClusterStatus {
         let core = &self.core;
         let (mut nodes, silent) = self.ask_nodes().await;
-        let health = *core.health.borrow();
-        let leading = health.leader.filter(|_| health.fresh);
+        let (up, voters) = (up(&nodes), core.voting_nodes());
+        let leading = if core.is_quarantined() {
+            // It hears from no leader, so it goes by what the others report.
+            let leaders = nodes.iter().filter(|node| node.role == Some(Role::Leader) && missing(&up, &voters) == 0);
+            leaders.max_by_key(|node| node.term).map(|node| core.network.book().disk(node.id))
+        } else {
+            core.health.borrow().serving()
+        };
         let leader = leading.map(node_of);
         let leader_log = nodes.iter().find(|node| Some(node.id) == leader).and_then(|node| node.last_log_index);
         for node in &mut nodes {
@@ -94,7 +95,6 @@ impl Group {
             core.alarms.heard(node.id, node.up.then(|| node.clone()));
         }
         let (metrics, moving) = (core.metrics(), core.moving(&nodes, leader));
-        let (up, voters) = (up(&nodes), core.voting_nodes());
         let (no_leader, silent) = match super::leadership::formation::waits(core) {
             Some(waits) => (format!("no leader: {waits}"), core.obstacles.borrow().values().cloned().collect()),
             None => (no_leader(&up, &voters), silent),
@@ -102,6 +102,8 @@ impl Group {
         let mut problems =
             problems(&nodes, leader.is_none().then_some(no_leader), silent, leader, core.preferred_leader());
         problems.extend(core.disk_space.problems(&nodes));
+        let alarms = core.alarms();
+        problems.extend(alarms.iter().filter(|alarm| alarm.code == REPLICAS_DIFFER).map(|alarm| alarm.message.clone()));
         ClusterStatus {
             cluster: core.config.cluster.clone(),
             node: core.id,
@@ -122,7 +124,7 @@ impl Group {
             election_timeout_ms: Some(core.config.election_timeout_ms),
             nodes,
             tolerates: Some(leader.map_or(0, |_| tolerates(&up, &voters))),
-            alarms: core.alarms(),
+            alarms,
             history: history(&core.store.view()),
             open: false,
             keyless: None,
@@ -133,6 +135,9 @@ impl Group {
     /// The error that there is no leader, with the facts: what this node waits for, or how many nodes are up and
     /// needed. `not_done` ends the sentence.
     pub(super) async fn no_leader(&self, not_done: &str) -> Failure {
+        if let Err(failure) = self.core.check_quarantine(not_done) {
+            return failure;
+        }
         let (facts, hint) = match super::leadership::formation::waits(&self.core) {
             Some(waits) => (format!("no leader: {waits}"), "ddb status says why"),
             None => {
@@ -149,55 +154,6 @@ impl Group {
         let asked = join_all(disks.map(|disk| self.core.node_status(disk, STATUS_TIMEOUT))).await;
         let (nodes, silent): (Vec<_>, Vec<_>) = asked.into_iter().unzip();
         (nodes, silent.into_iter().flatten().collect())
-    }
-
-    /// Hashes every replica at one revision.
-    ///
-    /// # Errors
-    /// `no_leader` or `timeout` if there was no common revision.
-    pub async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
-        loop {
-            // A node that receives a snapshot in the meantime skips the log position at which it should have been
-            // hashed. So this attempt gets half of the time, and then there is another one.
-            let now = Instant::now();
-            let until = now + deadline.saturating_duration_since(now) / 2;
-            let report = self.verify_once(until).await?;
-            if report.complete || Instant::now() < until || deadline - now < LAST_DIGEST {
-                return Ok(report);
-            }
-        }
-    }
-
-    async fn verify_once(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
-        let token = crate::world::random_u64();
-        let marked = self.propose_item(Item::Digest(token), true, deadline).await?;
-        let ids = self.core.network.book().nodes().into_values();
-        let nodes = join_all(ids.map(|id| self.node_digest(id, token, deadline))).await;
-        let hashes: Vec<&String> = nodes.iter().filter_map(|node| node.hash.as_ref()).collect();
-        let equal = hashes.windows(2).all(|pair| pair[0] == pair[1]);
-        Ok(VerifyReport { revision: marked.revision, equal, complete: hashes.len() == nodes.len(), nodes })
-    }
-
-    /// Asks a node for its digest until it is ready, the node is down, or the time is over.
-    async fn node_digest(&self, id: u64, token: u64, deadline: Instant) -> NodeDigest {
-        loop {
-            let answer = if id == self.core.disk() {
-                Ok(self.core.clone().answer(id, Request::Digest(token), &self.local).await)
-            } else {
-                self.core.network.service(id).call(&Request::Digest(token), deadline).await
-            };
-            let why = match answer {
-                Ok(Response::Digest(Some(digest))) => return digest,
-                Ok(Response::Digest(None)) if Instant::now() < deadline => {
-                    sleep_until(deadline.min(Instant::now() + DIGEST_PAUSE)).await;
-                    continue;
-                }
-                Ok(Response::Digest(None)) => format!("node {} had no hash in time", node_of(id)),
-                Ok(other) => format!("an unexpected answer: {other:?}"),
-                Err(e) => e.to_string(),
-            };
-            return NodeDigest { id: node_of(id), hash: None, tables: None, rows: None, error: Some(why) };
-        }
     }
 }
 
@@ -223,7 +179,7 @@ fn problems(
 }
 
 fn up(nodes: &[NodeStatus]) -> BTreeSet<u64> {
-    nodes.iter().filter(|node| node.up).map(|node| node.id).collect()
+    nodes.iter().filter(|node| node.up && !node.quarantined).map(|node| node.id).collect()
 }
 
 /// How many more voters can fail before the others have no majority in each set.

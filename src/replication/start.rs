@@ -12,10 +12,12 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::alarms::Alarms;
-use super::applier::{Applier, Digests, read_marks};
+use super::applier::{Applier, read_marks};
 use super::barrier::Barrier;
 use super::batcher::Batcher;
 use super::clock_skew::Clocks;
+use super::consistency::differences::Differences;
+use super::consistency::hashes::ReplicaHashes;
 use super::directory::{Directory, DirectoryError};
 use super::disk_space::DiskSpace;
 use super::group::Group;
@@ -27,7 +29,7 @@ use super::peer::network::{Factory, Network};
 use super::types::{Entry, Raft};
 use crate::config::Config;
 use crate::disk::Disk;
-use crate::model::{NEWEST_EDITION, Proposal, Write};
+use crate::model::{NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
 use crate::mutants::{Mutant, on};
 use crate::store::{RaftMetadata, Store, StoreError};
 use crate::world::{World, spawn_blocking};
@@ -109,11 +111,11 @@ impl Group {
         joined.iter().for_each(|(_, cluster)| dialer.book.set_cluster(cluster));
         let dialer = Arc::new(dialer);
         let network = Arc::new(Network::new(dialer.clone(), lease * 2));
-        let digests = Digests::default();
+        let (hashes, differences) = (ReplicaHashes::default(), Differences::load(&directory, disk)?);
         let at = read_marks(&store.marks())?.0.map_or(0, |applied| applied.index);
         let (applied_sender, applied) = watch::channel(at);
         let spare = applied_sender.clone();
-        let mut applier = Applier::new(id, store.clone(), applied_sender, digests.clone());
+        let mut applier = Applier::new(id, store.clone(), applied_sender, hashes.clone());
         applier.plays = world.edition;
         let factory = Factory(network.clone());
         let raft = Raft::new(disk, Arc::new(raft_config(&config)?), factory, log.clone(), applier)
@@ -141,7 +143,8 @@ impl Group {
             applied,
             health: watch::Sender::new(Health::default()),
             gone: watch::Sender::new(None),
-            digests,
+            hashes,
+            differences,
             damage: watch::Sender::new(None),
             obstacles: watch::Sender::default(),
             met: Mutex::default(),
@@ -156,7 +159,11 @@ impl Group {
             responder: OnceLock::new(),
         });
         core.learn_members();
-        tokio::spawn(super::leadership::manager::run(core.clone()));
+        if core.is_quarantined() {
+            core.clone().enter_quarantine().await;
+        } else {
+            tokio::spawn(super::leadership::manager::run(core.clone()));
+        }
         tokio::spawn(super::maintenance::run(core.clone()));
         tokio::spawn(super::members::follow::run(core.clone()));
         tokio::spawn(super::members::steps::run(core.clone()));
@@ -167,6 +174,9 @@ impl Group {
         let barrier = Barrier::start(move || round.clone().read_index());
         let group = Group { core, dialer, local, remote, barrier };
         tokio::spawn(super::leader_tasks::run(group.clone()));
+        if knows.edition >= THIRD_EDITION {
+            tokio::spawn(super::consistency::monitor::run(group.clone()));
+        }
         Ok(group)
     }
 }

@@ -6,6 +6,7 @@
 //! edition that all its nodes know, and the next leader completes an upgrade that the last one began.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -87,7 +88,7 @@ impl GroupState {
 
     /// Switches the cluster to the newest edition that its nodes know, as the leader. Nodes that are down must be named
     /// in `without`.
-    pub(crate) async fn finish_upgrade(&self, without: &[u64]) -> Result<u32, Failure> {
+    pub(crate) async fn finish_upgrade(self: &Arc<GroupState>, without: &[u64]) -> Result<u32, Failure> {
         let members: BTreeSet<u64> = self.metrics().membership_config.nodes().map(|(id, _)| *id).collect();
         if let Some(stranger) = without.iter().find(|node| !members.iter().any(|id| node_of(*id) == **node)) {
             return Err(Failure::new(
@@ -95,8 +96,11 @@ impl GroupState {
                 format!("node {stranger} is not a member; nothing was changed"),
             ));
         }
-        let asked = members.iter().map(|id| self.node_status(*id, ASK_TIME));
-        let nodes: Vec<NodeStatus> = futures::future::join_all(asked).await.into_iter().map(|(node, _)| node).collect();
+        let ask_members = async || -> Vec<NodeStatus> {
+            let asked = members.iter().map(|id| self.node_status(*id, ASK_TIME));
+            futures::future::join_all(asked).await.into_iter().map(|(node, _)| node).collect()
+        };
+        let nodes = ask_members().await;
         let next = nodes.iter().map(NodeStatus::newest_edition).max().unwrap_or_default();
         if next <= self.store.view().edition() {
             return Ok(self.store.view().edition());
@@ -106,6 +110,12 @@ impl GroupState {
         }
         if let Some(why) = obstacle(&nodes, next, without) {
             return Err(why);
+        }
+        if self.directory.edition() == SECOND_EDITION {
+            let up = members.iter().zip(&nodes).filter(|(_, node)| node.up).map(|(disk, _)| *disk);
+            self.require_equal_replicas(up.collect()).await?;
+            // That may have taken long.
+            obstacle(&ask_members().await, next, without).map_or(Ok(()), Err)?;
         }
         // From now on, nodes that do not know it are refused, and their connections are closed.
         self.prepare_for_edition(next).map_err(Failure::internal)?;

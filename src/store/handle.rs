@@ -110,6 +110,15 @@ impl Store {
         proposals: impl Iterator<Item = (&'p Actor, &'p Proposal)> + Clone,
         marks: RaftMetadata,
     ) -> Result<Vec<Answer>, StoreError> {
+        self.apply_checksummed(proposals, marks).map(|(answers, _)| answers)
+    }
+
+    /// As `apply_for`; also returns the running checksum before the first proposal and after each.
+    pub(crate) fn apply_checksummed<'p>(
+        &self,
+        proposals: impl Iterator<Item = (&'p Actor, &'p Proposal)> + Clone,
+        marks: RaftMetadata,
+    ) -> Result<(Vec<Answer>, Vec<Option<u64>>), StoreError> {
         let mut writer = lock(&self.inner.writer);
         let snapshot = self.inner.engine.snapshot();
         let (mut catalog, mut known) = match writer.take() {
@@ -118,9 +127,13 @@ impl Store {
         };
         let rows = |proposal: &Proposal| if let Write::PutRows { rows, .. } = &proposal.write { rows.len() } else { 1 };
         let mut batch = Batch::new(&snapshot, &mut known, proposals.clone().map(|(_, proposal)| rows(proposal)).sum());
-        let answers: Result<Vec<Answer>, StoreError> =
-            proposals.map(|(actor, proposal)| apply(&mut catalog, &mut batch, actor, proposal)).collect();
-        let answers = answers?;
+        let count = proposals.size_hint().0;
+        let (mut answers, mut checksums) = (Vec::with_capacity(count), Vec::with_capacity(count + 1));
+        checksums.push(catalog.checksum);
+        for (actor, proposal) in proposals {
+            answers.push(apply(&mut catalog, &mut batch, actor, proposal)?);
+            checksums.push(catalog.checksum);
+        }
         let (tip, schemas) = catalog.finish(&mut batch, marks)?;
         let changes = batch.into_changes();
         // If this was the last reference, the current snapshot can be changed without a copy.
@@ -128,7 +141,7 @@ impl Store {
         self.inner.engine.commit(changes, catalog.log.records(), tip, (schemas, catalog.access.clone()));
         catalog.log.clear();
         *writer = Some((catalog, known));
-        Ok(answers)
+        Ok((answers, checksums))
     }
 
     /// A view of the current tables; it never changes.

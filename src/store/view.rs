@@ -19,7 +19,7 @@ use super::engine::snapshot::{Merge, Snapshot};
 use super::reader::RowReader;
 use super::tables::apply::apply_write;
 use super::tables::batch::Batch;
-use super::tables::catalog::{Catalog, read_count};
+use super::tables::catalog::{Catalog, read_checksum, read_count};
 use super::tables::change_record::take;
 use super::tables::existing_keys::ExistingKeyCache;
 use super::tables::idempotency;
@@ -81,6 +81,14 @@ impl View {
     pub fn members(&self) -> Result<(u64, String), StoreError> {
         let kept = self.snapshot.look(&keys::members(), |record| decode(self.snapshot.file(), record))?;
         Ok(kept.unwrap_or_default())
+    }
+
+    /// The running checksum of all writes since edition 3 began; `None` before it.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn checksum(&self) -> Result<Option<u64>, StoreError> {
+        read_checksum(&self.snapshot)
     }
 
     /// How far the history of changes reaches back; `None` before the edition that has one.
@@ -325,6 +333,7 @@ impl View {
         let own = [keys::format(), keys::applied(), keys::membership()];
         for pair in ReplicatedPairs::new(&self.snapshot) {
             let (key, value) = pair?;
+            crate::world::throttle();
             if own.contains(&key) {
                 continue;
             }

@@ -12,6 +12,10 @@ fn copy(from: &Path, to: &Path) {
         let to = to.join(entry.file_name());
         if entry.path().is_dir() {
             copy(&entry.path(), &to);
+        } else if to.extension().is_some_and(|extension| extension == "gz") {
+            let mut packed = flate2::read::GzDecoder::new(fs::File::open(entry.path()).expect("a file"));
+            std::io::copy(&mut packed, &mut fs::File::create(to.with_extension("")).expect("a file"))
+                .expect("unpacked");
         } else {
             fs::copy(entry.path(), to).expect("copied");
         }
@@ -86,4 +90,40 @@ async fn a_cluster_of_release_0_1_opens_whole_and_goes_on() {
     eventually("a write goes on", async || (cluster.post(3, "/insert", new.clone()).await.status == 201).then_some(()))
         .await;
     cluster.verify().await;
+}
+
+/// Three killed nodes with history, users, expiry, a changed type and tables made by SQL; and their backup.
+#[tokio::test]
+async fn a_cluster_of_release_0_2_opens_whole_and_upgrades() {
+    let release = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats/0.2");
+    let read = |name: &str| fs::read_to_string(release.join(name)).expect("a file");
+    let has_all_rows = async |cluster: &Cluster| {
+        for id in cluster.ids() {
+            for table in ["people", "students", "jobs", "leases", "pairs"] {
+                let export = cluster.get(id, &format!("/v1/tables/{table}/export")).await.expect(200);
+                assert!(export.text == read(&format!("{table}.jsonl")), "table {table} differs on node {id}");
+            }
+        }
+    };
+    let mut cluster = Cluster::prepare(3, json!({"cluster": "bar"}));
+    copy(&release.join("cluster"), &cluster.path().join("data"));
+    // Without a leader, which would drop the history for its age.
+    cluster.spawn(1);
+    for (words, printed) in serde_json::from_str::<Vec<(Vec<String>, String)>>(&read("answers.json")).expect("JSON") {
+        cluster.ddb(&["--level", "stale"]).args(words).assert().success().stdout(printed);
+    }
+    [2, 3].into_iter().for_each(|id| cluster.spawn(id));
+    cluster.led_by(1).await;
+    cluster.verify().await;
+    has_all_rows(&cluster).await;
+    assert!(cluster.type_in("upgrade finish --yes", 0).contains("uses edition 3"));
+    let again = json!({"table_name": "students", "row_id": "900", "data": {"name": "keyed"}});
+    let answer = cluster.send(2, "POST", "/insert", &[("idempotency-key", "kept-key")], Some(again)).await;
+    assert_eq!(answer.expect("an answer").json, read("keyed.json").parse::<serde_json::Value>().expect("JSON"));
+    cluster.type_in("insert students new name=New", 0);
+    cluster.verify().await;
+
+    let restored = Cluster::start(1).await;
+    restored.ddb(&["restore"]).arg(release.join("backup.ddb")).assert().success();
+    has_all_rows(&restored).await;
 }

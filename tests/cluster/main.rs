@@ -19,6 +19,7 @@ mod completion;
 mod damage;
 mod dashboard;
 mod demo;
+mod divergence;
 mod doctor;
 mod drain;
 mod expiry;

@@ -60,6 +60,8 @@ pub struct Cluster {
     uneven: bool,
     /// File systems mounted in its directory, which are unmounted with it.
     pub mounts: Vec<PathBuf>,
+    /// Whether the test makes replicas differ. Otherwise it fails if a node ever reports that.
+    pub may_differ: bool,
 }
 
 impl Cluster {
@@ -122,6 +124,7 @@ impl Cluster {
             log_level: "debug",
             uneven: true,
             mounts: Vec::new(),
+            may_differ: false,
         }
     }
 
@@ -387,6 +390,10 @@ impl Drop for Cluster {
                 let tail: Vec<&str> = log.lines().rev().filter(|l| !l.contains("Sent to")).take(60).collect();
                 eprintln!("--- the end of node {id}'s log");
                 tail.iter().rev().for_each(|line| eprintln!("{line}"));
+            }
+        } else if !self.may_differ {
+            for id in self.ids() {
+                assert_eq!(self.log(id).lines().find(|line| line.contains("replicas differ")), None, "node {id}");
             }
         }
     }

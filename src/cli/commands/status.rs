@@ -24,7 +24,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "S", num_args = 0..=1, require_equals = true, default_missing_value = "2")]
     #[arg(value_parser = timeout)]
     watch: Option<Duration>,
-    /// Exit with 6 unless the cluster is healthy: it has a quorum, every node is up, and the master leads
+    /// Exit with 6 unless the cluster is healthy: it has a quorum, every node is up, no replicas differ, and the master leads
     #[arg(long, conflicts_with = "watch")]
     check: bool,
 }
@@ -128,8 +128,9 @@ fn title(status: &ClusterStatus) -> String {
         None => "no leader".into(),
     };
     let alarms = status.alarms.iter().filter(|alarm| !TOLD.contains(&alarm.code.as_str()));
-    let alarms = alarms.map(|alarm| format!("{}; {}", alarm.message, alarm.hint));
-    let listed: Vec<String> = problems.iter().cloned().chain(alarms).collect();
+    let problems = problems.iter().filter(|problem| alarms.clone().all(|alarm| alarm.message != **problem));
+    let alarms = alarms.clone().map(|alarm| format!("{}; {}", alarm.message, alarm.hint));
+    let listed: Vec<String> = problems.cloned().chain(alarms).collect();
     let well = if *healthy && listed.is_empty() { ", all is well" } else { "" };
     let (up, spare) = status.up_and_spare();
     let mut title = format!(
@@ -167,6 +168,7 @@ fn row(node: &NodeStatus, led: bool) -> Vec<Value> {
     });
     let size = |count: Option<u64>| count.map_or(Value::Null, |count| text(bytes(count)));
     let state = match (node.up, node.silent_ms) {
+        (true, _) if node.quarantined => "quarantined".into(),
         (true, _) => "up".into(),
         (false, Some(ms)) => format!("down for {} s", ms / 1_000),
         (false, None) => "down".into(),
@@ -218,6 +220,8 @@ mod tests {
             last_log_term: None,
             waiting: Vec::new(),
             elsewhere: Vec::new(),
+            differs_from: Vec::new(),
+            quarantined: false,
         };
         let down = NodeStatus::silent(2, up.address.clone(), Configured::Slave, Some(3_400));
         ClusterStatus {

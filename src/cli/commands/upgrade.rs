@@ -1,5 +1,7 @@
 //! `ddb upgrade`: shows the state of an upgrade, and finishes it.
 
+use std::time::Duration;
+
 use crate::cli::context::Context;
 use crate::cli::error::CliError;
 use crate::cli::print::{Layout, View, number, plural, text};
@@ -16,10 +18,15 @@ Examples:
 
 const FINISH_EXAMPLES: &str = "\
 Afterwards no node can go back to a release that does not know the new edition.
+From edition 2, the nodes first compare their data, which must be equal. The
+default --timeout is 60s.
 
 Examples:
   ddb upgrade finish --yes
   ddb upgrade finish --without 3 --yes";
+
+/// The default timeout of `finish`, for which the nodes may hash all their data.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Show what is left to do for an upgrade, or finish it
 #[derive(Debug, clap::Args)]
@@ -51,7 +58,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let (known, version) = (client.upgrade().await?, client.version().await?);
     context.note(&last_backup(&known, version.time_ms));
     context.confirm("finish the upgrade, after which no node can go back to its old release", yes)?;
-    let upgrade = client.finish_upgrade(&without).await?;
+    let upgrade = context.client_for(FINISH_TIMEOUT)?.finish_upgrade(&without).await?;
     let sentence = format!("the cluster uses edition {}", upgrade.edition);
     context.done(
         &View::single(&["edition"], vec![number(u64::from(upgrade.edition))])

@@ -108,7 +108,7 @@ impl LeadershipManager {
     async fn step(&mut self) -> Option<Duration> {
         let metrics = self.core.metrics();
         if let Err(e) = &metrics.running_state {
-            if !self.core.stopping.load(Ordering::Relaxed) {
+            if !self.core.stopping.load(Ordering::Relaxed) && !self.core.is_quarantined() {
                 tracing::error!("this node has stopped taking part: {e}");
             }
             return None;
@@ -169,7 +169,7 @@ impl LeadershipManager {
         } else {
             metrics.current_leader.is_some() && silence < core.lease() * 2
         };
-        let health = Health { leader: metrics.current_leader, fresh };
+        let health = Health { leader: metrics.current_leader, fresh: fresh && !core.is_quarantined() };
         core.health.send_if_modified(|old| std::mem::replace(old, health) != health);
         metrics::gauge!("ddb_term").set(metrics.current_term as f64);
         let behind = metrics.last_log_index.unwrap_or(0).saturating_sub(*core.applied.borrow());

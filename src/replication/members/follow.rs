@@ -33,7 +33,7 @@ pub(crate) async fn run(core: Arc<GroupState>) {
     let mut measured: BTreeSet<u64> = BTreeSet::new();
     let (mut kept, mut outdated) = (core.stored_members.subscribe(), Vec::new());
     kept.mark_changed();
-    while core.metrics().running_state.is_ok() {
+    while core.is_running() {
         ticks.tick().await;
         core.learn_members();
         if kept.has_changed().unwrap_or(false) {

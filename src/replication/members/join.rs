@@ -139,7 +139,7 @@ impl GroupState {
             // Whether the note was written is only known after a restart.
             return Err(self.cannot_join(format!("cannot note that it joins a cluster: {e}")));
         }
-        let mut applier = Applier::new(self.id, self.store.clone(), applied, self.digests.clone());
+        let mut applier = Applier::new(self.id, self.store.clone(), applied, self.hashes.clone());
         applier.plays = self.world.edition;
         let config = raft_config(&self.config).map_err(|e| self.cannot_join(e.to_string()))?;
         let factory = Factory(self.network.clone());

@@ -107,7 +107,7 @@ pub(crate) async fn measure(core: Arc<GroupState>, peer: u64) {
     let (mut due, mut open, mut far) = (tokio::time::interval(PING_INTERVAL), false, false);
     due.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let node = node_of(peer);
-    while core.metrics().running_state.is_ok() {
+    while core.is_running() {
         due.tick().await;
         if core.network.book().nodes().get(&node) != Some(&peer) {
             core.network.round_trips.forget(peer);

@@ -161,6 +161,7 @@ async fn receive_snapshot(
 ) -> Result<Response, String> {
     let said = |e: StoreError| e.to_string();
     match request {
+        _ if core.is_quarantined() => Err(core.quarantine_reason()),
         Request::SnapshotBegin(vote) => {
             let receiver = core.store.receive().map_err(said)?;
             *incoming = Some(Incoming { vote, receiver });

@@ -63,6 +63,8 @@ pub(crate) enum Request {
     Join(Invitation),
     /// Change the members, or who leads: the JSON of an `Order`; asked of the leader. Since protocol 4.
     Order(String),
+    /// Ask for the running checksum at this log index, or at the last applied one if that is lower. Since protocol 5.
+    Checksum(u64),
 }
 
 /// An answer.
@@ -102,6 +104,8 @@ pub(crate) enum Response {
     Joined(Result<(), Failure>),
     /// To `Order`: the result as JSON.
     Ordered(Result<String, Failure>),
+    /// To `Checksum`: the log index and its checksum; `None` if that is not kept.
+    Checksum(Option<(u64, u64)>),
 }
 
 /// What a linearizable read must have applied.
@@ -129,6 +133,7 @@ impl Request {
     /// The first protocol that has this request: the sender must make sure that the peer knows it.
     pub(crate) fn protocol(&self) -> u32 {
         match self {
+            Request::Checksum(_) => 5,
             Request::Describe | Request::Upgrade { .. } | Request::Ask(_) | Request::Join(_) | Request::Order(_) => 4,
             Request::Append(append) if append.entries.iter().any(is_timed) => 4,
             _ => 3,

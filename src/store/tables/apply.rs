@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use crate::model::{
     Actor, Answer, Applied, Cell, ColumnSpec, Condition, Counts, Effect, Failure, Filter, OnConflict, Part,
-    Precondition, Principal, Proposal, PutMode, PutRow, Reason, Refusal, Retype, RowKey, SECOND_EDITION, Table, Value,
-    Write, is_hidden,
+    Precondition, Principal, Proposal, PutMode, PutRow, Reason, Refusal, Retype, RowKey, SECOND_EDITION, THIRD_EDITION,
+    Table, Value, Write, is_hidden,
 };
 
 use super::batch::Batch;
@@ -19,6 +19,7 @@ use super::history;
 use super::idempotency;
 use super::keys;
 use super::limits;
+use super::recorder::add_to_checksum;
 use super::records::{decode, encode, encode_table};
 use super::restore;
 use super::users;
@@ -113,7 +114,10 @@ pub(crate) fn apply_write(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &
     let outcome = execute(catalog, batch, write)?;
     if outcome.is_err() {
         catalog.log.refuse();
-    } else if !catalog.log.end() {
+        return Ok(outcome);
+    }
+    add_to_checksum(&mut catalog.checksum, &catalog.counters.revision.to_le_bytes());
+    if !catalog.log.end(&mut catalog.checksum) {
         history::begin_anew(catalog, batch, revision)?;
     }
     Ok(outcome)
@@ -152,6 +156,9 @@ fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: u32) -> Resul
         batch.put(keys::edition(), encode(batch.file(), &to)?);
         if to >= SECOND_EDITION && catalog.history.is_none() {
             history::begin_anew(catalog, batch, catalog.counters.revision)?;
+        }
+        if to >= THIRD_EDITION {
+            catalog.checksum.get_or_insert(0);
         }
     }
     Ok(Ok(Applied { revision: catalog.counters.revision, effect: Effect::Built }))

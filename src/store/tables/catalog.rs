@@ -33,6 +33,8 @@ pub(crate) struct Catalog {
     pub(crate) counters: Counters,
     /// The extent of the change log; `None` before the edition that has one.
     pub(crate) history: Option<History>,
+    /// The running checksum of each write's revision and change record; `None` before the edition that has one.
+    pub(crate) checksum: Option<u64>,
     /// The change log of this batch.
     pub(crate) log: Recorder,
     pub(crate) tables: BTreeMap<String, Entry>,
@@ -66,6 +68,7 @@ impl Catalog {
         let counters = counters.unwrap_or_default();
         let edition = snapshot.tip.edition;
         let forgotten = snapshot.look(&keys::forgotten(), |own| decode(file, own))?.unwrap_or_default();
+        let checksum = read_checksum(snapshot)?;
         let mut tables = BTreeMap::new();
         for (name, table) in snapshot.schemas.iter() {
             let rows = read_count(snapshot, table.id)?;
@@ -74,7 +77,20 @@ impl Catalog {
         let (history, log) = (snapshot.tip.history, Recorder::default());
         let (schemas_changed, touched, undo) = (false, Vec::new(), None);
         let (access, asks) = (snapshot.access.clone(), None);
-        Ok(Catalog { edition, counters, history, log, tables, forgotten, access, asks, schemas_changed, touched, undo })
+        Ok(Catalog {
+            edition,
+            counters,
+            history,
+            checksum,
+            log,
+            tables,
+            forgotten,
+            access,
+            asks,
+            schemas_changed,
+            touched,
+            undo,
+        })
     }
 
     /// Starts recording changes, until `keep` or `roll_back`.
@@ -198,6 +214,9 @@ impl Catalog {
             }
         }
         batch.put(keys::counters(), encode(batch.file(), &self.counters)?);
+        if let Some(checksum) = self.checksum {
+            batch.put(keys::checksum(), encode(batch.file(), &checksum)?);
+        }
         let mut all = batch.snapshot.tip.marks.clone();
         if let Some(applied) = marks.applied {
             batch.put(keys::applied(), applied.clone());
@@ -221,4 +240,9 @@ impl Catalog {
 pub(crate) fn read_count(snapshot: &Snapshot, table: u32) -> Result<u64, StoreError> {
     let count = snapshot.look(&keys::count(table), |count| decode(snapshot.file(), count))?;
     Ok(count.unwrap_or(0))
+}
+
+/// The running checksum of all writes, if the edition has one.
+pub(crate) fn read_checksum(snapshot: &Snapshot) -> Result<Option<u64>, StoreError> {
+    snapshot.look(&keys::checksum(), |checksum| decode(snapshot.file(), checksum))
 }

@@ -76,6 +76,11 @@ pub(crate) fn history() -> Vec<u8> {
     vec![META, b'h']
 }
 
+/// The running checksum of all writes; absent before edition 3.
+pub(crate) fn checksum() -> Vec<u8> {
+    vec![META, b's']
+}
+
 pub(crate) fn table(name: &str) -> Vec<u8> {
     joined(TABLE, name.as_bytes(), &[])
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
 use super::change_record::{Head, Logged, LoggedRow, TableChange, finish, put_head, put_row, put_table, take};
 
 /// The size limit of a record, which has to fit into a frame of a snapshot. After a larger write the history starts
@@ -116,14 +118,15 @@ impl Recorder {
         }
     }
 
-    /// Completes the current record; returns false if it is too long and was dropped.
+    /// Completes the current record and adds it to `checksum`; returns false if it is too long and was dropped.
     #[must_use]
-    pub(crate) fn end(&mut self) -> bool {
+    pub(crate) fn end(&mut self, checksum: &mut Option<u64>) -> bool {
         let Some(Now { revision, start: Some(start), changes, .. }) = self.now.take() else { return true };
         finish(&mut self.records, start);
         if changes > 1 {
             self.merge(start);
         }
+        add_to_checksum(checksum, &self.records[start..]);
         if self.records.len() - start > MAX_RECORD {
             self.records.truncate(start);
             return false;
@@ -149,6 +152,11 @@ impl Recorder {
         self.records.clear();
         self.first = None;
     }
+}
+
+/// Adds bytes to the running checksum, if there is one. The function is part of edition 3, and must not change.
+pub(crate) fn add_to_checksum(checksum: &mut Option<u64>, bytes: &[u8]) {
+    *checksum = checksum.map(|seed| xxh3_64_with_seed(bytes, seed));
 }
 
 /// Identifies the row of a change.
@@ -243,7 +251,7 @@ mod tests {
         change(&mut recorder, b"a", b"", b"1");
         change(&mut recorder, b"b", b"2", b"3");
         change(&mut recorder, b"b", b"3", b"");
-        assert!(recorder.end());
+        assert!(recorder.end(&mut None));
         let told = [(b"b".to_vec(), Some(b"1".to_vec()), None), (b"a".to_vec(), None, Some(b"1".to_vec()))];
         assert_eq!(rows(&recorder), told);
     }
@@ -260,7 +268,7 @@ mod tests {
         change(&mut recorder, b"a", b"1", b"2");
         recorder.go_back(mark);
         change(&mut recorder, b"b", b"1", b"2");
-        assert!(recorder.end());
+        assert!(recorder.end(&mut None));
         assert_eq!(rows(&recorder).len(), 1);
         assert_eq!(recorder.records().unwrap().0, 5);
     }

@@ -1,0 +1,138 @@
+//! Comparisons of the digests that somebody waits for: `ddb verify`, and the check before edition 3 begins.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::alarm::REPLICAS_DIFFER;
+use super::differences::{Comparison, HashKind};
+use super::hashes::{DigestJob, Priority};
+use crate::model::{Code, Failure, NodeDigest, VerifyReport, WriteOutcome};
+use crate::replication::group::Group;
+use crate::replication::group_state::GroupState;
+use crate::replication::members::disk_ids::node_of;
+use crate::replication::peer::wire::{Request, Response};
+use crate::replication::types::Item;
+
+/// The pause between two requests for a digest that is being computed.
+const DIGEST_PAUSE: Duration = Duration::from_millis(20);
+/// With less time than this, the replicas are not hashed again.
+const LAST_DIGEST: Duration = Duration::from_secs(1);
+/// The longest time for the leader's own digest before an upgrade.
+const UPGRADE_DIGEST_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// After the leader's digest, the others get this time, and several times as long as the leader took.
+const UPGRADE_GRACE: Duration = Duration::from_secs(2);
+const SLOWEST_PEER_FACTOR: u32 = 5;
+
+impl Group {
+    /// Hashes every replica at one revision.
+    ///
+    /// # Errors
+    /// `no_leader` or `timeout` if there was no common revision.
+    pub async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
+        loop {
+            // A node that receives a snapshot in the meantime skips the log position at which it should have been
+            // hashed. So this attempt gets half of the time, and then there is another one.
+            let now = Instant::now();
+            let until = now + deadline.saturating_duration_since(now) / 2;
+            let report = self.verify_once(until).await?;
+            if report.complete || Instant::now() < until || deadline - now < LAST_DIGEST {
+                return Ok(report);
+            }
+        }
+    }
+
+    async fn verify_once(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
+        let (token, revision) = loop {
+            // A new token for each attempt, or nodes might answer with the digests of different positions.
+            let token = Priority::Foreground.token();
+            match self.propose_item(Item::Digest(token), false, deadline).await {
+                Err(Failure { code: Code::NoLeader, fate: WriteOutcome::Unknown, .. }) if Instant::now() < deadline => {
+                    self.leadership_moved(Instant::now() + DIGEST_PAUSE).await;
+                }
+                answer => break (token, answer?.revision),
+            }
+        };
+        let disks = self.core.network.book().nodes().into_values().collect();
+        let nodes = self.core.collect_digests(disks, token, deadline).await;
+        let hashes: Vec<&String> = nodes.iter().filter_map(|node| node.hash.as_ref()).collect();
+        let equal = hashes.windows(2).all(|pair| pair[0] == pair[1]);
+        Ok(VerifyReport { revision, equal, complete: hashes.len() == nodes.len(), nodes })
+    }
+}
+
+impl GroupState {
+    /// Refuses an upgrade, as the leader, unless these disks have equal digests and no other difference is known.
+    /// Afterwards a difference would quarantine the minority, which may be the side that has all writes.
+    pub(crate) async fn require_equal_replicas(self: &Arc<GroupState>, disks: Vec<u64>) -> Result<(), Failure> {
+        let incomplete = |why: &str| {
+            Failure::new(Code::NoLeader, format!("the replicas could not be compared: {why}; nothing was changed"))
+                .hint("try again once ddb verify passes")
+        };
+        let (token, began) = (Priority::Foreground.token(), Instant::now());
+        let item = Item::Digest(token).encode().map_err(|error| Failure::internal(error.to_string()))?;
+        if !matches!(timeout(UPGRADE_GRACE, self.append(item.into())).await, Ok(Ok(_))) {
+            return Err(incomplete("no majority answered"));
+        }
+        self.await_digest(self.disk(), token, began + UPGRADE_DIGEST_TIMEOUT).await;
+        let deadline = Instant::now() + UPGRADE_GRACE + began.elapsed() * SLOWEST_PEER_FACTOR;
+        let digests = self.collect_digests(disks, token, deadline).await;
+        if !self.differs_from().is_empty()
+            && let Some(alarm) = self.alarms().into_iter().find(|alarm| alarm.code == REPLICAS_DIFFER)
+        {
+            let message = format!("{}; nothing was changed", alarm.message);
+            return Err(Failure::new(Code::NeedsUpgrade, message).hint(alarm.hint));
+        }
+        digests.into_iter().find_map(|digest| digest.error).map_or(Ok(()), |why| Err(incomplete(&why)))
+    }
+
+    /// The digests of these disks; differences from this node's raise the alarm.
+    async fn collect_digests(
+        self: &Arc<GroupState>,
+        disks: Vec<u64>,
+        token: u64,
+        deadline: Instant,
+    ) -> Vec<NodeDigest> {
+        let digests = join_all(disks.iter().map(|disk| self.await_digest(*disk, token, deadline))).await;
+        if let Some(DigestJob { index, edition, result: Some(NodeDigest { hash: Some(own), .. }), .. }) =
+            self.hashes.digest(token)
+        {
+            let peers = disks.into_iter().zip(&digests).filter(|(disk, _)| *disk != self.disk());
+            let peers = peers.filter_map(|(disk, digest)| Some((disk, digest.hash.clone()?))).collect();
+            self.record_comparison(&Comparison { kind: HashKind::Digest, index, edition, own, peers });
+        }
+        digests
+    }
+
+    /// This node's digest with this token; `None` as long as it may still come.
+    pub(crate) fn own_digest(&self, token: u64) -> Option<NodeDigest> {
+        match self.hashes.digest(token) {
+            Some(job) => job.result,
+            None => self.is_quarantined().then(|| NodeDigest::failed(self.id, self.quarantine_reason())),
+        }
+    }
+
+    /// Asks a node for its digest until it is ready, the node is down, or the time is over.
+    async fn await_digest(&self, disk: u64, token: u64, deadline: Instant) -> NodeDigest {
+        loop {
+            let answer = if disk == self.disk() {
+                Ok(Response::Digest(self.own_digest(token)))
+            } else {
+                self.network.service(disk).call(&Request::Digest(token), deadline).await
+            };
+            let why = match answer {
+                Ok(Response::Digest(Some(digest))) => return digest,
+                Ok(Response::Digest(None)) if Instant::now() < deadline => {
+                    sleep_until(deadline.min(Instant::now() + DIGEST_PAUSE)).await;
+                    continue;
+                }
+                Ok(Response::Digest(None)) => format!("node {} had no hash in time", node_of(disk)),
+                Ok(other) => format!("an unexpected answer: {other:?}"),
+                Err(e) => e.to_string(),
+            };
+            return NodeDigest::failed(node_of(disk), why);
+        }
+    }
+}
