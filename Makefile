@@ -6,9 +6,19 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: verify fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-flights bench-sql
+.PHONY: verify verify-long workload upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-flights bench-sql
 
 verify: fmt lint test doc
+
+# What does not fit into CI (.ci/run): many seeds, every mutant, and fuzzing by coverage.
+verify-long:
+	$(MAKE) workload SEEDS=200
+	$(MAKE) sim SEEDS=500
+	$(MAKE) mutants
+	$(MAKE) mutants MUTANTS=upgrades
+	$(MAKE) chaos SEED=2 SECS=120
+	$(MAKE) chaos SEED=4 SECS=120
+	$(MAKE) fuzz-coverage
 
 fmt:
 	$(CARGO) fmt --all -- --check
@@ -29,15 +39,20 @@ sim:
 	SEED=$(or $(SEED),1) $(if $(SEEDS),SEEDS=$(SEEDS)) $(if $(SECS),SECS=$(SECS)) $(if $(FAULTS),FAULTS=$(FAULTS)) \
 		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact seeds --nocapture
 
+# The mixed workload with its eight laws on a simulated cluster: SEED=7 repeats one run, SEEDS=200 runs many.
+workload:
+	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) \
+		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact mixed::seeds --nocapture
+
 # The features that are not in releases. All targets that need one use all of them, so that they are compiled once.
 TRIAL = failpoints,mutants,next-edition
 
-# Deliberately broken guarantees, each of which the simulation must detect. MUTANT=name runs one, MUTANTS=upgrades those
-# of clusters with several releases, which take some minutes more. After SECS=600 seconds no further one starts.
+# Deliberately broken guarantees, each of which the simulation must detect. MUTANT=a,b runs some, MUTANTS=upgrades those
+# of clusters with several releases, which take some minutes more.
 # ASSERTIONS=off disables the assertions of the Raft library, so that histories, replicas and restarts must reveal the
 # fault.
 mutants:
-	$(if $(MUTANT),MUTANT=$(MUTANT)) $(if $(SECS),SECS=$(SECS)) $(CARGO) test --locked --profile $(SIM_PROFILE) --features $(TRIAL) --test sim \
+	$(if $(MUTANT),MUTANT=$(MUTANT)) $(CARGO) test --locked --profile $(SIM_PROFILE) --features $(TRIAL) --test sim \
 		$(if $(filter off,$(ASSERTIONS)),$(foreach library,openraft validit,--config profile.$(SIM_PROFILE).package.$(library).debug-assertions=false)) -- \
 		--ignored --exact --nocapture mutants::every_broken_promise_is_found_out
 
@@ -69,21 +84,25 @@ check:
 	@test -n "$(HISTORY)" || { echo "name the file: make check HISTORY=file" >&2; exit 2; }
 	DDB_HISTORY="$(abspath $(HISTORY))" $(CARGO) test --locked --test history -- --ignored --nocapture history_of_a_file
 
-# Upgrades clusters of release 0.1 to this program node by node, and downgrades them again. BEFORE is the commit of that
-# release. Its program is built once from the repository's history, and shares compiled dependencies with this one. The
-# same is then done with this program and one that knows one more edition.
-BEFORE ?= 331d424
+# Upgrades clusters of releases 0.1 and 0.2 to this program node by node, and downgrades them again. The program of each
+# release is built once from its commit, and shares compiled dependencies with this one. The same is then done with this
+# program and one that knows one more edition.
 TARGET = $(abspath $(or $(CARGO_TARGET_DIR),target))
 OLDER = $(TARGET)/before/$(BEFORE)
 NEXT = $(TARGET)/next
 
-upgrade:
+upgrade: next
+	$(MAKE) --no-print-directory upgrade-from BEFORE=331d424 SKIP="--skip lost_writes::"
+	$(MAKE) --no-print-directory upgrade-from BEFORE=47c2dad
+	DDB_AFTER="$(NEXT)/debug/ddb" $(CARGO) test --locked --test upgrade -- --ignored --nocapture next::
+
+# The upgrades from one release, whose commit is BEFORE.
+upgrade-from:
 	@if git cat-file -e "$(BEFORE)^{commit}" 2>/dev/null; then \
-		$(MAKE) --no-print-directory "$(OLDER)/debug/ddb" next && \
-		DDB_BEFORE="$(OLDER)/debug/ddb" DDB_AFTER="$(NEXT)/debug/ddb" \
-			$(CARGO) test --locked --test upgrade -- --ignored --nocapture; \
+		$(MAKE) --no-print-directory "$(OLDER)/debug/ddb" && DDB_BEFORE="$(OLDER)/debug/ddb" \
+			$(CARGO) test --locked --test upgrade -- --ignored --nocapture --skip next:: $(SKIP); \
 	else \
-		echo "not run: upgrades (this clone lacks commit $(BEFORE), release 0.1: git fetch --unshallow)"; \
+		echo "not run: upgrades from $(BEFORE) (this clone lacks that commit: git fetch --unshallow)"; \
 	fi
 
 # The same flags and features as for the tests, so that compiled dependencies are shared.
@@ -135,7 +154,8 @@ dashboard:
 	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)
 	DDB_BINARY="$(abspath $(or $(DDB_BINARY),$(BINARY)))" tests/dashboard/run $(TESTS)
 
-# Imports and exports all flights from New York in 2013 with three nodes, and compares queries with SQLite; needs pip.
+# Imports all flights from New York in 2013 into three nodes, queries them, and changes them while nodes fail; compares
+# the results with SQLite. Needs pip.
 FLIGHTS ?= $(abspath $(or $(CARGO_TARGET_DIR),target))/flights
 flights:
 	$(CARGO) build --release --locked

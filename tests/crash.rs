@@ -5,6 +5,7 @@
 //! simulated disk.
 
 mod harness;
+mod workload;
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
@@ -12,6 +13,7 @@ use std::time::Instant;
 
 use harness::{Cluster, PATIENCE, eventually};
 use serde_json::json;
+use workload::{Background, Release};
 
 /// The number of entries between snapshots, with a checkpoint and a purge.
 const ENTRIES: u64 = 20;
@@ -174,6 +176,33 @@ async fn a_follower_ends_around_each_step_of_a_write_and_a_checkpoint() {
         [("log-sync", 9), ("log-synced", 9), ("applied", 9), ("checkpoint-commit", 1), ("store-sync", 2)]
     {
         under_writes(3, 3, point, passes, "abort", 10).await;
+    }
+}
+
+#[tokio::test]
+async fn the_mixed_workload_keeps_its_laws_while_nodes_end_at_durable_steps() {
+    for size in [1, 3] {
+        let mut cluster = cluster(size).await;
+        let mixed = Background::start(size, Release::Current, cluster.urls());
+        let points = [
+            ("log-write", 25),
+            ("log-synced", 25),
+            ("apply", 25),
+            ("applied", 25),
+            ("checkpoint-commit", 1),
+            ("checkpointed", 1),
+        ];
+        for ((point, passes), armed) in points.into_iter().zip(cluster.ids().into_iter().cycle()) {
+            cluster.kill(armed);
+            cluster.launch(armed, "FAILPOINTS", &format!("{point}={passes}*off->return(abort)"));
+            let ended = async || if mixed.has_failed() { Some(None) } else { cluster.ended(armed).map(Some) };
+            let Some(status) = eventually(point, ended).await else { break };
+            check_status(status, "abort", point);
+            cluster.spawn(armed);
+            mixed.await_steps(10).await;
+        }
+        mixed.finish().unwrap_or_else(|error| panic!("{size} nodes: {error}"));
+        cluster.verify().await;
     }
 }
 

@@ -39,6 +39,8 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
         3 => &[
             "nodes compare a checksum of their writes every second",
             "a node whose data differs from that of a majority is quarantined",
+            "one command can change both the type of a column and the expiry of rows",
+            "--at shows the right columns before a transaction that altered a table several times",
         ],
         _ => &[],
     }

@@ -40,6 +40,7 @@ mod row_id_plan;
 mod schema;
 mod script;
 mod sql;
+mod thresholds;
 mod time;
 mod transaction;
 mod upgrade;
@@ -89,6 +90,7 @@ pub use script::{
     Choice, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, Script, ScriptAnswer, Seen, SeenPart, SqlAction, SqlResult,
 };
 pub use sql::{SqlColumn, SqlParams, SqlQuery};
+pub use thresholds::Thresholds;
 pub use time::{instant, is_date, relative_time, span_ms, utc, utc_ms};
 pub use transaction::{
     Change, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, OperationEffect, OperationResult, ReadRow,

@@ -44,6 +44,8 @@ enum Waits {
     For(Box<Awaited>),
     /// A row did not fit.
     Refused(Refusal),
+    /// As `For`, with the id of the next schema's expiry column. Since edition 3.
+    ForWithTtl(Box<Awaited>, Option<u32>),
 }
 
 /// A schema that takes effect once all rows fit it.
@@ -188,7 +190,7 @@ impl Table {
     /// The schema that is waiting for rows to be checked.
     pub fn awaited(&self) -> Option<&Awaited> {
         match &self.retype.waits {
-            Waits::For(awaited) => Some(awaited),
+            Waits::For(awaited) | Waits::ForWithTtl(awaited, _) => Some(awaited),
             Waits::No | Waits::Refused(_) => None,
         }
     }
@@ -197,7 +199,7 @@ impl Table {
     pub fn retype_refusal(&self) -> Option<&Refusal> {
         match &self.retype.waits {
             Waits::Refused(why) => Some(why),
-            Waits::No | Waits::For(_) => None,
+            Waits::No | Waits::For(_) | Waits::ForWithTtl(..) => None,
         }
     }
 
@@ -227,6 +229,16 @@ impl Table {
         Table { next_column, next_index, retype, ..self.clone() }
     }
 
+    /// As `awaiting`; the expiry of `next` takes effect with it, where `awaiting` keeps the current one.
+    #[must_use]
+    pub fn awaiting_with_ttl(&self, next: Table) -> Table {
+        let (ttl, mut table) = (next.ttl, self.awaiting(next));
+        if let Waits::For(awaited) = std::mem::take(&mut table.retype.waits) {
+            table.retype.waits = Waits::ForWithTtl(awaited, ttl);
+        }
+        table
+    }
+
     /// The schema that was waiting, in effect from `revision` on.
     pub fn arrived(&self, revision: u64) -> Option<Table> {
         let Awaited { mut table, conversions } = self.awaited()?.clone();
@@ -238,7 +250,8 @@ impl Table {
             let own = self.indexes.iter().find(|own| own.id == index.id);
             index.state = own.map_or(IndexState::Ready, |own| own.state.clone());
         }
-        let ttl = self.ttl.filter(|id| table.place_of(*id).is_some());
+        let ttl = if let Waits::ForWithTtl(_, ttl) = self.retype.waits { ttl } else { self.ttl };
+        let ttl = ttl.filter(|id| table.place_of(*id).is_some());
         Some(Table { revision, retype: Retype { conversions, waits: Waits::No, ..self.retype }, ttl, ..table })
     }
 

@@ -51,6 +51,8 @@ pub(crate) struct Applier {
     hashes: ReplicaHashes,
     /// The newest edition that it knows, if the node simulates an earlier release.
     pub(crate) plays: Option<u32>,
+    /// All answers so far, if a `Replay` collects them.
+    pub(crate) answers: Option<Vec<Answer>>,
 }
 
 /// A batch for the store under construction.
@@ -102,7 +104,7 @@ impl Pending {
 impl Applier {
     /// An applier for `store`, which reports its progress through `applied`.
     pub(crate) fn new(node: u64, store: Store, applied: watch::Sender<u64>, hashes: ReplicaHashes) -> Applier {
-        Applier { node, store, applied, hashes, plays: None }
+        Applier { node, store, applied, hashes, plays: None, answers: None }
     }
 
     /// Decodes an entry into a batch of its own.
@@ -173,6 +175,9 @@ impl Applier {
         fail_point("applied")?;
         metrics::counter!("ddb_proposals_applied_total").increment(answers.len() as u64);
         self.applied.send_replace(last.index);
+        if let Some(all) = &mut self.answers {
+            all.extend_from_slice(&answers);
+        }
         let mut answers = answers.into_iter();
         let mut applied_writes = 0;
         for PendingEntry { index, writes, digests, responder } in pending.entries {

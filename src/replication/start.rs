@@ -35,7 +35,7 @@ use crate::store::{RaftMetadata, Store, StoreError};
 use crate::world::{World, spawn_blocking};
 
 /// The directory of the log.
-const LOG: &str = "log";
+pub(super) const LOG: &str = "log";
 /// The file of the store.
 const STORE: &str = "store.redb";
 /// The number of log entries kept after a snapshot, for followers that are slightly behind.

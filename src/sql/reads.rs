@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::rows_to_read::{RowsToRead, apart};
-use crate::model::{KeyRange, MAX_SEEN_ROWS, Row, RowIdPlan, RowKey, Seen, SeenPart, Table};
+use crate::model::{KeyRange, MAX_SEEN_ROWS, Row, RowIdPlan, RowKey, Seen, SeenPart, Table, Thresholds};
 use crate::store::{StoreError, View};
 
 /// The reads of a script so far, by table name.
@@ -24,6 +24,10 @@ struct OfTable {
     parts: BTreeMap<Option<u32>, Vec<KeyRange>>,
     /// Whether it read more than `MAX_SEEN_ROWS`. Then only the rows that it changes are checked.
     is_much: bool,
+}
+
+fn max_seen_rows() -> usize {
+    MAX_SEEN_ROWS.min(Thresholds::current().seen_rows)
 }
 
 impl Reads {
@@ -84,9 +88,9 @@ impl Reads {
         self.of(table, |own| {
             let parts = own.parts.entry(index.map(|index| index.id)).or_default();
             parts.extend(ranges);
-            if parts.len() > MAX_SEEN_ROWS {
+            if parts.len() > max_seen_rows() {
                 *parts = apart(std::mem::take(parts));
-                own.is_much |= parts.len() > MAX_SEEN_ROWS;
+                own.is_much |= parts.len() > max_seen_rows();
             }
         });
     }
@@ -112,7 +116,7 @@ impl OfTable {
             return;
         }
         self.keys.extend(keys);
-        if self.keys.len() > MAX_SEEN_ROWS {
+        if self.keys.len() > max_seen_rows() {
             self.is_much = true;
             self.keys.clear();
         }
@@ -126,15 +130,15 @@ impl OfTable {
             let known = index.is_none_or(|id| table.indexes.iter().any(|index| index.id == id));
             let (index, ranges) = if known { (index, ranges) } else { (None, vec![KeyRange::default()]) };
             for range in apart(ranges) {
-                if self.is_much || rows > MAX_SEEN_ROWS {
+                if self.is_much || rows > max_seen_rows() {
                     break;
                 }
-                let count = view.count_part(table, index, &range, MAX_SEEN_ROWS + 1)?;
+                let count = view.count_part(table, index, &range, max_seen_rows() + 1)?;
                 rows += count;
                 seen.parts.push(SeenPart { index, range, rows: count as u64 });
             }
         }
-        if self.is_much || rows > MAX_SEEN_ROWS {
+        if self.is_much || rows > max_seen_rows() {
             seen.parts.clear();
             self.keys = self.changed;
         }

@@ -192,10 +192,11 @@ impl Changes {
         let Some(record) = records.next()? else { return Ok(None) };
         let head = record.head;
         let mut changes = Vec::new();
-        record.for_each(&file, |change| {
+        for change in in_feed_order(&file, &record)? {
             match change {
                 Logged::Row(row) => {
-                    let table = schemas.at(row.table, head.revision)?;
+                    // Changes of the schema within this revision follow in their turn.
+                    let table = schemas.at(row.table, head.revision - 1)?;
                     // A row that only existed within the write is left out.
                     if wanted(&table.name) && (row.before.is_some() || row.after.is_some()) {
                         changes.push(Changed::Row(row_change(&file, table, row)?));
@@ -209,18 +210,43 @@ impl Changes {
                         TableChange::Altered => SchemaChange::Altered,
                         TableChange::Dropped => SchemaChange::Dropped,
                         TableChange::Replaced => SchemaChange::Replaced,
-                        TableChange::Kept => return Ok(()),
+                        TableChange::Kept => continue,
                     };
                     if wanted(&table.name) {
                         changes.push(Changed::Schema(table, change));
                     }
                 }
             }
-            Ok(())
-        })?;
+        }
         let (revision, at_ms, command, by) = (head.revision, head.at_ms, head.command, head.by.to_string());
         Ok(Some(RevisionChanges { revision, at_ms, command, by, changes }))
     }
+}
+
+/// The changes of a record, each row at a place where the schema has all its columns. A record has a row once, at its
+/// first change and with its last values, which may be in a column that the transaction added in between.
+fn in_feed_order<'r>(file: &str, record: &Record<'r>) -> Result<Vec<Logged<'r>>, StoreError> {
+    let (mut changes, mut widened_at) = (Vec::new(), BTreeMap::new());
+    record.for_each(file, |change| {
+        if let Logged::Table { table, change: TableChange::Altered, schema } = change
+            && decode_table(file, schema)?.columns.iter().any(|column| column.since == record.head.revision)
+        {
+            widened_at.insert(table, changes.len());
+        }
+        changes.push(change);
+        Ok(())
+    })?;
+    if widened_at.is_empty() {
+        return Ok(changes);
+    }
+    let mut numbered: Vec<_> = changes.into_iter().enumerate().collect();
+    numbered.sort_by_key(|(position, change)| match change {
+        Logged::Row(row) if row.after.is_some() => {
+            (widened_at.get(&row.table).map_or(*position, |at| *at.max(position)), true)
+        }
+        Logged::Row(_) | Logged::Table { .. } => (*position, false),
+    });
+    Ok(numbered.into_iter().map(|(_, change)| change).collect())
 }
 
 fn row_change(file: &str, table: Arc<Table>, row: LoggedRow<'_>) -> Result<RowChange, StoreError> {

@@ -14,6 +14,8 @@ mod nemesis;
 mod requirements;
 mod sandbox;
 mod watchers;
+#[path = "../workload/mod.rs"]
+mod workload;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -29,6 +31,7 @@ use sandbox::Sandbox;
 use serde_json::json;
 use tokio::task::JoinHandle;
 use watchers::{WATCHERS, Watcher};
+use workload::{Background, Release};
 
 /// Without faults, to measure the rate.
 const WARM_UP: Duration = Duration::from_secs(4);
@@ -109,6 +112,8 @@ async fn run(seed: u64, time: Duration, only: &str) {
         "seed {seed}, {size} nodes: {rate} acknowledged writes and {syncs} syncs of the disk a second before the faults"
     );
     let mut tally = Tally::new(seed, rate, syncs);
+    let addresses = load.clone();
+    let mixed = Background::start(seed, Release::Current, move || addresses.urls.read().unwrap().clone());
 
     let random = rand::rngs::StdRng::seed_from_u64(seed);
     let mut victim = Victim { cluster, sandbox, load: load.clone(), random };
@@ -141,6 +146,7 @@ async fn run(seed: u64, time: Duration, only: &str) {
         stopped.push(watcher.await.unwrap());
     }
     let told = watchers::judge(&victim.cluster, &load, stopped).await;
+    let laws = mixed.finish().map(|steps| println!("{steps} steps of the mixed workload"));
     if !keyed {
         println!("{:>6.1} s {}", began.elapsed().as_secs_f64(), Nemesis::Recover.name());
         load.stop.store(false, Ordering::Relaxed);
@@ -157,5 +163,5 @@ async fn run(seed: u64, time: Duration, only: &str) {
     }
     requirements::read_all(&victim.cluster, &load, seed).await;
     let replicas = requirements::replicas(&victim.cluster).await;
-    tally.judge(&victim.cluster, &load, [healed, told, replicas]);
+    tally.judge(&victim.cluster, &load, [healed, told, laws, replicas]);
 }

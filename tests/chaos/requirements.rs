@@ -95,7 +95,7 @@ impl Tally {
     }
 
     /// Saves and checks the history, and fails the run if anything is wrong.
-    pub(crate) fn judge(mut self, cluster: &Cluster, load: &Load, found: [Found; 3]) {
+    pub(crate) fn judge(mut self, cluster: &Cluster, load: &Load, found: [Found; 4]) {
         let history = load.history.lock().unwrap_or_else(PoisonError::into_inner);
         let file = self.keep(cluster, &history);
         self.wrong.extend(found.into_iter().filter_map(Result::err));

@@ -91,3 +91,18 @@ async fn a_whole_command_is_taken_back_unless_a_row_has_changed_since() {
     assert_eq!(cluster.type_in("search t --keys-only", 0).trim(), "7");
     cluster.verify().await;
 }
+
+#[tokio::test]
+async fn a_migration_leaves_the_past_as_it_was_and_its_feed_has_the_new_values() {
+    let cluster = Cluster::start(1).await;
+    cluster.type_in("table create t id:int a:int b:int", 0);
+    cluster.type_in("insert t 1 a=1 b=2", 0);
+    let migration = "UPDATE t SET a = 5; ALTER TABLE t DROP b; ALTER TABLE t ADD c INT; UPDATE t SET c = 7";
+    cluster.ddb(&["sql", "--write", "--yes", migration]).assert().success();
+    let past = cluster.get(1, "/v1/tables/t/rows/1?at=2").await.expect(200);
+    assert_eq!(past.json["data"], serde_json::json!({"id": 1, "a": 1, "b": 2}));
+    for since in [0, 2] {
+        let feed = cluster.get(1, &format!("/v1/tables/t/changes?follow=false&since={since}")).await.expect(200).text;
+        assert!(feed.contains(r#""after":{"id":1,"a":5,"c":7}}]"#), "{feed}");
+    }
+}

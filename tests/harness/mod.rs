@@ -162,6 +162,12 @@ impl Cluster {
         self.nodes.iter().map(|node| node.address.clone()).collect::<Vec<_>>().join(",")
     }
 
+    /// A function that gives the addresses that the nodes have now.
+    pub fn urls(&self) -> impl Fn() -> Vec<String> + Send + use<> {
+        let urls: Vec<String> = self.nodes.iter().map(|node| node.address.clone()).collect();
+        move || urls.clone()
+    }
+
     pub fn ids(&self) -> Vec<u64> {
         self.nodes.iter().map(|node| node.id).collect()
     }

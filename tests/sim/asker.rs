@@ -1,4 +1,4 @@
-//! Requests of the clients in `money`, `tables` and `imports`, and the interpretation of their answers.
+//! Requests of the clients in `money`, `rights` and others, and the interpretation of their answers.
 
 use std::rc::Rc;
 use std::time::Duration;

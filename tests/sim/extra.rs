@@ -1,21 +1,23 @@
-//! Additional clients: each seed has two that transfer money, import rows, or change tables.
+//! Additional clients: each seed has two that transfer money, or run the mixed workload.
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use turmoil::Sim;
 
 use crate::asker::Asker;
 use crate::client::Record;
-use crate::imports::{self, Imports};
+use crate::mixed::Network;
 use crate::money::{self, Bank};
-use crate::tables::{self, Schema};
+use crate::releases::are_mixed;
+use crate::workload::{Options, Release, Workload};
 
 /// The kind of additional clients, with their state.
 #[derive(Clone)]
 pub(crate) enum Extra {
     Money(Rc<Bank>),
-    Imports(Rc<Imports>),
-    Tables(Rc<Schema>),
+    /// The workloads that have stopped.
+    Mixed(Rc<RefCell<Vec<Workload<Network>>>>),
 }
 
 /// Their names on the network.
@@ -26,23 +28,23 @@ impl Extra {
     pub(crate) fn of(seed: u64) -> Extra {
         match seed % 3 {
             0 => Extra::Money(Rc::default()),
-            1 => Extra::Tables(Rc::default()),
-            _ => Extra::Imports(Rc::default()),
+            _ => Extra::Mixed(Rc::default()),
         }
     }
 
     /// Starts the clients.
     pub(crate) fn start(&self, sim: &mut Sim<'_>, seed: u64, record: &Rc<Record>) {
-        for (number, name) in NAMES.into_iter().enumerate() {
+        for name in NAMES {
             let (extra, asker) = (self.clone(), Asker::new(name, seed, record.shared.clone()));
             let record = record.clone();
             record.at_work.set(record.at_work.get() + 1);
             sim.client(name, async move {
                 match extra {
                     Extra::Money(bank) => money::work(asker, &record, &bank).await,
-                    Extra::Imports(imports) => imports::work(asker, &record, &imports).await,
-                    Extra::Tables(schema) if number == 0 => tables::change(asker, &record, &schema).await,
-                    Extra::Tables(schema) => tables::write(asker, &record, &schema).await,
+                    Extra::Mixed(stopped) => {
+                        let workload = run_workload(name, seed, &record).await;
+                        stopped.borrow_mut().extend(workload);
+                    }
                 }
                 record.at_work.set(record.at_work.get() - 1);
                 Ok(())
@@ -55,8 +57,23 @@ impl Extra {
         let asker = Asker::new("judge", seed, record.shared.clone());
         match self {
             Extra::Money(bank) => money::judge(asker, bank).await,
-            Extra::Imports(imports) => imports::judge(asker, imports).await,
-            Extra::Tables(schema) => tables::judge(asker, schema).await,
+            Extra::Mixed(stopped) => {
+                for mut workload in stopped.take() {
+                    workload.check_nodes().await.unwrap_or_else(|error| record.shared.problem(error));
+                }
+            }
         }
     }
+}
+
+/// Runs the mixed workload until it is told to stop; `None` if a law was broken.
+async fn run_workload(name: &'static str, seed: u64, record: &Record) -> Option<Workload<Network>> {
+    let release = if are_mixed(seed) { Release::V0_2 } else { Release::Current };
+    let mut workload = Workload::new(Network(*record.shared.ids().end()), Options::shared(seed, name, release));
+    while !record.stop.get() {
+        workload.step().await.map_err(|error| record.shared.problem(error)).ok()?;
+        record.note("steps of the mixed workload");
+    }
+    workload.counts.iter().for_each(|(kind, times)| *record.extra.borrow_mut().entry(kind).or_default() += times);
+    Some(workload)
 }

@@ -25,6 +25,8 @@ pub(crate) struct Said {
     pub(crate) installed: Arc<AtomicU64>,
     /// How often a log resumed after its disk had been full.
     pub(crate) resumed: Arc<AtomicU64>,
+    /// How often a node reported that replicas differ.
+    pub(crate) differences: Arc<AtomicU64>,
     /// The last node that became leader; 0 for none.
     pub(crate) leader: Arc<AtomicU64>,
     /// The last granted vote, by whom and to whom, until it is taken.
@@ -75,6 +77,8 @@ impl<S: Subscriber> Layer<S> for Listening {
             self.said.leader.store(self.said.running.load(Ordering::Relaxed), Ordering::Relaxed);
         } else if text.starts_with("installed a snapshot") {
             self.said.installed.fetch_add(1, Ordering::Relaxed);
+        } else if text.starts_with("replicas differ") {
+            self.said.differences.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("the log has room again") {
             self.said.resumed.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("handle vote request result") && text.ends_with("result: Ok(())") {

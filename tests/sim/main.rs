@@ -1,14 +1,15 @@
 //! Seeded simulation: whole nodes on a simulated network and simulated disks, in one thread, under faults.
 //!
 //! `world.rs` brings nodes and their disks, `http.rs` and `client.rs` the clients that record a history,
-//! `extra.rs` what two more do (`asker.rs`, `money.rs`, `scripts.rs`, `backups.rs`, `imports.rs`, `tables.rs`), `nemesis.rs` the faults,
+//! `extra.rs` what two more do (`asker.rs`, `money.rs`, `scripts.rs`, `backups.rs`, `../workload`), `nemesis.rs` the faults,
 //! `judge.rs` what must hold once all is healed, `run.rs` one seed from beginning to end, `mutants.rs` the promises
 //! broken on purpose. Some seeds have nodes of earlier releases (`releases.rs`), and upgrades (`upgrades.rs`); some
 //! require logins, and rights change (`rights.rs`).
 //! One seed gives one history, on any machine: all chances are its own.
 //! In some, an operator changes the members (`operator.rs`).
 //! `growth.rs` adds nodes to the configuration; `scene.rs` plays scenarios, where nothing is left to chance: `clocks.rs`,
-//! `far.rs`, `full.rs`, `left_out.rs`, `members.rs`, `partial.rs`.
+//! `divergence.rs`, `far.rs`, `full.rs`, `left_out.rs`, `members.rs`, `partial.rs`.
+//! `mixed.rs` gives the mixed workload a cluster of its own, and `replay.rs` applies its log in other batches.
 //!
 //! `make sim` runs as many seeds as are asked for; SEED=… runs one, SIM_LOG=debug shows its nodes' logs.
 
@@ -20,17 +21,18 @@ mod backups;
 mod check;
 mod client;
 mod clocks;
+mod divergence;
 mod extra;
 mod far;
 mod feeds;
 mod full;
 mod growth;
 mod http;
-mod imports;
 mod judge;
 mod left_out;
 mod log;
 mod members;
+mod mixed;
 mod money;
 #[cfg(feature = "mutants")]
 mod mutants;
@@ -38,12 +40,14 @@ mod nemesis;
 mod operator;
 mod partial;
 mod releases;
+mod replay;
 mod rights;
 mod run;
 mod scene;
 mod scripts;
-mod tables;
 mod upgrades;
+#[path = "../workload/mod.rs"]
+mod workload;
 mod world;
 
 use std::sync::Mutex;

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use ddb::mutants::{Mutant, chosen};
 
@@ -26,28 +26,14 @@ fn every_broken_promise_is_found_out() {
     // They take long and have their own run.
     let upgrades = std::env::var("MUTANTS").is_ok_and(|which| which == "upgrades");
     let wanted = |(name, mutant): &&(&str, Mutant)| match &only {
-        Some(only) => only == name,
+        Some(only) => only.split(',').any(|one| one == *name),
         None => is_of_upgrades(*mutant) == upgrades,
     };
     let names: Vec<&str> = Mutant::ALL.iter().filter(wanted).map(|(name, _)| *name).collect();
-    assert!(!names.is_empty(), "no mutant is called {only:?}");
+    assert!(only.as_ref().is_none_or(|only| only.split(',').count() == names.len()), "an unknown mutant in {only:?}");
     // A seed with several releases, including the next one: without a mutant it must not fail.
     assert_eq!(run(6, short()).problems, Vec::<String>::new(), "nothing is broken yet");
-    let until = std::env::var("SECS").ok().and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs);
-    let began = Instant::now();
-    let in_time = |_: &&str| until.is_none_or(|until| began.elapsed() < until);
-    // The newest come first, because the code that they break was tried least.
-    let mut names = names.into_iter().rev().peekable();
-    let mut hidden = Vec::new();
-    while let Some(name) = names.next_if(in_time) {
-        if !found_out(name) {
-            hidden.push(name);
-        }
-    }
-    let late: Vec<&str> = names.collect();
-    if !late.is_empty() {
-        eprintln!("not run, as the time is over: {}", late.join(", "));
-    }
+    let hidden: Vec<&str> = names.into_iter().filter(|name| !found_out(name)).collect();
     assert_eq!(hidden, Vec::<&str>::new());
 }
 
@@ -78,7 +64,9 @@ fn may_show(mutant: Mutant, seed: u64) -> bool {
 fn found_out(name: &str) -> bool {
     let mut hunt = Command::new(std::env::current_exe().unwrap());
     hunt.args(["--ignored", "--exact", "--nocapture", "mutants::hunt"]).env("DDB_MUTANT", name);
-    hunt.status().unwrap().code() == Some(FOUND)
+    let (began, status) = (Instant::now(), hunt.status().unwrap());
+    eprintln!("{name}: the search took {:.0} s", began.elapsed().as_secs_f64());
+    status.code() == Some(FOUND)
 }
 
 #[test]
@@ -99,6 +87,10 @@ fn hunt() {
         panic!("{name}: no scenario reveals it");
     }
     SEEDS.store(true, Ordering::Relaxed);
+    if matches!(mutant, Mutant::ScriptSharesBatch | Mutant::DefaultNotBackfilled) {
+        (1..=3).for_each(|seed| drop(crate::mixed::run(seed)));
+        panic!("{name}: the short run of the mixed workload does not reveal it");
+    }
     let next = AtomicU64::new(1);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {

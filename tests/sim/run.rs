@@ -13,10 +13,12 @@ use crate::extra::{Extra, NAMES};
 use crate::http::log_out;
 use crate::judge::{judge, prepare};
 use crate::log::{Said, listening, panics, watch_panics};
+use crate::mixed;
 use crate::nemesis::{Faults, Nemesis};
 use crate::operator::Operator;
 use crate::rights;
 use crate::upgrades::Finisher;
+use crate::workload;
 use crate::world::{Shared, name, node};
 
 /// The resolution of simulated time; also the lowest latency, so that no message arrives before it was sent.
@@ -129,12 +131,12 @@ impl Counts {
             ("transactions", extra("transactions")),
             ("backups", extra("backups")),
             ("restores", extra("restores") || self.extra.get("backups") < Some(&20)),
-            ("imports", extra("imports")),
-            ("changes of tables", extra("changes of tables")),
-            ("values that were not unique", extra("values that were not unique")),
-            ("looks at a unique index", extra("looks at a unique index")),
+            ("steps of the mixed workload", self.extra.get("steps of the mixed workload") > Some(&50)),
         ];
-        facts.iter().filter(|(_, shown)| !shown).map(|(name, _)| *name).collect()
+        // Faults leave time for few steps, so only a long batch has every kind.
+        let is_short = self.extra.get("steps of the mixed workload") < Some(&2_000);
+        let kinds = workload::kind_names().map(|kind| (kind, is_short || extra(kind)));
+        facts.into_iter().chain(kinds).filter(|(_, shown)| !shown).map(|(name, _)| name).collect()
     }
 }
 
@@ -151,6 +153,7 @@ pub(crate) struct Outcome {
 pub(crate) fn run(seed: u64, length: Length) -> Outcome {
     watch_panics(Some(seed));
     ddb::world::simulate(seed);
+    mixed::thresholds(seed).install();
     log_out();
     let said = Said::default();
     // If a task panics, its runtime and the simulation end, and nothing is left to check.
@@ -195,9 +198,21 @@ fn simulate(seed: u64, length: Length, said: &Said) -> Outcome {
             nemesis.upgrade(&mut sim);
             act(&mut sim, &shared, "the end of the upgrade", finisher.end());
         }
+        if shared.problems.borrow().is_empty() {
+            mixed::check_tolerance(&mut sim, &shared, seed);
+        }
     }
     let simulated_secs = sim.elapsed().as_secs();
     drop(sim);
+    conclude(seed, &record, said, nemesis.faults, simulated_secs)
+}
+
+/// Checks the history and the nodes' logs, and counts what happened.
+fn conclude(seed: u64, record: &Record, said: &Said, faults: Faults, simulated_secs: u64) -> Outcome {
+    let shared = &record.shared;
+    if said.differences.load(Ordering::Relaxed) > 0 {
+        shared.problem("a node reported that replicas differ");
+    }
     panics().into_iter().for_each(|panic| shared.problem(panic));
     let history = record.history.take();
     let report = check::check(&history, check::BUDGET);
@@ -220,7 +235,7 @@ fn simulate(seed: u64, length: Length, said: &Said) -> Outcome {
             record.extra.borrow_mut().insert("older releases on newer data", shared.refused.get());
             record.extra.take()
         },
-        faults: nemesis.faults,
+        faults,
     };
     let mut lines = Vec::new();
     check::write_lines(&history, &mut lines).unwrap();

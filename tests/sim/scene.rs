@@ -17,21 +17,27 @@ use crate::world::{Shared, name};
 /// The cluster of a scenario.
 pub(crate) struct Scene {
     pub(crate) sim: Sim<'static>,
-    shared: Rc<Shared>,
-    said: Said,
+    pub(crate) shared: Rc<Shared>,
+    pub(crate) said: Said,
 }
 
 /// Runs `play` with a new cluster of this size, and fails if a guarantee was broken.
 pub(crate) fn play(nodes: u64, play: impl FnOnce(&mut Scene)) {
-    watch_panics(Some(nodes));
-    ddb::world::simulate(nodes);
+    play_seed(nodes, nodes, play);
+}
+
+/// As `play`, with this seed.
+pub(crate) fn play_seed(seed: u64, nodes: u64, play: impl FnOnce(&mut Scene)) {
+    watch_panics(Some(seed));
+    ddb::world::simulate(seed);
     let said = Said::default();
     listening(&said, || {
         let shared = Shared::new(nodes, false);
-        let mut scene = Scene { sim: build(nodes, &shared), shared: shared.clone(), said: said.clone() };
+        let mut scene = Scene { sim: build(seed, &shared), shared: shared.clone(), said: said.clone() };
         play(&mut scene);
         drop(scene);
         assert_eq!(shared.problems.take(), Vec::<String>::new());
+        assert_eq!(said.differences.load(Ordering::Relaxed), 0, "a node reported that replicas differ");
     });
     watch_panics(None);
     assert_eq!(panics(), Vec::<String>::new());
@@ -57,6 +63,13 @@ impl Scene {
     /// Ends a node's process for good.
     pub(crate) fn kill(&mut self, node: u64) {
         self.sim.crash(name(node));
+    }
+
+    /// Stops a node and its disk at once; `seed` chooses what is left of unsynced data.
+    pub(crate) fn lose_power(&mut self, node: u64, seed: u64) {
+        self.shared.with(node, |node| node.disk.cut());
+        self.kill(node);
+        self.shared.with(node, |node| node.disk = node.disk.after_power_loss(seed));
     }
 
     /// Ends a node's process, and starts another on the same disk.

@@ -67,6 +67,8 @@ pub(crate) struct Shared {
     pub(crate) whole: Cell<bool>,
     /// How often a release refused a directory that needs a newer one.
     pub(crate) refused: Cell<u64>,
+    /// The setting with which nodes start.
+    pub(crate) snapshot_entries: Cell<u64>,
     lying: bool,
 }
 
@@ -93,7 +95,7 @@ impl Shared {
         let (problems, failed, refused) = Default::default();
         let (nodes, begun, told) = (RefCell::new(nodes), Cell::new(NEWEST_EDITION), Cell::new(NEWEST_EDITION));
         let whole = Cell::new(false);
-        Rc::new(Shared { nodes, problems, failed, begun, told, whole, refused, lying })
+        Rc::new(Shared { nodes, problems, failed, begun, told, whole, refused, snapshot_entries: Cell::new(16), lying })
     }
 
     pub(crate) fn ids(&self) -> std::ops::RangeInclusive<u64> {
@@ -160,7 +162,7 @@ impl Shared {
             nodes: self.ids().take(listed).map(node).collect(),
             heartbeat_ms: 100,
             election_timeout_ms: 500,
-            snapshot_entries: 16,
+            snapshot_entries: self.snapshot_entries.get(),
             max_connections: 1_000,
             threads: 1,
             drain_ms: 0,

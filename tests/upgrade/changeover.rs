@@ -13,6 +13,7 @@ use super::clients::{Client, Load};
 use super::harness::{Cluster, ddb};
 use super::mixture::{before, cluster_of, old_cluster, release, start, stop, verify, wait_for_all};
 use super::refusals::Refusals;
+use super::workload::Background;
 
 /// The clients that always use the same node; there is one more that changes nodes.
 const CLIENTS: u64 = 4;
@@ -23,6 +24,7 @@ const READER: u64 = 50;
 struct Work {
     load: Arc<Load>,
     clients: Vec<JoinHandle<()>>,
+    mixed: Background,
     seed: u64,
 }
 
@@ -32,7 +34,7 @@ impl Work {
         let load = Load::new(cluster.nodes.iter().map(|node| node.address.clone()).collect());
         let client = |id| Client::new(&load, id, (id < CLIENTS).then_some(id), seed);
         let clients = (1..=CLIENTS).map(|id| tokio::spawn(client(id).run())).collect();
-        Work { load, clients, seed }
+        Work { load, clients, mixed: Background::start(seed, release(&before()), cluster.urls()), seed }
     }
 
     fn acknowledged(&self) -> u64 {
@@ -45,6 +47,7 @@ impl Work {
         for client in self.clients {
             client.await.expect("a client does not panic");
         }
+        println!("{} steps of the mixed workload", self.mixed.finish().unwrap_or_else(|error| panic!("{error}")));
         let rows = self.load.rows();
         for id in cluster.ids() {
             let mut reader = Client::new(&self.load, READER + id, Some(id), self.seed);
@@ -111,31 +114,31 @@ async fn change_over(
     refusals.repeat(cluster).await;
     verify(cluster);
     let written = work.acknowledged() - acknowledged;
-    println!("node {id} runs {} after {:.1} s and {written} writes", release(program), began.elapsed().as_secs_f64());
+    println!("node {id} runs {:?} after {:.1} s and {written} writes", release(program), began.elapsed().as_secs_f64());
     assert!(written > 0, "no write was acknowledged meanwhile");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the program of release 0.1: make upgrade"]
+#[ignore = "needs the program of an earlier release: make upgrade"]
 async fn a_cluster_under_load_changes_over_and_back_beginning_with_node_1() {
     there_and_back(1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the program of release 0.1: make upgrade"]
+#[ignore = "needs the program of an earlier release: make upgrade"]
 async fn a_cluster_under_load_changes_over_and_back_beginning_with_node_2() {
     there_and_back(2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the program of release 0.1: make upgrade"]
+#[ignore = "needs the program of an earlier release: make upgrade"]
 async fn a_cluster_under_load_changes_over_and_back_beginning_with_node_3() {
     there_and_back(3).await;
 }
 
 /// The node with the lowest id forms the first cluster.
 #[tokio::test]
-#[ignore = "needs the program of release 0.1: make upgrade"]
+#[ignore = "needs the program of an earlier release: make upgrade"]
 async fn nodes_of_both_releases_form_a_first_cluster() {
     let (old, new) = (before(), ddb());
     for programs in [[&*old, &new, &old], [&*new, &old, &new]] {

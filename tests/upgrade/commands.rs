@@ -79,7 +79,7 @@ fn holds(later: &Value, earlier: &Value) -> bool {
 }
 
 #[tokio::test]
-#[ignore = "needs the program of release 0.1: make upgrade"]
+#[ignore = "needs the program of an earlier release: make upgrade"]
 async fn commands_of_both_releases_work_with_nodes_of_both() {
     let (old, new) = (before(), ddb());
     let cluster = cluster_of([&old, &new, &old], 1, json!({})).await;

@@ -58,7 +58,7 @@ pub(crate) async fn goes_on(cluster: &Cluster, id: u64) {
 }
 
 #[tokio::test]
-#[ignore = "needs the program of release 0.1: make upgrade"]
+#[ignore = "needs the program of an earlier release: make upgrade"]
 async fn the_edition_is_raised_once_every_node_knows_it() {
     let (old, new) = (before(), ddb());
     let mut cluster = old_cluster(1, json!({"snapshot_entries": 50})).await;
@@ -72,7 +72,7 @@ async fn the_edition_is_raised_once_every_node_knows_it() {
     let version = ask(&cluster, 2, "GET", "/version", None).await.expect(200).json;
     assert!(version["editions"].as_array().is_some_and(|all| all.contains(&json!(1)) && all.contains(&json!(2))));
     upgrade(&cluster, &[], 0);
-    // Node 3 answers, and only knows edition 1.
+    // Node 3 answers, and does not know the newest edition.
     let said = upgrade(&cluster, &["finish", "--yes"], 5);
     assert!(said.contains("node 3"), "{said}");
     let refused = ask(&cluster, 1, "POST", "/v1/upgrade", Some(json!({}))).await.expect(409);
@@ -92,7 +92,7 @@ async fn the_edition_is_raised_once_every_node_knows_it() {
     upgrade(&cluster, &["finish"], 2);
     upgrade(&cluster, &["finish", "--yes"], 0);
     for id in cluster.ids() {
-        assert_eq!(ask(&cluster, id, "GET", "/v1/upgrade", None).await.expect(200).json["edition"], 2, "node {id}");
+        assert_eq!(ask(&cluster, id, "GET", "/v1/upgrade", None).await.expect(200).json["edition"], 3, "node {id}");
     }
     goes_on(&cluster, 2).await;
     refusals.repeat(&cluster).await;
@@ -103,12 +103,12 @@ async fn the_edition_is_raised_once_every_node_knows_it() {
     cluster.ids().into_iter().for_each(|id| stop(&mut cluster, id));
     cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
     wait_for_all(&cluster);
-    assert_eq!(ask(&cluster, 1, "GET", "/v1/upgrade", None).await.expect(200).json["edition"], 2);
+    assert_eq!(ask(&cluster, 1, "GET", "/v1/upgrade", None).await.expect(200).json["edition"], 3);
     refusals.repeat(&cluster).await;
 }
 
 #[tokio::test]
-#[ignore = "needs the program of release 0.1: make upgrade"]
+#[ignore = "needs the program of an earlier release: make upgrade"]
 async fn a_silent_node_is_named_and_refused_until_it_has_the_new_program() {
     let (old, new) = (before(), ddb());
     let mut cluster = cluster_of([&new, &new, &old], 1, json!({"snapshot_entries": 20})).await;

@@ -1,5 +1,5 @@
-//! Upgrades with the real programs: clusters of release 0.1 are upgraded to this program node by node, and downgraded
-//! again; and clusters of this one to a program with another edition.
+//! Upgrades with the real programs: clusters of an earlier release are upgraded to this program node by node, and
+//! downgraded again; and clusters of this one to a program with another edition.
 //!
 //! `make upgrade` builds the other programs and runs this; `DDB_BEFORE=path` and `DDB_AFTER=path` name existing ones.
 
@@ -14,7 +14,10 @@ mod commands;
 mod finish;
 #[path = "../harness/mod.rs"]
 mod harness;
+mod lost_writes;
 mod mixture;
 mod next;
 mod refusals;
 mod snapshots;
+#[path = "../workload/mod.rs"]
+mod workload;

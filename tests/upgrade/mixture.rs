@@ -5,16 +5,15 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::harness::{Answer, Cluster, ddb, eventually};
+use super::harness::{Answer, Cluster, eventually};
+use super::workload::Release;
 
-/// The program of release 0.1.
+/// The program of an earlier release.
 pub(crate) fn before() -> PathBuf {
     let path = std::env::var_os("DDB_BEFORE").map(PathBuf::from);
-    let path = path.expect("DDB_BEFORE=path names the program of release 0.1; make upgrade builds it");
-    // Two programs of the same release would prove nothing: this word was added after 0.1.
-    let help = std::process::Command::new(&path).args(["wait", "--help"]).output().expect("it starts").stdout;
-    let help = String::from_utf8_lossy(&help);
-    assert!(help.contains("nodes=") && !help.contains("nodes=all"), "{} is not release 0.1", path.display());
+    let path = path.expect("DDB_BEFORE=path names the program of an earlier release; make upgrade builds it");
+    // Two programs of the same release would prove nothing.
+    assert_ne!(release(&path), Release::Current, "{}", path.display());
     path
 }
 
@@ -41,7 +40,7 @@ pub(crate) async fn cluster_of(programs: [&Path; 3], master: u64, more: Value) -
     cluster
 }
 
-/// As `cluster_of`, with release 0.1 on all nodes.
+/// As `cluster_of`, with the earlier release on all nodes.
 pub(crate) async fn old_cluster(master: u64, more: Value) -> Cluster {
     let before = before();
     cluster_of([&before; 3], master, more).await
@@ -74,7 +73,12 @@ pub(crate) fn verify(cluster: &Cluster) {
     cluster.ddb(&["verify", "--timeout", "30s"]).assert().success();
 }
 
-/// The name of a program's release.
-pub(crate) fn release(program: &Path) -> &'static str {
-    if program == ddb() { "this release" } else { "release 0.1" }
+/// A program's release.
+pub(crate) fn release(program: &Path) -> Release {
+    let version = std::process::Command::new(program).arg("--version").output().expect("it starts").stdout;
+    match String::from_utf8_lossy(&version).trim() {
+        "ddb 0.1.0" => Release::V0_1,
+        "ddb 0.2.0" => Release::V0_2,
+        _ => Release::Current,
+    }
 }

@@ -40,7 +40,7 @@ async fn installs_a_snapshot(cluster: &mut Cluster, id: u64, program: &Path, ref
 }
 
 #[tokio::test]
-#[ignore = "needs the program of release 0.1: make upgrade"]
+#[ignore = "needs the program of an earlier release: make upgrade"]
 async fn a_node_that_fell_behind_gets_a_snapshot_from_a_leader_of_the_other_release() {
     let (old, new) = (before(), ddb());
     let mut cluster = old_cluster(1, json!({"snapshot_entries": 20})).await;

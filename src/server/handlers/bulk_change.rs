@@ -12,7 +12,7 @@ use super::read::dry_run_write;
 use super::take::take;
 use crate::model::{
     Applied, Change, Code, Condition, Effect, Failure, Filter, IdempotencyKey, MAX_OPERATIONS, RowKey, SECOND_EDITION,
-    Table, TableRight, Write, WriteOutcome,
+    Table, TableRight, Thresholds, Write, WriteOutcome,
 };
 use crate::protocol::{Changed, idempotency_key, parse_row_body};
 use crate::replication::ReadWant;
@@ -201,7 +201,7 @@ impl Finder {
             let Examined { rows, found } = next.map_err(broken)?;
             self.examined += rows;
             if let Some((key, _)) = found.filter(|(_, row)| Condition::all_pass(&self.conditions, row)) {
-                if self.found.len() == MAX_OPERATIONS {
+                if self.found.len() == MAX_OPERATIONS.min(Thresholds::current().batch_rows) {
                     self.done = Some(false);
                     break;
                 }

@@ -17,7 +17,8 @@ use super::import_auto::{BROKEN, Cleaned};
 use super::read::dry_run_write;
 use super::replace_table;
 use crate::model::{
-    Applied, Code, Counts, Effect, Failure, OnConflict, PutRow, SECOND_EDITION, Table, Write, WriteOutcome, excerpt,
+    Applied, Code, Counts, Effect, Failure, OnConflict, PutRow, SECOND_EDITION, Table, Thresholds, Write, WriteOutcome,
+    excerpt,
 };
 use crate::protocol::{BadLine, Imported, LineFormat, RecordEnds, RowReader};
 use crate::replication::ReadWant;
@@ -293,7 +294,7 @@ where
         }
         let (most_rows, most_bytes) =
             if self.max_errors > 0 { (SMALL_ROWS, SMALL_BYTES) } else { (BATCH_ROWS, BATCH_BYTES) };
-        while rows.len() < most_rows {
+        while rows.len() < most_rows.min(Thresholds::current().batch_rows) {
             let Some((line, record)) = self.lines.next().await? else { break };
             if rows.is_empty() && self.bad.is_empty() {
                 self.first = line;

@@ -8,7 +8,7 @@ use super::history::{check_readable, needs_history};
 use super::read::dry_run_write;
 use crate::model::{
     Applied, Cell, Changed, Check, Code, Failure, IdempotencyKey, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation,
-    PutMode, Row, RowKey, Table, Value, Write, WriteOutcome,
+    PutMode, Row, RowKey, Table, Thresholds, Value, Write, WriteOutcome,
 };
 use crate::protocol::{Undo, Undone, idempotency_key};
 use crate::replication::ReadWant;
@@ -115,7 +115,9 @@ fn plan(view: &View, undo: &Undo, first_key: &str) -> Result<Vec<Write>, Failure
             continue;
         }
         let size = row.before.as_ref().map_or(0, |(row, _)| row.values.iter().map(size).sum());
-        if operations.len() == MAX_OPERATIONS || bytes + size > MAX_TRANSACTION_BYTES / 2 {
+        if operations.len() == MAX_OPERATIONS.min(Thresholds::current().batch_rows)
+            || bytes + size > MAX_TRANSACTION_BYTES / 2
+        {
             let (checks, operations) = (std::mem::take(&mut checks), std::mem::take(&mut operations));
             writes.push(Write::Transaction { checks, operations });
             bytes = 0;

@@ -5,8 +5,8 @@ use warp::reply::Response;
 
 use super::read::dry_run_write;
 use crate::model::{
-    Applied, Cell, Check, Code, Effect, Failure, Ids, Operation, Precondition, PutMode, RowKey, Value, Write,
-    check_name, check_row_id,
+    Alteration, Applied, Cell, Check, Code, Effect, Failure, Ids, Operation, Precondition, PutMode, RowKey,
+    THIRD_EDITION, Value, Write, check_name, check_row_id,
 };
 use crate::protocol::{
     CreatedTable, Transacted, TypeChange, Written, parse_alter_table, parse_create_index, parse_row_body,
@@ -176,7 +176,27 @@ pub(in crate::server) async fn create_table(
 /// `PATCH /v1/tables/{table}`.
 pub(in crate::server) async fn alter_table(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let write = parse_alter_table(&ask.table, &ask.body)?;
+    if let Write::AlterTable { changes, .. } = &write
+        && changes.iter().any(|change| matches!(change, Alteration::Ttl { .. }))
+        && app.group.local().edition() < THIRD_EDITION
+    {
+        refuse_lost_ttl(app, &ask, changes).await?;
+    }
     schema(app, &ask, write, 200).await
+}
+
+/// Refuses changes whose new expiry edition 2 would drop, because they also convert the values of a column.
+async fn refuse_lost_ttl(app: &App, ask: &RequestContext, changes: &[Alteration]) -> Result<(), Failure> {
+    let view = app.group.read(&ask.by, ReadWant::default(), ask.deadline).await?;
+    // Other refusals are left to apply, which knows the idempotency key.
+    let Ok(table) = view.table(&ask.table) else { return Ok(()) };
+    let rows = view.rows(&table).map_err(unreadable(&app.group))?;
+    let Ok(next) = table.alter(changes, rows, view.revision()) else { return Ok(()) };
+    if !next.retypes(&table) || next.ttl == table.ttl.filter(|id| next.place_of(*id).is_some()) {
+        return Ok(());
+    }
+    let hint = "change the type first and then the expiry, or finish the upgrade: ddb upgrade";
+    app.group.await_edition(THIRD_EDITION, ask.deadline).await.map_err(|failure| failure.hint(hint))
 }
 
 /// `POST /v1/tables/{table}/indexes`.

@@ -2,7 +2,7 @@
 //!
 //! Records before its beginning stay in the file until a checkpoint removes them, and are never read.
 
-use crate::model::{Applied, Effect, History, HistoryLimits, Table, is_hidden};
+use crate::model::{Applied, Effect, History, HistoryLimits, THIRD_EDITION, Table, is_hidden};
 
 use super::apply::{Outcome, WriteExecutor};
 use super::batch::Batch;
@@ -58,8 +58,12 @@ impl WriteExecutor<'_, '_> {
             return Ok(());
         }
         let file = self.batch.file();
-        if let Some(before) = before {
-            self.batch.put_aside(keys::schema(table.id, self.revision), encode_table(file, before)?);
+        let key = keys::schema(table.id, self.revision);
+        // Of several changes in one transaction, the first has the schema of the revision before. Edition 2 kept that of
+        // the last.
+        let is_kept = self.catalog.edition >= THIRD_EDITION && self.batch.look(&key, |_| Ok(()))?.is_some();
+        if let Some(before) = before.filter(|_| !is_kept) {
+            self.batch.put_aside(key, encode_table(file, before)?);
         }
         self.catalog.log.table(table.id, change, &encode_table(file, table)?);
         Ok(())

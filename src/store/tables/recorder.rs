@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::change_record::{Head, Logged, LoggedRow, TableChange, finish, put_head, put_row, put_table, take};
+use crate::model::Thresholds;
 
 /// The size limit of a record, which has to fit into a frame of a snapshot. After a larger write the history starts
 /// over.
@@ -127,7 +128,7 @@ impl Recorder {
             self.merge(start);
         }
         add_to_checksum(checksum, &self.records[start..]);
-        if self.records.len() - start > MAX_RECORD {
+        if self.records.len() - start > MAX_RECORD.min(Thresholds::current().record_bytes) {
             self.records.truncate(start);
             return false;
         }

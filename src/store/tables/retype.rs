@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{Awaited, Effect, Reason, Retype, RowKey, Table, Unfit, Value};
+use crate::model::{Awaited, Effect, Reason, Retype, RowKey, THIRD_EDITION, Table, Thresholds, Unfit, Value};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::index::STEP_BYTES;
@@ -22,9 +22,11 @@ impl WriteExecutor<'_, '_> {
     /// Gives a table another schema as soon as all its rows fit it.
     pub(crate) fn await_rows(&mut self, before: &Table, after: Table) -> Result<Effect, ApplyError> {
         self.all_or_nothing(|step| {
-            let table = Arc::new(before.awaiting(after));
+            // Edition 2 drops a change of the expiry that comes with a change of types.
+            let keeps_ttl = step.catalog.edition >= THIRD_EDITION;
+            let table = Arc::new(if keeps_ttl { before.awaiting_with_ttl(after) } else { before.awaiting(after) });
             step.put_table(&before.name, Table::clone(&table))?;
-            if step.look_at_rows(&table, FIRST_ROWS)? {
+            if step.look_at_rows(&table, FIRST_ROWS.min(Thresholds::current().batch_rows))? {
                 return step.arrive(&table);
             }
             Ok(Effect::Altering(Table::clone(&table).with(Retype::default())))

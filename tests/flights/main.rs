@@ -1,12 +1,14 @@
 //! Real data: the flights from New York in 2013 with their airlines, airports, planes and weather. Exports are
 //! identical to the imported files; searches, with and without indexes, and SQL queries give the same results as SQLite
-//! on the same files.
+//! on the same files. Then SQL changes the flights while nodes fail (`updates`).
 //!
 //! `tests/data/flights` has a small part of them; `make flights` downloads and tests all.
 
 #![expect(clippy::print_stdout, reason = "the run prints its results")]
 
+#[path = "../harness/mod.rs"]
 mod harness;
+mod updates;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -204,12 +206,13 @@ fn oracle(what: &str, from: &Path, asked: &str) -> String {
 
 /// Runs all tests against the results of SQLite.
 async fn try_all(from: &Path, found: &str, answers: &str) {
-    let cluster = Cluster::start(3).await;
+    let mut cluster = Cluster::start(3).await;
     round_trip(&cluster, from);
     searches(&cluster, found, false).await;
     add_indexes(&cluster);
     searches(&cluster, found, true).await;
     queries(&cluster, answers).await;
+    updates::run(&mut cluster).await;
     cluster.verify().await;
 }
 

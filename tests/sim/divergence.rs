@@ -1,0 +1,113 @@
+//! Scenarios of replicas that differ: how soon that is noticed, and what it means before edition 3.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use ddb::model::{ColumnSpec, IdempotencyKey, Proposal, SECOND_EDITION, Write};
+use ddb::store::{RaftMetadata, Store};
+use serde_json::{Value, json};
+
+use crate::scene::{Scene, ask, play};
+
+/// The promised time until a difference is noticed.
+const NOTICED: Duration = Duration::from_secs(10);
+
+/// Starts the cluster, and waits for its first digest and checkpoint.
+fn settle(scene: &mut Scene) {
+    scene.begin();
+    scene.pass(Duration::from_secs(16));
+}
+
+/// Restarts a node with a write that is in no log. Creating `t` is refused, which only the digest shows.
+fn tamper(scene: &mut Scene, node: u64, table: &str) {
+    scene.lose_power(node, 0);
+    let store =
+        Store::in_file(scene.shared.with(node, |node| node.disk.open_or_create("store.redb").unwrap())).unwrap();
+    let write = Write::CreateTable { name: table.into(), columns: vec![ColumnSpec::parse("v").unwrap()] };
+    let key = Some(IdempotencyKey { key: "tampered".into(), digest: 0 });
+    store.apply(&[Proposal { write, key, at_ms: 1 }], RaftMetadata::default()).unwrap();
+    store.checkpoint().unwrap();
+    drop(store);
+    scene.restart(node);
+}
+
+fn request(scene: &mut Scene, node: u64, method: &'static str, path: &'static str) -> (u16, Value) {
+    let what = format!("{path} at {:?}", scene.sim.elapsed());
+    scene.ask(&what, ask(node, method, path, (method == "POST").then(|| json!({})))).unwrap()
+}
+
+/// Requires that every node has the alarm, and that just these are quarantined.
+fn require_alarm(scene: &mut Scene, quarantined: &[u64]) {
+    for node in scene.shared.ids() {
+        let status = request(scene, node, "GET", "/v1/status").1;
+        let is_raised = status["alarms"].as_array().unwrap().iter().any(|alarm| alarm["code"] == "replicas_differ");
+        assert!(is_raised && status["healthy"] == false, "{status}");
+        let expected = if quarantined.contains(&node) { 503 } else { 200 };
+        assert_eq!(request(scene, node, "GET", "/readyz").0, expected, "node {node}: {status}");
+    }
+    scene.said.differences.store(0, Ordering::Relaxed);
+}
+
+#[test]
+fn a_different_checksum_quarantines_a_node_under_load_and_no_snapshot_reaches_it() {
+    play(3, |scene| {
+        settle(scene);
+        tamper(scene, 3, "extra");
+        scene.write_at_last(1);
+        let writes = async {
+            while ask(1, "PUT", "/v1/tables/t/rows/1", Some(json!({"data": {"v": 2}}))).await.unwrap().0 == 200 {}
+        };
+        scene.ask("the load", async { tokio::time::timeout(NOTICED / 2, writes).await }).expect_err("writes go on");
+        require_alarm(scene, &[3]);
+        scene.lose_power(3, 1);
+        scene.restart(3);
+        scene.pass(Duration::from_secs(3));
+        require_alarm(scene, &[3]);
+        assert_eq!(request(scene, 3, "GET", "/v1/tables/extra?level=stale").0, 200);
+    });
+}
+
+#[test]
+fn without_a_majority_that_agrees_nobody_is_quarantined() {
+    play(3, |scene| {
+        settle(scene);
+        tamper(scene, 2, "one");
+        tamper(scene, 3, "another");
+        scene.pass(NOTICED);
+        require_alarm(scene, &[]);
+        scene.write(3).unwrap();
+    });
+}
+
+#[test]
+fn the_daily_digest_finds_what_the_checksum_does_not_cover() {
+    play(3, |scene| {
+        settle(scene);
+        tamper(scene, 1, "t");
+        scene.pass(NOTICED);
+        assert_eq!((scene.said.differences.load(Ordering::Relaxed), scene.leader()), (0, 1));
+        scene.shared.ids().for_each(|node| scene.set_clock(node, 24 * 3_600_000));
+        scene.pass(NOTICED);
+        require_alarm(scene, &[1]);
+        scene.write(3).unwrap();
+    });
+}
+
+#[test]
+fn in_edition_2_a_new_release_raises_the_alarm_and_the_upgrade_is_refused() {
+    play(3, |scene| {
+        scene.shared.ids().for_each(|node| scene.runs(node, Some(SECOND_EDITION)));
+        settle(scene);
+        tamper(scene, 3, "extra");
+        for node in scene.shared.ids() {
+            scene.runs(node, None);
+            scene.restart(node);
+        }
+        scene.pass(NOTICED);
+        require_alarm(scene, &[]);
+        let (status, refused) = request(scene, 2, "POST", "/v1/upgrade");
+        assert!(status == 409 && refused.to_string().contains("replicas differ"), "{refused}");
+        assert_eq!(request(scene, 1, "GET", "/v1/upgrade").1["edition"], SECOND_EDITION);
+        scene.write(3).unwrap();
+    });
+}

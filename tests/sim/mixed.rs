@@ -1,0 +1,169 @@
+//! The mixed workload on a simulated cluster of its own, with all eight laws. Nodes are away or lose power between its
+//! steps, so it gets much further than under the faults of `nemesis`.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::mpsc::{Sender, channel};
+use std::time::Duration;
+
+use ddb::model::Thresholds;
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom as _;
+use rand::{Rng as _, SeedableRng as _};
+use serde_json::json;
+use tokio::time::{Instant, timeout};
+use turmoil::Sim;
+
+use crate::http::{Http, Reply};
+use crate::judge::{SERVES_AGAIN, compare};
+use crate::replay;
+use crate::run::{TICK, act};
+use crate::scene::{Scene, play_seed};
+use crate::workload::{Checked, Options, Release, Request, Response, Transport, Workload};
+use crate::world::{Shared, name};
+
+/// The steps between two faults, and the least number of such phases.
+const PHASE_STEPS: u64 = 30;
+const PHASES: u64 = 5;
+
+/// The simulated network with this many nodes.
+pub(crate) struct Network(pub(crate) u64);
+
+impl Transport for Network {
+    fn nodes(&self) -> u64 {
+        self.0
+    }
+
+    async fn send(&self, node: u64, request: &Request) -> Result<Response, bool> {
+        let Request { method, path, headers, body } = request;
+        match Http::default().fetch(node, Duration::from_millis(900), (method, path), headers, body.clone()).await {
+            Ok((status, _, body)) => Ok(Response::new(status.as_u16(), body)),
+            Err(reply) => Err(!matches!(reply, Reply::NotSent)),
+        }
+    }
+}
+
+/// The thresholds of a seed: odd ones have tiny batches and read sets.
+pub(crate) fn thresholds(seed: u64) -> Thresholds {
+    let mut rng = StdRng::seed_from_u64(seed);
+    let low = Thresholds { seen_rows: rng.random_range(2..12), batch_rows: rng.random_range(2..5), ..Thresholds::NONE };
+    if seed % 2 == 1 { low } else { Thresholds::NONE }
+}
+
+/// L8: stops as many nodes as the status says may fail, and requires a write. In half of the seeds one is down before.
+pub(crate) fn check_tolerance(sim: &mut Sim<'_>, shared: &Rc<Shared>, seed: u64) {
+    let (mut rng, mut nodes) = (StdRng::seed_from_u64(seed), shared.ids().collect::<Vec<_>>());
+    nodes.shuffle(&mut rng);
+    let (network, asked) = (Network(nodes.len() as u64), nodes[rng.random_range(0..2)]);
+    if rng.random_bool(0.5) {
+        sim.crash(name(nodes.pop().unwrap()));
+    }
+    let (sender, receiver) = channel();
+    act(sim, shared, "the status", async move {
+        let status = network.get(asked, "/v1/status".into()).await?;
+        Ok(sender.send((network, status.json["tolerates"].as_u64().unwrap() as usize))?)
+    });
+    let Ok((network, tolerates)) = receiver.try_recv() else { return };
+    nodes.shuffle(&mut rng);
+    nodes.drain(..tolerates).for_each(|id| sim.crash(name(id)));
+    act(sim, shared, "L8", async move {
+        let request = Request::new("PUT", "/v1/tables/t/rows/tolerated").json(json!({"data": {"v": 1}}));
+        match timeout(SERVES_AGAIN, network.retry(nodes[0], &request)).await {
+            Ok(Ok(response)) if response.is_ok() => Ok(()),
+            _ => Err(format!("the status said that {tolerates} may fail, and nodes {nodes:?} take no write").into()),
+        }
+    });
+}
+
+/// What the client has done to a node; the simulation does it before its next tick.
+enum Fault {
+    PowerOff(u64),
+    Start(u64),
+}
+
+/// Runs phases until every kind of operation has taken effect, each with a node away or a power failure at its end.
+async fn phases(options: Options, faults: Sender<Fault>) -> Checked {
+    let (mut workload, mut rng) = (Workload::new(Network(3), options), StdRng::seed_from_u64(options.seed));
+    let cause = |fault| faults.send(fault).unwrap();
+    while workload.steps < PHASES * PHASE_STEPS || !workload.is_complete()? {
+        let away = rng.random_bool(0.5).then(|| rng.random_range(1..=3));
+        away.into_iter().map(Fault::PowerOff).for_each(cause);
+        for _ in 0..PHASE_STEPS {
+            workload.step().await?;
+        }
+        away.map_or(1..=3, |node| node..=node)
+            .flat_map(|node| [Fault::PowerOff(node), Fault::Start(node)])
+            .for_each(cause);
+        workload.check_nodes().await?;
+    }
+    eprintln!("seed {}: {} steps", options.seed, workload.steps);
+    compare(Instant::now()).await.map_or(Ok(()), Err)
+}
+
+/// Runs `phases` on a single host, as each host slows all later ticks.
+fn run_phases(scene: &mut Scene, options: Options) -> Checked {
+    let ((sender, faults), (finish, result)) = (channel(), channel());
+    scene.sim.client("workload", async move { Ok(finish.send(phases(options, sender).await)?) });
+    while !scene.sim.step().map_err(|error| error.to_string())? {
+        for fault in faults.try_iter() {
+            match fault {
+                Fault::PowerOff(node) => scene.lose_power(node, ddb::world::random_u64()),
+                Fault::Start(node) => scene.restart(node),
+            }
+        }
+    }
+    result.recv().unwrap()
+}
+
+/// Runs a seed, and panics if a law is broken. Returns the kinds of writes that took effect.
+pub(crate) fn run(seed: u64) -> BTreeSet<&'static str> {
+    let has_small_records = seed.is_multiple_of(3);
+    Thresholds { record_bytes: if has_small_records { 400 } else { usize::MAX }, ..thresholds(seed) }.install();
+    let mut kinds = BTreeSet::new();
+    play_seed(seed, 3, |scene| {
+        // `replay` needs the whole log.
+        scene.shared.snapshot_entries.set(1_000_000);
+        scene.sim.set_max_message_latency(TICK * 2);
+        scene.begin();
+        let options =
+            Options { is_exclusive: true, has_small_records, ..Options::shared(seed, "mixed", Release::Current) };
+        let lived = run_phases(scene, options);
+        if lived.is_ok() {
+            check_tolerance(&mut scene.sim, &scene.shared, seed);
+        }
+        scene.shared.ids().for_each(|node| scene.lose_power(node, seed));
+        let disk = scene.shared.with(1, |node| node.disk.clone());
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        // L1 is reported first: it breaks other laws too, and names the entries.
+        let checked = runtime.block_on(replay::check(seed, &disk)).and_then(|kinds| lived.map(|()| kinds));
+        kinds = checked.unwrap_or_else(|error| panic!("{error}\nreplay it: make workload SEED={seed}"));
+    });
+    kinds
+}
+
+/// Runs seeds on all cores; three or more must have every kind of write between them.
+fn run_all(seeds: Vec<u64>) {
+    let (mut kinds, mut failed) = (BTreeSet::new(), Vec::new());
+    for seeds in seeds.chunks(std::thread::available_parallelism().map_or(1, usize::from)) {
+        let threads: Vec<_> = seeds.iter().map(|&seed| (seed, std::thread::spawn(move || run(seed)))).collect();
+        for (seed, thread) in threads {
+            thread.join().map_or_else(|_| failed.push(seed), |found| kinds.extend(found));
+        }
+    }
+    assert!(failed.is_empty(), "{} of {} seeds failed: {failed:?}", failed.len(), seeds.len());
+    let missing: Vec<_> = replay::KINDS.iter().filter(|kind| !kinds.contains(*kind)).collect();
+    assert!(seeds.len() < 3 || missing.is_empty(), "these kinds of writes never took effect: {missing:?}");
+}
+
+#[test]
+fn every_kind_of_write_keeps_the_eight_laws() {
+    run_all((1..=3).collect());
+}
+
+/// Runs the number of seeds in SEEDS, beginning with SEED.
+#[test]
+#[ignore = "make workload runs it"]
+fn seeds() {
+    let number = |name: &str| std::env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
+    run_all((number("SEED")..).take(number("SEEDS") as usize).collect());
+}

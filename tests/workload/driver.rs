@@ -1,0 +1,295 @@
+//! The steps of a workload, and the laws about writes: acknowledged ones last (L2), refused and repeated ones change
+//! nothing (L3).
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use futures::future::try_join_all;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom as _, IteratorRandom as _};
+use rand::{Rng as _, SeedableRng as _};
+
+use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, Scope, create_table};
+use super::history::Command;
+use super::table::{EXPIRED, TableState};
+use super::{Checked, Release, Request, Response, Transport, oracle};
+
+/// How many of a table's last requests a failure shows.
+const SHOWN_REQUESTS: usize = 8;
+/// After this many steps, every kind of operation must have taken effect.
+const MAX_STEPS: u64 = 3_000;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Options {
+    pub(crate) seed: u64,
+    /// The beginning of its tables' names and of its idempotency keys.
+    pub(crate) prefix: &'static str,
+    pub(crate) release: Release,
+    /// Whether it has the cluster to itself, with faults only between steps. Then it also restores all tables and trims
+    /// the history, and nothing else may shorten that.
+    pub(crate) is_exclusive: bool,
+    /// Whether change records have a limit that its writes exceed.
+    pub(crate) has_small_records: bool,
+}
+
+impl Options {
+    /// Beside other clients and faults.
+    pub(crate) fn shared(seed: u64, prefix: &'static str, release: Release) -> Options {
+        Options { seed, prefix, release, is_exclusive: false, has_small_records: false }
+    }
+}
+
+/// What is known about the table with one name.
+#[derive(Default)]
+pub(super) struct Slot {
+    pub(super) name: String,
+    /// Its state after each step since it was created or replaced; empty if it does not exist.
+    pub(super) states: Vec<TableState>,
+    /// Acknowledged requests, with their keys.
+    pub(super) acknowledged: Vec<Request>,
+    pub(super) commands: Vec<Command>,
+    pub(super) backup: Option<(Bytes, TableState)>,
+    trace: Vec<String>,
+}
+
+pub(crate) struct Workload<T> {
+    pub(super) transport: T,
+    pub(super) options: Options,
+    pub(super) rng: StdRng,
+    pub(super) slots: [Slot; 3],
+    /// The slot of the current step.
+    pub(super) current: usize,
+    serial: u64,
+    pub(crate) steps: u64,
+    /// How often each kind of operation or check took effect.
+    pub(crate) counts: BTreeMap<&'static str, u64>,
+}
+
+impl<T: Transport> Workload<T> {
+    pub(crate) fn new(transport: T, options: Options) -> Workload<T> {
+        let slots = [0, 1, 2].map(|slot| Slot { name: format!("{}_{slot}", options.prefix), ..Slot::default() });
+        let rng = StdRng::seed_from_u64(options.seed << 32 | u64::from(crc32fast::hash(options.prefix.as_bytes())));
+        Workload { transport, options, rng, slots, current: 0, serial: 2, steps: 0, counts: BTreeMap::new() }
+    }
+
+    /// Runs one step. An error has the seed and the last requests to the table.
+    pub(crate) async fn step(&mut self) -> Checked {
+        self.steps += 1;
+        // Few tables at first, so that a short run does more than create them.
+        let used = self.slots.len().min(1 + self.steps as usize / 10);
+        self.current = (self.options.seed as usize + self.rng.random_range(0..used)) % self.slots.len();
+        self.act().await.map_err(|error| self.report(&error))
+    }
+
+    /// Whether every kind of operation has taken effect; an error if that takes too many steps.
+    pub(crate) fn is_complete(&self) -> Checked<bool> {
+        match self.missing_kind() {
+            Some(kind) if self.steps > MAX_STEPS => Err(self.report(&format!("\"{kind}\" never took effect"))),
+            missing => Ok(missing.is_none()),
+        }
+    }
+
+    /// Requires that every node has the tables as they were last read.
+    pub(crate) async fn check_nodes(&mut self) -> Checked {
+        for slot in 0..self.slots.len() {
+            self.current = slot;
+            let Slot { name, states, .. } = &self.slots[slot];
+            let check = async |node| {
+                let found = TableState::read(&self.transport, node, name).await?;
+                TableState::require_same(&format!("L2, through node {node}"), states.last(), found.as_ref())
+            };
+            try_join_all((1..=self.transport.nodes()).map(check)).await.map_err(|error| self.report(&error))?;
+        }
+        Ok(())
+    }
+
+    fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {
+        let release = self.options.release;
+        KINDS.into_iter().filter(move |(_, since, ..)| *since <= release)
+    }
+
+    fn missing_kind(&self) -> Option<&'static str> {
+        let mut names: Vec<&str> = self.kinds().map(|(name, ..)| name).collect();
+        names.extend(["refusal", "repetition", "concurrent writes", "index check"]);
+        if self.options.release > Release::V0_1 {
+            names.extend(["undo", "restore", "read of the past", "feed"]);
+        }
+        if self.options.is_exclusive {
+            names.extend(["full restore", "trimmed history"]);
+        }
+        names.into_iter().find(|name| !self.counts.contains_key(name))
+    }
+
+    fn report(&self, error: &str) -> String {
+        let Slot { name, trace, .. } = &self.slots[self.current];
+        let last = trace[trace.len().saturating_sub(SHOWN_REQUESTS)..].join("\n  ");
+        format!("{error}\nseed {}, step {}; the last requests to {name}:\n  {last}", self.options.seed, self.steps)
+    }
+
+    async fn act(&mut self) -> Checked {
+        let Some(before) = self.slot().states.last().cloned() else {
+            let operation = create_table(&self.slots[self.current].name, self.current, self.options.release);
+            return self.write("create table", Scope::Table, operation).await;
+        };
+        let Options { release, is_exclusive, .. } = self.options;
+        let choice = self.rng.random_range(0..100);
+        // These end the history, so they come once, and not at the start.
+        let is_due = |kind| is_exclusive && self.steps > 60 && !self.counts.contains_key(kind);
+        match choice {
+            0..8 => self.write_concurrently(&before).await,
+            8..13 => self.repeat(&before).await,
+            13..17 => {
+                let (node, Some(index)) = (self.node(), before.indexes().choose(&mut self.rng)) else { return Ok(()) };
+                self.count("index check");
+                before.check_index(&self.transport, node, index).await
+            }
+            17..25 if release > Release::V0_1 => self.undo(&before).await,
+            25..29 if release > Release::V0_1 => self.back_up_or_restore(&before).await,
+            29..32 if is_due("full restore") => self.restore_all().await,
+            32..35 if is_due("trimmed history") => self.trim_history().await,
+            _ => {
+                // Those that have not taken effect yet are three times as likely.
+                let missing = || self.kinds().filter(|(name, ..)| !self.counts.contains_key(name));
+                let kinds: Vec<Kind> = self.kinds().chain(missing()).chain(missing()).collect();
+                let kind = *kinds.choose(&mut self.rng).unwrap();
+                let operation = self.generate(kind, &before);
+                self.write(kind.0, kind.2, operation).await
+            }
+        }
+    }
+
+    pub(super) fn slot(&mut self) -> &mut Slot {
+        &mut self.slots[self.current]
+    }
+
+    pub(super) fn node(&mut self) -> u64 {
+        self.rng.random_range(1..=self.transport.nodes())
+    }
+
+    pub(super) fn count(&mut self, kind: &'static str) {
+        *self.counts.entry(kind).or_default() += 1;
+    }
+
+    fn generate(&mut self, (.., generate): Kind, table: &TableState) -> Operation {
+        self.serial += 1;
+        generate(&mut Generator { rng: &mut self.rng, table, serial: self.serial })
+    }
+
+    /// Sends requests at the same time, each under a new key.
+    ///
+    /// `None` if one was refused after an attempt with an unknown outcome. A refusal before the log is not stored under
+    /// the key, so that attempt may still take effect at any time. The workload then goes on with a new table.
+    async fn send_all(&mut self, requests: Vec<Request>) -> Checked<Option<Vec<Response>>> {
+        let mut keyed = Vec::new();
+        for request in requests {
+            self.serial += 1;
+            keyed.push((
+                self.node(),
+                request.header("idempotency-key", format!("{}-{}", self.options.prefix, self.serial)),
+            ));
+        }
+        let responses = try_join_all(keyed.iter().map(|(node, request)| self.transport.retry(*node, request))).await?;
+        for ((_, request), response) in keyed.into_iter().zip(&responses) {
+            self.slot().trace.push(format!("{request}\n      {response:.120}", response = response.to_string()));
+            if response.is_ok() {
+                self.slot().acknowledged.push(request);
+            } else if !matches!(response.status, 400 | 404 | 409 | 410 | 412 | 422) || response.code() == "bad_json" {
+                return Err(format!("an unexpected answer: {response}"));
+            }
+        }
+        if responses.iter().any(|response| response.was_retried && !response.is_ok()) {
+            *self.slot() = Slot { name: format!("{}_{}", self.options.prefix, self.serial), ..Slot::default() };
+            return Ok(None);
+        }
+        Ok(Some(responses))
+    }
+
+    /// As `send_all`, for one request.
+    pub(super) async fn send(&mut self, request: Request) -> Checked<Option<Response>> {
+        Ok(self.send_all(vec![request]).await?.and_then(|mut responses| responses.pop()))
+    }
+
+    /// Reads the table after a write with this revision, and checks its history.
+    pub(super) async fn observe(&mut self, revision: u64) -> Checked<Option<TableState>> {
+        let node = self.node();
+        let Some(state) = TableState::read(&self.transport, node, &self.slots[self.current].name).await? else {
+            return Ok(None);
+        };
+        if state.revision < revision {
+            return Err(format!("L2: revision {revision} was acknowledged, and a read has {}", state.revision));
+        }
+        if self.options.release > Release::V0_1 {
+            self.check_history(&state).await?;
+        }
+        self.slot().states.push(state.clone());
+        Ok(Some(state))
+    }
+
+    async fn write(&mut self, kind: &'static str, scope: Scope, operation: Operation) -> Checked {
+        let (before, mut revision) = (self.slot().states.last().cloned(), 0);
+        for request in operation.requests {
+            let Some(response) = self.send(request).await? else { return Ok(()) };
+            if !response.is_ok() {
+                self.count("refusal");
+                let after = self.observe(0).await?;
+                // These say so if they stopped between two batches.
+                let is_partial = matches!(kind, "bulk change" | "import") && !response.is_not_applied();
+                return if is_partial {
+                    Ok(())
+                } else {
+                    TableState::require_same("L3", before.as_ref(), after.as_ref())
+                };
+            }
+            revision = response.revision();
+        }
+        self.count(kind);
+        if scope == Scope::Table {
+            self.forget_table();
+        }
+        let after = self.observe(revision).await?;
+        if after.is_none() != (kind == "drop table") {
+            return Err(format!(
+                "L2: the table {} after \"{kind}\"",
+                if after.is_none() { "is gone" } else { "exists" }
+            ));
+        }
+        let Some((before, after)) = before.zip(after) else { return Ok(()) };
+        let ttl = operation.ttl.as_ref().unwrap_or(&before.schema["ttl"]);
+        if after.schema["ttl"] != *ttl && after.schema["type_change"]["state"] != "failed" {
+            return Err(format!("L2: rows expire by {}, not by {ttl}", after.schema["ttl"]));
+        }
+        // It is unknown whether the write met such rows.
+        if before.has_expired_rows() {
+            return Ok(());
+        }
+        oracle::check(&before, &operation.sql, &after)?;
+        if scope == Scope::Rows && !operation.sql.contains(EXPIRED) {
+            self.slot().commands.extend(Command::new(revision, before, &after));
+        }
+        Ok(())
+    }
+
+    /// Sends several writes at once, which then conflict and share log entries.
+    async fn write_concurrently(&mut self, before: &TableState) -> Checked {
+        let contests_ids = self.options.release == Release::Current && self.rng.random_ratio(1, 3);
+        let mut requests = Vec::new();
+        for _ in 0..self.rng.random_range(2..=5) {
+            let kind = self.kinds().filter(|(_, _, scope, _)| *scope != Scope::Table).choose(&mut self.rng).unwrap();
+            requests.extend(self.generate(if contests_ids { GENERATED_IDS } else { kind }, before).requests);
+        }
+        let Some(responses) = self.send_all(requests).await? else { return Ok(()) };
+        self.count("concurrent writes");
+        let after = self.observe(responses.iter().map(Response::revision).max().unwrap()).await?;
+        after.map(drop).ok_or_else(|| "L2: the table is gone".into())
+    }
+
+    /// Sends a recent acknowledged request again under its key.
+    async fn repeat(&mut self, before: &TableState) -> Checked {
+        let (node, recent) = (self.node(), self.slots[self.current].acknowledged.iter().rev().take(5));
+        let Some(request) = recent.choose(&mut self.rng).cloned() else { return Ok(()) };
+        let response = self.transport.retry(node, &request).await?;
+        self.slot().trace.push(format!("again: {request}\n      {response}"));
+        self.count("repetition");
+        TableState::require_same("L3, after a repetition", Some(before), self.observe(0).await?.as_ref())
+    }
+}

@@ -1,0 +1,217 @@
+//! The laws about earlier states: backups (L4), reads of the past and feeds (L5), undo (L6).
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use ddb::backup::Reader;
+use rand::Rng as _;
+use rand::seq::IteratorRandom as _;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::exclusions::Exclusion;
+use super::table::{Rows, TableState, identity, list, require_equal, rows_of, text, unexpired};
+use super::transport::{PATIENCE, RETRY_PAUSE};
+use super::{Checked, Request, Response, Transport, Workload};
+
+/// An acknowledged change of rows, which can be undone.
+#[derive(Clone)]
+pub(super) struct Command {
+    revision: u64,
+    before: TableState,
+    /// The rows that it wrote, with their revisions; `None` for deleted ones.
+    written: Vec<(String, Option<u64>)>,
+}
+
+impl Command {
+    /// `None` if it wrote no row.
+    pub(super) fn new(revision: u64, before: TableState, after: &TableState) -> Option<Command> {
+        let ids: BTreeSet<&String> = before.rows.keys().chain(after.rows.keys()).collect();
+        let ids = ids.into_iter().filter(|id| before.row_revisions.get(*id) != after.row_revisions.get(*id));
+        let written: Vec<_> = ids.map(|id| (id.clone(), after.row_revisions.get(id).copied())).collect();
+        (!written.is_empty()).then_some(Command { revision, before, written })
+    }
+}
+
+fn is_retyped(before: &TableState, after: &TableState) -> bool {
+    let is_same = |a: &Value, b: &Value| identity(&text(&a["name"])) == identity(&text(&b["name"]));
+    before.columns().iter().any(|a| after.columns().iter().any(|b| is_same(a, b) && a["type"] != b["type"]))
+}
+
+/// The rows of `from` after the records of a feed up to the revision of `to`.
+fn follow(from: &TableState, lines: &[Value], to: &TableState) -> Checked<Rows> {
+    let mut rows = from.rows.clone();
+    for line in lines.iter().filter(|line| line["revision"].as_u64() <= Some(to.revision)) {
+        for change in list(&line["changes"]).iter().filter(|change| !change["row_id"].is_null()) {
+            let id = text(&change["row_id"]);
+            let image = |name: &str| Rows::from_iter(change[name].as_object().map(|cells| (id.clone(), cells.clone())));
+            let known = Rows::from_iter(rows.remove_entry(&id));
+            require_equal(&format!("L5, before {change}"), &to.project(&known), &to.project(&image("before")))?;
+            rows.extend(image("after"));
+        }
+    }
+    Ok(rows)
+}
+
+fn restore(file: Bytes, parameters: &str) -> Request {
+    Request::new("POST", format!("/v1/restore?replace=true&yes=true{parameters}"))
+        .body("application/octet-stream", file)
+}
+
+impl<T: Transport> Workload<T> {
+    /// The name belongs to another table from now on, or to none.
+    pub(super) fn forget_table(&mut self) {
+        self.slot().states.clear();
+        if Exclusion::UndoAfterNewTable.applies() {
+            self.slot().commands.clear();
+        }
+    }
+
+    /// Whether the history lacks the changes after `revision` for a good reason.
+    async fn is_unavailable(&mut self, response: &Response, revision: u64) -> Checked<bool> {
+        let is_oversized = self.options.has_small_records && Exclusion::OversizedRecord.applies();
+        match response.code() {
+            "needs_upgrade" => Ok(true),
+            // Full disks shorten it, and an upgrade begins it.
+            "compacted" if !self.options.is_exclusive || is_oversized => Ok(self.oldest_revision().await? > revision),
+            _ => Ok(false),
+        }
+    }
+
+    async fn oldest_revision(&mut self) -> Checked<u64> {
+        let node = self.node();
+        let history = self.transport.get(node, "/v1/history".into()).await?;
+        history.json["oldest"].as_u64().ok_or_else(|| format!("the history has no beginning: {history}"))
+    }
+
+    /// Reads a recent state again, or follows the feed from there to `now`.
+    pub(super) async fn check_history(&mut self, now: &TableState) -> Checked {
+        let (node, recent) = (self.node(), self.slots[self.current].states.iter().rev().take(6));
+        let Some(then) = recent.choose(&mut self.rng).cloned() else { return Ok(()) };
+        let reads_past = self.rng.random_bool(0.5);
+        let query = if reads_past { "rows?limit=1000&at" } else { "changes?follow=false&since" };
+        let path = format!("/v1/tables/{}/{query}={}", now.name, then.revision);
+        let (law, response) = (format!("L5, {path}"), self.transport.get(node, path).await?);
+        if !response.is_ok() {
+            let is_excused = self.is_unavailable(&response, then.revision).await?;
+            return if is_excused { Ok(()) } else { Err(format!("{law}: {response}")) };
+        }
+        if reads_past {
+            self.count("read of the past");
+            return require_equal(&law, &then.rows, &rows_of(&response.json));
+        }
+        let lines = serde_json::Deserializer::from_slice(&response.body).into_iter().collect::<Result<Vec<Value>, _>>();
+        let lines = lines.map_err(|error| format!("{law}: {error}"))?;
+        if !self.options.is_exclusive && lines.last().is_some_and(|line| line["error"].is_object()) {
+            // A fault has ended the feed, which says so.
+            return Ok(());
+        }
+        self.count("feed");
+        let rows = follow(&then, &lines, now)?;
+        if !Exclusion::IncompleteAlterRecord.applies() {
+            return require_equal(&law, &now.rows, &rows);
+        }
+        require_equal(&law, &now.project(&now.rows), &now.project(&rows))
+    }
+
+    /// Undoes one of the last commands.
+    pub(super) async fn undo(&mut self, now: &TableState) -> Checked {
+        let slot = &self.slots[self.current];
+        let Some(command) = slot.commands.iter().rev().take(2).choose(&mut self.rng).cloned() else { return Ok(()) };
+        let mut since = slot.states.iter().filter(|state| state.revision >= command.revision);
+        if now.has_expired_rows()
+            || since.any(|state| is_retyped(&command.before, state)) && Exclusion::UndoAfterRetype.applies()
+        {
+            return Ok(());
+        }
+        let is_last = slot.states.iter().rev().nth(1).is_some_and(|state| state.revision < command.revision);
+        let request = Request::new("POST", "/v1/undo").json(json!({"revision": command.revision}));
+        let Some(response) = self.send(request).await? else { return Ok(()) };
+        let after = self.observe(response.revision()).await?.ok_or("L6: the table is gone")?;
+        if response.is_ok() {
+            let mut expected = now.rows.clone();
+            for (id, revision) in &command.written {
+                if now.row_revisions.get(id) != revision.as_ref() {
+                    return Err(format!("L6: row {id} was reverted although it has changed since"));
+                }
+                expected.remove(id);
+                expected.extend(command.before.rows.get(id).map(|cells| (id.clone(), cells.clone())));
+            }
+            self.count("undo");
+            self.slot().commands.extend(Command::new(response.revision(), now.clone(), &after));
+            return require_equal("L6", &after.project(&expected), &after.project(&unexpired(&after.rows)));
+        }
+        if response.code() == "unique_violation" && Exclusion::UndoOfUniqueValues.applies() {
+            return Ok(());
+        }
+        if is_last && !self.is_unavailable(&response, command.before.revision).await? {
+            return Err(format!("L6: the last command cannot be undone: {response}"));
+        }
+        TableState::require_same("L6, after a refusal", Some(now), Some(&after))
+    }
+
+    /// A backup that has passed the check.
+    async fn back_up(&mut self, parameters: &str) -> Checked<Bytes> {
+        let (node, mut reader) = (self.node(), Reader::default());
+        let file = self.transport.get(node, format!("/v1/backup{parameters}")).await?.body;
+        reader.take(&file).and_then(|_| reader.finish()).map_err(|error| format!("L4: a bad backup: {error}"))?;
+        Ok(file)
+    }
+
+    /// Makes a backup of the table, or replaces the table by the last one.
+    pub(super) async fn back_up_or_restore(&mut self, now: &TableState) -> Checked {
+        let Some((file, then)) = self.slot().backup.take() else {
+            self.slot().backup = Some((self.back_up(&format!("?table={}", now.name)).await?, now.clone()));
+            return Ok(());
+        };
+        match self.send(restore(file, &format!("&table={}", now.name))).await? {
+            Some(response) if response.is_ok() => {
+                self.count("restore");
+                self.forget_table();
+                TableState::require_same("L4", Some(&then), self.observe(response.revision()).await?.as_ref())
+            }
+            Some(response) if response.code() != "needs_upgrade" => Err(format!("L4: {response}")),
+            _ => Ok(()),
+        }
+    }
+
+    /// Replaces all tables by their backup, which ends the history and all idempotency keys.
+    pub(super) async fn restore_all(&mut self) -> Checked {
+        let file = self.back_up("").await?;
+        self.send(restore(file, "")).await?.filter(Response::is_ok).ok_or("L4: the backup was refused")?;
+        self.count("full restore");
+        self.slots.iter_mut().for_each(|slot| slot.acknowledged.clear());
+        self.restart_history("L4").await
+    }
+
+    /// Has the leader drop the history.
+    pub(super) async fn trim_history(&mut self) -> Checked {
+        let keep = |time: &str| Request::new("PUT", "/v1/history").json(json!({"keep": time}));
+        let written = self.slot().commands.last().map(|command| command.before.revision + 1);
+        let (began, oldest) = (Instant::now(), self.oldest_revision().await?);
+        if written.is_none_or(|revision| revision <= oldest) {
+            return Ok(());
+        }
+        self.send(keep("1ms")).await?;
+        while self.oldest_revision().await? == oldest {
+            if began.elapsed() > PATIENCE {
+                return Err("the history is not trimmed".into());
+            }
+            sleep(RETRY_PAUSE * 10).await;
+        }
+        self.send(keep("24h")).await?;
+        self.count("trimmed history");
+        self.restart_history("L2").await
+    }
+
+    /// Forgets all earlier states, and requires that no table has changed.
+    async fn restart_history(&mut self, law: &str) -> Checked {
+        for slot in 0..self.slots.len() {
+            self.current = slot;
+            let before = std::mem::take(&mut self.slot().states).pop();
+            self.slot().commands.clear();
+            TableState::require_same(law, before.as_ref(), self.observe(0).await?.as_ref())?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,28 @@
+//! The mixed workload: one seeded generator of every kind of write, and the laws that a client can check.
+//!
+//! A `Workload` owns a few small tables. Each step draws operations (`generator`), sends them under idempotency keys
+//! until they are answered (`transport`), and reads the table again through any node (`table`). So it knows the state
+//! after every step, whatever faults its caller causes meanwhile, and checks it against SQLite (`oracle`) and laws L2
+//! to L7 of docs/reliability.md (`driver`, `history`). Cases of known faults are left out by name (`exclusions`).
+//!
+//! Not here: L1 and L8, which need the log and the power to stop nodes (`sim/replay.rs`, `sim/mixed.rs`).
+
+#![allow(dead_code, unused_imports, reason = "every test program uses a part of it")]
+#![allow(clippy::unwrap_used, reason = "a test that cannot continue has failed")]
+
+mod background;
+mod driver;
+mod exclusions;
+mod generator;
+mod history;
+mod oracle;
+mod table;
+mod transport;
+
+pub(crate) use background::Background;
+pub(crate) use driver::{Options, Workload};
+pub(crate) use generator::{Release, kind_names};
+pub(crate) use transport::{Request, Response, Transport};
+
+/// An error names the law that is broken, and how.
+pub(crate) type Checked<T = ()> = Result<T, String>;
