@@ -5,7 +5,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::FORMAT;
-use crate::model::{BackupHeader, NEWEST_EDITION, Table, TableRows};
+use crate::model::{BackupHeader, NEWEST_EDITION, SECOND_EDITION, Table, TableRows};
 use crate::mutants::{Mutant, on};
 use crate::store::{Export, StoreError, View};
 
@@ -36,13 +36,15 @@ impl Backup {
     /// None are known: the header always serializes.
     pub fn new(view: &View, tables: &[(Arc<Table>, u64)], whole: bool, about: About) -> serde_json::Result<Backup> {
         let rows = |(table, rows): &(Arc<Table>, u64)| TableRows { table: table.name.clone(), rows: *rows };
+        // Not simply the cluster's edition: clients of release 0.2 check each backup, and refuse one of a later edition.
+        let needed = tables.iter().map(|(table, _)| table.needs()).fold(SECOND_EDITION, u32::max);
         let header = BackupHeader {
             format: FORMAT,
             cluster: about.cluster,
             revision: view.revision(),
             time: about.time,
             release: env!("CARGO_PKG_VERSION").into(),
-            edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { view.edition() },
+            edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { view.edition().min(needed) },
             level: about.stale.then(|| "stale".into()),
             tables: tables.iter().map(rows).collect(),
             users: if whole { view.access().users.len() as u64 } else { 0 },

@@ -218,6 +218,9 @@ pub struct HistoryStatus {
     pub bytes: u64,
 }
 
+/// The code of the alarm that nodes have different data.
+pub const REPLICAS_DIFFER: &str = "replicas_differ";
+
 /// A condition that needs attention.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarm {

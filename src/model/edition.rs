@@ -89,9 +89,7 @@ impl RestoreStep {
     /// The first edition that can apply it.
     fn needs(&self) -> u32 {
         match self {
-            RestoreStep::Table(table) => {
-                newest(table.columns.iter().map(|column| column.kind.edition())).max(SECOND_EDITION)
-            }
+            RestoreStep::Table(table) => table.needs(),
             RestoreStep::Begin { .. }
             | RestoreStep::Rows { .. }
             | RestoreStep::Show { .. }

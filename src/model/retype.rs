@@ -7,7 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::value::Misfit;
-use super::{Column, ColumnType, Index, IndexState, Reason, Refusal, Table, Value};
+use super::{Column, ColumnType, Index, IndexState, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Value};
 
 /// How often a column can change its type while its table has rows: the oldest values are read through all changes.
 const MOST_CHANGES: usize = 100;
@@ -193,6 +193,16 @@ impl Table {
             Waits::For(awaited) | Waits::ForWithTtl(awaited, _) => Some(awaited),
             Waits::No | Waits::Refused(_) => None,
         }
+    }
+
+    /// The first edition that can restore it.
+    pub fn needs(&self) -> u32 {
+        let waits = match self.retype.waits {
+            Waits::No | Waits::For(_) | Waits::Refused(_) => SECOND_EDITION,
+            Waits::ForWithTtl(..) => THIRD_EDITION,
+        };
+        let next = self.awaited().into_iter().flat_map(|next| &next.table.columns);
+        self.columns.iter().chain(next).map(|column| column.kind.edition()).fold(waits, u32::max)
     }
 
     /// Why the last change that had to check rows failed.

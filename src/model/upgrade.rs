@@ -62,6 +62,9 @@ impl Upgrade {
             }
             let silent: Vec<String> = nodes.iter().filter(|node| !node.up).map(|node| node.id.to_string()).collect();
             todo.extend(silent.iter().map(|id| format!("start node {id}, which does not answer")));
+            if nodes.iter().any(|node| !node.differs_from.is_empty()) {
+                todo.push("repair the replicas that differ: see ddb status".into());
+            }
             let without = if silent.is_empty() { String::new() } else { format!(" --without {}", silent.join(",")) };
             todo.push(format!("when all is well: ddb upgrade finish{without} --yes"));
         }

@@ -103,7 +103,13 @@ impl GroupState {
             peers.iter().filter_map(|(id, said)| Some((*id, said.as_ref()?))).collect();
         let mut causes: Vec<Cause> = silent.iter().map(|id| self.silence(*id)).collect();
         causes.extend(self.replica_alarms(&said));
-        causes.extend(no_tolerance(&(&silent | &self.quarantined_nodes(&said)), &self.voting_nodes()));
+        let quarantined = self.quarantined_nodes(&said);
+        causes.extend(no_tolerance(&(&silent | &quarantined), &self.voting_nodes()).map(|cause| match cause.node {
+            node if quarantined.contains(&node) => {
+                Cause { hint: format!("repair the quarantined node {node}"), ..cause }
+            }
+            _ => cause,
+        }));
         let mut free: BTreeMap<u64, u64> =
             said.iter().filter_map(|(id, status)| Some((*id, status.disk_free?))).collect();
         free.extend(self.disk_space.free().map(|own| (self.id, own)));

@@ -132,6 +132,7 @@ impl Group {
                 // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.
                 Err(ReadIndexError::Late) => return Err(Box::pin(self.not_in_time(until == deadline)).await),
             }
+            self.core.check_readable().await?;
         }
         let view = self.core.store.view();
         let view = match want.min_revision {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::consistency::alarm::REPLICAS_DIFFER;
 use super::group::Group;
 use super::group_state::GroupState;
 use super::members::disk_ids::node_of;
@@ -14,7 +13,8 @@ use super::peer::handshake::FIRST_PROTOCOL;
 use super::peer::wire::{Request, Response};
 use super::read_index::missing;
 use crate::model::{
-    ClusterStatus, Code, Failure, HistoryStatus, Leader, Member, NodeStatus, Role, editions_up_to, utc_ms,
+    ClusterStatus, Code, Failure, HistoryStatus, Leader, Member, NodeStatus, REPLICAS_DIFFER, Role, editions_up_to,
+    utc_ms,
 };
 use crate::store::View;
 

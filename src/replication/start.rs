@@ -111,7 +111,8 @@ impl Group {
         joined.iter().for_each(|(_, cluster)| dialer.book.set_cluster(cluster));
         let dialer = Arc::new(dialer);
         let network = Arc::new(Network::new(dialer.clone(), lease * 2));
-        let (hashes, differences) = (ReplicaHashes::default(), Differences::load(&directory, disk)?);
+        let is_unchecked = !waits && directory.edition() < THIRD_EDITION;
+        let (hashes, differences) = (ReplicaHashes::default(), Differences::load(&directory, disk, is_unchecked)?);
         let at = read_marks(&store.marks())?.0.map_or(0, |applied| applied.index);
         let (applied_sender, applied) = watch::channel(at);
         let spare = applied_sender.clone();

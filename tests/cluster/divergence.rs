@@ -86,6 +86,7 @@ async fn a_master_that_differs_stays_quarantined_over_restarts_and_its_data_can_
     assert!(cluster.type_in("status --check", 6).contains(&hint));
     assert!(cluster.type_in("verify", 1).contains("quarantined"));
     assert!(cluster.type_in("wait --for nodes=all --timeout 2s", 7).contains("node 1 is quarantined"));
+    assert!(cluster.type_in("doctor", 1).contains("replicas"));
     cluster.type_in("update t 1 v=later", 0);
     // Alone, it can know of its quarantine only from its directory.
     cluster.ids().into_iter().for_each(|id| cluster.kill(id));

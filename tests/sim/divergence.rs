@@ -111,3 +111,21 @@ fn in_edition_2_a_new_release_raises_the_alarm_and_the_upgrade_is_refused() {
         scene.write(3).unwrap();
     });
 }
+
+#[test]
+fn a_node_that_differs_and_was_left_out_of_the_upgrade_serves_no_read() {
+    play(3, |scene| {
+        scene.runs(3, Some(SECOND_EDITION));
+        settle(scene);
+        tamper(scene, 3, "extra");
+        scene.kill(3);
+        let finished = scene.ask("the upgrade", ask(1, "POST", "/v1/upgrade", Some(json!({"without": [3]}))));
+        assert_eq!(finished.unwrap().0, 200);
+        scene.runs(3, None);
+        scene.restart(3);
+        scene.pass(Duration::from_millis(100));
+        let (status, answer) = request(scene, 3, "GET", "/v1/tables/extra");
+        assert!(status == 503 && answer.to_string().contains("quarantined"), "{answer}");
+        require_alarm(scene, &[3]);
+    });
+}

@@ -56,4 +56,10 @@ async fn a_majority_that_lost_writes_is_noticed_and_replaced_from_the_one_comple
     verify(&cluster);
     assert_eq!(counters(&cluster).await, [20; 3]);
     cluster.type_in("status --check", 0);
+    // A nightly job with the old client goes on working in edition 3.
+    assert_cmd::Command::new(super::mixture::before())
+        .args(["backup", "old.ddb"])
+        .current_dir(cluster.path())
+        .assert()
+        .success();
 }

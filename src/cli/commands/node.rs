@@ -8,8 +8,8 @@ use crate::cli::global::timeout;
 use crate::cli::print::{Layout, View, number, text};
 use crate::client::{Client, Endpoint, MembersChange};
 use crate::model::{
-    AddedNode, Code, LeaderRequest, Member, MembersAnswer, MembersRequest, NodeStatus, ReplacedNode, SetNode, Value,
-    Voters,
+    AddedNode, Code, LeaderRequest, Member, MembersAnswer, MembersRequest, NodeStatus, REPLICAS_DIFFER, ReplacedNode,
+    SetNode, Value, Voters,
 };
 
 const EXAMPLES: &str = "\
@@ -219,6 +219,9 @@ async fn list(context: &Context) -> Result<(), CliError> {
     let mut title = format!("cluster {}: {} more may fail", status.cluster, status.up_and_spare().1);
     for alarm in status.alarms.iter().filter(|alarm| alarm.code == "node_waiting") {
         title += &format!("\n  - {}; run: {}", alarm.message, alarm.hint);
+    }
+    for alarm in status.alarms.iter().filter(|alarm| alarm.code == REPLICAS_DIFFER) {
+        title += &format!("\n  - {}; see: ddb status", alarm.message);
     }
     let rows = nodes.iter().map(row).collect();
     let view = View::list(&["id", "address", "member", "up", "leads", "copied"], rows);

@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::NodeStatus;
+use crate::model::{NodeStatus, REPLICAS_DIFFER};
 use crate::replication::alarms::Cause;
 use crate::replication::group_state::GroupState;
-
-pub(crate) const REPLICAS_DIFFER: &str = "replicas_differ";
 
 impl GroupState {
     /// The quarantined nodes, by the last status of each peer.

@@ -87,14 +87,21 @@ pub(crate) struct Differences {
     is_dirty: AtomicBool,
     /// A copy from the record, as every request reads it.
     quarantined: AtomicBool,
+    /// Whether the node started with data from before edition 3, and has not compared a checksum yet.
+    pub(super) is_unchecked: AtomicBool,
 }
 
 impl Differences {
     /// Reads what the disk with this id found before.
-    pub(crate) fn load(directory: &Directory, disk: u64) -> Result<Differences, DirectoryError> {
+    pub(crate) fn load(directory: &Directory, disk: u64, is_unchecked: bool) -> Result<Differences, DirectoryError> {
         let stored: Option<Record> = read_json(directory.disk(), directory.path(), FILE)?;
         let record = stored.filter(|record| record.disk == disk).unwrap_or_default();
-        Ok(Differences { quarantined: record.quarantined.into(), is_dirty: false.into(), record: Mutex::new(record) })
+        Ok(Differences {
+            quarantined: record.quarantined.into(),
+            is_unchecked: is_unchecked.into(),
+            is_dirty: false.into(),
+            record: Mutex::new(record),
+        })
     }
 
     fn lock(&self) -> MutexGuard<'_, Record> {

@@ -6,9 +6,9 @@
 //!
 //! Deliberately missing: repair, and any judgement of who is right. A majority can have lost the same writes.
 
-pub(super) mod alarm;
+mod alarm;
 pub(super) mod differences;
 pub(super) mod hashes;
 pub(super) mod monitor;
 mod quarantine;
-pub(super) mod verify;
+mod verify;

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::differences::{Comparison, HashKind};
 use super::hashes::{DigestJob, Priority};
-use crate::model::{THIRD_EDITION, WriteOutcome};
+use crate::model::{Failure, THIRD_EDITION, WriteOutcome};
 use crate::replication::checksummed_json::write_json;
 use crate::replication::directory::read_json;
 use crate::replication::group::Group;
@@ -83,6 +83,18 @@ async fn compare_checksums(core: &Arc<GroupState>) {
             peers.extend(others.map(|(peer, (_, checksum))| (peer, checksum)));
         }
         core.record_comparison(&Comparison { kind: HashKind::Checksum, index, edition: THIRD_EDITION, own, peers });
+    }
+    core.differences.is_unchecked.store(false, Ordering::Relaxed);
+}
+
+impl GroupState {
+    /// Refuses a read in quarantine. A node that was left out of the upgrade to edition 3 was not compared then, so it
+    /// is compared before its first read: SQL would compute from its rows, and write the results to all nodes.
+    pub(crate) async fn check_readable(self: &Arc<GroupState>) -> Result<(), Failure> {
+        if self.differences.is_unchecked.load(Ordering::Relaxed) && self.directory.edition() >= THIRD_EDITION {
+            Box::pin(compare_checksums(self)).await;
+        }
+        self.check_quarantine("nothing was read")
     }
 }
 

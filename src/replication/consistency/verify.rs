@@ -6,10 +6,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::alarm::REPLICAS_DIFFER;
 use super::differences::{Comparison, HashKind};
 use super::hashes::{DigestJob, Priority};
-use crate::model::{Code, Failure, NodeDigest, VerifyReport, WriteOutcome};
+use crate::model::{Code, Failure, NodeDigest, REPLICAS_DIFFER, VerifyReport, WriteOutcome};
 use crate::replication::group::Group;
 use crate::replication::group_state::GroupState;
 use crate::replication::members::disk_ids::node_of;

@@ -35,9 +35,6 @@ export function verdict(status) {
     const why = up < need ? `${up} of ${nodes.length} nodes ${up === 1 ? 'is' : 'are'} up, and ${need} are needed.` : 'The nodes are choosing a leader.';
     return { tone: 'bad', head: 'Nothing can be written', text: `${why} Rows can be read as this node has them.` };
   }
-  if (status.alarms.some((alarm) => alarm.code === 'replicas_differ')) {
-    return { tone: 'bad', head: 'Replicas differ', text: 'Back up every node before you repair or restart any of them.' };
-  }
   const full = status.alarms.filter((alarm) => alarm.code === 'disk_full').map((alarm) => alarm.node);
   if (full.includes(status.leader?.id ?? 0) || nodes.length - full.length < need) {
     const disks = full.length === 1 ? `The disk of node ${full[0]} is` : `The disks of nodes ${full.join(', ')} are`;

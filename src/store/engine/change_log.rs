@@ -12,9 +12,10 @@ use super::base_scan::BaseScan;
 use super::database::{Pairs, ReadTransaction};
 use super::snapshot::Snapshot;
 use crate::store::error::StoreError;
+use crate::store::tables::change_record::take;
 use crate::store::tables::keys;
 
-/// The most bytes of a chunk in the file, unless a single record is larger: with its key it fills 16 pages.
+/// The most bytes of a chunk in the file, unless a single batch has more: with its key it fills 16 pages.
 const CHUNK_BYTES: usize = 65_000;
 
 /// The length of the header of a stored chunk.
@@ -33,6 +34,25 @@ pub(crate) struct Chunk {
 impl Chunk {
     fn end(&self) -> u64 {
         self.offset + self.records.len() as u64
+    }
+
+    /// Divides it between records. It may have all records of a batch, which can exceed a frame of a snapshot.
+    pub(crate) fn split(mut self, file: &str) -> Result<Vec<Chunk>, StoreError> {
+        if self.records.len() <= CHUNK_BYTES {
+            return Ok(vec![self]);
+        }
+        let all = self.records.clone();
+        let (mut rest, mut length, mut chunks) = (&*all, 0, Vec::new());
+        while let Some(record) = take(file, &mut rest)? {
+            if length > 0 && length + record.bytes.len() > CHUNK_BYTES {
+                let chunk = Chunk { records: self.records.split_to(length), ..self };
+                (self.first, self.offset, length) = (record.head.revision, chunk.end(), 0);
+                chunks.push(chunk);
+            }
+            length += record.bytes.len();
+        }
+        chunks.push(self);
+        Ok(chunks)
     }
 
     /// The chunk's value in the file.

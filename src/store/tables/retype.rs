@@ -23,8 +23,8 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn await_rows(&mut self, before: &Table, after: Table) -> Result<Effect, ApplyError> {
         self.all_or_nothing(|step| {
             // Edition 2 drops a change of the expiry that comes with a change of types.
-            let keeps_ttl = step.catalog.edition >= THIRD_EDITION;
-            let table = Arc::new(if keeps_ttl { before.awaiting_with_ttl(after) } else { before.awaiting(after) });
+            let changes_ttl = step.catalog.edition >= THIRD_EDITION && after.ttl != before.ttl;
+            let table = Arc::new(if changes_ttl { before.awaiting_with_ttl(after) } else { before.awaiting(after) });
             step.put_table(&before.name, Table::clone(&table))?;
             if step.look_at_rows(&table, FIRST_ROWS.min(Thresholds::current().batch_rows))? {
                 return step.arrive(&table);

@@ -214,3 +214,17 @@ proptest! {
         prop_assert_eq!(told(&one, oldest), told(&other, oldest));
     }
 }
+
+#[test]
+fn a_snapshot_carries_a_batch_whose_records_exceed_a_frame() {
+    let (store, copy, long) = (store(), Store::in_memory().unwrap(), "x".repeat(1_000_000));
+    apply(&store, [create("t", &["long", "n"])]);
+    let count = crate::store::LONGEST_FRAME / long.len() / 2 + 2;
+    apply(&store, (0..count).map(|n| put("t", "a", &[("long", &long), ("n", &n.to_string())])));
+    let mut receiver = copy.receive().unwrap();
+    store.view().export().for_each(|frame| receiver.write(&frame.unwrap()).unwrap());
+    copy.install(receiver.finish().unwrap()).unwrap();
+    assert_eq!(copy.view().digest().unwrap(), store.view().digest().unwrap());
+    assert_eq!((told(&copy, 4).len(), told(&copy, 4)), (count - 3, told(&store, 4)));
+    assert_eq!(copy.view().history_size().unwrap().bytes, store.view().history_size().unwrap().bytes);
+}

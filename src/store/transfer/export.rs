@@ -66,11 +66,15 @@ fn pairs(snapshot: &Snapshot, from: Vec<u8>, to: Vec<u8>) -> Result<Box<dyn Iter
     else {
         return Ok(Box::new(snapshot.range(from, to)?));
     };
+    let file = snapshot.file().to_string();
     if space == Some(keys::CHANGE) {
-        let chunks = snapshot.log_since(oldest + 1)?;
+        let chunks =
+            snapshot.log_since(oldest + 1)?.flat_map(move |chunk| match chunk.and_then(|chunk| chunk.split(&file)) {
+                Ok(chunks) => chunks.into_iter().map(Ok).collect(),
+                Err(error) => vec![Err(error)],
+            });
         return Ok(Box::new(chunks.map(|chunk| chunk.map(|chunk| (keys::change(chunk.first), chunk.stored())))));
     }
-    let file = snapshot.file().to_string();
     let revision = move |key: &[u8], value: &[u8]| match space {
         Some(keys::SCHEMA) => Ok(keys::schema_end(key)),
         _ => decode::<u64>(&file, value).map(Some),

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::finding::Finding;
 use crate::client::{Client, ClientError, Credential, Endpoint, FailedAttempt};
 use crate::config::timings_for;
-use crate::model::{ClusterStatus, Level, Member, NodeStatus, NodeVersion};
+use crate::model::{ClusterStatus, Level, Member, NodeStatus, NodeVersion, REPLICAS_DIFFER};
 
 /// The clock difference from which timestamps are misleading, and the one from which idempotency keys expire early.
 const WARN_SKEW: Duration = Duration::from_secs(1);
@@ -236,6 +236,13 @@ fn quorum(answered: &[&Asked]) -> Finding {
         let facts =
             format!("node {} leads for node {}, but says itself: {}", leader.id, status.node, own.problems.join("; "));
         return Finding::fail(name, facts, "look at the network between the nodes, and at what they log");
+    }
+    if let Some(alarm) = status.alarms.iter().find(|alarm| alarm.code == REPLICAS_DIFFER) {
+        return Finding::fail(
+            name,
+            alarm.message.clone(),
+            "ddb status says how to save the rows of each side, and repair",
+        );
     }
     let size = status.nodes.len();
     let (up, spare) = status.up_and_spare();
