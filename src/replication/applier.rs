@@ -174,15 +174,17 @@ impl Applier {
         let (answers, checksums) = self.store.apply_checksummed(proposals, pending.marks).map_err(io_error)?;
         fail_point("applied")?;
         metrics::counter!("ddb_proposals_applied_total").increment(answers.len() as u64);
+        let mut writes = 0;
+        for entry in &pending.entries {
+            writes += entry.writes;
+            self.hashes.record_checksum(entry.index, checksums[writes]);
+        }
         self.applied.send_replace(last.index);
         if let Some(all) = &mut self.answers {
             all.extend_from_slice(&answers);
         }
         let mut answers = answers.into_iter();
-        let mut applied_writes = 0;
         for PendingEntry { index, writes, digests, responder } in pending.entries {
-            applied_writes += writes;
-            self.hashes.record_checksum(index, checksums[applied_writes]);
             let mut own: Vec<Answer> = answers.by_ref().take(writes).collect();
             for (place, token) in digests {
                 let view = self.store.view();
@@ -290,8 +292,9 @@ impl RaftStateMachine<TypeConfig> for Applier {
         crate::world::spawn_blocking(move || install(&store, snapshot)).await.map_err(io_error)?.map_err(io_error)?;
         metrics::counter!("ddb_snapshots_installed_total").increment(1);
         tracing::info!("installed a snapshot up to log index {}", meta.last_log_id.map_or(0, |id| id.index));
+        self.record_checksum()?;
         self.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index));
-        self.record_checksum()
+        Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {

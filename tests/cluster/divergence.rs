@@ -14,6 +14,8 @@ async fn diverged(nodes: &[u64]) -> Cluster {
     cluster.may_differ = true;
     cluster.type_in("table create t id v", 0);
     cluster.type_in("insert t 1 v=logged", 0);
+    // By then the leader has nothing of its own left to write, so all nodes stop at the same write.
+    cluster.says(1, "compared the digest").await;
     cluster.verify().await;
     cluster.ids().into_iter().rev().for_each(|id| assert_eq!(cluster.terminate(id), Some(143)));
     let (cells, mode) = (vec![("v".into(), Cell::Text("other".into()))], PutMode::Update);

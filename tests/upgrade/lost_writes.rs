@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::finish::upgrade;
 use super::harness::{Cluster, ddb, eventually};
-use super::mixture::{ask, old_cluster, start, stop, verify, wait_for_all};
+use super::mixture::{self, ask, old_cluster, start, stop, verify, wait_for_all};
 
 async fn counters(cluster: &Cluster) -> Vec<u64> {
     let mut counters = Vec::new();
@@ -57,7 +57,7 @@ async fn a_majority_that_lost_writes_is_noticed_and_replaced_from_the_one_comple
     assert_eq!(counters(&cluster).await, [20; 3]);
     cluster.type_in("status --check", 0);
     // A nightly job with the old client goes on working in edition 3.
-    assert_cmd::Command::new(super::mixture::before())
+    assert_cmd::Command::new(mixture::before())
         .args(["backup", "old.ddb"])
         .current_dir(cluster.path())
         .assert()

@@ -76,9 +76,9 @@ pub(crate) fn verify(cluster: &Cluster) {
 /// A program's release.
 pub(crate) fn release(program: &Path) -> Release {
     let version = std::process::Command::new(program).arg("--version").output().expect("it starts").stdout;
-    match String::from_utf8_lossy(&version).trim() {
-        "ddb 0.1.0" => Release::V0_1,
-        "ddb 0.2.0" => Release::V0_2,
+    match String::from_utf8_lossy(&version).split_whitespace().nth(1) {
+        Some("0.1.0") => Release::V0_1,
+        Some("0.2.0") => Release::V0_2,
         _ => Release::Current,
     }
 }

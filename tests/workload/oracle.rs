@@ -33,7 +33,7 @@ fn execute(before: &TableState, sql: &str) -> rusqlite::Result<(Vec<String>, Row
     }
     sqlite.execute_batch(sql)?;
     let mut select = sqlite.prepare(&format!("SELECT * FROM {name}"))?;
-    let names: Vec<String> = select.column_names().into_iter().skip(1).map(String::from).collect();
+    let names: Vec<String> = select.column_names().skip(1).map(String::from).collect();
     let (mut found, mut rows) = (select.query([])?, Rows::new());
     while let Some(row) = found.next()? {
         let value = |at: usize| match row.get_ref_unwrap(at) {

@@ -125,7 +125,10 @@ fn node_digest(id: u64, view: &View) -> NodeDigest {
             let hash = Some(format!("{:032x}", digest.hash));
             NodeDigest { id, hash, tables: Some(digest.tables), rows: Some(digest.rows), error: None }
         }
-        Err(error) => NodeDigest::failed(id, error.to_string()),
+        Err(error) => {
+            tracing::error!("cannot compute the digest: {error}");
+            NodeDigest::failed(id, error.to_string())
+        }
     }
 }
 
