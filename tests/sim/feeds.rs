@@ -21,8 +21,9 @@ pub(crate) async fn judge(mut asker: Asker) {
     if !revisions.is_sorted() || revisions.first().is_some_and(|first| *first < from) {
         asker.shared.problem(format!("node {node} tells revisions out of order: {revisions:?}"));
     }
-    let records =
-        |lines: &[Value]| -> Vec<Value> { lines.iter().filter(|line| line["changes"] != json!([])).cloned().collect() };
+    // A write whose client has given up may still arrive.
+    let is_record = |line: &&Value| line["changes"] != json!([]) && line["revision"].as_u64() <= Some(last);
+    let records = |lines: &[Value]| -> Vec<Value> { lines.iter().filter(is_record).cloned().collect() };
     let whole = records(&whole);
     for other in asker.shared.ids() {
         let at = asker.dice.random_range(0..=whole.len());
@@ -41,13 +42,13 @@ pub(crate) async fn judge(mut asker: Asker) {
         }
     }
     if asker.dice.random_ratio(1, 4) {
-        overtake(&mut asker, &whole, from).await;
+        overtake(&mut asker, &whole, from, last).await;
     }
 }
 
 /// The history is shortened while a slow reader takes one record at a time, from any node: until it is overtaken, which it
 /// is told, it gets the next record each time.
-async fn overtake(asker: &mut Asker, whole: &[Value], from: u64) {
+async fn overtake(asker: &mut Asker, whole: &[Value], from: u64, last: u64) {
     let short = Sent::new("PUT", "/v1/history", &["needs_upgrade"]).json(&json!({"keep": "1ms"}));
     if !matches!(asker.settle(&short).await, Told::Done(_)) {
         return;
@@ -57,7 +58,11 @@ async fn overtake(asker: &mut Asker, whole: &[Value], from: u64) {
         let node = asker.someone();
         let path = format!("/v1/tables/t/changes?follow=false&limit=1&since={position}");
         match asker.ask(node, &Sent::new("GET", path, &["compacted"])).await {
-            Told::Done(line) if line["changes"] == json!([]) && rest.len() == 0 => return,
+            Told::Done(line)
+                if (line["changes"] == json!([]) || line["revision"].as_u64() > Some(last)) && rest.len() == 0 =>
+            {
+                return;
+            }
             Told::Done(line) if Some(&line) == rest.next() => {
                 position = line["revision"].as_u64().unwrap_or(position);
             }

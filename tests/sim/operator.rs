@@ -128,10 +128,30 @@ impl Operator {
         whole
     }
 
+    /// Cancels the change of a node that still waits. If it has moved since the command, the leader goes on inviting it
+    /// at the address of the command.
+    async fn cancel_uninvited(&mut self) {
+        for through in self.asker.shared.ids() {
+            let Told::Done(nodes) = self.asker.ask(through, &Sent::new("GET", "/v1/nodes", &[])).await else {
+                continue;
+            };
+            let Some(node) = nodes.as_array().into_iter().flatten().find(|node| node["member"] == "waiting") else {
+                continue;
+            };
+            if let Told::Done(_) = self.ask(&json!({"remove": [node["id"]]})).await {
+                return self.record.note("cancelled changes");
+            }
+        }
+    }
+
     /// Gives all nodes their votes back, once all are up.
     pub(crate) async fn end(mut self) -> turmoil::Result {
         let began = Instant::now();
+        let mut has_cancelled = false;
         while !self.restore().await {
+            if began.elapsed() > RESTORED / 2 && !std::mem::replace(&mut has_cancelled, true) {
+                self.cancel_uninvited().await;
+            }
             if began.elapsed() > RESTORED {
                 self.asker.shared.problem(format!("not all nodes had a vote {RESTORED:?} after the healing"));
                 break;
