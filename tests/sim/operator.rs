@@ -107,7 +107,10 @@ impl Operator {
                 }
             }
         }
-        self.is_whole().await
+        // A lost disk keeps its vote until it is replaced, so the voters alone do not tell.
+        let has_data = |node: &Value| node["member"] == "voter" && node["up"] == true;
+        let is_complete = nodes.as_array().is_some_and(|nodes| nodes.iter().all(has_data));
+        is_complete && self.is_whole().await
     }
 
     /// Whether all nodes have a vote, and no earlier request can change that any more.

@@ -143,7 +143,7 @@ impl<T: Transport> Workload<T> {
                 self.count("index check");
                 before.check_index(&self.transport, node, index).await
             }
-            17..25 if release > Release::V0_1 => self.undo(&before).await,
+            17..25 if release > Release::V0_1 => self.undo(&before, 3).await,
             25..29 if release > Release::V0_1 => self.back_up_or_restore(&before).await,
             29..32 if is_due("full restore") => self.restore_all().await,
             32..35 if is_due("trimmed history") => self.trim_history().await,
@@ -265,6 +265,10 @@ impl<T: Transport> Workload<T> {
         oracle::check(&before, &operation.sql, &after)?;
         if scope == Scope::Rows && !operation.sql.contains(EXPIRED) {
             self.slot().commands.extend(Command::new(revision, before, &after));
+            // Only an undo that follows at once is sure to succeed.
+            if self.options.release > Release::V0_1 && self.rng.random_ratio(1, 5) {
+                return self.undo(&after, 1).await;
+            }
         }
         Ok(())
     }

@@ -114,10 +114,12 @@ impl<T: Transport> Workload<T> {
         require_equal(&law, &now.project(&now.rows), &now.project(&rows))
     }
 
-    /// Undoes one of the last commands.
-    pub(super) async fn undo(&mut self, now: &TableState) -> Checked {
+    /// Undoes one of the last `depth` commands.
+    pub(super) async fn undo(&mut self, now: &TableState, depth: usize) -> Checked {
         let slot = &self.slots[self.current];
-        let Some(command) = slot.commands.iter().rev().take(2).choose(&mut self.rng).cloned() else { return Ok(()) };
+        let Some(command) = slot.commands.iter().rev().take(depth).choose(&mut self.rng).cloned() else {
+            return Ok(());
+        };
         let mut since = slot.states.iter().filter(|state| state.revision >= command.revision);
         if now.has_expired_rows()
             || since.any(|state| is_retyped(&command.before, state)) && Exclusion::UndoAfterRetype.applies()
