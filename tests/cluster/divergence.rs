@@ -104,7 +104,11 @@ async fn a_master_that_differs_stays_quarantined_over_restarts_and_its_data_can_
     assert!(cluster.type_in("get t 1", 0).contains("later"));
     assert_eq!(stale_value(&cluster, 1).await, "other");
 
-    assert_eq!(commands(&hint, "backup").into_iter().map(|backup| cluster.type_in(backup, 0)).count(), 3);
+    let backups = commands(&hint, "backup");
+    assert_eq!(backups.len(), 3);
+    for backup in backups {
+        cluster.type_in(backup, 0);
+    }
     cluster.ids().into_iter().for_each(|id| assert_eq!(cluster.terminate(id), Some(143)));
     cluster.type_in(&format!("{} --yes", commands(&hint, "recover")[0]), 0);
     cluster.spawn(1);
