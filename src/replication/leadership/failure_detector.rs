@@ -24,6 +24,8 @@ const MAX_ANSWER_TIME: Duration = Duration::from_secs(1);
 /// How soon a process that is ending is checked again; doubles each time, up to a second.
 const FIRST_RECHECK: Duration = Duration::from_millis(2);
 const LAST_RECHECK: Duration = Duration::from_millis(50);
+/// How long the first probe may stay without a result before a second one starts beside it.
+const SECOND_PROBE_DELAY: Duration = Duration::from_millis(40);
 
 /// A leader whose process has ended.
 #[derive(Clone, Copy, Debug)]
@@ -75,6 +77,20 @@ pub(crate) async fn check_peer(core: Arc<GroupState>, peer: u64) {
 
 /// Whether nobody listens on `host:port`, although the machine answers; waits while somebody does.
 async fn is_refused(network: &dyn Network, host: &str) -> bool {
+    // A connection that arrives just as the listener closes may get no answer at all, not even a reset.
+    let second = async {
+        sleep(SECOND_PROBE_DELAY).await;
+        probe(network, host).await
+    };
+    tokio::select! {
+        biased;
+        refused = probe(network, host) => refused,
+        refused = second => refused,
+    }
+}
+
+/// Connects again and again while connections are accepted and then broken; returns whether one was refused.
+async fn probe(network: &dyn Network, host: &str) -> bool {
     let mut pause = FIRST_RECHECK;
     loop {
         let mut stream = match network.connect(host).await {
@@ -121,6 +137,15 @@ mod tests {
         }
         drop(listener);
         assert!(look.await.unwrap());
+    }
+
+    #[tokio::test]
+    async fn a_silent_connection_does_not_hide_that_the_listener_has_closed() {
+        let (listener, host) = listener().await;
+        let look = tokio::spawn(async move { is_refused(&Tcp, &host).await });
+        let _silent = listener.accept().await.unwrap();
+        drop(listener);
+        assert!(tokio::time::timeout(Duration::from_secs(30), look).await.unwrap().unwrap());
     }
 
     #[tokio::test]
