@@ -6,13 +6,13 @@ use super::finish::upgrade;
 use super::harness::{Cluster, ddb, eventually};
 use super::mixture::{self, ask, old_cluster, start, stop, verify, wait_for_all};
 
-async fn counters(cluster: &Cluster) -> Vec<u64> {
-    let mut counters = Vec::new();
+async fn row_counts(cluster: &Cluster) -> Vec<u64> {
+    let mut row_counts = Vec::new();
     for id in cluster.ids() {
-        let row = ask(cluster, id, "GET", "/v1/tables/c/rows/1", None).await.expect(200).json;
-        counters.push(row["data"]["n"].as_u64().expect("a number"));
+        let page = ask(cluster, id, "GET", "/v1/tables/c/rows?count=1", None).await.expect(200).json;
+        row_counts.push(page["count"].as_u64().expect("a number"));
     }
-    counters
+    row_counts
 }
 
 #[tokio::test]
@@ -20,21 +20,29 @@ async fn counters(cluster: &Cluster) -> Vec<u64> {
 async fn a_majority_that_lost_writes_is_noticed_and_replaced_from_the_one_complete_node() {
     let mut cluster = old_cluster(1, json!({})).await;
     cluster.may_differ = true;
-    cluster.type_in("table create c id:int name:text n:int", 0);
-    cluster.type_in("insert c 1 name=a n=0", 0);
-    for id in [2, 3] {
-        stop(&mut cluster, id);
+    cluster.type_in("table create c id:int name:text", 0);
+    cluster.type_in("insert c 1 name=a", 0);
+    // A killed node applies its log again in one batch. If a checkpoint has come in between, it takes another round.
+    let mut acknowledged = 1;
+    let before = eventually("release 0.2 loses writes on both followers", async || {
         for _ in 0..10 {
-            cluster.ddb(&["sql", "--write", "UPDATE c SET n = n + 1 WHERE name = 'a'"]).assert().success();
+            // A row each: a later update of one row would hide the loss of earlier ones.
+            cluster
+                .ddb(&["sql", "--write", "INSERT INTO c SELECT count(*) + 1, 'a' FROM c WHERE name = 'a'"])
+                .assert()
+                .success();
+            acknowledged += 1;
         }
-        // The node has caught up once it has this row.
-        cluster.type_in(&format!("insert c {id} name=b n=0"), 0);
-        cluster.spawn(id);
-        wait_for_all(&cluster);
-        ask(&cluster, id, "GET", &format!("/v1/tables/c/rows/{id}"), None).await.expect(200);
-    }
-    let before = counters(&cluster).await;
-    assert!(before[0] == 20 && before[2] < 20, "release 0.2 has lost nothing: {before:?}");
+        for id in [2, 3] {
+            cluster.kill(id);
+            cluster.spawn(id);
+            wait_for_all(&cluster);
+        }
+        cluster.led_by(1).await;
+        Some(row_counts(&cluster).await).filter(|row_counts| row_counts[1].max(row_counts[2]) < acknowledged)
+    })
+    .await;
+    assert_eq!(before[0], acknowledged);
     for id in [3, 2, 1] {
         stop(&mut cluster, id);
         start(&mut cluster, id, &ddb());
@@ -44,7 +52,7 @@ async fn a_majority_that_lost_writes_is_noticed_and_replaced_from_the_one_comple
     cluster.says(1, "replicas differ").await;
     assert!(cluster.type_in("status --check", 6).contains("replicas differ"));
     assert!(upgrade(&cluster, &["finish", "--yes"], 5).contains("replicas differ"));
-    assert_eq!(counters(&cluster).await, before, "nothing is repaired, and nobody is shut out");
+    assert_eq!(row_counts(&cluster).await, before, "nothing is repaired, and nobody is shut out");
 
     cluster.ids().into_iter().for_each(|id| stop(&mut cluster, id));
     cluster.type_in("recover --id 1 --lost 2,3 --yes", 0);
@@ -54,7 +62,7 @@ async fn a_majority_that_lost_writes_is_noticed_and_replaced_from_the_one_comple
     cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
     eventually("the others are added", async || cluster.ddb(&["node", "add", "2", "3"]).ok().ok()).await;
     verify(&cluster);
-    assert_eq!(counters(&cluster).await, [20; 3]);
+    assert_eq!(row_counts(&cluster).await, [acknowledged; 3]);
     cluster.type_in("status --check", 0);
     // A nightly job with the old client goes on working in edition 3.
     assert_cmd::Command::new(mixture::before())
