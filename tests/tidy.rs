@@ -155,13 +155,13 @@ fn libraries_are_named_only_in_their_rooms() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// SQLite requires an unsafe trait for virtual tables; nothing else here is unsafe.
+/// SQLite requires unsafe traits for virtual tables, and C functions for its allocator; nothing else here is unsafe.
 #[test]
-fn only_the_virtual_tables_are_unsafe() {
-    let own = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/sql/vtab.rs");
+fn only_the_interfaces_to_sqlite_are_unsafe() {
+    let own = ["sql/vtab.rs", "sql/cursor.rs", "sql/allocator.rs"];
     let unsafe_word = |line: &&str| line.contains("unsafe ") || line.contains("unsafe_code");
     let mut wrong = Vec::new();
-    for (path, text) in sources("src").into_iter().filter(|(path, _)| *path != own) {
+    for (path, text) in sources("src").into_iter().filter(|(path, _)| !own.iter().any(|own| path.ends_with(own))) {
         wrong.extend(code(&text).filter(unsafe_word).map(|line| format!("{}: {}", path.display(), line.trim())));
     }
     assert!(wrong.is_empty(), "{wrong:#?}");

@@ -295,6 +295,11 @@ impl Context {
         }
     }
 
+    /// Prints a warning to stderr, also with --quiet.
+    pub(crate) fn warn(&self, text: &str) {
+        output::remark(&format!("warning: {}\n", escape(text)));
+    }
+
     /// Prints a note to stderr.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use crate::sql::unquoted_tokens;
+
 /// The remark about curly quotes.
 pub(crate) const CURLY: &str = "curly quotes are kept as part of the text: only straight ones, ' and \", quote it";
 
@@ -21,28 +23,15 @@ pub(crate) fn plain_query(query: &str) -> (Cow<'_, str>, bool) {
     if !query.contains(|c| is_no_break(c) || is_curly(c)) {
         return (Cow::Borrowed(query), false);
     }
-    let (mut out, mut curly, mut rest) = (String::with_capacity(query.len()), false, query);
-    while let Some(first) = rest.chars().next() {
-        let (begin, end) = match first {
-            '\'' => (1, "'"),
-            '"' => (1, "\""),
-            '`' => (1, "`"),
-            '[' => (1, "]"),
-            '-' if rest.starts_with("--") => (2, "\n"),
-            '/' if rest.starts_with("/*") => (2, "*/"),
-            plain => {
-                curly |= is_curly(plain);
-                out.push(if is_no_break(plain) { ' ' } else { plain });
-                rest = &rest[plain.len_utf8()..];
-                continue;
-            }
-        };
-        // Texts, names and comments are not changed.
-        let length = rest[begin..].find(end).map_or(rest.len(), |at| begin + at + end.len());
-        out.push_str(&rest[..length]);
-        rest = &rest[length..];
+    let (mut out, mut curly, mut copied) = (String::with_capacity(query.len()), false, 0);
+    // Texts, names and comments are not changed.
+    for token in unquoted_tokens(query) {
+        out.push_str(&query[copied..token.start]);
+        copied = token.end;
+        curly |= query[token.clone()].contains(is_curly);
+        out.push_str(&query[token].replace(is_no_break, " "));
     }
-    (Cow::Owned(out), curly)
+    (Cow::Owned(out + &query[copied..]), curly)
 }
 
 #[cfg(test)]

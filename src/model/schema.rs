@@ -148,8 +148,13 @@ impl Table {
     /// # Errors
     /// `unknown_column` or `type_mismatch`; `values` is then incomplete.
     pub fn fill(&self, id: &Value, cells: Vec<(String, Cell)>, values: &mut [Value]) -> Result<(), Refusal> {
+        // Cells are mostly in the order of the columns; then all searches together take linear time.
+        let mut next = 0;
         for (name, cell) in cells {
-            self.fill_one(id, self.column(&name)?, cell, values)?;
+            let ahead = (next..self.columns.len()).find(|index| self.columns[*index].name == name);
+            let index = ahead.map_or_else(|| self.column(&name), Ok)?;
+            self.fill_one(id, index, cell, values)?;
+            next = index + 1;
         }
         Ok(())
     }

@@ -58,7 +58,7 @@ pub use schema::{
 };
 pub use slow::{SlowRequest, SlowRequests};
 pub use sql::{SqlLine, SqlShape, decode_sql_line, encode_sql, parse_sql, parse_sql_params};
-pub use sql_results::{SqlResults, StatementResult, decode_sql_results, encode_sql_results};
+pub use sql_results::{SqlResults, StatementResult, decode_sql_results, encode_sql_answer, encode_sql_results};
 pub use transaction::{
     Outcome, Step, Transacted, encode_taken, encode_transaction, parse_transaction, parse_transaction_line,
 };

@@ -4,7 +4,7 @@
 //! `columns` and `revision`, an array per row, and finally `{"count"}` or the error that ended it early. An answer
 //! without this last line is incomplete. After the count there may be `warnings`, an array of texts.
 
-use serde::de::{Deserialize, Deserializer, Error as _};
+use serde::de::{Deserialize, Deserializer, Error as _, IgnoredAny};
 use serde_json::value::RawValue;
 
 use super::error::{decode_failure, encode_failure};
@@ -22,6 +22,9 @@ struct Body {
     write: bool,
 }
 
+/// More parameters than this do not fit into a request together with their names.
+const MAX_PARAMS: usize = 1_000_000;
+
 struct Params(SqlParams);
 
 impl<'de> Deserialize<'de> for Params {
@@ -30,6 +33,12 @@ impl<'de> Deserialize<'de> for Params {
         let said = |error: serde_json::Error| D::Error::custom(super::json::without_place(&error.to_string()));
         match raw.as_bytes().first() {
             Some(b'[') => {
+                // Counting them takes no memory, and each takes 16 times that of its text.
+                if raw.len() > MAX_PARAMS
+                    && serde_json::from_str::<Vec<IgnoredAny>>(raw).map_err(said)?.len() > MAX_PARAMS
+                {
+                    return Err(D::Error::custom(format_args!("params has more than {MAX_PARAMS} values")));
+                }
                 let values: Vec<Exact> = serde_json::from_str(raw).map_err(said)?;
                 Ok(Params(SqlParams::Listed(values.into_iter().map(|value| value.0).collect())))
             }

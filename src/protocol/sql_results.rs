@@ -6,16 +6,38 @@ use serde::Deserialize;
 
 use super::json::{write_number, write_text};
 use super::row_json::Exact;
-use super::sql::SqlShape;
+use super::sql::{SqlShape, write_array};
 use crate::model::{Failure, SqlAction, SqlResult, Value};
 
 /// Encodes the results of statements, and the `actions` of a dry run. Only a single statement can have the format CSV.
 pub fn encode_sql_results(results: &[SqlResult], actions: &[SqlAction], revision: u64, shape: SqlShape) -> Vec<u8> {
+    encode_sql_answer(results, actions, &[], revision, shape)
+}
+
+/// As `encode_sql_results`, with warnings: at the top level or, as lines, beside the last count.
+pub fn encode_sql_answer(
+    results: &[SqlResult],
+    actions: &[SqlAction],
+    warnings: &[String],
+    revision: u64,
+    shape: SqlShape,
+) -> Vec<u8> {
     let mut out = Vec::new();
     match (results, shape) {
         ([only], _) => write(&mut out, only, revision, shape),
+        ([], SqlShape::Csv) => {}
+        // Lines must end with a count to be complete.
+        ([], SqlShape::Lines) => {
+            write(&mut out, &SqlResult { changed: Some(0), ..SqlResult::default() }, revision, shape)
+        }
         (_, SqlShape::Lines) => results.iter().for_each(|result| write(&mut out, result, revision, shape)),
         _ => write_all(&mut out, results, revision),
+    }
+    if !warnings.is_empty() && shape != SqlShape::Csv {
+        let end = out.split_off(out.trim_ascii_end().len() - 1);
+        out.extend_from_slice(b",\"warnings\":");
+        write_array(&mut out, &warnings.iter().cloned().map(Value::Text).collect::<Vec<_>>());
+        out.extend(end);
     }
     if !actions.is_empty() && shape != SqlShape::Csv {
         write_actions(&mut out, actions, shape);
@@ -70,6 +92,8 @@ pub struct SqlResults {
     pub results: Vec<StatementResult>,
     /// The revision of the write.
     pub revision: u64,
+    /// Warnings about the statements.
+    pub warnings: Vec<String>,
 }
 
 /// The result of one statement.
@@ -102,15 +126,17 @@ pub fn decode_sql_results(body: &[u8]) -> Result<SqlResults, Failure> {
     struct Whole {
         revision: u64,
         results: Option<Vec<One>>,
+        #[serde(default)]
+        warnings: Vec<String>,
     }
-    let Whole { revision, results } = super::decode(body)?;
+    let Whole { revision, results, warnings } = super::decode(body)?;
     let results = results.map_or_else(|| Ok(vec![super::decode::<One>(body)?]), Ok::<_, Failure>)?;
     let result = |one: One| StatementResult {
         columns: one.columns.into_iter().map(|column| column.name).collect(),
         rows: one.rows.into_iter().map(|row| row.into_iter().map(|value| value.0).collect()).collect(),
         changed: one.changed,
     };
-    Ok(SqlResults { results: results.into_iter().map(result).collect(), revision })
+    Ok(SqlResults { results: results.into_iter().map(result).collect(), revision, warnings })
 }
 
 #[cfg(test)]

@@ -7,26 +7,24 @@ use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags, Result};
 
+use super::allocator;
 use super::cancellation::QueryCancellation;
-use super::{grouped, moment};
-
-/// The most memory for all queries of this process together.
-pub(super) const MEMORY: usize = 256 << 20;
-
-/// The part of it for SQLite, whose own limit applies to the whole process; only queries use SQLite here.
-const SQLITE: usize = MEMORY - grouped::MEMORY;
+use super::memory::HEAP_BYTES;
 
 /// The longest text in a query, or produced by it, in bytes.
-const LENGTH: i32 = 16 << 20;
+pub(super) const LENGTH: i32 = 16 << 20;
 
-/// The longest query, in bytes: one INSERT with as many values as a transaction may have.
-const TEXT: i32 = 8 << 20;
+/// The longest statement, in bytes: the 8 MiB of a request, and what ddb adds when it makes a SELECT of a write.
+const TEXT: i32 = 9 << 20;
 
-/// The longest pattern of LIKE and GLOB: matching takes quadratic time and cannot be interrupted.
-const PATTERN: i32 = 1_000;
+/// The longest pattern of LIKE and GLOB: matching takes quadratic time.
+pub(super) const PATTERN: i32 = 1_000;
 
 /// The number of SQLite's instructions between two checks whether the query has to end.
-const CHECK_INTERVAL: i32 = 1_000;
+const CHECK_INTERVAL: i32 = 250;
+
+/// Instructions take their time with a value of more bytes than this, so ddb also checks whenever it handles one.
+pub(super) const LONG_VALUE: usize = 16 << 10;
 
 /// What a query would do that looks for the tables where SQLite has them.
 pub(super) const SCHEMA: &str = "read SQLite's own, empty table";
@@ -36,12 +34,15 @@ pub(super) type Denied = Arc<Mutex<Option<String>>>;
 
 /// An empty in-memory SQLite database, with temporary data in memory as well.
 pub(super) fn open() -> Result<Connection> {
+    let is_counted = allocator::install();
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_MEMORY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_in_memory_with_flags(flags)?;
-    connection.execute_batch(&format!("PRAGMA temp_store = MEMORY; PRAGMA hard_heap_limit = {SQLITE}"))?;
+    connection.execute_batch("PRAGMA temp_store = MEMORY")?;
+    if !is_counted {
+        connection.execute_batch(&format!("PRAGMA hard_heap_limit = {HEAP_BYTES}"))?;
+    }
     // "x" is always a column, so that a misspelt name is an error instead of a text.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
-    moment::add(&connection)?;
     for (limit, most) in [
         (Limit::SQLITE_LIMIT_LENGTH, LENGTH),
         (Limit::SQLITE_LIMIT_SQL_LENGTH, TEXT),

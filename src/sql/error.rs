@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, PoisonError};
 
-use rusqlite::{Connection, Error, ErrorCode};
+use rusqlite::{Connection, Error, ErrorCode, ffi};
 
 use super::authorizer;
-use super::authorizer::{Denied, MEMORY, SCHEMA};
+use super::authorizer::{Denied, SCHEMA};
 use super::cancellation::{Ended, QueryCancellation};
-use super::vtab::Notes;
+use super::notes::Notes;
 use crate::model::{Code, Failure, Table, suggestion};
 use crate::store::{StoreError, View};
 
@@ -43,7 +43,7 @@ impl ErrorContext<'_> {
         }
         match error.sqlite_error_code() {
             Some(ErrorCode::OperationInterrupted) => return ended(self.gate).into(),
-            Some(ErrorCode::OutOfMemory) => return too_much_memory().into(),
+            Some(ErrorCode::OutOfMemory) => return self.notes.budget.pool_exhausted().into(),
             Some(ErrorCode::TooBig) => return too_long().into(),
             _ => {}
         }
@@ -61,7 +61,7 @@ impl ErrorContext<'_> {
         }
         if let Some(name) = said.strip_prefix("no such table: ") {
             // The store knows the tables; a table that exists was used as the name of a schema.
-            return match self.view.table(name) {
+            return match self.view.table(name.strip_prefix("main.").unwrap_or(name)) {
                 Err(failure) => failure.into(),
                 Ok(_) => bad(&said, &place).into(),
             };
@@ -104,7 +104,7 @@ impl ErrorContext<'_> {
 }
 
 /// SQLite's message, and the position in the query.
-fn said(error: &Error) -> (String, String) {
+pub(super) fn said(error: &Error) -> (String, String) {
     match error {
         Error::SqlInputError { msg, sql, offset, .. } => {
             let before = usize::try_from(*offset).ok().and_then(|offset| sql.get(..offset));
@@ -157,12 +157,14 @@ pub fn late(gate: &QueryCancellation) -> Failure {
         .hint("ask for less, or give it more time: --timeout 60s, or timeout=60s in the URL")
 }
 
-fn too_much_memory() -> Failure {
-    let message = format!("the query needs more memory than the {} MiB that all queries of a node share", MEMORY >> 20);
-    Failure::new(Code::TooLarge, message).hint("sort, group or join fewer rows and columns")
+/// The error by which a callback stops SQLite.
+pub(super) fn stopped(code: std::ffi::c_int) -> Error {
+    Error::SqliteFailure(ffi::Error::new(code), None)
 }
 
 fn too_long() -> Failure {
-    Failure::new(Code::TooLarge, "a text in the query, or one that it produces, is too long")
-        .hint("a query has 8 MiB at most, a value that it produces 16 MiB, a pattern 1,000 bytes")
+    Failure::new(Code::TooLarge, "a text in the query, or one that it produces, is too long").hint(
+        "a query has 8 MiB at most, a value that it produces 16 MiB, a pattern 1,000 bytes; \
+               for a large JSON document, use fewer paths or a smaller patch in one call",
+    )
 }

@@ -4,45 +4,23 @@ use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use super::memory::Reservation;
 use super::plan::VtabColumn;
 use super::value;
 use crate::model::{ColumnType, Table, ValueRef};
 use crate::store::{RowCursor, StoreError, read_value, write_value};
 
 /// The most memory for grouped rows, for all queries of this process together.
-pub(super) const MEMORY: usize = if cfg!(test) { 1 << 20 } else { 64 << 20 };
+const MEMORY: usize = if cfg!(test) { 1 << 20 } else { 64 << 20 };
 
 /// The memory in use.
 static TAKEN: AtomicUsize = AtomicUsize::new(0);
-
-/// In the text of a plan: the separator before the grouping columns, and the one before the other columns.
-const BY: &str = " grouped by ";
-const WITH: &str = " with ";
 
 /// Whether rows can be grouped by this column: equal values must have equal bytes.
 pub(super) fn groups(table: &Table, place: Option<VtabColumn>) -> bool {
     let kind = |column: usize| table.columns[column].kind;
     matches!(place, Some(VtabColumn::Column(column))
         if matches!(kind(column), ColumnType::Int | ColumnType::Text | ColumnType::Bool | ColumnType::Date))
-}
-
-/// Adds the grouping columns, and the other columns needed, to the text of a plan.
-pub(super) fn worded(table: &Table, plan: &str, by: &[VtabColumn], kept: &[VtabColumn]) -> String {
-    let names = |places: &[VtabColumn]| places.iter().map(|place| name(table, *place)).collect::<Vec<_>>().join(", ");
-    format!("{plan}{BY}{}{WITH}{}", names(by), names(kept))
-}
-
-fn name(table: &Table, place: VtabColumn) -> &str {
-    match place {
-        VtabColumn::RowId => "row_id",
-        VtabColumn::Column(column) => &table.columns[column].name,
-        VtabColumn::Revision => "_revision",
-    }
-}
-
-/// Splits the text of a plan into the plan itself and the grouping.
-pub(super) fn parted(plan: &str) -> (&str, Option<&str>) {
-    plan.split_once(BY).map_or((plan, None), |(plan, words)| (plan, Some(words)))
 }
 
 /// Some columns of the rows of a table. After `sort` it is an iterator over them.
@@ -53,6 +31,7 @@ pub(super) struct Grouped {
     known: HashMap<Vec<u8>, usize>,
     groups: Vec<(Vec<u8>, Vec<u8>)>,
     taken: usize,
+    memory: Reservation,
     /// The current group, the position of the current row's values, and that of the next row.
     group: usize,
     row: usize,
@@ -61,15 +40,9 @@ pub(super) struct Grouped {
 
 impl Grouped {
     /// The grouping of a plan, without rows.
-    pub(super) fn read(table: &Table, places: &[VtabColumn], words: &str) -> Grouped {
-        let (by, kept) = words.split_once(WITH).unwrap_or((words, ""));
-        let named = |names: &str| -> Vec<VtabColumn> {
-            let own = |own: &str| places.iter().copied().find(|place| name(table, *place) == own);
-            names.split(", ").filter_map(own).collect()
-        };
-        let (by, kept) = (named(by), named(kept));
+    pub(super) fn new((by, kept): (Vec<VtabColumn>, Vec<VtabColumn>), memory: Reservation) -> Grouped {
         let (known, groups) = (HashMap::new(), Vec::new());
-        Grouped { by, kept, known, groups, taken: 0, group: 0, row: 0, next: 0 }
+        Grouped { by, kept, known, groups, taken: 0, memory, group: 0, row: 0, next: 0 }
     }
 
     /// Adds the current row of `rows`; returns whether there is space for more.
@@ -97,7 +70,7 @@ impl Grouped {
         }
         taken += kept.capacity() - room;
         self.taken += taken;
-        Ok(taken == 0 || TAKEN.fetch_add(taken, Relaxed) + taken <= MEMORY)
+        Ok(taken == 0 || TAKEN.fetch_add(taken, Relaxed) + taken <= MEMORY && self.memory.grow(taken).is_ok())
     }
 
     /// Ends the collection: from now on the rows come group by group, in the order of their common values.

@@ -50,6 +50,6 @@ fn a_query_ends_at_its_gate_while_sqlite_gets_no_rows() {
         let failure = ask_within(&view, text, SqlParams::Listed(vec![]), closed).map(|_| ()).unwrap_err();
         assert!(failure.code == Code::Timeout && failure.message.contains("client has gone"), "{text}: {failure}");
         let query = SqlQuery { text: text.into(), params: SqlParams::Listed(vec![]) };
-        assert!(run(&view, &query, &Arc::new(QueryCancellation::new(LONG)), &mut Collected::default()).is_ok());
+        assert!(run(&view, &query, &Arc::new(QueryCancellation::new(LONG)), 0, &mut Collected::default()).is_ok());
     }
 }

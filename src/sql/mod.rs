@@ -4,12 +4,18 @@
 //! the query's view, so the query sees a single revision. SQLite parses, plans, joins and aggregates. ddb supplies the
 //! rows, and uses row ids and indexes where the query's conditions allow it.
 //!
-//! `run` runs a query, `authorizer` limits what it may do, and `cancellation` ends it. `vtab` is the virtual table:
-//! `plan` chooses how it is read, `rows_to_read` is the part that is read, `pushdown` skips rows before SQLite sees
-//! them, and `grouped` returns them in the order of GROUP BY. `shortcut` answers without a scan. `value` and `error`
-//! convert values and errors, `moment` timestamps and dates. `words` finds what a query should be warned about, and
-//! `ambiguous_names` resolves names that differ only in case. `scans` records what a query reads, for the log. `script`
-//! runs statements that write, and `reads` records what they read.
+//! - **Running.** `run` runs a query in a `session`, with `parameters` and ddb's own `functions`. `shortcut` answers
+//!   without a scan. `script` runs statements that write, and `reads` records what they read.
+//! - **Text.** `lexer` makes the tokens. In them `words` finds what to warn about, `hints` what plans must know, and
+//!   `instants` where timestamps need their collation, by their `column_types`. `ambiguous_names` resolves names that
+//!   differ only in case.
+//! - **Tables.** `vtab` is the virtual table and `cursor` reads it; both share `notes` with their request. `plan` chooses
+//!   the access path of a `read_plan`, `rows_to_read` is the part that is read, `pushdown` skips rows before SQLite sees
+//!   them, and `grouped` returns them in the order of GROUP BY. `scans` records what was read, for the log.
+//! - **Conversions.** `value` and `error` convert values and errors, `moment` timestamps and dates. `type_probe` finds
+//!   the types that a copy would lose.
+//! - **Limits.** `authorizer` limits what a query may do, `memory` what it may hold, and `cancellation` ends it. The
+//!   `watchdog` enforces the last two inside SQLite, through its `allocator`; `value_limit` bounds what it cannot stop.
 //!
 //! **Types.** text is text, int and float are exact numbers, bool is 0 or 1. A timestamp is text in UTC, with a
 //! collation that makes texts of the same instant equal. A date is text, and sorts chronologically. A json value is a
@@ -24,24 +30,38 @@
 //!
 //! Not supported: async.
 
+mod allocator;
 mod ambiguous_names;
 mod authorizer;
 mod cancellation;
+mod column_types;
+mod cursor;
 mod error;
+mod functions;
 mod grouped;
+mod hints;
+mod instants;
+mod lexer;
+mod memory;
 mod moment;
-mod parsed_plan;
+mod notes;
+mod parameters;
 mod plan;
 mod pushdown;
+mod read_plan;
 mod read_sqlite_file;
 mod reads;
 mod rows_to_read;
 mod run;
 mod scans;
 mod script;
+mod session;
 mod shortcut;
+mod type_probe;
 mod value;
+mod value_limit;
 mod vtab;
+mod watchdog;
 mod words;
 mod write_sqlite_file;
 
@@ -56,8 +76,12 @@ mod tests;
 
 pub use cancellation::QueryCancellation;
 pub use error::{SqlError, late};
+pub use lexer::{Unterminated, find_semicolon, unquoted_tokens};
+pub use memory::Reservation;
 pub use read_sqlite_file::SqliteFile;
 pub use run::{Answered, Sink, run};
 pub use scans::Scan;
+#[cfg(any(test, feature = "fuzzing"))]
+pub use script::fuzz;
 pub use script::{Done, Given, NewIds, ReservedIds, Statements};
 pub use write_sqlite_file::SqliteTable;

@@ -1,21 +1,60 @@
 //! Timestamps in SQL: shown in UTC, and compared as instants.
 //!
 //! Texts produced by SQLite's own functions are comparable as well: `datetime('now')` is an instant in UTC, and a date
-//! comes before all instants of its day.
+//! is its midnight. `now` and `-10m` are times, as they are in a write.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::cmp::Ordering;
+use std::sync::Arc;
 
 use rusqlite::{Connection, Result};
 
-use crate::model::{instant, is_date, utc};
+use super::notes::Notes;
+use super::parameters::any_text;
+use crate::model::{SqlParams, instant, is_date, relative_time, span_ms, utc};
 
 /// The collation of columns with the type timestamp.
 pub(super) const COLLATION: &str = "INSTANT";
 
-/// Registers the collation.
-pub(super) fn add(connection: &Connection) -> Result<()> {
-    connection.create_collation(COLLATION, compare)
+/// In nanoseconds.
+const DAY: i128 = 86_400_000_000_000;
+
+/// Registers the collation. It warns about a text that is no time, such as `yesterday`.
+pub(super) fn add(connection: &Connection, notes: Arc<Notes>) -> Result<()> {
+    let has_warned = Cell::new(false);
+    connection.create_collation(COLLATION, move |a, b| {
+        let is_time = |text: &str| is_utc(text) || is_prefix(text) || named(text, notes.now_ms).is_some();
+        if !(has_warned.get() || is_time(a) && is_time(b)) {
+            has_warned.set(true);
+            notes.warn(NO_TIME.into());
+        }
+        compare(a, b, notes.now_ms)
+    })
+}
+
+const NO_TIME: &str = "a timestamp was compared with a text that is not a time, letter by letter; \
+                       write for example 'now', '-10m' or datetime('now', '-1 day')";
+
+/// Whether a text has the form of the beginning of a time, such as `2024-06`.
+fn is_prefix(text: &str) -> bool {
+    const FORM: &[u8] = b"0000-00-00T00:00:00";
+    let fits = |(byte, form): (u8, &u8)| match form {
+        b'0' => byte.is_ascii_digit(),
+        b'T' if text.len() == FORM.len() => matches!(byte, b'T' | b' '),
+        _ => byte == *form,
+    };
+    text.len() <= FORM.len() && text.bytes().zip(FORM).all(fits)
+}
+
+/// Whether a text is a time such as `now` or `-10m`.
+pub(super) fn is_relative(text: &str) -> bool {
+    text.eq_ignore_ascii_case("now") || text.strip_prefix(['+', '-']).and_then(span_ms).is_some()
+}
+
+/// Whether any parameter is such a time.
+pub(super) fn has_relative_time(params: &SqlParams) -> bool {
+    any_text(params, is_relative)
 }
 
 /// Converts a timestamp to UTC. One that is in UTC already keeps its digits.
@@ -26,10 +65,10 @@ pub(super) fn shown(text: &str) -> Cow<'_, str> {
 
 /// Converts a timestamp to a bound for an index: everything that compares as greater or less than `text` is on the same
 /// side of the bound, or equal to it.
-pub(super) fn bound(text: &str) -> Option<String> {
+pub(super) fn bound(text: &str, now_ms: u64) -> Option<String> {
     const FIRST: &str = "0000-01-01T00:00:00Z";
     let first = || matches!(text.len(), 4 | 7 | 10).then(|| format!("{text}{}", &FIRST[text.len()..]));
-    named(text).and_then(utc).or_else(first).filter(|bound| instant(bound).is_some())
+    named(text, now_ms).and_then(utc).or_else(first).filter(|bound| instant(bound).is_some())
 }
 
 /// Converts a date to a bound for an index in the same way: a year or month to its first day, an instant to its day.
@@ -41,17 +80,19 @@ pub(super) fn day(text: &str) -> Option<String> {
 }
 
 /// Compares by keys, so it is a total order of all texts.
-fn compare(a: &str, b: &str) -> Ordering {
-    key(a).cmp(&key(b))
+fn compare(a: &str, b: &str, now_ms: u64) -> Ordering {
+    // The key of these begins with their first ten bytes.
+    let is_plain = |text: &str| is_utc(text) || text.len() == 10 && text.as_bytes()[0].is_ascii_digit();
+    let by_day = if is_plain(a) && is_plain(b) { a.as_bytes()[..10].cmp(&b.as_bytes()[..10]) } else { Ordering::Equal };
+    by_day.then_with(|| key(a, now_ms).cmp(&key(b, now_ms)))
 }
 
 /// The digits of the instant in `text`, which sort chronologically; any other text is its own key.
-fn key(text: &str) -> Cow<'_, str> {
-    const DAY: i128 = 86_400_000_000_000;
+fn key(text: &str, now_ms: u64) -> Cow<'_, str> {
     let digits = if is_utc(text) {
         Cow::Borrowed(text)
     } else {
-        let Some(instant) = named(text) else { return text.into() };
+        let Some(instant) = named(text, now_ms) else { return text.into() };
         // In UTC it may be in the year before the first, or after the last, one with four digits.
         let before = || utc(instant + DAY).map(|text| format!("/{text}"));
         let after = || utc(instant - DAY).map(|text| format!(":{text}"));
@@ -66,12 +107,31 @@ fn key(text: &str) -> Cow<'_, str> {
 }
 
 /// The instant in `text`; without an offset it is in UTC, as in SQLite.
-fn named(text: &str) -> Option<i128> {
+fn named(text: &str, now_ms: u64) -> Option<i128> {
+    if let Some(time) = relative_time(if text.eq_ignore_ascii_case("now") { "now" } else { text }, now_ms) {
+        return instant(&time);
+    }
     match text.len() {
+        10 => instant(&format!("{text}T00:00:00Z")),
         ..16 => None,
         16 => instant(&format!("{text}:00Z")),
-        _ => instant(text).or_else(|| instant(&format!("{text}Z"))),
+        _ => instant(text).or_else(|| instant(&format!("{text}Z"))).or_else(|| foreign(text)),
     }
+}
+
+/// The instant in a text as other programs write it: with the offset `+02`, ` +0200` or ` UTC`, or at `24:00:00`.
+fn foreign(text: &str) -> Option<i128> {
+    let (day, rest) = text.split_at_checked(11)?;
+    if rest == "24:00:00" {
+        return instant(&format!("{day}00:00:00Z")).map(|midnight| midnight + DAY);
+    }
+    let (time, zone) = rest.split_at(rest.find([' ', '+', '-'])?);
+    let (hours, minutes) = match zone.trim_start().split_at_checked(3)? {
+        ("UTC", "") => ("+00", "00"),
+        (hours, "") => (hours, "00"),
+        (hours, minutes) => (hours, minutes.trim_start_matches(':')),
+    };
+    instant(&format!("{day}{time}{hours}:{minutes}"))
 }
 
 /// Whether a timestamp is written as by `utc`, except for trailing zeros. A leap second is not.
@@ -97,7 +157,7 @@ mod tests {
             "0000-01-01T00:00:00+00:01",
             "0000-01-01T00:00:00Z",
             "2001",
-            "2001-01-01",
+            "2001-01",
             "2001-01-01T00:00:00Z",
             "2001-01-01 00:00:00.5",
             "2001-01-01T01:00:00.55+01:00",
@@ -111,13 +171,21 @@ mod tests {
         ];
         for (at, a) in rising.iter().enumerate() {
             for (other, b) in rising.iter().enumerate() {
-                assert_eq!(compare(a, b), at.cmp(&other), "{a} {b}");
+                assert_eq!(compare(a, b, 0), at.cmp(&other), "{a} {b}");
             }
         }
-        for equal in
-            ["2001-01-01T00:00:00.000Z", "2001-01-01 00:00:00", "2001-01-01 00:00", "2000-12-31T23:00:00-01:00"]
-        {
-            assert_eq!(compare(equal, "2001-01-01T00:00:00Z"), Ordering::Equal, "{equal}");
+        for equal in [
+            "2001-01-01",
+            "2001-01-01T00:00:00.000Z",
+            "2001-01-01 00:00:00",
+            "2001-01-01 00:00",
+            "2000-12-31T23:00:00-01:00",
+            "2001-01-01 02:00:00+02",
+            "2001-01-01 02:30:00 +0230",
+            "2001-01-01 00:00:00 UTC",
+            "2000-12-31 24:00:00",
+        ] {
+            assert_eq!(compare(equal, "2001-01-01T00:00:00Z", 0), Ordering::Equal, "{equal}");
         }
     }
 
@@ -156,14 +224,14 @@ mod tests {
     proptest! {
         #[test]
         fn timestamps_compare_as_filters_do(a in timestamp(), b in timestamp()) {
-            prop_assert_eq!(compare(&a, &b), instant(&a).cmp(&instant(&b)), "{} {}", a, b);
+            prop_assert_eq!(compare(&a, &b, 0), instant(&a).cmp(&instant(&b)), "{} {}", a, b);
             prop_assert_eq!(instant(&shown(&a)), instant(&a));
         }
 
         #[test]
         fn bounds_leave_no_timestamp_out(a in timestamp(), word in "(2001|2001-01|2001-01-01|2001-01-01[ T]0[0-9]:00(:00(\\.5)?)?)") {
-            let bound = bound(&word).unwrap();
-            let side = compare(&a, &word);
+            let bound = bound(&word, 0).unwrap();
+            let side = compare(&a, &word, 0);
             prop_assert!(side != Ordering::Less || instant(&a) <= instant(&bound));
             prop_assert!(side != Ordering::Greater || instant(&a) >= instant(&bound));
             prop_assert!(side != Ordering::Equal || instant(&a) == instant(&bound));

@@ -1,11 +1,11 @@
-//! The access path of a virtual table: a full scan, the row id, or an index; and its description as text.
+//! The access path of a virtual table: a full scan, the row id, or an index.
 //!
-//! SQLite asks for the best plan before any value is known, and later passes the text back with the values.
+//! SQLite asks for the best one before any value is known.
 
 use std::cmp::Ordering;
 use std::ffi::c_int;
 
-use crate::model::{ColumnType, Index, IndexState, Table};
+use crate::model::{ColumnType, IndexState, Table};
 
 /// A column of a virtual table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,6 +13,17 @@ pub(super) enum VtabColumn {
     RowId,
     Column(usize),
     Revision,
+}
+
+impl VtabColumn {
+    pub(super) fn name(self, table: &Table) -> &str {
+        match self {
+            VtabColumn::RowId if table.id_column().is_some() => "id",
+            VtabColumn::RowId => "row_id",
+            VtabColumn::Column(column) => &table.columns[column].name,
+            VtabColumn::Revision => "_revision",
+        }
+    }
 }
 
 /// A comparison operator.
@@ -46,11 +57,6 @@ impl Sign {
         Self::WORDS.iter().find(|(_, sign)| *sign == self).map_or("=", |(word, _)| word)
     }
 
-    /// Parses an operator in the text of a plan.
-    pub(super) fn of(word: &str) -> Option<Sign> {
-        Self::WORDS.iter().find(|(own, _)| *own == word).map(|(_, sign)| *sign)
-    }
-
     pub(super) fn is_equal(self) -> bool {
         matches!(self, Sign::Equal | Sign::Literal | Sign::AnyOf)
     }
@@ -80,9 +86,10 @@ pub(super) struct Asked {
 #[derive(Debug)]
 pub(super) struct ScanPlan {
     pub(super) number: c_int,
-    pub(super) words: String,
-    /// The conditions whose values are needed, in the order of the text.
-    pub(super) taken: Vec<usize>,
+    /// The position of the index; `None` to read by row id.
+    pub(super) index: Option<usize>,
+    /// The conditions whose values are needed.
+    pub(super) taken: Vec<Asked>,
     /// The estimated number of rows read.
     pub(super) rows: f64,
     /// The estimated cost, in rows read sequentially.
@@ -97,7 +104,7 @@ pub(super) struct ScanPlan {
 /// rows, with `None` for a descending column.
 pub(super) fn best(table: &Table, all: u64, asked: &[Asked], order: &[Option<VtabColumn>]) -> ScanPlan {
     let all = all.max(1) as f64;
-    let ready = table.indexes.iter().filter(|index| index.state == IndexState::Ready);
+    let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
     ready
         .filter_map(|index| through(table, index, all, asked, order))
         .fold(by_row_id(table, all, asked, order), |best, way| if way.cost < best.cost { way } else { best })
@@ -115,12 +122,11 @@ fn by_row_id(table: &Table, all: f64, asked: &[Asked], order: &[Option<VtabColum
         Some(equal) => vec![equal],
         None => own().collect(),
     };
-    let words: Vec<&str> = own.iter().map(|own| own.sign.word()).collect();
     let equal = own.first().filter(|own| own.sign.is_equal());
-    let (number, words, rows) = match equal {
-        Some(_) => (1, format!("row id {}", words.join(" and ")), 1.0),
-        None if own.is_empty() => (0, "all rows".into(), all),
-        None => (2, format!("row id {}", words.join(" and ")), bounded(all, own.len())),
+    let (number, rows) = match equal {
+        Some(_) => (1, 1.0),
+        None if own.is_empty() => (0, all),
+        None => (2, bounded(all, own.len())),
     };
     // A number that is not a literal may equal several texts: "7" and "07".
     let one = equal.is_some_and(|own| match own.sign {
@@ -129,12 +135,19 @@ fn by_row_id(table: &Table, all: f64, asked: &[Asked], order: &[Option<VtabColum
     });
     // Rows come in the order of their ids, which are unique.
     let ordered = order.first() == Some(&Some(VtabColumn::RowId));
-    ScanPlan { number, words, taken: own.iter().map(|own| own.at).collect(), rows, cost: rows, one, ordered }
+    ScanPlan { number, index: None, taken: own.into_iter().copied().collect(), rows, cost: rows, one, ordered }
 }
 
 /// The plan to use an index, if the conditions restrict it.
-fn through(table: &Table, index: &Index, all: f64, asked: &[Asked], order: &[Option<VtabColumn>]) -> Option<ScanPlan> {
-    let mut taken: Vec<(&str, &Asked)> = Vec::new();
+fn through(
+    table: &Table,
+    position: usize,
+    all: f64,
+    asked: &[Asked],
+    order: &[Option<VtabColumn>],
+) -> Option<ScanPlan> {
+    let index = &table.indexes[position];
+    let mut taken: Vec<Asked> = Vec::new();
     let (mut rows, mut whole, mut numbers, mut lists) = (all, true, true, false);
     let mut first = None;
     for id in &index.columns {
@@ -143,7 +156,7 @@ fn through(table: &Table, index: &Index, all: f64, asked: &[Asked], order: &[Opt
         let column = &table.columns[place];
         let fits = |own: &&Asked| own.place == VtabColumn::Column(place) && serves(column.kind, own);
         if let Some(equal) = asked.iter().filter(fits).find(|own| own.sign.is_equal()) {
-            taken.push((&column.name, equal));
+            taken.push(*equal);
             numbers &= matches!(column.kind, ColumnType::Int | ColumnType::Float | ColumnType::Bool);
             rows = rows.sqrt();
             lists |= equal.sign == Sign::AnyOf;
@@ -152,10 +165,10 @@ fn through(table: &Table, index: &Index, all: f64, asked: &[Asked], order: &[Opt
         whole = false;
         let bounds: Vec<&Asked> = asked.iter().filter(fits).collect();
         rows = bounded(rows, bounds.len());
-        taken.extend(bounds.into_iter().map(|own| (column.name.as_str(), own)));
+        taken.extend(bounds);
         break;
     }
-    let ranged = taken.first().is_some_and(|(_, own)| !own.sign.is_equal());
+    let ranged = taken.first().is_some_and(|own| !own.sign.is_equal());
     if whole && index.unique {
         rows = 1.0;
     }
@@ -168,11 +181,10 @@ fn through(table: &Table, index: &Index, all: f64, asked: &[Asked], order: &[Opt
         [Some(VtabColumn::Column(column)), Some(VtabColumn::RowId), ..] => ranged && alone && Some(*column) == first,
         _ => false,
     };
-    let conditions: Vec<String> = taken.iter().map(|(name, own)| format!("{name} {}", own.sign.word())).collect();
-    (!taken.is_empty()).then(|| ScanPlan {
+    (!taken.is_empty()).then_some(ScanPlan {
         number: 3,
-        words: format!("index {}: {}", index.name, conditions.join(" and ")),
-        taken: taken.iter().map(|(_, own)| own.at).collect(),
+        index: Some(position),
+        taken,
         rows,
         // Each row has to be looked up after its entry.
         cost: 1.0 + 3.0 * rows,
@@ -190,36 +202,5 @@ fn serves(kind: ColumnType, asked: &Asked) -> bool {
         // list may be a number or a text, and the index does not find everything that equals a number.
         ColumnType::Any => asked.sign.is_equal() && asked.sign != Sign::AnyOf,
         ColumnType::Json => false,
-    }
-}
-
-/// A condition on a column, by its name.
-pub(super) type Test<'a> = (&'a str, Sign);
-
-/// Parses the text of a plan that uses an index: the index's name, and the conditions on its columns.
-pub(super) fn index_of(words: &str) -> Option<(&str, Vec<Test<'_>>)> {
-    let (index, conditions) = words.strip_prefix("index ")?.split_once(": ")?;
-    let read = |condition| {
-        let (column, word) = str::split_once(condition, ' ')?;
-        Some((column, Sign::of(word)?))
-    };
-    Some((index, conditions.split(" and ").map(read).collect::<Option<_>>()?))
-}
-
-/// The operators in a plan, in order; other words are names or prose.
-pub(super) fn signs_of(words: &str) -> Vec<Sign> {
-    words.split(' ').filter_map(Sign::of).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn words_of_a_plan_are_read_as_they_were_written() {
-        assert_eq!(signs_of("row id >= and < of it"), [Sign::AtLeast, Sign::Less]);
-        let read = index_of("index a_b: a == and b > and b <=");
-        assert_eq!(read, Some(("a_b", vec![("a", Sign::Literal), ("b", Sign::Greater), ("b", Sign::AtMost)])));
-        assert_eq!(index_of("row id ="), None);
     }
 }

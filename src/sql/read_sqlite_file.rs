@@ -33,6 +33,7 @@ impl SqliteFile {
     pub fn open(path: &Path) -> Result<SqliteFile, Failure> {
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let open = || {
+            super::allocator::install();
             let connection = Connection::open_with_flags(path, flags)?;
             // The file's own views and triggers are not trusted.
             connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
@@ -191,6 +192,7 @@ mod tests {
     fn a_table_is_read_with_its_types_and_a_missing_one_is_named() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("school.db");
+        crate::sql::allocator::install();
         let made = Connection::open(&path).unwrap();
         made.execute_batch(
             "CREATE TABLE pupils (id INTEGER PRIMARY KEY, name TEXT, grade REAL, photo BLOB);

@@ -86,6 +86,9 @@ impl Reads {
             None => Some(range),
         });
         self.of(table, |own| {
+            if own.is_much {
+                return;
+            }
             let parts = own.parts.entry(index.map(|index| index.id)).or_default();
             parts.extend(ranges);
             if parts.len() > max_seen_rows() {

@@ -4,9 +4,8 @@
 //! where SQLite compares differently from our keys, it includes more.
 
 use super::moment;
-use super::parsed_plan::ParsedPlan;
-use super::plan;
-use super::plan::{Sign, Test};
+use super::plan::Sign;
+use super::read_plan::{Comparison, ReadPlan};
 use crate::model::{ColumnType, Condition, Filter, IndexPlan, KeyRange, Op, RowIdPlan, RowKey, Table, Value};
 
 /// The most combinations of values from several lists that are looked up one by one.
@@ -40,24 +39,34 @@ impl Sought {
     }
 }
 
+/// The memory that a value takes, besides its text, on its way to a key or a range.
+pub(super) const BYTES_PER_VALUE: usize = 128;
+
+/// An upper estimate of the memory that `reach` needs for all combinations of these values in an index.
+pub(super) fn combined_bytes(values: &[Sought]) -> usize {
+    let length = |value: Option<&Value>| if let Some(Value::Text(text)) = value { text.len() } else { 0 };
+    let width = |sought: &Sought| 2 * BYTES_PER_VALUE + 4 * sought.values().map(length).max().unwrap_or(0);
+    let choices = values.iter().fold(1_usize, |choices, sought| choices.saturating_mul(sought.values().count()));
+    choices.min(MOST_CHOICES) * values.iter().map(width).sum::<usize>()
+}
+
 /// The part of `table` to read for all rows that pass the conditions of a plan with these values.
-pub(super) fn reach(table: &Table, plan: &ParsedPlan, values: &[Sought]) -> RowsToRead {
+pub(super) fn reach(table: &Table, plan: &ReadPlan, values: &[Sought], now_ms: u64) -> RowsToRead {
     if values.iter().any(|sought| sought.values().next().is_none()) {
         return RowsToRead::Rows(RowIdPlan::Point(Vec::new()));
     }
-    let through = plan::index_of(&plan.path).and_then(|(name, own)| Some((table.index(name).ok()?, own)));
-    match through {
-        Some((place, own)) => by_index(table, place, &own, values),
-        None => RowsToRead::Rows(by_row_id(table, &plan.signs, values)),
+    match plan.index {
+        Some(place) => by_index(table, place, &plan.bounds, values, now_ms),
+        None => RowsToRead::Rows(by_row_id(table, plan.bounds.iter().map(|(_, sign)| sign), values)),
     }
 }
 
 /// The ranges of the index at `place`.
-fn by_index(table: &Table, place: usize, own: &[Test<'_>], values: &[Sought]) -> RowsToRead {
+fn by_index(table: &Table, place: usize, own: &[Comparison], values: &[Sought], now_ms: u64) -> RowsToRead {
     // A choice has one value from each list.
     let mut choices: Vec<Vec<Condition>> = vec![Vec::new()];
     for ((column, sign), sought) in own.iter().zip(values) {
-        let filter = |value: Option<&Value>| filter(table, column, *sign, value?)?.bind(table).ok();
+        let filter = |value: Option<&Value>| filter(table, column.name(table), *sign, value?, now_ms)?.bind(table).ok();
         // A value that cannot be expressed as a filter may equal anything.
         let Some(any) = sought.values().map(filter).collect::<Option<Vec<Condition>>>() else { continue };
         if choices.len() * any.len() > MOST_CHOICES {
@@ -91,12 +100,12 @@ pub(super) fn apart(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
 }
 
 /// A filter that passes at least all rows that pass the comparison in SQL; `None` if there is none.
-fn filter(table: &Table, column: &str, sign: Sign, value: &Value) -> Option<Filter> {
+fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now_ms: u64) -> Option<Filter> {
     let kind = table.columns.iter().find(|own| own.name == column)?.kind;
     let filter = |op, text| Some(Filter { column: column.into(), op, text });
     let text = match (kind, value) {
         (ColumnType::Text | ColumnType::Any, Value::Text(text)) => text.clone(),
-        (ColumnType::Timestamp, Value::Text(text)) => moment::bound(text)?,
+        (ColumnType::Timestamp, Value::Text(text)) => moment::bound(text, now_ms)?,
         (ColumnType::Date, Value::Text(text)) => moment::day(text)?,
         (ColumnType::Text, Value::Int(number)) if sign == Sign::Literal => number.to_string(),
         // A boolean is a number in SQL.
@@ -137,9 +146,9 @@ fn shown(value: &Value) -> String {
 
 /// The part of `table` to read for all rows whose ids pass these conditions. A value without an equivalent in ddb
 /// restricts nothing.
-fn by_row_id(table: &Table, signs: &[Sign], values: &[Sought]) -> RowIdPlan {
+fn by_row_id<'s>(table: &Table, signs: impl IntoIterator<Item = &'s Sign>, values: &[Sought]) -> RowIdPlan {
     let mut range = KeyRange::default();
-    for (sign, sought) in signs.iter().zip(values) {
+    for (sign, sought) in signs.into_iter().zip(values) {
         let mut keys = Vec::new();
         let mut known = true;
         for value in sought.values() {
@@ -223,6 +232,7 @@ fn by_number(sign: Sign, value: &Value) -> Narrowed {
 mod tests {
     use super::*;
     use crate::model::{ColumnSpec, IndexSpec};
+    use crate::sql::plan::VtabColumn;
 
     #[test]
     fn conditions_on_the_row_id_say_what_to_read() {
@@ -283,27 +293,31 @@ mod tests {
         }
         let (one, text) = ([Some(Value::Int(1))], [Some(Value::Text("x".into()))]);
         let (one, text) = (one.map(Sought::One), text.map(Sought::One));
-        let stretches = |plan: &str, values: &[Sought]| match reach(&table, &ParsedPlan::new(plan), values) {
-            RowsToRead::Index(place, ranges) => (place, ranges),
-            RowsToRead::Rows(rows) => panic!("{plan}: {rows:?}"),
+        let rows = |(index, signs): (usize, &[Sign]), values: &[Sought]| {
+            let bounds = (2 * index..).map(VtabColumn::Column).zip(signs.iter().copied()).collect();
+            reach(&table, &ReadPlan { index: Some(index), bounds, ..ReadPlan::default() }, values, 0)
         };
-        let (both, first) = ("index a_b: a = and b >=", stretches("index a_b: a =", &one));
+        let stretches = |plan: (usize, &[Sign]), values: &[Sought]| match rows(plan, values) {
+            RowsToRead::Index(place, ranges) => (place, ranges),
+            RowsToRead::Rows(rows) => panic!("{plan:?}: {rows:?}"),
+        };
+        let (both, first) = ((0, &[Sign::Equal, Sign::AtLeast][..]), stretches((0, &[Sign::Equal][..]), &one));
         let (place, narrow) = stretches(both, &[one.clone(), text.clone()].concat());
         assert!(place == 0 && first.0 == 0 && narrow[0].from > first.1[0].from && narrow[0].to <= first.1[0].to);
         // A condition that does not restrict the second column leaves the first.
         assert_eq!(stretches(both, &[one.clone(), one.clone()].concat()), first);
         // A bound keeps the index's order, even if it restricts nothing.
-        assert_eq!(stretches("index a_b: a <", &[Sought::One(None)]), (0, vec![KeyRange::default()]));
+        assert_eq!(stretches((0, &[Sign::Less][..]), &[Sought::One(None)]), (0, vec![KeyRange::default()]));
         // The number and the boolean.
-        assert_eq!(stretches("index c: c ==", &one).1.len(), 2);
+        assert_eq!(stretches((1, &[Sign::Literal][..]), &one).1.len(), 2);
         for (plan, value, wanted) in [
-            ("index a_b: a =", [Sought::One(Some(Value::Null))], RowIdPlan::Point(vec![])),
-            ("index a_b: a =any", [Sought::AnyOf(vec![])], RowIdPlan::Point(vec![])),
-            ("index a_b: a =", text, RowIdPlan::Scan),
+            ((0, &[Sign::Equal][..]), [Sought::One(Some(Value::Null))], RowIdPlan::Point(vec![])),
+            ((0, &[Sign::AnyOf][..]), [Sought::AnyOf(vec![])], RowIdPlan::Point(vec![])),
+            ((0, &[Sign::Equal][..]), text, RowIdPlan::Scan),
             // It may equal the texts "1" and "01".
-            ("index c: c =", one, RowIdPlan::Scan),
+            ((1, &[Sign::Equal][..]), one, RowIdPlan::Scan),
         ] {
-            assert_eq!(reach(&table, &ParsedPlan::new(plan), &value), RowsToRead::Rows(wanted), "{plan}");
+            assert_eq!(rows(plan, &value), RowsToRead::Rows(wanted), "{plan:?}");
         }
     }
 }

@@ -1,20 +1,20 @@
-//! Running a query: its tables, its parameters, and its rows one by one.
+//! Running a query: its parameters, and its rows one by one.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 
-use rusqlite::{Connection, Error, Statement};
-
-use super::ambiguous_names::resolve;
-use super::authorizer;
-use super::authorizer::Denied;
 use super::cancellation::QueryCancellation;
-use super::error::{ErrorContext, SqlError, bad, ended};
-use super::vtab;
-use super::vtab::{Notes, Present, Source};
+use super::error::{SqlError, bad, ended};
+use super::functions::has_slow_pattern;
+use super::lexer::Tokens;
+use super::memory::Budget;
+use super::moment::has_relative_time;
+use super::notes::Notes;
+use super::session::{Query, Session};
+use super::watchdog::supervise;
 use super::{shortcut, value, words};
-use crate::model::{ColumnType, Failure, SqlColumn, SqlParams, SqlQuery, Table, Value, suggestion};
+use crate::model::{Failure, SqlColumn, SqlParams, SqlQuery, Value, suggestion};
 use crate::store::View;
 
 /// Receives an answer. Each method returns whether to continue.
@@ -34,7 +34,7 @@ pub struct Answered {
     pub warnings: Vec<String>,
 }
 
-/// Runs a query on `view` until `gate` ends it; blocks.
+/// Runs a query on `view` until `gate` ends it; blocks. `now_ms` is the current time since 1970.
 ///
 /// # Errors
 /// An error in the query, an exceeded limit, or an unreadable store. Some rows may already have been passed to the
@@ -43,20 +43,36 @@ pub fn run(
     view: &View,
     query: &SqlQuery,
     gate: &Arc<QueryCancellation>,
+    now_ms: u64,
     sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
-    let notes = |groups| {
-        let spelled = words::spelled(&query.text).into_iter().collect();
-        Arc::new(Notes { sized: words::sized(&query.text), spelled, groups, ..Notes::default() })
-    };
-    let mut begun = Begun { sink, columns: false, rows: false };
-    let first = notes(true);
-    match attempt(view, query, gate, &first, &mut begun) {
-        // Without grouping SQLite has more memory.
-        Err(_) if first.crowded.load(Ordering::Relaxed) && !begun.rows => {
-            attempt(view, query, gate, &notes(false), &mut begun)
+    let budget = Budget::default();
+    let mut memory = budget.reserve(query.text.len())?;
+    let spelled = Arc::new(words::spelled(&query.text, &mut memory)?);
+    let (has_slow_pattern, has_relative_time) = (has_slow_pattern(&query.params), has_relative_time(&query.params));
+    let (mut begun, mut groups) = (Begun { sink, columns: false, rows: false }, true);
+    loop {
+        let tokens = Tokens::new(&query.text, &budget)?;
+        let (sized, spelled, budget) = (words::sized(&tokens), spelled.clone(), budget.clone());
+        let notes = Arc::new(Notes {
+            sized,
+            spelled,
+            groups,
+            now_ms,
+            has_slow_pattern,
+            has_relative_time,
+            budget,
+            ..Notes::default()
+        });
+        warn_about_text(&tokens, &query.params, &notes);
+        let words = shortcut::words(&tokens);
+        drop(tokens);
+        let attempt = || attempt(view, query, &words, gate, &notes, &mut begun);
+        match supervise(query.text.len(), gate, &notes.budget, attempt) {
+            // Without grouping SQLite has more memory.
+            Err(_) if notes.crowded.load(Ordering::Relaxed) && !begun.rows => groups = false,
+            answered => return answered,
         }
-        answered => answered,
     }
 }
 
@@ -81,58 +97,52 @@ impl Sink for Begun<'_> {
 fn attempt(
     view: &View,
     query: &SqlQuery,
+    words: &[String],
     gate: &Arc<QueryCancellation>,
     notes: &Arc<Notes>,
     sink: &mut Begun<'_>,
 ) -> Result<Answered, SqlError> {
-    let tables = view.tables()?;
-    let (connection, denied) = connect(view, &tables, &Arc::new(Mutex::new(view.clone())), gate, notes)?;
-    let scene = ErrorContext { view, gate, denied: &denied, notes, place: None };
-    let mut statement = connection.prepare(&query.text).map_err(|error| scene.told(&error))?;
-    if statement.column_count() == 0 {
-        return Err(bad("there is no SELECT in it", "").into());
-    }
-    bind(&mut statement, &query.params, &scene)?;
-    let columns = columns(&statement);
-    let kinds: Vec<ColumnType> = columns.iter().map(|column| column.kind).collect();
-    if !sink.columns(columns) {
+    let session = Session::open(view.clone(), gate, notes)?;
+    let mut statement = session.prepare(&query.text)?;
+    bind(&mut statement, &query.params)?;
+    if !sink.columns(statement.columns.clone()) {
         return Err(ended(gate).into());
     }
-    if let Some(row) = shortcut::answer(view, &tables, &query.text)? {
+    if let Some(row) = shortcut::answer(view, words)? {
         return if sink.row(&row) { Ok(Answered { rows: 1, warnings: Vec::new() }) } else { Err(ended(gate).into()) };
     }
-    let mut rows = statement.raw_query();
-    let (mut values, mut number) = (Vec::with_capacity(kinds.len()), 0);
-    while let Some(row) = rows.next().map_err(|error| scene.told(&error))? {
+    let (mut values, mut number, mut widest_row) = (Vec::new(), 0, notes.budget.empty());
+    statement.for_each(|row, columns| {
         values.clear();
-        for (at, kind) in kinds.iter().enumerate() {
-            values.push(value::told(*kind, row.get_ref(at).map_err(|error| scene.told(&error))?));
+        let mut bytes = 0;
+        for (at, column) in columns.iter().enumerate() {
+            let own = row.get_ref(at).map_err(|error| session.map_error(&error))?;
+            bytes += value::answer_bytes(own);
+            widest_row.grow_to(bytes)?;
+            values.push(value::told(column.kind, own));
         }
         number += 1;
-        if !sink.row(&values) {
-            return Err(ended(gate).into());
-        }
+        if sink.row(&values) { Ok(()) } else { Err(ended(gate).into()) }
+    })?;
+    Ok(Answered { rows: number, warnings: warnings(notes) })
+}
+
+/// Warns about parameters and functions that do not do what they seem to.
+fn warn_about_text(tokens: &Tokens<'_>, params: &SqlParams, notes: &Notes) {
+    for name in words::lists(tokens, params) {
+        notes.warn(format!(
+            "IN takes {name} for one text, not for a list; write IN (SELECT value FROM json_each({name}))"
+        ));
     }
-    Ok(Answered { rows: number, warnings: warnings(query, notes) })
+    if words::ask_for_last_write(tokens) {
+        let alone = "a query knows of no INSERT before it, so last_insert_rowid() and changes() are 0; \
+                     write INSERT … RETURNING id";
+        notes.warn(alone.into());
+    }
 }
 
-/// Opens an SQLite connection with these tables, which read the view in `present`.
-pub(super) fn connect(
-    view: &View,
-    tables: &[(Arc<Table>, u64)],
-    present: &Present,
-    gate: &Arc<QueryCancellation>,
-    notes: &Arc<Notes>,
-) -> Result<(Connection, Denied), SqlError> {
-    let scene = ErrorContext { view, gate, denied: &Denied::default(), notes, place: None };
-    let mut connection = authorizer::open().map_err(|error| scene.told(&error))?;
-    add_tables(&connection, tables, present, &scene, notes)?;
-    let denied = authorizer::close_in(&mut connection, gate.clone()).map_err(|error| scene.told(&error))?;
-    Ok((connection, denied))
-}
-
-/// Warnings about values in the answer that filters treat differently.
-fn warnings(query: &SqlQuery, notes: &Notes) -> Vec<String> {
+/// Warnings about values in the answer that filters treat differently, and all others.
+fn warnings(notes: &Notes) -> Vec<String> {
     let texts = notes.texts.lock().unwrap_or_else(PoisonError::into_inner);
     let loose = texts.iter().map(|name| {
         format!(
@@ -140,47 +150,13 @@ fn warnings(query: &SqlQuery, notes: &Notes) -> Vec<String> {
              write CAST(\"{name}\" AS NUMERIC)"
         )
     });
-    let list = |name: String| {
-        format!("IN takes {name} for one text, not for a list; write IN (SELECT value FROM json_each({name}))")
-    };
-    let alone = "a query knows of no INSERT before it, so last_insert_rowid() and changes() are 0; \
-                 write INSERT … RETURNING id";
-    let alone = words::ask_for_last_write(&query.text).then(|| alone.to_string());
-    loose.chain(words::lists(&query.text, &query.params).into_iter().map(list)).chain(alone).collect()
-}
-
-/// Registers all tables of the view; SQLite reads a table only when a query uses it.
-fn add_tables(
-    connection: &Connection,
-    tables: &[(Arc<Table>, u64)],
-    present: &Present,
-    scene: &ErrorContext<'_>,
-    notes: &Arc<Notes>,
-) -> Result<(), SqlError> {
-    let mut alike: HashMap<String, Vec<&str>> = HashMap::new();
-    for (table, _) in tables {
-        alike.entry(table.name.to_ascii_lowercase()).or_default().push(&table.name);
-    }
-    for (table, rows) in tables {
-        let (table, rows) = (table.clone(), *rows);
-        let meant = alike.get(&table.name.to_ascii_lowercase()).and_then(|alike| resolve(alike, &notes.spelled));
-        if meant.is_some_and(|meant| meant != table.name) {
-            continue;
-        }
-        let clash = meant
-            .is_none()
-            .then(|| format!("there is another table \"{}\" but for case, which SQL does not tell apart", table.name));
-        let (present, gate, notes) = (present.clone(), scene.gate.clone(), notes.clone());
-        let source = Source { present, table, rows, clash, gate, notes };
-        vtab::add(connection, source).map_err(|error| scene.told(&error))?;
-    }
-    Ok(())
+    loose.chain(notes.take_warnings()).collect()
 }
 
 /// Binds the parameters of the query.
-fn bind(statement: &mut Statement<'_>, params: &SqlParams, scene: &ErrorContext<'_>) -> Result<(), SqlError> {
-    let wanted = statement.parameter_count();
-    let bound = |result: Result<(), Error>| result.map_err(|error| scene.told(&error));
+fn bind(statement: &mut Query<'_>, params: &SqlParams) -> Result<(), SqlError> {
+    let names = &statement.parameters.names;
+    let wanted = names.len();
     match params {
         SqlParams::Listed(values) => {
             if values.len() != wanted {
@@ -190,29 +166,23 @@ fn bind(statement: &mut Statement<'_>, params: &SqlParams, scene: &ErrorContext<
                     .hint("over HTTP they stand in \"params\"; for ddb sql write :name, and --param name=VALUE")
                     .into());
             }
-            for (at, value) in (1..).zip(values) {
-                bound(statement.raw_bind_parameter(at, value::given(value)))?;
-            }
+            statement.bind(|index, _| Some(value::given(&values[index])))
         }
         SqlParams::Named(values) => {
-            let names: Vec<String> = (1..=wanted)
-                .map(|at| statement.parameter_name(at).map(|name| name[1..].to_string()).unwrap_or_default())
-                .collect();
-            if let Some((name, _)) = values.iter().find(|(name, _)| !names.contains(name)) {
-                return Err(no_such_parameter(name, &names).into());
+            let known: HashSet<&String> = names.iter().collect();
+            if let Some((name, _)) = values.iter().find(|(name, _)| !known.contains(name)) {
+                return Err(no_such_parameter(name, names).into());
             }
-            for (at, name) in (1..).zip(&names) {
-                let Some((_, value)) = values.iter().find(|(own, _)| own == name) else {
-                    let shown = if name.is_empty() { format!("number {at}") } else { format!("\"{name}\"") };
-                    let failure = bad(&format!("no value was given for its parameter {shown}"), "");
-                    let name = if name.is_empty() { "name" } else { name };
-                    return Err(failure.hint(format!("write :{name} in the query, and --param {name}=VALUE")).into());
-                };
-                bound(statement.raw_bind_parameter(at, value::given(value)))?;
+            let values: HashMap<&str, &Value> = values.iter().map(|(name, value)| (name.as_str(), value)).collect();
+            if let Some((at, name)) = (1..).zip(names).find(|(_, name)| !values.contains_key(name.as_str())) {
+                let shown = if name.is_empty() { format!("number {at}") } else { format!("\"{name}\"") };
+                let failure = bad(&format!("no value was given for its parameter {shown}"), "");
+                let name = if name.is_empty() { "name" } else { name };
+                return Err(failure.hint(format!("write :{name} in the query, and --param {name}=VALUE")).into());
             }
+            statement.bind(|_, name| values.get(name).copied().map(value::given))
         }
     }
-    Ok(())
 }
 
 fn no_such_parameter(name: &str, known: &[String]) -> Failure {
@@ -221,19 +191,4 @@ fn no_such_parameter(name: &str, known: &[String]) -> Failure {
         Some(hint) => failure.hint(hint),
         None => failure,
     }
-}
-
-pub(super) fn columns(statement: &Statement<'_>) -> Vec<SqlColumn> {
-    // The first word of a declared type is ours: `vtab::declaration`. SQLite may change it to upper case.
-    let kind = |declared: Option<&str>| {
-        let word = declared.and_then(|text| text.split(' ').next()).unwrap_or_default();
-        ColumnType::NAMES
-            .iter()
-            .find(|(name, _)| name.eq_ignore_ascii_case(word))
-            .map_or(ColumnType::Any, |(_, kind)| *kind)
-    };
-    statement
-        .columns()
-        .map(|column| SqlColumn { name: column.name().to_string(), kind: kind(column.decl_type()) })
-        .collect()
 }

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-use super::parsed_plan::ParsedPlan;
-use super::plan::{Sign, index_of};
+use super::read_plan::ReadPlan;
 use crate::model::Table;
 
 /// How a query reads a table.
@@ -34,23 +33,17 @@ impl Scans {
     }
 
     /// Records that `rows` rows were read by `plan`.
-    pub(super) fn note(&self, table: &Table, plan: &ParsedPlan, rows: u64) {
+    pub(super) fn note(&self, table: &Table, plan: &ReadPlan, rows: u64) {
         let mut scans = self.scans.lock().unwrap_or_else(PoisonError::into_inner);
         let scan = scans.entry(table.name.clone()).or_default();
         scan.rows += rows;
-        let access = if let Some((index, conditions)) = index_of(&plan.path) {
-            scan.columns.extend(conditions.into_iter().map(|(column, _)| column.to_string()));
-            format!("index {index}")
-        } else if plan.signs.is_empty() {
-            "scan".into()
-        } else {
-            let id = table.id_column().map_or("row_id", |column| &table.columns[column].name);
-            scan.columns.insert(id.into());
-            if plan.signs.iter().copied().any(Sign::is_equal) { "point".into() } else { "range".into() }
-        };
-        scan.access.insert(access);
-        let tested = plan.tests.split(" and ").filter_map(|test| Some(test.split_once(' ')?.0.to_string()));
-        scan.columns.extend(tested);
+        scan.access.insert(match plan.index {
+            Some(index) => format!("index {}", table.indexes[index].name),
+            None if plan.bounds.is_empty() => "scan".into(),
+            None if plan.bounds.iter().any(|(_, sign)| sign.is_equal()) => "point".into(),
+            None => "range".into(),
+        });
+        scan.columns.extend(plan.bounds.iter().chain(&plan.tests).map(|(column, _)| column.name(table).to_string()));
     }
 
     /// All scans so far.

@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use super::words;
+use super::lexer::Tokens;
+use super::words::word;
 use crate::model::{ColumnType, IndexPlan, KeyRange, Order, Table, Value};
 use crate::store::{StoreError, View};
 
@@ -19,14 +20,22 @@ enum Asked {
     },
 }
 
-/// The only row of the answer to `query`, if it consists of `count(*)`, `min` and `max` over a whole table, and all of
+/// The most tokens of a query that is answered here.
+const MAX_TOKENS: usize = 1_000;
+
+/// The words of a query for `answer`; none for a long one.
+pub(super) fn words(tokens: &Tokens<'_>) -> Vec<String> {
+    let count = if tokens.len() <= MAX_TOKENS { tokens.len() } else { 0 };
+    (0..count).map(|at| word(tokens, at).into_owned()).collect()
+}
+
+/// The only row of the answer to a query, if it consists of `count(*)`, `min` and `max` over a whole table, and all of
 /// them are known without a scan.
-pub(super) fn answer(view: &View, tables: &[(Arc<Table>, u64)], query: &str) -> Result<Option<Vec<Value>>, StoreError> {
-    let Some((asked, name)) = read(&words::spelled(query)) else { return Ok(None) };
-    let mut alike = tables.iter().filter(|(table, _)| table.name.eq_ignore_ascii_case(&name));
-    let (Some((table, rows)), None) = (alike.next(), alike.next()) else { return Ok(None) };
+pub(super) fn answer(view: &View, words: &[String]) -> Result<Option<Vec<Value>>, StoreError> {
+    let Some((asked, name)) = read(words) else { return Ok(None) };
+    let [table] = &view.tables_ignoring_case(&name)[..] else { return Ok(None) };
     let known = |asked: &Asked| match asked {
-        Asked::Count => Ok(Some(Value::Int(i64::try_from(*rows).unwrap_or(i64::MAX)))),
+        Asked::Count => Ok(Some(Value::Int(i64::try_from(view.rows(table)?).unwrap_or(i64::MAX)))),
         Asked::End { column, greatest } => end(view, table, column, *greatest),
     };
     asked.iter().map(known).collect()
@@ -134,7 +143,7 @@ mod tests {
         ] {
             let query = format!("SELECT {items} FROM {table}");
             same(&view, &plain, &query);
-            let answer = answer(&view, &view.tables().unwrap(), &query).unwrap();
+            let answer = answer(&view, &words(&Tokens::new(&query, &Default::default()).unwrap())).unwrap();
             assert_eq!(answer.is_some(), known, "{query}");
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
-use super::run::columns;
+use super::session::columns;
 use super::{QueryCancellation, Sink, SqlError, moment, run, value};
 use crate::model::{
     Cell, Code, ColumnSpec, Failure, IndexSpec, Precondition, Proposal, PutMode, SqlColumn, SqlParams, SqlQuery, Value,
@@ -125,12 +125,20 @@ fn tables() -> (View, Connection) {
     tables_of(&TABLES, &[])
 }
 
+/// The time at which statements run: 2001-09-09T01:46:40Z.
+pub(super) const NOW_MS: u64 = 1_000_000_000_000;
+
+/// An empty SQLite with its own functions, and the collation of timestamps.
+pub(super) fn oracle() -> Connection {
+    let plain = super::authorizer::open().unwrap();
+    moment::add(&plain, Arc::new(super::notes::Notes { now_ms: NOW_MS, ..Default::default() })).unwrap();
+    plain
+}
+
 /// A store with tables and indexes, and SQLite with the same rows in plain tables of its own.
 pub(super) fn tables_of(tables: &[Spec], indexes: &[(&str, &[&str], bool)]) -> (View, Connection) {
     let store = Store::in_memory().unwrap();
-    let plain = Connection::open_in_memory().unwrap();
-    moment::add(&plain).unwrap();
-    plain.set_db_config(rusqlite::config::DbConfig::SQLITE_DBCONFIG_DQS_DML, false).unwrap();
+    let plain = oracle();
     for &(name, columns, rows) in tables {
         let specs: Vec<ColumnSpec> = columns.iter().map(|column| ColumnSpec::parse(column).unwrap()).collect();
         put(&store, Write::CreateTable { name: name.into(), columns: specs });
@@ -196,7 +204,7 @@ fn put(store: &Store, write: Write) {
 
 #[derive(Default)]
 pub(super) struct Collected {
-    columns: Vec<SqlColumn>,
+    pub(super) columns: Vec<SqlColumn>,
     pub(super) rows: Vec<Vec<Value>>,
     pub(super) warnings: Vec<String>,
     most: Option<usize>,
@@ -223,7 +231,7 @@ pub(super) fn ask_within(
     gate: QueryCancellation,
 ) -> Result<Collected, Failure> {
     let mut found = Collected::default();
-    match run(view, &SqlQuery { text: text.into(), params }, &Arc::new(gate), &mut found) {
+    match run(view, &SqlQuery { text: text.into(), params }, &Arc::new(gate), NOW_MS, &mut found) {
         Ok(answered) => {
             assert_eq!(answered.rows as usize, found.rows.len());
             found.warnings = answered.warnings;
@@ -249,7 +257,11 @@ fn plain_rows(plain: &Connection, text: &str) -> Vec<Vec<Value>> {
 /// Holds the answer to a query against that of plain tables.
 pub(super) fn same(view: &View, plain: &Connection, query: &str) {
     let mut own = ask(view, query).unwrap_or_else(|failure| panic!("{query}: {failure}")).rows;
-    let mut wanted = plain_rows(plain, query);
+    // In ddb a timestamp is also an instant on the right of a comparison.
+    let collated = ["= t.at", "< t.at", "> t.at", "IS t.at", "IN (SELECT at"]
+        .iter()
+        .fold(query.to_string(), |query, right| query.replace(right, &format!("{right} COLLATE INSTANT")));
+    let mut wanted = plain_rows(plain, &collated);
     if !query.contains("ORDER BY") {
         let text = |row: &Vec<Value>| format!("{row:?}");
         own.sort_by_key(text);
@@ -418,7 +430,7 @@ fn a_query_ends_when_its_time_is_up_or_nobody_wants_it() {
     let mut few = Collected { most: Some(3), ..Collected::default() };
     let endless = ENDLESS.replace("count(*)", "x");
     let query = SqlQuery { text: endless, params: SqlParams::Listed(vec![]) };
-    assert!(run(&view, &query, &Arc::new(QueryCancellation::new(LONG)), &mut few).is_err());
+    assert!(run(&view, &query, &Arc::new(QueryCancellation::new(LONG)), NOW_MS, &mut few).is_err());
     assert_eq!(few.rows.len(), 3);
 }
 
@@ -461,7 +473,10 @@ fn a_query_sees_one_moment_whatever_is_written_meanwhile() {
     let mut meddler = Meddler(&store, Vec::new());
     let text = "SELECT a.id + (SELECT count(*) FROM t WHERE id >= a.id) FROM t a".into();
     let query = SqlQuery { text, params: SqlParams::Listed(vec![]) };
-    assert_eq!(run(&store.view(), &query, &Arc::new(QueryCancellation::new(LONG)), &mut meddler).unwrap().rows, 10);
+    assert_eq!(
+        run(&store.view(), &query, &Arc::new(QueryCancellation::new(LONG)), NOW_MS, &mut meddler).unwrap().rows,
+        10
+    );
     assert_eq!(meddler.1, vec![Value::Int(10); 10]);
     assert_eq!(ask(&store.view(), "SELECT count(*) FROM t").unwrap().rows, [[Value::Int(20)]]);
 }

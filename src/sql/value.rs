@@ -73,7 +73,8 @@ pub(super) fn sought(value: ValueRef<'_>) -> Option<Value> {
     let ours = match value {
         ValueRef::Blob(_) => false,
         ValueRef::Real(number) => number.is_finite(),
-        ValueRef::Null | ValueRef::Integer(_) | ValueRef::Text(_) => true,
+        ValueRef::Text(text) => str::from_utf8(text).is_ok(),
+        ValueRef::Null | ValueRef::Integer(_) => true,
     };
     ours.then(|| answered(value))
 }
@@ -83,6 +84,22 @@ pub(super) fn is_number_as_text(value: model::ValueRef<'_>) -> bool {
     // Most texts are not numbers, which is quick to find out.
     let number = |text: &str| matches!(Value::parse_json(text), Ok(Value::Int(_) | Value::Float(_)));
     matches!(value, model::ValueRef::Text(text) if text.parse::<f64>().is_ok() && number(text))
+}
+
+/// The memory for a value in an answer: as a `Value`, and encoded.
+pub(super) fn answer_bytes(value: ValueRef<'_>) -> usize {
+    // JSON has six bytes for a control character, and a byte that is not UTF-8 becomes three.
+    let text = |text: &[u8]| match text.len() {
+        length @ ..256 => 2 * length,
+        length if str::from_utf8(text).is_err() => 7 * length,
+        length => 2 * length + 5 * text.iter().filter(|byte| **byte < b' ').count(),
+    };
+    size_of::<Value>()
+        + match value {
+            ValueRef::Null | ValueRef::Integer(_) | ValueRef::Real(_) => 8,
+            ValueRef::Text(bytes) => text(bytes),
+            ValueRef::Blob(bytes) => 4 * bytes.len(),
+        }
 }
 
 /// Converts a value in an answer from a column of type `kind`: a JSON string is returned without its quotes.

@@ -1,12 +1,18 @@
 //! Analysis of a query's text for warnings about columns and parameters, without the tables.
 
-use std::collections::HashSet;
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
 
-use crate::model::{SqlParams, Value};
+use sqlite3_parser::dialect::TokenType::{TK_IN, TK_LP, TK_RP, TK_STRING, TK_VARIABLE};
+
+use super::lexer::{Tokens, is_word, lex, unquote};
+use super::memory::Reservation;
+use crate::model::{Failure, SqlParams, Value};
 
 const BOUNDS: [&str; 5] = ["<", "<=", ">", ">=", "between"];
+const EQUALS: [&str; 4] = ["=", "==", "<>", "!="];
 /// Words that make a number, or another text, of a text.
-const COMPUTES: [&str; 8] = ["+", "-", "*", "/", "%", "|", "(", "as"];
+const COMPUTES: [&str; 11] = ["+", "-", "*", "/", "%", "|", "||", "->", "->>", "(", "as"];
 /// The words that can follow a column in ORDER BY.
 const ORDERED: [&str; 10] = ["", ",", ")", ";", "asc", "desc", "nulls", "limit", "rows", "range"];
 
@@ -21,30 +27,27 @@ enum Holds {
 
 /// The lower-case names of the columns that the query sorts, uses in `min` or `max`, or compares with a number, without
 /// a conversion.
-pub(super) fn sized(query: &str) -> HashSet<String> {
-    let words = words(query);
-    let word = |at: usize| words.get(at).map_or("", String::as_str);
+pub(super) fn sized(tokens: &Tokens<'_>) -> HashSet<String> {
+    let word = |at: usize| word(tokens, at);
     let mut open = vec![Holds::Anything];
     let mut found = HashSet::new();
-    for at in 0..words.len() {
+    for at in tokens.indexes().filter(|at| tokens.is_word(*at) || matches!(tokens.kind(*at), TK_LP | TK_RP)) {
         // The words around the name, and around that of its table.
-        let mut before = at;
-        while before > 1 && word(before - 1) == "." {
-            before -= 2;
-        }
-        let (last, next) = (if before == 0 { "" } else { word(before - 1) }, word(at + 1));
-        match word(at) {
+        let before = tokens.qualified_start(at);
+        let around = [before.wrapping_sub(1), at, at + 1].map(word);
+        let [last, own, next] = around.each_ref().map(|word| &**word);
+        match own {
             "(" => open.push(if matches!(last, "min" | "max") { Holds::Extreme } else { Holds::Anything }),
             ")" if open.len() > 1 => drop(open.pop()),
             "by" | "limit" | "union" | "rows" | "range" => {
                 if let Some(holds) = open.last_mut() {
-                    *holds = if (last, word(at)) == ("order", "by") { Holds::Order } else { Holds::Anything };
+                    *holds = if (last, own) == ("order", "by") { Holds::Order } else { Holds::Anything };
                 }
             }
-            // Also operators and numbers, which are not columns.
             name => {
-                let number = |word: &str| word.starts_with(|c: char| c.is_ascii_digit());
-                let equals = (next == "=" && number(word(at + 2))) || (last == "=" && number(word(before.max(2) - 2)));
+                let number = |at: usize| tokens.text(at).starts_with(|c: char| c.is_ascii_digit());
+                let equals = (EQUALS.contains(&next) && number(at + 2))
+                    || (EQUALS.contains(&last) && number(before.wrapping_sub(2)));
                 let computes = (COMPUTES.contains(&last) && last != "(") || COMPUTES.contains(&next);
                 let bounds = BOUNDS.contains(&last) || BOUNDS.contains(&next);
                 let holds = open.last().copied().unwrap_or(Holds::Anything);
@@ -64,71 +67,63 @@ pub(super) fn sized(query: &str) -> HashSet<String> {
 }
 
 /// The parameters that are alone in IN (…) and are a JSON array, which SQL treats as one text.
-pub(super) fn lists(query: &str, params: &SqlParams) -> Vec<String> {
-    let words = words(query);
-    let is_list = |value: &Value| matches!(value, Value::Json(text) if text.starts_with('['));
-    let mut count: usize = 0;
-    let mut found = Vec::new();
-    for (at, word) in words.iter().enumerate().filter(|(_, word)| word.starts_with([':', '@', '$', '?'])) {
-        count += 1;
+pub(super) fn lists(tokens: &Tokens<'_>, params: &SqlParams) -> Vec<String> {
+    let named: HashMap<&str, &Value> = match params {
+        SqlParams::Listed(_) => HashMap::new(),
+        SqlParams::Named(values) => values.iter().map(|(name, value)| (name.as_str(), value)).collect(),
+    };
+    let is_list = |&(count, at): &(usize, usize)| {
+        let name = &tokens.text(at)[1..];
         let given = match params {
-            SqlParams::Listed(values) => {
-                let number = word[1..].parse().unwrap_or(count);
-                values.get(number.wrapping_sub(1)).map(|value| (word.clone(), value))
-            }
-            SqlParams::Named(values) => {
-                let own = values.iter().find(|(name, _)| name.eq_ignore_ascii_case(&word[1..]));
-                own.map(|(name, value)| (format!("{}{name}", &word[..1]), value))
-            }
+            SqlParams::Listed(values) => values.get(name.parse().unwrap_or(count).wrapping_sub(1)),
+            SqlParams::Named(_) => named.get(name).copied(),
         };
-        let alone = at > 1 && words[at - 2..at] == ["in", "("] && words.get(at + 1).is_some_and(|next| next == ")");
-        found.extend(given.filter(|(_, value)| alone && is_list(value)).map(|(name, _)| name));
-    }
-    found
+        [at.wrapping_sub(2), at.wrapping_sub(1), at + 1].map(|at| tokens.kind(at)) == [TK_IN, TK_LP, TK_RP]
+            && matches!(given, Some(Value::Json(text)) if text.starts_with('['))
+    };
+    let parameters = (1..).zip(tokens.indexes().filter(|at| tokens.kind(*at) == TK_VARIABLE));
+    parameters.filter(is_list).map(|(_, at)| tokens.text(at).into()).collect()
 }
 
 /// Whether a query calls a function that tells about the last write.
-pub(super) fn ask_for_last_write(query: &str) -> bool {
-    words(query).windows(2).any(|pair| matches!(pair[0].as_str(), "last_insert_rowid" | "changes") && pair[1] == "(")
+pub(super) fn ask_for_last_write(tokens: &Tokens<'_>) -> bool {
+    tokens.indexes().any(|at| tokens.kind(at + 1) == TK_LP && tokens.is_any(at, &["last_insert_rowid", "changes"]))
 }
 
-/// The words of a query in lower case, split as by `spelled`.
-fn words(query: &str) -> Vec<String> {
-    spelled(query).into_iter().map(|word| word.to_lowercase()).collect()
-}
-
-/// The words of a query, with names unquoted; a text is represented by its opening quote.
-pub(super) fn spelled(query: &str) -> Vec<String> {
-    let mut words = Vec::new();
-    let mut rest = query.trim_start();
-    while let Some(first) = rest.chars().next() {
-        let part = |c: char| c.is_alphanumeric() || c == '_';
-        let until = |end: &str| rest[1..].find(end).map_or(rest.len(), |at| 1 + at + end.len());
-        let length = match first {
-            '-' if rest.starts_with("--") => until("\n"),
-            '/' if rest.starts_with("/*") => until("*/"),
-            '\'' | '"' | '`' => until(&first.to_string()),
-            '[' => until("]"),
-            '<' | '>' if rest[1..].starts_with('=') => 2,
-            ':' | '@' | '$' | '?' => 1 + rest[1..].find(|c| !part(c)).unwrap_or(rest.len() - 1),
-            first if part(first) => rest.find(|c| !part(c)).unwrap_or(rest.len()),
-            first => first.len_utf8(),
-        };
-        let word = &rest[..length];
-        match first {
-            '-' | '/' if length > 1 => {}
-            '\'' => words.push("'".into()),
-            '"' | '`' | '[' => words.push(word[1..].trim_end_matches(['"', '`', ']']).into()),
-            _ => words.push(word.into()),
-        }
-        rest = rest[length..].trim_start();
+/// A token in lower case, with a name unquoted; a text is represented by its opening quote.
+pub(super) fn word<'a>(tokens: &Tokens<'a>, at: usize) -> Cow<'a, str> {
+    match tokens.kind(at) {
+        TK_STRING => "'".into(),
+        _ if tokens.is_word(at) => tokens.name(at).to_ascii_lowercase().into(),
+        _ => tokens.text(at).into(),
     }
-    words
+}
+
+/// The names and keywords of a text as written, without quotes.
+///
+/// # Errors
+/// There is no memory for them.
+pub(super) fn spelled(text: &str, memory: &mut Reservation) -> Result<HashSet<String>, Failure> {
+    let mut words = HashSet::new();
+    for (range, kind) in lex(text) {
+        let token = &text[range];
+        if kind.is_ok_and(|kind| is_word(token, kind)) && !words.contains(&*unquote(token)) {
+            // Also for the sets that are derived from this one.
+            memory.grow(2 * (64 + token.len()))?;
+            words.insert(unquote(token).into_owned());
+        }
+    }
+    Ok(words)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sql::memory::Budget;
+
+    fn tokens(query: &str) -> Tokens<'_> {
+        Tokens::new(query, &Budget::default()).unwrap()
+    }
 
     #[test]
     fn columns_are_named_that_are_sorted_or_bounded_as_they_are() {
@@ -145,7 +140,7 @@ mod tests {
             ("SELECT 'max(age)' -- ORDER BY b\n /* c > 1 */ FROM t", ""),
             ("SELECT 'open", ""),
         ] {
-            let mut found: Vec<String> = sized(query).into_iter().collect();
+            let mut found: Vec<String> = sized(&tokens(query)).into_iter().collect();
             found.sort_unstable();
             assert_eq!(found.join(" "), wanted, "{query}");
         }
@@ -153,8 +148,11 @@ mod tests {
 
     #[test]
     fn calls_are_told_from_columns() {
-        assert!(ask_for_last_write("SELECT 1, Last_Insert_RowId ()") && ask_for_last_write("SELECT changes()"));
-        assert!(!ask_for_last_write("SELECT changes, (1), 'changes()' FROM t -- changes()"));
+        assert!(
+            ask_for_last_write(&tokens("SELECT 1, Last_Insert_RowId ()"))
+                && ask_for_last_write(&tokens("SELECT changes()"))
+        );
+        assert!(!ask_for_last_write(&tokens("SELECT changes, (1), 'changes()' FROM t -- changes()")));
     }
 
     #[test]
@@ -162,8 +160,8 @@ mod tests {
         let list = || Value::Json("[1]".into());
         let named = SqlParams::Named(vec![("l".into(), list()), ("n".into(), Value::Int(1))]);
         let query = "SELECT 1 WHERE 1 IN (:l) OR 1 IN (:n) OR 1 IN (SELECT value FROM json_each(:l))";
-        assert_eq!(lists(query, &named), [":l"]);
-        assert_eq!(lists("SELECT ? WHERE 1 IN ( ? )", &SqlParams::Listed(vec![Value::Null, list()])), ["?"]);
-        assert!(lists("SELECT ?0, ?9 WHERE 1 IN (?)", &SqlParams::Listed(vec![])).is_empty());
+        assert_eq!(lists(&tokens(query), &named), [":l"]);
+        assert_eq!(lists(&tokens("SELECT ? WHERE 1 IN ( ? )"), &SqlParams::Listed(vec![Value::Null, list()])), ["?"]);
+        assert!(lists(&tokens("SELECT ?0, ?9 WHERE 1 IN (?)"), &SqlParams::Listed(vec![])).is_empty());
     }
 }

@@ -31,6 +31,7 @@ impl SqliteTable {
     pub fn begin(path: &Path, table: &str, columns: &[(String, ColumnType)], id: &str) -> Result<SqliteTable, Failure> {
         let is_new = !path.exists();
         let failed = |error| failed(path, &error);
+        super::allocator::install();
         let connection = Connection::open(path).map_err(failed)?;
         let declared = |(name, kind): &(String, ColumnType)| {
             let key = if name == id { " PRIMARY KEY" } else { "" };

@@ -13,6 +13,7 @@ use super::tables::catalog::Catalog;
 use super::tables::existing_keys::ExistingKeyCache;
 use super::tables::idempotency;
 use super::tables::keys;
+use super::tables::limits::MAX_TABLES;
 use super::tables::records::RaftMetadata;
 use super::view::{View, bounds};
 
@@ -34,7 +35,7 @@ impl Draft {
         let snapshot = view.snapshot();
         let draft = Some((Arc::new(snapshot.active.sibling()), 0));
         // The changes of a draft are not recorded in the change log.
-        let mut catalog = Catalog::load(snapshot)?;
+        let mut catalog = Catalog::without_tables(snapshot)?;
         catalog.history = None;
         catalog.asks = view.viewer.as_ref().and_then(|viewer| viewer.principal());
         let snapshot = Arc::new(Snapshot { draft, ..Snapshot::clone(snapshot) });
@@ -72,12 +73,22 @@ impl Draft {
         idempotency::recall(&self.catalog, &Batch::new(&self.snapshot, &mut self.known, 0), key)
     }
 
-    /// Applies these writes in order. A refused one changes nothing, and the next ones are still applied.
+    /// The memory that its changes take.
+    pub fn bytes(&self) -> usize {
+        self.snapshot.draft.as_ref().map_or(0, |(changes, _)| changes.bytes())
+    }
+
+    /// Applies writes to one table in order. A refused one changes nothing, and the next ones are still applied.
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged; the draft must not be used any more.
-    pub fn apply(&mut self, writes: &[Write]) -> Result<Vec<Result<Effect, Refusal>>, StoreError> {
+    pub fn apply_to(&mut self, table: &str, writes: &[Write]) -> Result<Vec<Result<Effect, Refusal>>, StoreError> {
         let snapshot = self.snapshot.clone();
+        self.catalog.load_table(&snapshot, table)?;
+        // Whether there is room for another table depends on all of them.
+        if snapshot.schemas.size() >= MAX_TABLES && !snapshot.schemas.contains_key(table) {
+            snapshot.schemas.keys().try_for_each(|name| self.catalog.load_table(&snapshot, name))?;
+        }
         let mut batch = Batch::new(&snapshot, &mut self.known, writes.len());
         let mut effects = Vec::with_capacity(writes.len());
         for write in writes {
@@ -100,6 +111,7 @@ impl Draft {
     /// # Errors
     /// The store's file cannot be read, or is damaged. The inner refusal: there are no more ids.
     pub fn next_id(&mut self, table: &Arc<Table>) -> Result<Result<i64, Refusal>, StoreError> {
+        self.catalog.load_table(&self.snapshot, &table.name)?;
         let mut batch = Batch::new(&self.snapshot, &mut self.known, 0);
         let revision = self.before.revision() + 1;
         match (WriteExecutor { catalog: &mut self.catalog, batch: &mut batch, revision }).next_id(table) {

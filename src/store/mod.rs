@@ -25,6 +25,7 @@ pub mod fuzz;
 mod handle;
 mod past;
 mod reader;
+mod table_names;
 mod tables;
 mod transfer;
 mod versions;

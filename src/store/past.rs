@@ -103,7 +103,8 @@ impl View {
         past.insert(0, changes);
         let tip = Arc::new(CommitState { revision, ..CommitState::clone(&snapshot.tip) });
         let mut snapshot = super::engine::snapshot::Snapshot::clone(snapshot);
-        (snapshot.past, snapshot.tip, snapshot.schemas) = (Some(Arc::<MemTable>::new(past)), tip, Arc::new(schemas));
+        (snapshot.past, snapshot.tip, snapshot.schemas) =
+            (Some(Arc::<MemTable>::new(past)), tip, schemas.into_iter().collect());
         Ok(View::new(Arc::new(snapshot)).read_like(self))
     }
 }

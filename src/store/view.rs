@@ -163,7 +163,7 @@ impl View {
     }
 
     /// The visible tables: all except those of restores in progress.
-    fn shown(&self) -> impl Iterator<Item = &Arc<Table>> {
+    pub fn shown(&self) -> impl Iterator<Item = &Arc<Table>> {
         let shown = self.snapshot.schemas.values().filter(|table| !is_hidden(&table.name) || on(Mutant::SeenTooEarly));
         shown.filter(|table| self.may_see(&table.name))
     }

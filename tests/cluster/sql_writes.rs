@@ -365,3 +365,20 @@ async fn updates_by_a_scan_survive_catching_up_and_a_crash_of_all_nodes() {
         assert_eq!(cluster.get(id, "/v1/tables/c/rows/1").await.expect(200).json["data"]["n"], 10, "node {id}");
     }
 }
+
+#[tokio::test]
+async fn warnings_reach_programs_and_quiet_commands() {
+    let cluster = Cluster::start(1).await;
+    for query in ["CREATE TABLE l (id INT)", "CREATE TABLE l (id INT); SELECT 1"] {
+        let body = json!({"query": query, "write": true});
+        let whole = cluster.post(1, "/v1/sql?dry_run=true", body.clone()).await.expect(200);
+        assert!(whole.json["warnings"][0].as_str().is_some_and(|text| text.contains("row id")), "{}", whole.text);
+        let lines = cluster.post(1, "/v1/sql?dry_run=true&format=jsonl", body).await.expect(200).text;
+        let last_count: Value = serde_json::from_str(lines.lines().rev().nth(1).expect("lines")).expect("JSON");
+        assert_eq!(last_count["warnings"], whole.json["warnings"]);
+    }
+    let quiet = cluster.ddb(&["sql", "-q", "--write", "CREATE TABLE l (id INT)"]).assert().success();
+    quiet.stdout("").stderr(contains("warning: column \"id\""));
+    cluster.ddb(&["sql", "--write", "/* an empty migration */"]).assert().success();
+    assert_eq!(write(&cluster, 1, "BEGIN; COMMIT").await.expect(200).json["results"], json!([]));
+}

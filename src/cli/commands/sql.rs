@@ -138,7 +138,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     };
     let count = shown.end()?;
-    warnings.iter().for_each(|warning| context.note(&format!("warning: {warning}")));
+    warnings.iter().for_each(|warning| context.warn(warning));
     context.counted(count);
     Ok(())
 }

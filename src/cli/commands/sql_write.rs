@@ -22,7 +22,8 @@ pub(super) async fn run(
             error => error,
         })?;
     }
-    let (SqlResults { results, revision }, json) = context.client()?.sql_write(query, dry_run).await?;
+    let (SqlResults { results, revision, warnings }, json) = context.client()?.sql_write(query, dry_run).await?;
+    warnings.iter().for_each(|warning| context.warn(warning));
     let changed: u64 = results.iter().filter_map(|result| result.changed).sum();
     let sentence = match (dry_run || all.roll_back(), all.changed_tables().is_empty()) {
         (true, true) => "it would be done; nothing was written".into(),

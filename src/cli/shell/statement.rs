@@ -5,6 +5,7 @@ use std::str::CharIndices;
 
 use crate::cli::complete::split;
 use crate::cli::pasted::{is_curly, is_no_break};
+use crate::sql::{Unterminated, find_semicolon};
 
 /// The words that SQL begins with; no command is called like one of them.
 const SQL: [&str; 10] =
@@ -233,22 +234,13 @@ pub(super) fn first_word(text: &str) -> String {
 
 /// The position of the next `;`, which may stand in texts, names and comments as well.
 fn semicolon(body: &str, progress: &mut Progress) -> Result<usize, &'static str> {
-    loop {
-        let Some(length) = body[progress.at..].find(['"', '\'', '`', '[', '-', '/', ';']) else {
-            progress.at = body.len();
-            return Err(NO_SEMICOLON);
-        };
-        progress.at += length;
-        let rest = &body[progress.at..];
-        let quoted = |end: char| rest[1..].find(end).map(|length| length + 2).ok_or("a quote is still open");
-        progress.at += match rest.as_bytes()[0] {
-            b';' => return Ok(progress.at),
-            b'[' => quoted(']')?,
-            quote @ (b'"' | b'\'' | b'`') => quoted(quote.into())?,
-            _ if rest.starts_with("--") || rest.starts_with("/*") => comment(rest).ok_or("a comment is still open")?,
-            _ => 1,
-        };
-    }
+    let found = find_semicolon(&body[progress.at..]);
+    progress.at += found.unwrap_or_else(|(_, read)| read);
+    found.map(|_| progress.at).map_err(|(open, _)| match open {
+        Unterminated::Statement => NO_SEMICOLON,
+        Unterminated::Quote => "a quote is still open",
+        Unterminated::Comment => "a comment is still open",
+    })
 }
 
 fn skip_line(chars: &mut Peekable<CharIndices<'_>>) {

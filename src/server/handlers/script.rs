@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep, timeout_at};
 use warp::reply::Response;
 
@@ -12,7 +14,7 @@ use crate::model::{
     Answer, Applied, AuthMode, Code, Effect, Failure, IdempotencyKey, IndexState, MAX_KEPT_ANSWER, Principal, Script,
     ScriptAnswer, SqlQuery, SqlResult, Write, WriteOutcome,
 };
-use crate::protocol::{IndexInfo, SqlShape, encode_sql_results};
+use crate::protocol::{IndexInfo, SqlShape, encode_sql_answer};
 use crate::replication::ReadWant;
 use crate::server::app::App;
 use crate::server::auth::audit::Audit;
@@ -21,7 +23,7 @@ use crate::server::reply;
 use crate::server::reply::{at_revision, bytes};
 use crate::server::request::{RequestContext, bad};
 use crate::server::slow_log::Wait;
-use crate::sql::{Done, Given, NewIds, QueryCancellation, SqlError, Statements};
+use crate::sql::{Done, Given, NewIds, QueryCancellation, Reservation, SqlError, Statements};
 use crate::store::{Draft, View};
 use crate::world::time_uuids;
 
@@ -35,6 +37,70 @@ const LAST_WRITE: Duration = Duration::from_millis(100);
 
 /// The pause between two looks at an index that is being built.
 const INDEX_PAUSE: Duration = Duration::from_millis(50);
+
+/// Statements of this many bytes are parsed on a separate thread, and wait for their turn.
+const LONG_TEXT: usize = 16 << 10;
+
+/// The pause before statements are tried again whose memory other requests were using.
+const MEMORY_PAUSE: Duration = Duration::from_millis(100);
+
+/// Parses the statements of a request.
+pub(super) async fn parse(app: &App, request: &RequestContext, query: &Arc<SqlQuery>) -> Result<Statements, Failure> {
+    if query.text.len() < LONG_TEXT {
+        return Statements::parse(query);
+    }
+    loop {
+        let (permit, waits) = admit(app, request).await?;
+        let (query, cancellation) = (query.clone(), waits.0.clone());
+        let parsed = crate::world::spawn_blocking(move || {
+            let _permit = permit;
+            Statements::parse_until(&query, &cancellation)
+        });
+        match parsed.await.map_err(|error| Failure::internal(format!("the statements could not be parsed: {error}")))? {
+            Err(failure) if wait_for_memory(&failure, request).await => {}
+            parsed => return parsed,
+        }
+    }
+}
+
+/// Pauses if other requests have the memory and there is time left; returns whether to try again.
+async fn wait_for_memory(failure: &Failure, request: &RequestContext) -> bool {
+    let retries = failure.code == Code::Overloaded && Instant::now() + 2 * MEMORY_PAUSE < request.deadline;
+    if retries {
+        sleep(MEMORY_PAUSE).await;
+    }
+    retries
+}
+
+/// Waits until the request may use a thread, for the rest of its time.
+async fn admit(app: &App, request: &RequestContext) -> Result<(OwnedSemaphorePermit, Waits), Failure> {
+    let Ok(Ok(permit)) = timeout_at(request.deadline, app.scripts.clone().acquire_owned()).await else {
+        let message = "too many concurrent SQL writes; nothing was written";
+        return Err(Failure::new(Code::Overloaded, message).hint("try again, or ask another node"));
+    };
+    let time = request.deadline.saturating_duration_since(Instant::now());
+    Ok((permit, Waits(Arc::new(QueryCancellation::new(time)))))
+}
+
+/// What the last run of the statements has left besides their results.
+#[derive(Default)]
+struct LastRun {
+    ids: RowIds,
+    warnings: Vec<String>,
+    memory: Option<Reservation>,
+}
+
+/// An answer, which counts as memory for SQL until the client has read it.
+struct Body {
+    bytes: Vec<u8>,
+    _memory: Option<Reservation>,
+}
+
+impl AsRef<[u8]> for Body {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
 
 /// `POST /v1/sql` with `"write":true`; an error includes the outcome of the write.
 pub(super) async fn write(app: &App, ask: &RequestContext, query: &SqlQuery, all: Statements) -> Response {
@@ -54,19 +120,21 @@ async fn run(app: &App, ask: &RequestContext, query: &SqlQuery, all: Arc<Stateme
     let _taker = all.takes_next().then(|| app.takers.clone());
     let mut turn = None;
     let (mut again, mut met_others) = (false, false);
-    let mut ids = RowIds::default();
+    let mut last = LastRun::default();
     loop {
         if turn.is_none() && (again || app.writers.are_taken(&tables)) {
             turn = Some(app.writers.take(&tables, ask.deadline).await.ok_or_else(conflict)?);
         }
-        match attempt(app, ask, &all, key.as_ref(), (dry, met_others), &mut ids).await {
+        match attempt(app, ask, &all, key.as_ref(), (dry, met_others), &mut last).await {
             Ok((results, revision)) => {
                 if let Some((table, index)) = all.created_index().filter(|_| !dry) {
                     wait_until_built(app, ask, table, index).await?;
                 }
                 ask.trace.adds(0, results.iter().map(|result| result.rows.len() as u64).sum());
                 let actions = if dry { all.actions() } else { Vec::new() };
-                let body = encode_sql_results(&results, &actions, revision, shape);
+                let body = encode_sql_answer(&results, &actions, &last.warnings, revision, shape);
+                last.memory.iter_mut().for_each(|memory| memory.shrink_to(body.len()));
+                let body = Bytes::from_owner(Body { bytes: body, _memory: last.memory });
                 let mut answer = at_revision(bytes(200, shape.content_type(), body), revision);
                 if !dry {
                     answer.extensions_mut().insert(if all.declare() { Audit::Changes } else { Audit::Writes });
@@ -76,7 +144,8 @@ async fn run(app: &App, ask: &RequestContext, query: &SqlQuery, all: Arc<Stateme
             Err(failure) if failure.code == Code::Conflict => {
                 met_others = true;
                 in_time(ask.deadline).map_err(|_| conflict())?;
-                again = ids.reserve(app, ask).await;
+                last.memory = None;
+                again = last.ids.reserve(app, ask).await;
             }
             // Without the others it would have been in time.
             Err(Failure { code: Code::Timeout, fate: WriteOutcome::NotApplied, .. }) if met_others => {
@@ -150,16 +219,25 @@ async fn attempt(
     all: &Arc<Statements>,
     key: Option<&IdempotencyKey>,
     (dry, met_others): (bool, bool),
-    ids: &mut RowIds,
+    LastRun { ids, warnings, memory }: &mut LastRun,
 ) -> Result<(Vec<SqlResult>, u64), Failure> {
     let view = ask.trace.waits(Wait::Quorum, app.group.read(&ask.by, ReadWant::default(), ask.deadline)).await?;
     let revision = view.revision();
     // If logins are required, a stored answer is only returned when the write is applied, which checks the sender's
     // rights.
     let known = key.filter(|_| app.group.auth_mode() != AuthMode::On).cloned();
-    let (results, choices, filters, mut script) = match run_aside(app, ask, view, all.clone(), known, ids).await? {
+    let ran = loop {
+        match run_aside(app, ask, view.clone(), all.clone(), known.clone(), ids).await? {
+            Ran::Now(Err(SqlError::Refused(failure))) if wait_for_memory(&failure, ask).await => {}
+            ran => break ran,
+        }
+    };
+    let (results, choices, filters, mut script) = match ran {
         Ran::Before(answer) => return applied_results(answer?, Vec::new(), Vec::new()),
-        Ran::Now(Ok(done)) => (Ok(done.results), done.choices, done.filters, done.script),
+        Ran::Now(Ok(done)) => {
+            (*warnings, *memory) = (done.warnings, Some(done.memory));
+            (Ok(done.results), done.choices, done.filters, done.script)
+        }
         Ran::Now(Err(SqlError::Store(error))) => return Err(unreadable(&app.group)(error)),
         Ran::Now(Err(SqlError::Refused(failure))) => {
             // Another attempt with this key may be in progress, and must get the same answer.
@@ -242,14 +320,8 @@ async fn run_aside(
     key: Option<IdempotencyKey>,
     ids: &mut RowIds,
 ) -> Result<Ran, Failure> {
-    let busy = |_| {
-        Failure::new(Code::Overloaded, "this node runs all the SQL that it takes at a time; nothing was written")
-            .hint("try again, or ask another node")
-    };
-    // The semaphore is never closed.
-    let place = timeout_at(ask.deadline, app.scripts.clone().acquire_owned()).await.map_err(busy)?;
-    let gate = Arc::new(QueryCancellation::new(ask.deadline.saturating_duration_since(Instant::now())));
-    let (waits, now_ms, ended) = (Waits(gate.clone()), app.group.now_ms(), gate.clone());
+    let (place, waits) = admit(app, ask).await?;
+    let (gate, ended, now_ms) = (waits.0.clone(), waits.0.clone(), app.group.now_ms());
     let choices = (CHOICES * Arc::strong_count(&app.takers)).min(MOST_CHOICES);
     let reserved = ids.reserved.clone();
     let work = move || {

@@ -21,11 +21,8 @@ use crate::server::reply;
 use crate::server::reply::bytes;
 use crate::server::request::{RequestContext, bad};
 use crate::server::slow_log::Trace;
-use crate::sql::{Answered, QueryCancellation, Sink, SqlError, Statements, late, run};
+use crate::sql::{Answered, QueryCancellation, Sink, SqlError, late, run};
 use crate::store::View;
-
-/// Statements of this many bytes are parsed on a separate thread.
-const LONG_TEXT: usize = 16 << 10;
 
 /// How many pieces of an answer can wait for the client.
 const AHEAD: usize = 2;
@@ -33,17 +30,9 @@ const AHEAD: usize = 2;
 /// `POST /v1/sql?format=&dry_run=&at=`.
 pub(in crate::server) async fn sql(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let (query, may_write) = parse_sql(&ask.body)?;
+    let query = Arc::new(query);
     if may_write {
-        // Of many statements parsing takes its time, in which this node would not answer others.
-        let parsed = if query.text.len() < LONG_TEXT {
-            Statements::parse(&query)
-        } else {
-            let own = query.clone();
-            crate::world::spawn_blocking(move || Statements::parse(&own))
-                .await
-                .unwrap_or_else(|error| Err(Failure::internal(format!("the statements could not be parsed: {error}"))))
-        };
-        match parsed {
+        match script::parse(app, &ask, &query).await {
             // It streams its rows.
             Ok(all) if all.is_query() => {}
             Ok(_) if ask.params.get("at").is_some() => return Err(bad("parameter \"at\" goes with queries only")),
@@ -63,10 +52,10 @@ pub(in crate::server) async fn query(app: &App, ask: RequestContext) -> Result<R
     })?;
     let params = ask.params.get("params").map(parse_sql_params).transpose()?;
     let query = SqlQuery { text: text.into(), params: params.unwrap_or(SqlParams::Listed(Vec::new())) };
-    read(app, ask, query).await
+    read(app, ask, Arc::new(query)).await
 }
 
-async fn read(app: &App, ask: RequestContext, query: SqlQuery) -> Result<Response, Failure> {
+async fn read(app: &App, ask: RequestContext, query: Arc<SqlQuery>) -> Result<Response, Failure> {
     let shape = ask.params.get("format").map_or(Ok(SqlShape::Whole), SqlShape::parse)?;
     let busy = |_| {
         Failure::new(Code::Overloaded, "this node runs all the SQL queries at a time that it takes")
@@ -141,7 +130,7 @@ impl Answer {
 /// A query to run.
 struct Work {
     view: View,
-    query: SqlQuery,
+    query: Arc<SqlQuery>,
     shape: SqlShape,
     gate: Arc<QueryCancellation>,
     group: Group,
@@ -155,7 +144,7 @@ impl Work {
         let revision = view.revision();
         let (out, own) = (Vec::new(), trace.clone());
         let mut out = Writer { shape, revision, out, count: 0, sent: false, pieces, gate: gate.clone(), trace: own };
-        let ended = match run(&view, &query, &gate, &mut out) {
+        let ended = match run(&view, &query, &gate, group.now_ms(), &mut out) {
             Ok(Answered { rows, warnings }) => {
                 shape.close(&mut out.out, rows, None, revision, &warnings);
                 Piece::Last(std::mem::take(&mut out.out).into())

@@ -1,149 +1,137 @@
 //! UPDATE and DELETE: SQLite computes the rows and their new values, and the draft changes them.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
-use rusqlite::types::ValueRef;
+use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES};
 
-use super::cut::{Assignment, Delete, OnClash, Update};
-use super::execute::{Bound, Run, check_count, id_of, place};
+use super::clauses::{Delete, Dml, Joins, OnClash, Update};
+use super::execute::{Run, by_id, id_of, target};
 use super::fit;
+use super::new_values::{Layout, Targets, ValueQuery, given_id, places};
+use super::returning::has_rows;
+use super::steps::check_count;
+use super::validate::{Verdict, misused_aggregate};
 use crate::model::{
     Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, RowKey, SqlColumn, SqlResult, Table, TableRight,
     Value, Write,
 };
 use crate::sql::error::{SqlError, bad};
+use crate::sql::lexer::lex;
 use crate::sql::read_sqlite_file::quoted;
-use crate::sql::value;
-
-/// A row to update.
-pub(super) struct Changed {
-    pub(super) row_id: String,
-    /// Its new id, if it changes.
-    new_id: Option<String>,
-    pub(super) cells: Vec<(String, Cell)>,
-}
+use crate::sql::session::{Query, Session};
 
 /// The columns of RETURNING, and for each row its id and its values in these columns.
 pub(super) type Deleted = (Vec<SqlColumn>, Vec<(String, Vec<Value>)>);
 
 impl Run<'_> {
     pub(super) fn update(&mut self, own: &Update) -> Result<SqlResult, SqlError> {
-        let table = self.table(TableRight::Write, &own.target)?;
-        let rows = self.changed_rows(&table, own, &own.which, &[])?;
-        self.change_rows(&table, own, rows)
-    }
-
-    /// Changes these rows, and returns the result of RETURNING.
-    fn change_rows(&mut self, table: &Arc<Table>, own: &Update, rows: Vec<Changed>) -> Result<SqlResult, SqlError> {
-        let clauses = (own.with.as_str(), &own.target, own.returning.as_deref());
-        let mut row_ids = Vec::with_capacity(rows.len());
-        if own.on_clash == OnClash::Refuse {
-            let mut writes = Vec::with_capacity(rows.len());
-            for row in rows {
-                let (row_id, write) = self.changing(table, row)?;
-                row_ids.push(row_id);
-                writes.push(write);
-            }
-            self.write_all(writes)?;
-            return self.written(clauses, table, &row_ids, None);
+        let (table, session) = (self.table(TableRight::Write, &own.dml.table)?, self.session.clone());
+        let is_valid = self.check_update(&table, own)?;
+        let mut source = self.update_query(&session, &table, own, &own.selection.text)?;
+        let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
+        let (rows, _memory) = self.compute(&table, &mut source, &[])?;
+        let rows = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values)));
+        if own.dml.on_clash == OnClash::Refuse {
+            let mut ids = Vec::new();
+            self.write_each(&table, rows, |run, (id, values)| {
+                let (id, write) = run.changing(&table, id, &source.targets, values)?;
+                ids.push(id);
+                Ok(write)
+            })?;
+            ids.iter().try_for_each(|id| returning.add(self, &table, id))?;
+            return Ok(returning.take());
         }
-        let (mut told, mut replaced) = (Vec::new(), HashSet::new());
-        for row in rows {
+        let mut replaced = HashSet::new();
+        for (id, values) in rows {
             // An earlier row may have taken its place.
-            let row = if replaced.contains(&row.row_id) { self.again(table, own, row)? } else { Some(row) };
-            let Some(row) = row else { continue };
-            let (row_id, write) = self.changing(table, row)?;
-            let Some(others) = self.push(table, write, own.on_clash)? else { continue };
+            let values = if replaced.contains(&id) { self.again(&table, own, &id, values)? } else { Some(values) };
+            let Some(values) = values else { continue };
+            let (id, write) = self.changing(&table, id, &source.targets, values)?;
+            let Some(others) = self.push(&table, write, own.dml.on_clash)? else { continue };
             replaced.extend(others);
-            told.extend(self.told(clauses, table, &row_id)?);
-            row_ids.push(row_id);
+            returning.add(self, &table, &id)?;
         }
-        self.written(clauses, table, &row_ids, Some(told))
+        Ok(returning.take())
     }
 
-    /// The change of a row that the same statement has replaced: as in SQLite, of its current values. `None` if it is
-    /// gone.
-    fn again(&self, table: &Arc<Table>, own: &Update, row: Changed) -> Result<Option<Changed>, SqlError> {
-        if own.from.is_some() {
-            let key = RowKey::new(table, &row.row_id).map_err(Failure::from)?;
-            return Ok(self.draft.view().row(table, &key)?.map(|_| row));
+    /// Refuses an invalid UPDATE; returns whether SQLite has accepted it.
+    pub(super) fn check_update(&self, table: &Table, own: &Update) -> Result<bool, SqlError> {
+        let is_valid = self.validate(&own.dml, table)?.into_result()?;
+        let select = |results: &str, selection: &str| self.joined_query(&self.session, table, own, results, selection);
+        if is_valid && own.from.is_none() || !has_rows(&mut select(&own.set.values, " WHERE 0")?)? {
+            return Ok(is_valid);
         }
-        let id = table.ids().value(&row.row_id);
-        let which = format!(" WHERE {}.\"{}\" = :_id", own.target.known_as, id_of(table));
-        Ok(self.changed_rows(table, own, &which, &[("_id", value::given(&id))])?.pop())
+        if own.from.is_none() {
+            return Err(misused_aggregate());
+        }
+        // With FROM, SQLite accepts an aggregate and changes one row. That is right if no other one matches.
+        let ids = select(&format!("DISTINCT {}.{}", own.dml.alias, id_of(table)), &own.selection.text)?;
+        check_single_row(ids).map(|()| is_valid)
     }
 
-    /// The rows that an UPDATE changes, with their new values.
-    pub(super) fn changed_rows(
+    /// The new values of a row that the same statement has replaced: as in SQLite, from its current ones. `None` if it
+    /// is gone.
+    fn again(&self, table: &Table, own: &Update, id: &str, values: Vec<Value>) -> Result<Option<Vec<Value>>, SqlError> {
+        let key = RowKey::new(table, id).map_err(Failure::from)?;
+        let exists = self.draft.view().row(table, &key)?.is_some();
+        if !exists || own.from.is_some() {
+            return Ok(exists.then_some(values));
+        }
+        let mut source = self.update_query(&self.session, table, own, &by_id(table, &own.dml.alias))?;
+        Ok(self.compute(table, &mut source, &[(ColumnType::Text, &values[0])])?.0.pop())
+    }
+
+    /// The SELECT for the ids and new values of the rows that `selection` finds.
+    pub(super) fn update_query<'s>(
+        &self,
+        session: &'s Session,
+        table: &Table,
+        own: &Update,
+        selection: &str,
+    ) -> Result<ValueQuery<'s>, SqlError> {
+        let Update { dml, set, .. } = own;
+        let targets = Targets::new((1..).zip(places(table, &set.columns)?));
+        let results = format!("{}.{}, {}", dml.alias, id_of(table), set.values);
+        let query = self.joined_query(session, table, own, &results, selection)?;
+        Ok(ValueQuery { query, layout: Layout::Keyed, widths: [&[1], &set.widths[..]].concat(), targets })
+    }
+
+    /// A SELECT from the table of an UPDATE and those of its FROM.
+    fn joined_query<'s>(
+        &self,
+        session: &'s Session,
+        table: &Table,
+        own: &Update,
+        results: &str,
+        selection: &str,
+    ) -> Result<Query<'s>, SqlError> {
+        let (with, target) = (&own.dml.with, target(table, &own.dml.alias));
+        let prepare = |from: String| self.prepare(session, &format!("{with} SELECT {results} FROM {from}{selection}"));
+        match &own.from {
+            None => prepare(target),
+            Some((from, Joins::None)) => prepare(format!("{target}, {from}")),
+            // The joins bind first. But within parentheses they lose their hidden columns, and cannot see the target.
+            Some((from, joins)) => prepare(format!("{target}, ({from})")).or_else(|_| {
+                prepare(if *joins == Joins::Explicit {
+                    format!("{target}, {from}")
+                } else {
+                    format!("{from}, {target}")
+                })
+            }),
+        }
+    }
+
+    /// The write that gives a row new values, and the row's id after it.
+    pub(super) fn changing(
         &self,
         table: &Arc<Table>,
-        own: &Update,
-        which: &str,
-        bound: &[Bound<'_>],
-    ) -> Result<Vec<Changed>, SqlError> {
-        let places = self.set_places(table, &own.set)?;
-        let (known_as, id) = (&own.target.known_as, id_of(table));
-        let values: String = own.set.iter().map(|set| format!(", {}", set.value)).collect();
-        let from = own.from.as_ref().map(|from| format!(", {from}")).unwrap_or_default();
-        let text = format!(
-            "{} SELECT {known_as}.\"{id}\"{values} FROM {} AS {known_as}{from}{}",
-            own.with,
-            quoted(&table.name),
-            which
-        );
-        let mut rows: Vec<Changed> = Vec::new();
-        let mut known: HashMap<String, usize> = HashMap::new();
-        self.ask(&text, bound, &mut |row, _| {
-            let own_id = row.get_ref(0).unwrap_or(ValueRef::Null);
-            let Some(row_id) = row_id(table, own_id)? else { return Ok(()) };
-            let changed = self.changed_row(table, row_id.clone(), &places, row, 1)?;
-            // If FROM has several rows for one, the last one counts.
-            match known.get(&row_id).filter(|_| own.from.is_some()) {
-                Some(at) => rows[*at] = changed,
-                None => {
-                    known.insert(row_id, rows.len());
-                    rows.push(changed);
-                }
-            }
-            check_count(rows.len())
-        })?;
-        Ok(rows)
-    }
-
-    /// The positions of the columns that are set; `None` for the row id.
-    pub(super) fn set_places(&self, table: &Table, set: &[Assignment]) -> Result<Vec<Option<usize>>, SqlError> {
-        let places = set.iter().map(|set| place(table, &set.column)).collect::<Result<Vec<_>, Failure>>()?;
-        let is_twice = (0..places.len()).any(|at| places[..at].contains(&places[at]));
-        if is_twice { Err(bad("a column is set twice", "").into()) } else { Ok(places) }
-    }
-
-    /// The change of a row by the new values in `row`, which begin at `first`.
-    pub(super) fn changed_row(
-        &self,
-        table: &Table,
         row_id: String,
-        places: &[Option<usize>],
-        row: &rusqlite::Row<'_>,
-        first: usize,
-    ) -> Result<Changed, Failure> {
-        let mut changed = Changed { row_id, new_id: None, cells: Vec::with_capacity(places.len()) };
-        for (at, place) in (first..).zip(places) {
-            let value = row.get_ref(at).unwrap_or(ValueRef::Null);
-            match place {
-                Some(place) => {
-                    let column = &table.columns[*place];
-                    changed.cells.push((column.name.clone(), self.cell(column, value)?));
-                }
-                None => changed.new_id = Some(self::row_id(table, value)?.ok_or_else(no_id)?),
-            }
-        }
-        Ok(changed)
-    }
-
-    /// The write that changes a row, and the row's id after it.
-    pub(super) fn changing(&self, table: &Arc<Table>, row: Changed) -> Result<(String, Write), SqlError> {
-        let Changed { row_id, new_id, cells } = row;
+        targets: &Targets,
+        values: Vec<Value>,
+    ) -> Result<(String, Write), SqlError> {
+        let new_id = targets.id.map(|_| given_id(table, targets, &values).ok_or_else(no_id)).transpose()?;
+        let cells = self.cells(table, targets, values);
         self.note(table, &row_id, true);
         let Some(new_id) = new_id.filter(|new| *new != row_id) else {
             return Ok((row_id.clone(), put(table, row_id, cells, PutMode::Update)));
@@ -167,27 +155,63 @@ impl Run<'_> {
     }
 
     pub(super) fn delete(&mut self, own: &Delete) -> Result<SqlResult, SqlError> {
-        let table = self.table(TableRight::Write, &own.target)?;
-        let (columns, rows) = self.deleted_rows(&table, own, &own.which)?;
+        let table = self.table(TableRight::Write, &own.dml.table)?;
+        self.check_delete(&table, own)?;
+        let (columns, rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
         check_count(rows.len())?;
         rows.iter().for_each(|(row_id, _)| self.note(&table, row_id, true));
-        self.write_all(rows.iter().map(|(row_id, _)| delete(&table, row_id)).collect())?;
+        self.write_each(&table, &rows, |_, (row_id, _)| Ok(delete(&table, row_id)))?;
         let changed = Some(rows.len() as u64);
         let rows = if columns.is_empty() { Vec::new() } else { rows.into_iter().map(|(_, row)| row).collect() };
         Ok(SqlResult { columns, rows, changed })
     }
 
+    /// Refuses an invalid DELETE; returns whether its RETURNING aggregates, which it may for one row that its id names.
+    pub(super) fn check_delete(&self, table: &Table, own: &Delete) -> Result<bool, SqlError> {
+        let verdict = self.validate(&own.dml, table)?;
+        // SQLite overlooks an aggregate of the deleted rows in a subquery.
+        let has_subquery = |text: &str| lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT | TK_VALUES)));
+        if matches!(verdict, Verdict::Valid) && !own.dml.returning.as_deref().is_some_and(has_subquery) {
+            return Ok(false);
+        }
+        // Alone, the condition cannot refer to a name that RETURNING gives.
+        let (with, from) = (&own.dml.with, target(table, &own.dml.alias));
+        let rows = self.prepare(&self.session, &format!("{with} SELECT 1 FROM {from}{}", own.selection.text))?;
+        let mut returning = self.returning_query(&self.session, &own.dml, table)?;
+        if returning.as_mut().map(has_rows).transpose()? != Some(true) {
+            return verdict.into_result().map(|_| false);
+        }
+        if !own.selection.is_by_id {
+            return Err(misused_aggregate());
+        }
+        check_single_row(rows).map(|()| true)
+    }
+
     /// The rows that a DELETE removes: their ids, and their values for RETURNING.
-    pub(super) fn deleted_rows(&self, table: &Table, own: &Delete, which: &str) -> Result<Deleted, SqlError> {
-        let (known_as, id) = (&own.target.known_as, id_of(table));
-        let returning = own.returning.as_ref().map(|columns| format!(", {columns}\n")).unwrap_or_default();
-        let from = format!("FROM {} AS {known_as}{which}", quoted(&table.name));
-        let text = format!("{} SELECT {known_as}.\"{id}\"{returning} {from}", own.with);
-        let (mut columns, rows) = self.answer(&text, &[])?;
+    pub(super) fn deleted_rows(&mut self, table: &Table, dml: &Dml, selection: &str) -> Result<Deleted, SqlError> {
+        let (Dml { with, alias, .. }, id, session) = (dml, id_of(table), self.session.clone());
+        let returning = dml.returning.as_ref().map(|columns| format!(", {columns}")).unwrap_or_default();
+        let from = format!("FROM {}{selection}", target(table, alias));
+        // In RETURNING, SQLite knows the table by its own name, PostgreSQL by its alias.
+        let mut query =
+            self.prepare(&session, &format!("{with} SELECT {alias}.{id}{returning} {from}")).or_else(|error| {
+                let (named, ids) = (target(table, &quoted(&table.name)), format!("SELECT {alias}.{id} {from}"));
+                let text = format!("{with} SELECT {id}{returning} FROM {named} WHERE {id} IN ({ids})");
+                self.prepare(&session, &format!("{with} {ids}"))
+                    .and_then(|_| self.prepare(&session, &text))
+                    .or(Err(error))
+            })?;
+        let (rows, mut columns) = (self.answer(&mut query, &[])?, query.columns);
         columns.remove(0);
         let rows = rows.into_iter().filter_map(|mut row| Some((text_of(&row.remove(0))?, row)));
         Ok((columns, rows.collect()))
     }
+}
+
+/// Refuses an aggregate over the rows of this query if there are several.
+fn check_single_row(mut rows: Query<'_>) -> Result<(), SqlError> {
+    let mut is_second = false;
+    rows.for_each(|_, _| if std::mem::replace(&mut is_second, true) { Err(misused_aggregate()) } else { Ok(()) })
 }
 
 fn no_id() -> Failure {
@@ -203,13 +227,12 @@ pub(super) fn delete(table: &Table, row_id: &str) -> Write {
 }
 
 /// A row id as text; `None` for null.
-pub(super) fn row_id(table: &Table, value: ValueRef<'_>) -> Result<Option<String>, Failure> {
+pub(super) fn row_id(table: &Table, value: Value) -> Option<String> {
     let kind = if table.ids() == Ids::Int { ColumnType::Int } else { ColumnType::Text };
-    let cell = fit::constant(kind, fit::own(value)?);
-    Ok(match cell {
+    match fit::constant(kind, value) {
         Cell::Exact(value) => text_of(&value),
         Cell::Text(text) => Some(text),
-    })
+    }
 }
 
 /// A value as text; `None` for null.

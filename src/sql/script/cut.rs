@@ -1,365 +1,289 @@
-//! Cuts a statement into clauses that can be used in a SELECT. SQLite's own grammar determines where they begin.
+//! Cuts a statement into clauses by the positions of its tokens. Expressions are not parsed.
+//!
+//! A clause ends at a reserved word outside of all parentheses. That is only sure for valid statements, so SQLite
+//! checks the syntax of each.
 
-use std::fmt;
-use std::thread;
+use std::ops::Range;
 
-use sqlite3_parser::ast::fmt::ToTokens;
-use sqlite3_parser::ast::{
-    Cmd, Expr, InsertBody, Limit, Name, QualifiedName, ResolveType, ResultColumn, Select, Set, SortedColumn, Stmt,
-    Upsert, UpsertDo, With,
-};
-use sqlite3_parser::lexer::sql::{Error, Parser};
-use sqlite3_parser::{Bump, FallibleIterator as _};
+use sqlite3_parser::dialect::TokenType;
+use sqlite3_parser::dialect::TokenType::*;
 
-use super::queue::{Next, next};
+use super::clauses::{Assignments, Delete, Dml, Insert, Joins, OnClash, Selection, Statement, Update, UpsertClause};
 use super::refused::refused;
-use super::split::Piece;
-use super::table::{self, Declared};
+use super::validate::check_syntax;
+use super::{declaration, queue, row_value, table};
 use crate::model::Failure;
 use crate::sql::error::bad;
+use crate::sql::lexer::Tokens;
 use crate::sql::read_sqlite_file::quoted;
 
-/// Statements up to this nesting depth are parsed on the current stack.
-const SHALLOW: usize = 400;
+/// The most columns or clauses in a list, as in SQLite.
+const MAX_ITEMS: usize = 2_000;
 
-/// The greatest nesting depth that is accepted, and the size of the stack for it.
-const DEEPEST: usize = 20_000;
-const STACK: usize = 128 << 20;
-
-/// A parsed statement.
-#[derive(Debug)]
-pub(super) enum Statement {
-    /// A statement that only reads; its text.
-    Read(String),
-    Insert(Box<Insert>),
-    Update(Box<Update>),
-    Delete(Delete),
-    /// It changes tables or indexes.
-    Declare(Declared),
-    Begin,
-    Commit,
-    Rollback,
-    /// Whether REFERENCES is refused from here on, because ddb has no foreign keys.
-    ForeignKeys(bool),
-    /// `ANALYZE` and its results, as in dumps. ddb has its own statistics.
-    Statistics,
-}
-
-/// The table that a statement changes.
-#[derive(Debug)]
-pub(super) struct Target {
-    pub(super) name: String,
-    /// The quoted name that the statement's own clauses use for it.
-    pub(super) known_as: String,
-}
-
-impl Target {
-    /// Whether this is the table in which SQLite keeps the last ids of tables with AUTOINCREMENT. Dumps write to it.
-    pub(super) fn is_numbering(&self) -> bool {
-        self.name.eq_ignore_ascii_case("sqlite_sequence")
-    }
-}
-
-/// What to do if a new row conflicts with an existing one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum OnClash {
-    Refuse,
-    Ignore,
-    Replace,
-}
-
-#[derive(Debug)]
-pub(super) struct Insert {
-    /// `WITH …`, or empty.
-    pub(super) with: String,
-    pub(super) target: Target,
-    pub(super) on_clash: OnClash,
-    pub(super) columns: Option<Vec<String>>,
-    /// The SELECT with the rows; `None` for `DEFAULT VALUES`.
-    pub(super) rows: Option<String>,
-    pub(super) upserts: Vec<UpsertClause>,
-    pub(super) returning: Option<String>,
-}
-
-/// One `ON CONFLICT …`.
-#[derive(Debug)]
-pub(super) struct UpsertClause {
-    /// The columns of the constraint; `None` for any constraint.
-    pub(super) columns: Option<Vec<String>>,
-    /// The assignments and the condition; `None` for `DO NOTHING`.
-    pub(super) update: Option<(Vec<Assignment>, Option<String>)>,
-}
-
-#[derive(Debug)]
-pub(super) struct Assignment {
-    pub(super) column: String,
-    pub(super) value: String,
-}
-
-#[derive(Debug)]
-pub(super) struct Update {
-    pub(super) with: String,
-    pub(super) target: Target,
-    pub(super) on_clash: OnClash,
-    pub(super) set: Vec<Assignment>,
-    pub(super) from: Option<String>,
-    /// `WHERE …`, `ORDER BY …` and `LIMIT …`, as far as they are given.
-    pub(super) which: String,
-    pub(super) is_whole: bool,
-    /// The search, if the statement takes the next row of a queue.
-    pub(super) next: Option<Next>,
-    pub(super) returning: Option<String>,
-}
-
-#[derive(Debug)]
-pub(super) struct Delete {
-    pub(super) with: String,
-    pub(super) target: Target,
-    pub(super) which: String,
-    pub(super) is_whole: bool,
-    /// The search, if the statement takes the next row of a queue.
-    pub(super) next: Option<Next>,
-    pub(super) returning: Option<String>,
-}
-
-/// Parses a statement. REFERENCES is ignored if foreign keys are off.
+/// Parses the statement that begins on this line. REFERENCES is ignored if foreign keys are off.
 ///
 /// # Errors
 /// `bad_sql`: the statement is invalid, or ddb does not support it.
-pub(super) fn cut(piece: &Piece, foreign_keys: bool) -> Result<Statement, Failure> {
-    let first: Vec<&str> = piece.first.iter().map(String::as_str).collect();
-    match first.as_slice() {
-        ["SELECT" | "VALUES" | "EXPLAIN", ..] => return Ok(Statement::Read(piece.text.clone())),
-        ["START", "TRANSACTION"] => return Ok(Statement::Begin),
-        ["ANALYZE", ..] => return Ok(Statement::Statistics),
-        ["INSERT", "INTO", name, ..] if name.trim_matches('"').starts_with("SQLITE_STAT") => {
-            return Ok(Statement::Statistics);
+pub(super) fn cut(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Result<Statement, Failure> {
+    let verb = verb(tokens);
+    match [verb, 1, 2].map(|at| tokens.kind(at)) {
+        [TK_SELECT | TK_VALUES | TK_EXPLAIN, ..] => Ok(Statement::Read(tokens.source.into())),
+        [TK_ID, TK_TRANSACTION, TK_EOF] if tokens.is_any(0, &["start"]) => Ok(Statement::Begin),
+        [TK_ANALYZE, ..] if verb == 0 => Ok(Statement::Statistics),
+        [TK_INSERT, TK_INTO, _] if tokens.name(2).to_ascii_lowercase().starts_with("sqlite_stat") => {
+            Ok(Statement::Statistics)
         }
-        ["SET", "FOREIGN_KEYS", ..] => return table::foreign_keys(piece.first.last().map_or("", String::as_str)),
-        ["CREATE", "TRIGGER", ..] | ["CREATE", _, "TRIGGER", ..] => {
-            return Err(refused("ddb has no triggers", "put what the trigger does into the same request"));
+        [TK_SET, ..] if tokens.is_any(1, &["foreign_keys"]) => {
+            table::foreign_keys(tokens.text(tokens.len().min(4) - 1))
         }
-        _ => {}
-    }
-    if piece.depth <= SHALLOW {
-        return read(piece, foreign_keys);
-    }
-    let deep = || refused("the statement is nested too deeply", "take it apart; of many values write a IN (…)");
-    if piece.depth > DEEPEST {
-        return Err(deep());
-    }
-    thread::scope(|scope| {
-        let own = thread::Builder::new().stack_size(STACK);
-        let reader = own.spawn_scoped(scope, || read(piece, foreign_keys)).map_err(|_| deep())?;
-        reader.join().unwrap_or_else(|_| Err(deep()))
-    })
-}
-
-fn read(piece: &Piece, foreign_keys: bool) -> Result<Statement, Failure> {
-    let bump = Bump::new();
-    let mut parser = Parser::new(&bump, piece.text.as_bytes());
-    let command = parser.next().map_err(|error| {
-        let said = error.to_string();
-        let said = said.split(" at line: ").next().unwrap_or(&said);
-        // Its column is that of a text in which parameters have other names.
-        let line = if let Error::ParserError(_, Some(place)) = &error { place.line } else { 1 };
-        bad(said, &format!(" at line {}", piece.place.0 + line - 1))
-    })?;
-    match command {
-        Some(Cmd::Stmt(statement)) => clauses(&statement, piece, foreign_keys),
-        _ => Ok(Statement::Read(piece.text.clone())),
-    }
-}
-
-/// A part of a statement as SQL.
-struct Sql<'a, T>(&'a T);
-
-impl<T: ToTokens> fmt::Display for Sql<'_, T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.to_fmt(f)
-    }
-}
-
-pub(super) fn sql(part: &impl ToTokens) -> String {
-    Sql(part).to_string()
-}
-
-pub(super) fn list(parts: &[impl ToTokens]) -> String {
-    parts.iter().map(sql).collect::<Vec<_>>().join(", ")
-}
-
-/// A name without its quotes.
-pub(super) fn plain(name: &Name<'_>) -> String {
-    unquoted(name.0)
-}
-
-pub(super) fn unquoted(name: &str) -> String {
-    match name.as_bytes() {
-        [b'[', .., b']'] => name[1..name.len() - 1].into(),
-        [quote @ (b'"' | b'`' | b'\''), .., _] if name.len() > 1 => {
-            let quote = char::from(*quote).to_string();
-            name[1..name.len() - 1].replace(&quote.repeat(2), &quote)
+        [TK_CREATE, TK_TRIGGER, _] | [TK_CREATE, TK_TEMP, TK_TRIGGER] => {
+            Err(refused("ddb has no triggers", "put what the trigger does into the same request"))
         }
-        _ => name.into(),
-    }
-}
-
-/// The name of a table or index. There is only one schema.
-pub(super) fn own_name(name: &QualifiedName<'_>) -> Result<String, Failure> {
-    match &name.db_name {
-        Some(schema) if !["main", "public"].contains(&plain(schema).to_ascii_lowercase().as_str()) => {
-            Err(refused(format!("there is no schema \"{}\"", plain(schema)), "leave the schema out"))
-        }
-        _ => Ok(plain(&name.name)),
-    }
-}
-
-fn target(name: &QualifiedName<'_>) -> Result<Target, Failure> {
-    let own = own_name(name)?;
-    let known_as = quoted(&name.alias.as_ref().map_or(own.clone(), plain));
-    Ok(Target { name: own, known_as })
-}
-
-fn clauses(statement: &Stmt<'_>, piece: &Piece, foreign_keys: bool) -> Result<Statement, Failure> {
-    Ok(match statement {
-        Stmt::Select(_) => Statement::Read(piece.text.clone()),
-        Stmt::Insert { with, or_conflict, tbl_name, columns, body, returning } => {
-            let (rows, upserts) = match body {
-                InsertBody::DefaultValues => (None, Vec::new()),
-                InsertBody::Select(select, upsert) => {
-                    let rows = rows(select, with.as_ref());
-                    (Some(rows), upserts(*upsert)?)
-                }
-            };
-            Statement::Insert(Box::new(Insert {
-                with: with.as_ref().map(sql).unwrap_or_default(),
-                target: target(tbl_name)?,
-                on_clash: on_clash(*or_conflict),
-                columns: columns.as_ref().map(|names| names.iter().map(plain).collect()),
-                rows,
-                upserts,
-                returning: returning_of(piece, *returning, false),
-            }))
-        }
-        Stmt::Update { with, or_conflict, tbl_name, sets, from, where_clause, returning, order_by, limit, .. } => {
-            Statement::Update(Box::new(Update {
-                with: with.as_ref().map(sql).unwrap_or_default(),
-                target: target(tbl_name)?,
-                on_clash: on_clash(*or_conflict),
-                set: assignments(sets)?,
-                from: from.as_ref().map(sql),
-                which: which(where_clause.as_ref(), *order_by, *limit),
-                is_whole: where_clause.is_none() && limit.is_none(),
-                next: where_clause
-                    .as_ref()
-                    .filter(|_| with.is_none() && from.is_none() && limit.is_none())
-                    .and_then(|own| next(own, tbl_name)),
-                returning: returning_of(piece, *returning, order_by.is_some() || limit.is_some()),
-            }))
-        }
-        Stmt::Delete { with, tbl_name, where_clause, returning, order_by, limit, .. } => Statement::Delete(Delete {
-            with: with.as_ref().map(sql).unwrap_or_default(),
-            target: target(tbl_name)?,
-            which: which(where_clause.as_ref(), *order_by, *limit),
-            is_whole: where_clause.is_none() && limit.is_none(),
-            next: where_clause
-                .as_ref()
-                .filter(|_| with.is_none() && limit.is_none())
-                .and_then(|own| next(own, tbl_name)),
-            returning: returning_of(piece, *returning, order_by.is_some() || limit.is_some()),
-        }),
-        Stmt::Begin(..) => Statement::Begin,
-        Stmt::Commit(_) => Statement::Commit,
-        Stmt::Rollback { savepoint_name: None, .. } => Statement::Rollback,
-        other => table::declared(other, foreign_keys)?,
-    })
-}
-
-/// The SELECT with the rows of an INSERT. Both may have a WITH.
-fn rows(select: &Select<'_>, with: Option<&With<'_>>) -> String {
-    match (with, &select.with) {
-        (None, _) => sql(select),
-        (Some(with), None) => format!("{} {}", sql(with), sql(select)),
-        (Some(with), Some(_)) => format!("{} SELECT * FROM ({})", sql(with), sql(select)),
-    }
-}
-
-fn on_clash(word: Option<ResolveType>) -> OnClash {
-    match word {
-        Some(ResolveType::Ignore) => OnClash::Ignore,
-        Some(ResolveType::Replace) => OnClash::Replace,
-        // All statements are one transaction, so an error in one of them undoes all.
-        Some(ResolveType::Abort | ResolveType::Fail | ResolveType::Rollback) | None => OnClash::Refuse,
-    }
-}
-
-fn upserts(first: Option<&Upsert<'_>>) -> Result<Vec<UpsertClause>, Failure> {
-    let mut clauses = Vec::new();
-    let mut next = first;
-    while let Some(Upsert { index, do_clause, next: after }) = next {
-        if index.as_ref().is_some_and(|index| index.where_clause.is_some()) {
-            return Err(refused(
-                "ddb has no indexes over a part of a table",
-                "leave the WHERE behind ON CONFLICT (…) out",
-            ));
-        }
-        let columns = index.as_ref().map(|index| index.targets.iter().map(column).collect::<Result<_, Failure>>());
-        let update = match do_clause {
-            UpsertDo::Nothing => None,
-            UpsertDo::Set { sets, where_clause } => Some((assignments(sets)?, where_clause.as_ref().map(sql))),
-        };
-        clauses.push(UpsertClause { columns: columns.transpose()?, update });
-        next = *after;
-    }
-    Ok(clauses)
-}
-
-/// The column of an index or key, which must not be an expression.
-pub(super) fn column(own: &SortedColumn<'_>) -> Result<String, Failure> {
-    match &own.expr {
-        Expr::Id(id) => Ok(unquoted(id.0)),
-        Expr::Name(name) => Ok(plain(name)),
-        Expr::Literal(sqlite3_parser::ast::Literal::String(name)) => Ok(unquoted(name)),
-        Expr::Collate(..) => {
-            Err(refused("an index has no COLLATE", "leave it out: texts are in the order of their bytes"))
-        }
-        other => Err(refused(
-            format!("ddb indexes columns, not \"{}\"", sql(other)),
-            "keep the value in a column of its own",
-        )),
-    }
-}
-
-fn assignments(sets: &[Set<'_>]) -> Result<Vec<Assignment>, Failure> {
-    let mut all = Vec::new();
-    for Set { col_names, expr } in sets {
-        let columns: Vec<String> = col_names.iter().map(plain).collect();
-        let values: Vec<String> = match expr {
-            _ if columns.len() == 1 => vec![sql(expr)],
-            Expr::Parenthesized(values) if values.len() == columns.len() => values.iter().map(sql).collect(),
-            // All columns use the same row, and each takes one of its values.
-            Expr::Subquery(select) => {
-                let names: Vec<String> = (1..=columns.len()).map(|number| format!("_{number}")).collect();
-                let row = format!("WITH _row({}) AS ({})", names.join(", "), sql(*select));
-                names.iter().map(|name| format!("({row} SELECT {name} FROM _row)")).collect()
+        [TK_INSERT | TK_REPLACE | TK_UPDATE | TK_DELETE, ..] => {
+            let mut cutter = Cutter { tokens, at: verb, omitted: Vec::new(), end: tokens.len() };
+            let statement = cutter.statement();
+            match statement.as_ref().ok().and_then(Statement::dml) {
+                Some(dml) => check_syntax(&dml.text, line)?,
+                None => check_syntax(&cutter.text(), line)?,
             }
-            _ => return Err(bad(&format!("{} columns are set to another number of values", columns.len()), "")),
-        };
-        all.extend(columns.into_iter().zip(values).map(|(column, value)| Assignment { column, value }));
+            statement
+        }
+        _ => declaration::parse(tokens, line, foreign_keys),
     }
-    Ok(all)
 }
 
-fn which(filter: Option<&Expr<'_>>, order: Option<&[SortedColumn<'_>]>, limit: Option<&Limit<'_>>) -> String {
-    let filter = filter.map(|own| format!(" WHERE {}", sql(own))).unwrap_or_default();
-    let order = order.map(|own| format!(" ORDER BY {}", list(own))).unwrap_or_default();
-    filter + &order + &limit.map(|own| format!(" {}", sql(own))).unwrap_or_default()
+/// The first token after `WITH …`.
+fn verb(tokens: &Tokens<'_>) -> usize {
+    let is_verb = |at: &usize| tokens.previous(*at) == TK_RP && !matches!(tokens.kind(*at), TK_AS | TK_COMMA);
+    if tokens.kind(0) == TK_WITH { tokens.top_level(tokens.indexes()).find(is_verb).unwrap_or(0) } else { 0 }
 }
 
-/// The text after RETURNING. It is the original text, because SQLite names columns after it, unless more clauses
-/// follow.
-fn returning_of(piece: &Piece, columns: Option<&[ResultColumn<'_>]>, more: bool) -> Option<String> {
-    let columns = columns?;
-    let written = piece.returning.filter(|_| !more).map(|at| piece.text[at..].trim().to_string());
-    Some(written.unwrap_or_else(|| list(columns)))
+/// Reads an INSERT, UPDATE or DELETE from left to right.
+struct Cutter<'t> {
+    tokens: &'t Tokens<'t>,
+    at: usize,
+    /// The tokens that are left out of `Dml::text`, and the end of that text.
+    omitted: Vec<usize>,
+    end: usize,
+}
+
+impl Cutter<'_> {
+    fn statement(&mut self) -> Result<Statement, Failure> {
+        let verb = self.tokens.kind(self.at);
+        let mut dml = self.head()?;
+        let statement = match verb {
+            TK_DELETE => Statement::Delete(Box::new(Delete { selection: self.selection(&mut dml), dml })),
+            TK_UPDATE => {
+                let (set, from) = (self.assignments()?, self.source_tables());
+                let mut selection = self.selection(&mut dml);
+                selection.next.take_if(|_| from.is_some());
+                Statement::Update(Box::new(Update { dml, set, from, selection }))
+            }
+            _ => Statement::Insert(Box::new(self.insert(dml)?)),
+        };
+        self.expect(TK_EOF).map(|()| statement)
+    }
+
+    /// The text for `Dml::text`.
+    fn text(&self) -> String {
+        self.tokens.rewrite(self.end, |at| match self.tokens.kind(at) {
+            TK_VARIABLE => Some("?1"),
+            _ => self.omitted.contains(&at).then_some(" "),
+        })
+    }
+
+    fn accept(&mut self, kind: TokenType) -> bool {
+        let is_next = self.tokens.kind(self.at) == kind;
+        self.at += usize::from(is_next);
+        is_next
+    }
+
+    fn expect(&mut self, kind: TokenType) -> Result<(), Failure> {
+        if self.accept(kind) { Ok(()) } else { Err(self.syntax_error(self.at)) }
+    }
+
+    fn syntax_error(&self, at: usize) -> Failure {
+        bad(&format!("near \"{}\": syntax error", self.tokens.text(at)), "")
+    }
+
+    fn name(&mut self) -> Result<String, Failure> {
+        if !self.tokens.is_word(self.at) && self.tokens.kind(self.at) != TK_STRING {
+            return Err(self.syntax_error(self.at));
+        }
+        self.at += 1;
+        Ok(self.tokens.name(self.at - 1).into_owned())
+    }
+
+    /// The tokens up to the next clause that begins with one of these words. `TK_ON` stands for `ON CONFLICT`.
+    fn until(&mut self, ends: &[TokenType]) -> Range<usize> {
+        let tokens = self.tokens;
+        let is_end = |at: &usize| match tokens.kind(*at) {
+            kind if !ends.contains(&kind) => false,
+            TK_FROM => tokens.previous(*at) != TK_DISTINCT,
+            TK_ON => tokens.kind(at + 1) == TK_CONFLICT && matches!(tokens.kind(at + 2), TK_LP | TK_DO),
+            _ => true,
+        };
+        let end = tokens.top_level(self.at..tokens.len()).find(is_end).unwrap_or(tokens.len());
+        std::mem::replace(&mut self.at, end)..end
+    }
+
+    /// The items of the list in parentheses that comes next, if one does.
+    fn list(&mut self) -> Result<Option<Vec<Range<usize>>>, Failure> {
+        let Some(inside) = self.tokens.inside(self.at) else { return Ok(None) };
+        self.at = inside.end + 1;
+        let items: Vec<Range<usize>> = self.tokens.items(inside).take(MAX_ITEMS + 1).collect();
+        check_length(items.len()).map(|()| Some(items))
+    }
+
+    fn names(&mut self) -> Result<Option<Vec<String>>, Failure> {
+        Ok(self.list()?.map(|items| items.iter().map(|item| self.tokens.name(item.start).into_owned()).collect()))
+    }
+
+    /// Everything up to the table and its alias.
+    fn head(&mut self) -> Result<Dml, Failure> {
+        let (with, verb) = (self.tokens.span(0..self.at).into(), self.tokens.kind(self.at));
+        self.at += if self.tokens.kind(self.at + 1) == TK_OR { 3 } else { 1 };
+        let on_clash = match self.tokens.previous(self.at) {
+            TK_IGNORE => OnClash::Ignore,
+            TK_REPLACE => OnClash::Replace,
+            // All statements are one transaction, so an error in one of them undoes all.
+            _ => OnClash::Refuse,
+        };
+        if verb != TK_UPDATE {
+            self.expect(if verb == TK_DELETE { TK_FROM } else { TK_INTO })?;
+        }
+        let mut table = self.name()?;
+        if self.accept(TK_DOT) {
+            declaration::check_schema(&table)?;
+            self.omitted.extend(self.at - 2..self.at);
+            table = self.name()?;
+        }
+        let alias = if self.accept(TK_AS) { quoted(&self.name()?) } else { quoted(&table) };
+        let hint = self.at;
+        if self.accept(TK_NOT) {
+            self.expect(TK_INDEXED)?;
+        } else if matches!(verb, TK_UPDATE | TK_DELETE) && self.accept(TK_INDEXED) {
+            self.expect(TK_BY)?;
+            self.name()?;
+            self.omitted.extend(hint..self.at);
+        }
+        Ok(Dml { with, on_clash, table, alias, ..Dml::default() })
+    }
+
+    fn insert(&mut self, mut dml: Dml) -> Result<Insert, Failure> {
+        let columns = self.names()?;
+        let source = self.until(&[TK_ON, TK_RETURNING]);
+        let (with, select) = (&dml.with, self.tokens.span(source.clone()));
+        let rows = match self.tokens.kind(source.start) {
+            TK_DEFAULT => None,
+            TK_WITH if !with.is_empty() => Some(format!("{with} SELECT * FROM ({select})")),
+            _ => Some(format!("{with} {select}")),
+        };
+        let mut upserts = Vec::new();
+        while self.accept(TK_ON) {
+            upserts.push(self.upsert()?);
+            check_length(upserts.len())?;
+        }
+        dml.returning = self.returning();
+        dml.text = self.text();
+        Ok(Insert { dml, columns, rows, upserts })
+    }
+
+    fn upsert(&mut self) -> Result<UpsertClause, Failure> {
+        self.expect(TK_CONFLICT)?;
+        let targets = self.list()?;
+        let columns = targets.map(|items| items.into_iter().map(|item| self.target(item)).collect()).transpose()?;
+        if self.accept(TK_WHERE) {
+            let hint = "leave the WHERE behind ON CONFLICT (…) out";
+            return Err(refused("ddb has no indexes over a part of a table", hint));
+        }
+        self.expect(TK_DO)?;
+        if self.accept(TK_NOTHING) {
+            return Ok(UpsertClause { columns, update: None });
+        }
+        self.expect(TK_UPDATE)?;
+        let set = self.assignments()?;
+        let condition = self.accept(TK_WHERE).then(|| self.until(&[TK_ON, TK_RETURNING]));
+        Ok(UpsertClause { columns, update: Some((set, condition.map(|range| self.tokens.span(range).into()))) })
+    }
+
+    /// A column after ON CONFLICT.
+    fn target(&self, item: Range<usize>) -> Result<String, Failure> {
+        let end = item.end - usize::from(item.len() > 1 && matches!(self.tokens.previous(item.end), TK_ASC | TK_DESC));
+        let item = self.tokens.without_parentheses(item.start..end);
+        match self.tokens.qualified_end(item.start) {
+            last if last + 1 == item.end => Ok(self.tokens.name(last).into_owned()),
+            last => Err(declaration::not_a_column(self.tokens.kind(last + 1) == TK_COLLATE)),
+        }
+    }
+
+    fn assignments(&mut self) -> Result<Assignments, Failure> {
+        self.expect(TK_SET)?;
+        let (tokens, mut set, mut values) = (self.tokens, Assignments::default(), Vec::new());
+        while values.is_empty() || self.accept(TK_COMMA) {
+            let columns = self.names()?.map_or_else(|| self.name().map(|name| vec![name]), Ok)?;
+            self.expect(TK_EQ)?;
+            let value = self.until(&[TK_COMMA, TK_FROM, TK_WHERE, TK_ON, TK_RETURNING, TK_ORDER, TK_LIMIT]);
+            let row = tokens.without_parentheses(value.clone());
+            if columns.len() == 1 {
+                values.push(format!("({})", tokens.span(value)));
+            } else if matches!(tokens.kind(row.start), TK_SELECT | TK_VALUES | TK_WITH) {
+                values.push(row_value::first_row(tokens.span(row), columns.len()));
+                set.widths.push(columns.len());
+            } else if tokens.items(row.clone()).count() == columns.len() {
+                values.extend(tokens.items(row).map(|item| format!("({})", tokens.span(item))));
+            } else {
+                return Err(bad(&format!("{} columns are set to another number of values", columns.len()), ""));
+            }
+            set.widths.resize(values.len(), 1);
+            set.columns.extend(columns);
+            check_length(set.columns.len())?;
+        }
+        set.values = values.join(", ");
+        Ok(set)
+    }
+
+    /// The FROM of an UPDATE.
+    fn source_tables(&mut self) -> Option<(String, Joins)> {
+        let from = self.accept(TK_FROM).then(|| self.until(&[TK_WHERE, TK_RETURNING, TK_ORDER, TK_LIMIT]))?;
+        let tokens = self.tokens;
+        let has = |wanted: &dyn Fn(usize) -> bool| tokens.top_level(from.clone()).any(wanted);
+        let joins = if !has(&|at| matches!(tokens.kind(at), TK_JOIN | TK_COMMA)) {
+            Joins::None
+        } else if has(&|at| tokens.is_any(at, &["using", "natural", "right", "full"])) {
+            Joins::Positional
+        } else {
+            Joins::Explicit
+        };
+        Some((tokens.span(from).into(), joins))
+    }
+
+    fn returning(&mut self) -> Option<String> {
+        let columns = self.accept(TK_RETURNING).then(|| self.until(&[TK_ORDER, TK_LIMIT]))?;
+        Some(self.tokens.span(columns).into())
+    }
+
+    /// The rest of an UPDATE or DELETE, from WHERE on.
+    fn selection(&mut self, dml: &mut Dml) -> Selection {
+        let tokens = self.tokens;
+        let condition = self.accept(TK_WHERE).then(|| self.until(&[TK_RETURNING, TK_ORDER, TK_LIMIT]));
+        dml.returning = self.returning();
+        if matches!(tokens.kind(self.at), TK_ORDER | TK_LIMIT) {
+            self.end = std::mem::replace(&mut self.at, tokens.len());
+        }
+        dml.text = self.text();
+        let tail = self.end..tokens.len();
+        let has_limit = tokens.top_level(tail.clone()).any(|at| tokens.kind(at) == TK_LIMIT);
+        let filter = condition.clone().map(|range| format!(" WHERE {}", tokens.span(range))).unwrap_or_default();
+        Selection {
+            is_whole: condition.is_none() && !has_limit,
+            is_by_id: condition.clone().is_some_and(|range| queue::is_by_id(tokens, range)),
+            next: condition.filter(|_| tail.is_empty()).and_then(|range| queue::next(tokens, range, &dml.table)),
+            text: format!("{filter} {}", tokens.span(tail)),
+        }
+    }
+}
+
+fn check_length(items: usize) -> Result<(), Failure> {
+    if items > MAX_ITEMS { Err(bad("it has too many columns or clauses", "")) } else { Ok(()) }
 }

@@ -4,96 +4,145 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::execute::{Run, column_of};
-use super::refused::refused;
+use super::indexes::unique_key;
 use super::table::Declared;
 use crate::model::{
-    Alteration, Cell, Code, Column, ColumnSpec, Failure, IndexSpec, Precondition, PutMode, RowKey, SqlResult, Table,
-    Write, suggestion,
+    Alteration, Cell, Column, ColumnSpec, Failure, IndexSpec, Need, Precondition, PutMode, RowKey, SqlResult, Table,
+    TableRight, Write,
 };
 use crate::mutants::{Mutant, on};
-use crate::sql::error::{SqlError, ended};
-use crate::store::View;
+use crate::sql::error::SqlError;
+
+/// The memory for a column of a new table: in its statement, its step, its schema and its change record.
+const COLUMN_BYTES: usize = 256;
 
 impl Run<'_> {
     /// Executes a statement that changes tables or indexes.
     pub(super) fn declare(&mut self, own: &Declared) -> Result<SqlResult, SqlError> {
-        let view = self.draft.view();
-        let writes = match own {
-            Declared::Table { name, if_not_exists: true, .. } if self.existing(name)?.is_some() => Vec::new(),
-            Declared::Table { name, columns, unique, .. } => {
-                // A table whose name differs only in case is the same one, whose name is then refused.
-                let name = self.existing(name)?.map_or(name.clone(), |table| table.name.clone());
-                let columns = columns.clone();
-                let has_id = columns.iter().any(|column| column.name == "id");
-                let spelled = |own: &String| {
-                    let column = columns.iter().find(|column| column.name.eq_ignore_ascii_case(own));
-                    column.map_or(own.clone(), |column| column.name.clone())
-                };
-                let index = |own: &Vec<String>| IndexSpec {
-                    name: None,
-                    columns: own.iter().map(spelled).collect(),
-                    unique: true,
-                };
-                let indexes: Vec<Write> =
-                    unique.iter().map(|own| Write::CreateIndex { table: name.clone(), index: index(own) }).collect();
-                let table =
-                    if has_id { Write::CreateTable { name, columns } } else { Write::CreateKeyless { name, columns } };
-                std::iter::once(table).chain(indexes).collect()
-            }
-            Declared::Index { table, if_not_exists, index } => {
-                let table = self.named(table)?;
-                let mut index = index.clone();
-                let same =
-                    table.indexes.iter().find(|own| index.name.as_ref().is_some_and(|name| alike(&own.name, name)));
-                index.name = same.map(|own| own.name.clone()).or(index.name);
-                let is_there = same.is_some();
-                for name in &mut index.columns {
-                    *name = table.columns[column_of(&table, name)?].name.clone();
-                }
-                let write = Write::CreateIndex { table: table.name.clone(), index };
-                if is_there && *if_not_exists {
-                    Vec::new()
-                } else if view.rows(&table)? > 0 && self.count > 1 {
-                    return self.index_before_rows(&table.name, write);
-                } else {
-                    vec![write]
+        match own {
+            Declared::Table { name, if_not_exists: true, .. } if self.existing(name)?.is_some() => {}
+            Declared::Table { name, columns, unique, has_implicit_key, .. } => {
+                self.create_table(name, columns, unique)?;
+                if *has_implicit_key {
+                    self.notes.warn(format!(
+                        "column \"id\" of table \"{name}\" is the row id, so it is unique although it was not declared \
+                         so; if its values may repeat, give it another name"
+                    ));
                 }
             }
-            Declared::Alter { table, change } => {
-                let table = self.named(table)?;
-                vec![Write::AlterTable { name: table.name.clone(), changes: vec![spelled(&table, change)?] }]
+            Declared::Index { table, if_not_exists, index } => self.create_index(table, index, *if_not_exists)?,
+            Declared::Alter { table, change } => self.alter_table(table, change)?,
+            Declared::DropTable { name, if_exists: true } if self.existing(name)?.is_none() => {}
+            Declared::DropTable { name, .. } => {
+                let name = &self.named(name)?.name;
+                self.step(name, Write::DropTable { name: name.clone() })?;
             }
-            Declared::DropTable { name, if_exists: true } if self.existing(name)?.is_none() => Vec::new(),
-            Declared::DropTable { name, .. } => vec![Write::DropTable { name: self.named(name)?.name.clone() }],
-            Declared::DropIndex { name, if_exists } => match with_index(&view, name)? {
-                Some((table, index)) => vec![Write::DropIndex { table, index }],
-                None if *if_exists => Vec::new(),
-                None => return Err(Failure::new(Code::IndexNotFound, format!("there is no index \"{name}\"")).into()),
-            },
-        };
-        self.draft.check(&writes)?;
-        for effect in self.draft.apply(&writes)? {
-            effect.map_err(Failure::from)?;
+            Declared::DropIndex { name, if_exists } => {
+                if let Some((table, index)) = self.find_index(name, *if_exists)? {
+                    self.step(&table, Write::DropIndex { table: table.clone(), index })?;
+                }
+            }
         }
-        self.steps.extend(writes);
-        if let Declared::Alter { table, change: Alteration::Add(_) } = own
-            && !on(Mutant::DefaultNotBackfilled)
+        if let Declared::Table { name: table, .. } | Declared::Index { table, .. } | Declared::Alter { table, .. } = own
+            && let Some(owners) = &mut self.index_owners
         {
-            self.backfill_default(&*self.named(table)?)?;
+            self.draft.view().tables_ignoring_case(table).iter().for_each(|table| owners.add(table));
         }
         self.reopen()?;
         Ok(SqlResult { changed: Some(0), ..SqlResult::default() })
+    }
+
+    /// Applies a write that does not count as a changed row.
+    fn step(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
+        let writes = std::slice::from_ref(&write);
+        self.draft.check(writes)?;
+        self.apply(table, writes)?.pop().transpose().map_err(Failure::from)?;
+        self.steps.push(table, write)
+    }
+
+    fn create_table(&mut self, name: &str, columns: &[ColumnSpec], keys: &[Vec<String>]) -> Result<(), SqlError> {
+        self.answers.grow(columns.len() * COLUMN_BYTES)?;
+        // A table whose name differs only in case is the same one, whose name is then refused.
+        let table = self.existing(name)?.map_or(name.into(), |table| table.name.clone());
+        let (name, has_id, columns) =
+            (table.clone(), columns.iter().any(|column| column.name == "id"), columns.to_vec());
+        self.step(
+            &table,
+            if has_id { Write::CreateTable { name, columns } } else { Write::CreateKeyless { name, columns } },
+        )?;
+        keys.iter().try_for_each(|key| self.add_key(&table, key))
+    }
+
+    /// Adds a unique index over these columns, unless there is one.
+    fn add_key(&mut self, name: &str, key: &[String]) -> Result<(), SqlError> {
+        let table = self.named(name)?;
+        if table.indexes.iter().any(|index| index.unique && table.index_columns(index) == key) {
+            return Ok(());
+        }
+        let index = unique_key(key.to_vec(), |name| table.indexes.iter().any(|index| index.name == name));
+        self.step(name, Write::CreateIndex { table: name.into(), index })
+    }
+
+    fn create_index(&mut self, table: &str, index: &IndexSpec, if_not_exists: bool) -> Result<(), SqlError> {
+        let (table, mut index) = (self.named(table)?, index.clone());
+        let same = table.indexes.iter().find(|own| index.name.as_ref().is_some_and(|name| alike(&own.name, name)));
+        index.name = same.map(|own| own.name.clone()).or(index.name);
+        for name in &mut index.columns {
+            *name = table.columns[column_of(&table, name)?].name.clone();
+        }
+        if let Some(own) = same.filter(|own| own.unique != index.unique || table.index_columns(own) != index.columns) {
+            let (name, columns) = (&own.name, table.index_columns(own).join(", "));
+            self.notes.warn(format!("another index \"{name}\" ({columns}) already exists, skipping"));
+        }
+        let write = Write::CreateIndex { table: table.name.clone(), index };
+        if same.is_some() && if_not_exists {
+            Ok(())
+        } else if self.draft.view().rows(&table)? > 0 && self.statements.count() > 1 {
+            self.index_filled_table(&table, write)
+        } else {
+            self.step(&table.name, write)
+        }
+    }
+
+    fn alter_table(&mut self, name: &str, change: &Alteration) -> Result<(), SqlError> {
+        let table = self.named(name)?;
+        let (name, mut change, mut key) = (&table.name, spelled(&table, change)?, None);
+        match &mut change {
+            // Its index would get a name that is taken, as after a column was renamed.
+            Alteration::Add(spec) if spec.unique && spec.default.is_none() && table.index(&spec.name).is_ok() => {
+                (spec.unique, key) = (false, Some([spec.name.clone()]));
+            }
+            Alteration::Drop { column } => {
+                for index in &table.indexes {
+                    let columns = table.index_columns(index);
+                    if columns.contains(&column.as_str()) && (index.unique || columns.len() > 1) {
+                        let (kind, columns) = (if index.unique { "unique key" } else { "index" }, columns.join(", "));
+                        self.notes.warn(format!(
+                            "{kind} \"{}\" ({columns}) of table \"{name}\" was dropped with column \"{column}\"",
+                            index.name
+                        ));
+                    }
+                }
+            }
+            _ => {}
+        }
+        let adds = matches!(change, Alteration::Add(_));
+        self.step(name, Write::AlterTable { name: name.clone(), changes: vec![change] })?;
+        if adds && !on(Mutant::DefaultNotBackfilled) {
+            self.backfill_default(&*self.named(name)?)?;
+        }
+        key.map_or(Ok(()), |key| self.add_key(name, &key))
     }
 
     /// Writes the default of the column that was just added into the rows that this transaction wrote before. A read
     /// supplies it only for rows that are older than the column, and these have the same revision.
     fn backfill_default(&mut self, table: &Table) -> Result<(), SqlError> {
         let Some(Column { name, default: Some(default), .. }) = table.columns.last() else { return Ok(()) };
-        let written = self.steps.iter().filter_map(|step| match step {
-            Write::Put { table: name, row_id, .. } if *name == table.name => RowKey::new(table, row_id).ok(),
+        let written = self.steps.of(&table.name).filter_map(|step| match step {
+            Write::Put { row_id, .. } => RowKey::new(table, row_id).ok(),
             _ => None,
         });
-        let (view, mut updates) = (self.draft.view(), Vec::new());
+        let view = self.draft.view();
         for key in written.collect::<BTreeSet<RowKey>>() {
             if view.row(table, &key)?.is_none() {
                 continue;
@@ -105,53 +154,19 @@ impl Run<'_> {
                 mode: PutMode::Update,
                 when: Precondition::Always,
             };
-            self.charge_bytes(&update)?;
-            updates.push(update);
+            self.step(&table.name, update)?;
         }
-        for effect in self.draft.apply(&updates)? {
-            effect.map_err(Failure::from)?;
-        }
-        self.steps.extend(updates);
         Ok(())
-    }
-
-    /// Creates an index on a table that these statements have created and filled, as dumps do. Its step is moved before
-    /// the rows.
-    fn index_before_rows(&mut self, table: &str, index: Write) -> Result<SqlResult, SqlError> {
-        let declares = |step: &Write| match step {
-            Write::CreateTable { name, .. } | Write::CreateKeyless { name, .. } | Write::AlterTable { name, .. } => {
-                name == table
-            }
-            Write::CreateIndex { table: name, .. } | Write::DropIndex { table: name, .. } => name == table,
-            _ => false,
-        };
-        let fills = |step: &Write| matches!(step, Write::Put { table: name, .. } if name == table);
-        let creates = |step: &Write| matches!(step, Write::CreateTable { name, .. } | Write::CreateKeyless { name, .. } if name == table);
-        let created = self.steps.iter().rposition(creates);
-        let last = self.steps.iter().rposition(declares);
-        let (Some(created), Some(last)) = (created, last) else { return Err(has_rows().into()) };
-        if self.steps[created..last].iter().any(fills) {
-            return Err(has_rows().into());
-        }
-        if self.gate.ended().is_some() {
-            return Err(ended(self.gate).into());
-        }
-        self.steps.insert(last + 1, index);
-        self.draft = self.draft.anew()?;
-        for effect in self.draft.apply(&self.steps)? {
-            effect.map_err(Failure::from)?;
-        }
-        self.reopen()?;
-        Ok(SqlResult { changed: Some(0), ..SqlResult::default() })
     }
 
     /// The table with this name, if there is one.
     fn existing(&self, name: &str) -> Result<Option<Arc<Table>>, SqlError> {
-        match self.named(name) {
-            Ok(table) => Ok(Some(table)),
-            Err(SqlError::Refused(failure)) if failure.code == Code::TableNotFound => Ok(None),
-            Err(error) => Err(error),
+        let view = self.draft.view();
+        if view.has_table(name) || view.tables_ignoring_case(name).len() == 1 {
+            return self.named(name).map(Some);
         }
+        view.check(Need::Table(TableRight::Read, name))?;
+        Ok(None)
     }
 }
 
@@ -172,35 +187,4 @@ fn spelled(table: &Table, change: &Alteration) -> Result<Alteration, Failure> {
         Alteration::Drop { column } => Alteration::Drop { column: known(column)? },
         other => other.clone(),
     })
-}
-
-fn has_rows() -> Failure {
-    let instead = "send CREATE INDEX alone: it is built while others write";
-    refused("in a transaction only tables without rows get an index", instead)
-}
-
-/// The index with this name, and its table before it.
-fn with_index(view: &View, name: &str) -> Result<Option<(String, String)>, SqlError> {
-    let tables = view.tables()?;
-    let all = tables.iter().flat_map(|(table, _)| table.indexes.iter().map(move |index| (&table.name, &index.name)));
-    let mut found: Vec<(&String, &String)> = all.filter(|(_, index)| alike(index, name)).collect();
-    if found.iter().any(|(_, index)| *index == name) {
-        found.retain(|(_, index)| *index == name);
-    }
-    match (found.pop(), found.pop()) {
-        (Some((table, index)), None) => Ok(Some((table.clone(), index.clone()))),
-        (Some(_), Some(_)) => {
-            Err(refused(format!("several tables have an index \"{name}\""), "drop it with: ddb table index TABLE drop")
-                .into())
-        }
-        (None, _) => {
-            let names = tables.iter().flat_map(|(table, _)| table.indexes.iter().map(|index| index.name.as_str()));
-            match suggestion(name, names) {
-                Some(hint) => {
-                    Err(Failure::new(Code::IndexNotFound, format!("there is no index \"{name}\"")).hint(hint).into())
-                }
-                None => Ok(None),
-            }
-        }
-    }
 }

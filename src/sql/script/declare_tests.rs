@@ -134,3 +134,65 @@ fn a_backfilled_default_equals_that_of_older_rows_for_every_type() {
         assert_eq!(tables.line("SELECT b FROM t WHERE k = 2"), tables.line("SELECT b FROM t WHERE k = 1"), "{column}");
     }
 }
+
+#[test]
+fn keys_that_appear_or_vanish_give_a_warning() {
+    let tables = Tables::new();
+    let warnings = |text: &str| tables.run(text).unwrap().warnings.join("\n");
+    assert!(warnings("CREATE TABLE l (k TEXT PRIMARY KEY, id INT)").contains("\"id\" of table \"l\" is the row id"));
+    assert_eq!(warnings("CREATE TABLE a (id INT UNIQUE); CREATE TABLE b (ID INT, PRIMARY KEY (Id))"), "");
+    tables.write("CREATE TABLE p (a INT, b INT, c INT, PRIMARY KEY (a, b))").unwrap();
+    assert!(
+        warnings("ALTER TABLE p DROP COLUMN B").starts_with("unique key \"a_b\" (a, b) of table \"p\" was dropped")
+    );
+    assert_eq!(warnings("ALTER TABLE p DROP COLUMN c"), "");
+    assert!(warnings("CREATE UNIQUE INDEX IF NOT EXISTS a_b ON p (c)").ends_with("(a, b) already exists, skipping"));
+    assert_eq!(warnings("CREATE UNIQUE INDEX IF NOT EXISTS a_b ON p (a, b)"), "");
+}
+
+#[test]
+fn generated_index_names_never_collide() {
+    let long = "x".repeat(62);
+    for (declared, expected) in [
+        ("(a INT UNIQUE, PRIMARY KEY (a))".into(), "a".into()),
+        ("(a, b, a_b UNIQUE, UNIQUE (a, b))".into(), "a_b a_b_2".into()),
+        ("(a UNIQUE); ALTER TABLE q RENAME a TO b; ALTER TABLE q ADD a INT UNIQUE".into(), "a a_2".into()),
+        (format!("({long}, a, b, UNIQUE ({long}, a), UNIQUE ({long}, b))"), format!("{long}_ {}_2", &long[1..])),
+    ] {
+        let tables = Tables::new();
+        tables.write(&format!("CREATE TABLE q {declared}")).unwrap();
+        let table = tables.store.view().table("q").unwrap();
+        assert_eq!(table.indexes.iter().map(|index| &*index.name).collect::<Vec<_>>().join(" "), expected);
+    }
+}
+
+#[test]
+fn migrations_without_effect_succeed() {
+    let tables = school();
+    for text in ["-- nothing", "BEGIN; COMMIT;", "PRAGMA foreign_keys = ON", "DROP INDEX IF EXISTS mail2"] {
+        assert!(tables.run(text).unwrap().script.steps.is_empty(), "{text}");
+    }
+    assert_eq!(tables.run(" \n").unwrap_err().code, Code::BadSql);
+    assert!(tables.run("DROP INDEX mail2").unwrap_err().hint.unwrap().contains("mail"));
+    tables.write("DROP INDEX mail; CREATE TABLE t (a); CREATE INDEX mail ON t (a); DROP INDEX MAIL").unwrap();
+}
+
+#[test]
+fn a_unique_index_only_depends_on_the_rows_at_its_turn() {
+    for changes in [
+        "INSERT INTO t VALUES (9, 'a'); DELETE FROM t WHERE id = 9",
+        "INSERT INTO t VALUES (9, 'c'); DELETE FROM t WHERE id = 9",
+        "INSERT INTO t VALUES (9, 'a'); ALTER TABLE t ADD b INT DEFAULT 1; DELETE FROM t WHERE id = 9",
+    ] {
+        let tables = Tables::new();
+        let migration = format!(
+            "CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT); INSERT INTO t VALUES (1, 'a'), (2, 'b'); {changes};
+             CREATE UNIQUE INDEX one ON t (a); CREATE INDEX two ON t (a); INSERT OR IGNORE INTO t (id, a) VALUES (3, 'b')"
+        );
+        tables.write(&migration).unwrap();
+        assert_eq!(tables.write("INSERT INTO t (a) VALUES ('a')").unwrap_err().code, Code::UniqueViolation);
+        tables.write("INSERT INTO t (a) VALUES ('c')").unwrap();
+        assert_eq!(tables.line("SELECT id, a FROM t"), "1,a 2,b 10,c", "{changes}");
+        assert!(tables.store.view().table("t").unwrap().indexes.iter().all(|index| index.state == IndexState::Ready));
+    }
+}

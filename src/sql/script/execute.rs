@@ -1,33 +1,43 @@
 //! Runs statements over a draft of the tables, in order.
 
-use std::collections::HashSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::rc::Rc;
+use std::sync::Arc;
 
-use rusqlite::Connection;
-use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::functions::FunctionFlags;
 
-use super::cut::{Statement, Target};
-use super::fit;
+use super::clauses::Statement;
+use super::indexes::IndexOwners;
 use super::last_write::LastWrite;
 use super::new_ids::NewIds;
+use super::row_value;
 use super::statements::{Statements, at_line};
+use super::steps::Steps;
 use super::take_next::Taken;
 use crate::model::{
-    Cell, Code, Column, Effect, Failure, Filter, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation, Part,
-    Precondition, PutMode, PutRow, Refusal, RowKey, Script, SqlColumn, SqlResult, Table, TableRight, Value, Write,
+    ColumnType, Effect, Failure, Filter, Part, Refusal, RowKey, Script, SqlResult, Table, TableRight, Value, Write,
 };
-use crate::sql::authorizer::Denied;
 use crate::sql::cancellation::QueryCancellation;
-use crate::sql::error::{ErrorContext, SqlError, bad, ended};
+use crate::sql::error::SqlError;
+use crate::sql::memory::Reservation;
+use crate::sql::notes::Notes;
 use crate::sql::read_sqlite_file::quoted;
 use crate::sql::reads::Reads;
-use crate::sql::run::{columns, connect};
+use crate::sql::session::{Query, Session};
 use crate::sql::value;
-use crate::sql::vtab::{Notes, Present};
+use crate::sql::watchdog::supervise;
 use crate::store::{Draft, View};
 
-/// Called for each row of a SELECT, with its columns.
-type OnRow<'f> = dyn FnMut(&rusqlite::Row<'_>, &[SqlColumn]) -> Result<(), SqlError> + 'f;
+/// The beginning of the names of ddb's own parameters, which a number follows.
+pub(super) const INPUT: &str = "_ddb_";
+
+/// The value of such a parameter, after the type of its column.
+pub(super) type Input<'v> = (ColumnType, &'v Value);
+
+/// Rows are written to the draft this many at a time; limits are checked in between.
+const ROWS_PER_BATCH: usize = 16;
+
+/// The memory for a result, and for each of its columns, besides names and rows.
+const RESULT_BYTES: usize = 128;
 
 /// The results of running statements.
 #[derive(Debug)]
@@ -40,6 +50,10 @@ pub struct Done {
     pub choices: Vec<Vec<SqlResult>>,
     /// The filters that the rows of a queue pass.
     pub filters: Vec<Filter>,
+    /// Warnings about the statements.
+    pub warnings: Vec<String>,
+    /// The memory for the script and the results.
+    pub memory: Reservation,
 }
 
 /// What statements need besides the tables.
@@ -60,167 +74,147 @@ impl Statements {
     /// # Errors
     /// A statement is invalid, a write would be refused, a limit was exceeded, or the store cannot be read.
     pub fn run(&self, view: &View, draft: Draft, given: Given<'_>) -> Result<Done, SqlError> {
-        let choices = given.choices;
-        let mut run = Run::new(self, view, draft, given)?;
-        let seen = |run: &Run<'_>| run.notes.reads.as_ref().map(|reads| reads.seen(view)).transpose();
-        let revision = view.revision();
-        let taken = match self.all.as_slice() {
-            _ if self.rolls_back => None,
-            [Statement::Update(own)] => run.take_next(own, choices)?,
-            [Statement::Delete(own)] => run.delete_next(own, choices)?,
-            _ => None,
-        };
-        if let Some(Taken { choices, answers, filters }) = taken {
-            let (steps, seen) = (Vec::new(), seen(&run)?.unwrap_or_default());
-            let results = answers.first().cloned().unwrap_or_default();
-            let script = Script { revision, seen, steps, choices, answer: None };
-            return Ok(Done { results, script, choices: answers, filters });
-        }
-        let mut results = Vec::new();
-        for (index, (statement, place)) in self.all.iter().zip(&self.places).enumerate() {
-            run.place = *place;
-            let result = run.statement(statement).map_err(|error| match error {
-                SqlError::Refused(failure) if self.all.len() > 1 => {
-                    Part::Statement(index).says(at_line(failure, *place)).into()
+        let Given { gate, ids, now_ms, choices } = given;
+        supervise(self.longest, gate, &self.budget, || {
+            if self.takes_next() && !self.rolls_back {
+                let mut run = Run::new(self, draft.anew()?, gate, ids, now_ms)?;
+                match run.take_next(&self.all[0], choices) {
+                    Ok(Some(taken)) => return run.finish(view, Vec::new(), taken),
+                    // The error may be that of a row which would not be taken.
+                    Ok(None) | Err(SqlError::Refused(_)) => {}
+                    Err(error) => return Err(error),
                 }
-                error => error,
-            })?;
-            result.changed.iter().for_each(|rows| run.last.changed(*rows));
-            results.push(result);
-        }
-        let seen = seen(&run)?.unwrap_or_default();
-        let steps = if self.rolls_back { Vec::new() } else { together(run.steps) };
-        let script = Script { revision, seen, steps, choices: Vec::new(), answer: None };
-        Ok(Done { results, script, choices: Vec::new(), filters: Vec::new() })
+            }
+            let (mut run, mut results) = (Run::new(self, draft, gate, ids, now_ms)?, Vec::new());
+            for (index, (statement, place)) in self.all.iter().zip(&self.places).enumerate() {
+                // What SQLite runs was put together anew, so its own positions mean nothing to users.
+                run.session.position.set(Some(*place));
+                results.push(run.statement(statement).map_err(|error| match error {
+                    SqlError::Refused(failure) if self.all.len() > 1 => {
+                        Part::Statement(index).says(at_line(failure, *place)).into()
+                    }
+                    error => error,
+                })?);
+            }
+            run.finish(view, results, Taken::default())
+        })
     }
 }
 
 /// Statements that are running.
 pub(super) struct Run<'a> {
+    pub(super) statements: &'a Statements,
     pub(super) draft: Draft,
     pub(super) ids: &'a mut NewIds,
-    now_ms: u64,
-    /// The values of the parameters by name.
-    pub(super) given: &'a [(String, Value)],
-    /// The number of statements.
-    pub(super) count: usize,
-    /// The line and column at which the current statement begins.
-    place: (usize, usize),
-    pub(super) gate: &'a Arc<QueryCancellation>,
+    gate: &'a Arc<QueryCancellation>,
     pub(super) notes: Arc<Notes>,
     pub(super) last: LastWrite,
-    sqlite: Sqlite,
-    pub(super) steps: Vec<Write>,
-    /// The numbers of changed rows and of bytes written so far.
-    rows: usize,
-    bytes: usize,
+    /// It reads the draft. A statement holds a clone while its queries are prepared and the draft changes.
+    pub(super) session: Rc<Session>,
+    pub(super) steps: Steps,
+    /// Known from the first `DROP INDEX` on.
+    pub(super) index_owners: Option<IndexOwners>,
+    /// The memory for the results, and for the draft.
+    pub(super) answers: Reservation,
+    draft_memory: Reservation,
 }
-
-/// An SQLite connection that reads the draft.
-struct Sqlite {
-    connection: Connection,
-    denied: Denied,
-    present: Present,
-    view: View,
-}
-
-/// An internal parameter: its name without the sign before it, and its value.
-pub(super) type Bound<'v> = (&'v str, ToSqlOutput<'v>);
 
 impl<'a> Run<'a> {
-    fn new(all: &'a Statements, view: &View, draft: Draft, given: Given<'a>) -> Result<Run<'a>, SqlError> {
-        let Given { gate, ids, now_ms, .. } = given;
-        let notes = notes(&all.words, Reads::default());
-        let last = LastWrite::default();
-        let sqlite = Sqlite::open(view.clone(), gate, &notes, &last)?;
-        let (count, place) = (all.count(), all.places.first().copied().unwrap_or((1, 1)));
-        let (given, steps) = (all.given.as_slice(), Vec::new());
-        Ok(Run { draft, ids, now_ms, given, count, place, gate, notes, last, sqlite, steps, rows: 0, bytes: 0 })
+    fn new(
+        statements: &'a Statements,
+        draft: Draft,
+        gate: &'a Arc<QueryCancellation>,
+        ids: &'a mut NewIds,
+        now_ms: u64,
+    ) -> Result<Run<'a>, SqlError> {
+        let (budget, last) = (&statements.budget, LastWrite::default());
+        let notes = Arc::new(Notes {
+            spelled: statements.words.clone(),
+            reads: Some(Reads::default()),
+            now_ms,
+            has_slow_pattern: statements.has_slow_pattern,
+            has_relative_time: statements.has_relative_time,
+            budget: budget.clone(),
+            ..Notes::default()
+        });
+        let session = open(&draft, gate, &notes, &last)?;
+        let (steps, answers, draft_memory) = (Steps::new(budget.empty()), budget.empty(), budget.empty());
+        Ok(Run { statements, draft, ids, gate, notes, last, session, steps, index_owners: None, answers, draft_memory })
+    }
+
+    /// Ends a run that began at `view`: with the results of its statements, or with rows of a queue.
+    fn finish(self, view: &View, results: Vec<SqlResult>, taken: Taken) -> Result<Done, SqlError> {
+        let Taken { choices, answers, filters } = taken;
+        let seen = self.notes.reads.as_ref().map(|reads| reads.seen(view)).transpose()?.unwrap_or_default();
+        let (mut steps, mut memory) = self.steps.finish();
+        if self.statements.rolls_back || !choices.is_empty() {
+            steps = Vec::new();
+        }
+        // Applying the script needs as much as the draft did.
+        memory.merge(self.draft_memory);
+        memory.merge(self.answers);
+        let script = Script { revision: view.revision(), seen, steps, choices, answer: None };
+        let (results, warnings) = (answers.first().cloned().unwrap_or(results), self.notes.take_warnings());
+        Ok(Done { results, script, choices: answers, filters, warnings, memory })
     }
 
     fn statement(&mut self, statement: &Statement) -> Result<SqlResult, SqlError> {
-        match statement {
+        let result = match statement {
             Statement::Read(text) => {
-                let (columns, rows) = self.answer(text, &[])?;
-                Ok(SqlResult { columns, rows, changed: None })
+                let session = self.session.clone();
+                let mut query = self.prepare(&session, text)?;
+                SqlResult { rows: self.answer(&mut query, &[])?, columns: query.columns, changed: None }
             }
-            Statement::Insert(own) => self.insert(own),
-            Statement::Update(own) => self.update(own),
-            Statement::Delete(own) => self.delete(own),
-            Statement::Declare(own) => self.declare(own),
+            Statement::Insert(own) => self.insert(own)?,
+            Statement::Update(own) => self.update(own)?,
+            Statement::Delete(own) => self.delete(own)?,
+            Statement::Declare(own) => self.declare(own)?,
             // They only enclose the others, and were checked before.
             Statement::Begin
             | Statement::Commit
             | Statement::Rollback
             | Statement::ForeignKeys(_)
-            | Statement::Statistics => Ok(SqlResult::default()),
-        }
+            | Statement::Statistics => SqlResult::default(),
+        };
+        result.changed.iter().for_each(|rows| self.last.changed(*rows));
+        let columns = result.columns.iter().map(|column| RESULT_BYTES + 2 * column.name.len());
+        self.answers.grow(RESULT_BYTES + columns.sum::<usize>())?;
+        self.session.check_cancelled().map(|()| result)
     }
 
-    /// Runs a SELECT, and calls `each` for each row.
-    pub(super) fn ask(&self, text: &str, own: &[Bound<'_>], each: &mut OnRow<'_>) -> Result<Vec<SqlColumn>, SqlError> {
-        let Sqlite { connection, denied, view, .. } = &self.sqlite;
-        // What SQLite runs was put together anew, so its own positions mean nothing to users.
-        let place = Some(self.place);
-        let scene = ErrorContext { view, gate: self.gate, denied, notes: &self.notes, place };
-        let mut statement = connection.prepare_cached(text).map_err(|error| scene.told(&error))?;
-        let columns = columns(&statement);
-        if columns.is_empty() {
-            return Err(bad("there is no SELECT in it", "").into());
-        }
-        for at in 1..=statement.parameter_count() {
-            let name = statement.parameter_name(at).map(|name| name[1..].to_string()).unwrap_or_default();
-            let bound = own.iter().find(|(known, _)| *known == name).map(|(_, value)| value.clone());
-            let given = || self.given.iter().find(|(known, _)| *known == name).map(|(_, value)| value::given(value));
-            let value = bound.or_else(given).unwrap_or(ToSqlOutput::Owned(rusqlite::types::Value::Null));
-            statement.raw_bind_parameter(at, value).map_err(|error| scene.told(&error))?;
-        }
-        let mut rows = statement.raw_query();
-        while let Some(row) = rows.next().map_err(|error| scene.told(&error))? {
-            each(row, &columns)?;
-        }
-        if self.gate.ended().is_some() {
-            return Err(ended(self.gate).into());
-        }
-        Ok(columns)
+    /// Prepares a SELECT, with the values of the user's parameters.
+    pub(super) fn prepare<'s>(&self, session: &'s Session, text: &str) -> Result<Query<'s>, SqlError> {
+        let mut query = session.prepare(text)?;
+        query.bind(|_, name| self.statements.given.get(name).map(value::given))?;
+        Ok(query)
     }
 
-    /// All rows of a SELECT, converted for an answer.
-    pub(super) fn answer(&self, text: &str, own: &[Bound<'_>]) -> Result<(Vec<SqlColumn>, Vec<Vec<Value>>), SqlError> {
-        let (mut rows, mut bytes) = (Vec::new(), self.bytes);
-        let columns = self.ask(text, own, &mut |row, columns| {
-            let told = |(at, column): (usize, &SqlColumn)| {
-                row.get_ref(at).map_or(Value::Null, |value| value::told(column.kind, value))
-            };
-            let values: Vec<Value> = columns.iter().enumerate().map(told).collect();
-            bytes += values.iter().map(size).sum::<usize>();
-            rows.push(values);
-            if bytes > 4 * MAX_TRANSACTION_BYTES { Err(answers_too_much()) } else { Ok(()) }
-        })?;
-        Ok((columns, rows))
+    /// Binds ddb's own parameters, by their numbers.
+    pub(super) fn bind(&self, query: &mut Query<'_>, inputs: &[Input<'_>]) -> Result<(), SqlError> {
+        self.session.check_cancelled()?;
+        query.bind(|_, name| {
+            let (kind, value) = *inputs.get(name.strip_prefix(INPUT)?.parse::<usize>().ok()?)?;
+            Some(self.notes.probe.shown(kind, value.into()))
+        })
     }
 
-    /// The table that a statement changes, if the sender has this right.
-    pub(super) fn table(&self, right: TableRight, target: &Target) -> Result<Arc<Table>, SqlError> {
-        self.named_for(right, &target.name)
+    /// Warns about a mistake that has had no effect yet.
+    pub(super) fn warn_about(&self, consequence: &str, mistake: &Failure) {
+        let reason = mistake.message.trim_start_matches("the query cannot be run: ");
+        self.notes.warn(format!("{consequence}: {}", reason.split("; nothing was ").next().unwrap_or(reason)));
     }
 
     pub(super) fn named(&self, name: &str) -> Result<Arc<Table>, SqlError> {
-        self.named_for(TableRight::Read, name)
+        self.table(TableRight::Read, name)
     }
 
-    fn named_for(&self, right: TableRight, name: &str) -> Result<Arc<Table>, SqlError> {
+    /// The table of this name, in any case, if the sender has this right.
+    pub(super) fn table(&self, right: TableRight, name: &str) -> Result<Arc<Table>, SqlError> {
         let view = self.draft.view();
-        let table = match view.table_to(right, name) {
-            Ok(table) => table,
-            Err(failure) => {
-                let tables = view.tables()?;
-                let mut alike = tables.into_iter().filter(|(table, _)| table.name.eq_ignore_ascii_case(name));
-                match (alike.next(), alike.next()) {
-                    (Some((table, _)), None) => table,
-                    _ => return Err(failure.into()),
-                }
-            }
+        let table = match &view.tables_ignoring_case(name)[..] {
+            [only] if !view.has_table(name) => only.clone(),
+            [only] => view.table_to(right, name).unwrap_or_else(|_| only.clone()),
+            _ => view.table_to(right, name)?,
         };
         if let Some(reads) = &self.notes.reads {
             reads.named(&table);
@@ -228,49 +222,54 @@ impl<'a> Run<'a> {
         Ok(table)
     }
 
-    /// Converts an SQL value for this column. `now` and `+30m` become the time that they mean, which is then the same in
-    /// the answer, for later statements and on all replicas.
-    pub(super) fn cell(&self, column: &Column, value: ValueRef<'_>) -> Result<Cell, Failure> {
-        let mut cell = fit::constant(column.kind, fit::own(value)?);
-        cell.set_time(self.now_ms, || Some(column.kind));
-        Ok(cell)
+    /// Applies writes to one table of the draft, without making them steps.
+    pub(super) fn apply(&mut self, table: &str, writes: &[Write]) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
+        self.session.check_cancelled()?;
+        let effects = self.draft.apply_to(table, writes)?;
+        self.draft_memory.grow_to(self.draft.bytes())?;
+        self.session.set_view(self.draft.view());
+        Ok(effects)
     }
 
     /// Applies writes to rows of one table; returns the effect or refusal of each.
-    pub(super) fn write(&mut self, writes: Vec<Write>) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
+    pub(super) fn write(
+        &mut self,
+        table: &Table,
+        writes: Vec<Write>,
+    ) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
         self.draft.check(&writes)?;
-        let mut effects = self.draft.apply(&writes)?;
+        let mut effects = self.apply(&table.name, &writes)?;
         for (write, effect) in writes.into_iter().zip(&mut effects) {
             match effect {
-                Ok(_) => {
-                    self.rows += 1;
-                    let steps = plain(write);
-                    self.bytes += steps.iter().map(weight).sum::<usize>();
-                    self.steps.extend(steps);
-                }
+                Ok(_) => self.steps.push_row(&table.name, write)?,
                 // Statements have no operations that a message could name.
                 Err(refusal) => *refusal = refusal.reason().clone().into(),
             }
         }
-        self.sqlite.look_at(self.draft.view());
-        if self.rows > MAX_SCRIPT_ROWS || self.bytes > MAX_TRANSACTION_BYTES {
-            return Err(too_large());
-        }
         Ok(effects)
     }
 
-    /// Counts a step against the transaction's size; its row was counted before.
-    pub(super) fn charge_bytes(&mut self, step: &Write) -> Result<(), SqlError> {
-        self.bytes += weight(step);
-        if self.bytes > MAX_TRANSACTION_BYTES { Err(too_large()) } else { Ok(()) }
-    }
-
     /// As `write`, for writes that must all succeed.
-    pub(super) fn write_all(&mut self, writes: Vec<Write>) -> Result<(), SqlError> {
-        match self.write(writes)?.into_iter().find_map(Result::err) {
+    pub(super) fn write_all(&mut self, table: &Table, writes: Vec<Write>) -> Result<(), SqlError> {
+        match self.write(table, writes)?.into_iter().find_map(Result::err) {
             Some(refusal) => Err(Failure::from(refusal).into()),
             None => Ok(()),
         }
+    }
+
+    /// As `write_all`, for any number of rows, whose writes are made as they are needed.
+    pub(super) fn write_each<T>(
+        &mut self,
+        table: &Table,
+        rows: impl IntoIterator<Item = T>,
+        mut write: impl FnMut(&Self, T) -> Result<Write, SqlError>,
+    ) -> Result<(), SqlError> {
+        let mut rows = rows.into_iter().peekable();
+        while rows.peek().is_some() {
+            let batch = rows.by_ref().take(ROWS_PER_BATCH).map(|row| write(self, row)).collect::<Result<_, _>>()?;
+            self.write_all(table, batch)?;
+        }
+        Ok(())
     }
 
     /// Records that a row was looked up, or will be changed.
@@ -280,89 +279,38 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// What RETURNING gives for a row that was just written.
-    pub(super) fn told(
-        &self,
-        (with, target, returning): (&str, &Target, Option<&str>),
-        table: &Table,
-        row_id: &String,
-    ) -> Result<Vec<Vec<Value>>, SqlError> {
-        let Some(returning) = returning else { return Ok(Vec::new()) };
-        Ok(self.returned(with, target, table, returning, std::slice::from_ref(row_id))?.1)
-    }
-
-    /// The result of a statement that has written these rows. `told` has what RETURNING gave for each of them at its
-    /// turn; without it, they are returned in their current state.
-    pub(super) fn written(
-        &self,
-        (with, target, returning): (&str, &Target, Option<&str>),
-        table: &Table,
-        row_ids: &[String],
-        told: Option<Vec<Vec<Value>>>,
-    ) -> Result<SqlResult, SqlError> {
-        let changed = Some(row_ids.len() as u64);
-        let Some(returning) = returning else { return Ok(SqlResult { changed, ..SqlResult::default() }) };
-        let asked = if told.is_some() { &[][..] } else { row_ids };
-        let (columns, rows) = self.returned(with, target, table, returning, asked)?;
-        Ok(SqlResult { columns, rows: told.unwrap_or(rows), changed })
-    }
-
-    /// The result of RETURNING for these rows in their current state.
-    pub(super) fn returned(
-        &self,
-        with: &str,
-        target: &Target,
-        table: &Table,
-        returning: &str,
-        row_ids: &[String],
-    ) -> Result<(Vec<SqlColumn>, Vec<Vec<Value>>), SqlError> {
-        let (name, id) = (quoted(&table.name), id_of(table));
-        let text = |known_as: &str| {
-            format!("{with} SELECT {returning}\nFROM {name} AS {known_as} WHERE {known_as}.\"{id}\" = :_id")
-        };
-        // In RETURNING, SQLite knows the table by its own name, PostgreSQL by its alias.
-        let none = ToSqlOutput::Owned(rusqlite::types::Value::Null);
-        let is_known =
-            target.known_as == name || self.ask(&text(&target.known_as), &[("_id", none)], &mut |_, _| Ok(())).is_ok();
-        let text = text(if is_known { &target.known_as } else { &name });
-        // Without a row, this only returns the names of the columns.
-        let first = row_ids.first().map_or(Value::Null, |row_id| table.ids().value(row_id));
-        let (columns, mut all) = self.answer(&text, &[("_id", value::given(&first))])?;
-        for row_id in row_ids.iter().skip(1) {
-            let id = table.ids().value(row_id);
-            all.extend(self.answer(&text, &[("_id", value::given(&id))])?.1);
-        }
-        Ok((columns, all))
-    }
-
     /// Reopens SQLite with the current schemas.
     pub(super) fn reopen(&mut self) -> Result<(), SqlError> {
-        self.sqlite = Sqlite::open(self.draft.view(), self.gate, &self.notes, &self.last)?;
+        self.notes.columns.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clear();
+        self.session = open(&self.draft, self.gate, &self.notes, &self.last)?;
         Ok(())
     }
 }
 
-fn notes(words: &HashSet<String>, reads: Reads) -> Arc<Notes> {
-    Arc::new(Notes { spelled: words.clone(), reads: Some(reads), ..Notes::default() })
+fn open(
+    draft: &Draft,
+    gate: &Arc<QueryCancellation>,
+    notes: &Arc<Notes>,
+    last: &LastWrite,
+) -> Result<Rc<Session>, SqlError> {
+    let session = Session::open(draft.view(), gate, notes)?;
+    let (connection, notes) = (&session.connection, notes.clone());
+    connection
+        .create_scalar_function("random", 0, FunctionFlags::SQLITE_UTF8, move |_| Ok(notes.probe.random()))
+        .and_then(|()| last.add(connection))
+        .and_then(|()| row_value::register(connection))
+        .map_err(|error| session.map_error(&error))?;
+    Ok(Rc::new(session))
 }
 
-impl Sqlite {
-    fn open(
-        view: View,
-        gate: &Arc<QueryCancellation>,
-        notes: &Arc<Notes>,
-        last: &LastWrite,
-    ) -> Result<Sqlite, SqlError> {
-        let present = Arc::new(Mutex::new(view.clone()));
-        let (connection, denied) = connect(&view, &view.tables()?, &present, gate, notes)?;
-        last.add(&connection).map_err(|error| bad(&error.to_string(), ""))?;
-        Ok(Sqlite { connection, denied, present, view })
-    }
+/// The changed table in a FROM. With its schema, no name of a WITH can hide it.
+pub(super) fn target(table: &Table, alias: &str) -> String {
+    format!("main.{} AS {alias}", quoted(&table.name))
+}
 
-    fn look_at(&mut self, view: View) {
-        *self.present.lock().unwrap_or_else(PoisonError::into_inner) = view.clone();
-        self.view = view;
-    }
+/// The WHERE for the row whose id is the first input.
+pub(super) fn by_id(table: &Table, alias: &str) -> String {
+    format!(" WHERE {alias}.{} = :{INPUT}0", id_of(table))
 }
 
 /// The name of the row id in SQL.
@@ -386,78 +334,4 @@ pub(super) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
 /// The position of a column to write; `None` for the row id.
 pub(super) fn place(table: &Table, name: &str) -> Result<Option<usize>, Failure> {
     if name.eq_ignore_ascii_case(id_of(table)) { Ok(None) } else { column_of(table, name).map(Some) }
-}
-
-fn too_large() -> SqlError {
-    let most = MAX_TRANSACTION_BYTES >> 20;
-    let message = format!("a transaction changes {MAX_SCRIPT_ROWS} rows and {most} MiB at most; nothing was written");
-    let hint = "for more: ddb import, or ddb update and delete with --where";
-    Failure::new(Code::TooLarge, message).hint(hint).into()
-}
-
-fn answers_too_much() -> SqlError {
-    Failure::new(Code::TooLarge, "the statements answer too much at once; nothing was written")
-        .hint("send the SELECT alone: then its rows come as they are read")
-        .into()
-}
-
-/// Refuses more rows than a script may change, before they are all in memory.
-pub(super) fn check_count(rows: usize) -> Result<(), SqlError> {
-    if rows > MAX_SCRIPT_ROWS { Err(too_large()) } else { Ok(()) }
-}
-
-fn size(value: &Value) -> usize {
-    match value {
-        Value::Text(text) | Value::Json(text) => 8 + text.len(),
-        Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) => 8,
-    }
-}
-
-/// The steps for a write: those of a transaction are written one by one, because all steps take effect or none.
-fn plain(write: Write) -> Vec<Write> {
-    let Write::Transaction { operations, .. } = write else { return vec![write] };
-    let when = Precondition::Always;
-    let step = |operation| match operation {
-        Operation::Put { table, row_id, cells, mode } => Some(Write::Put { table, row_id, cells, mode, when }),
-        Operation::Delete { table, row_id, .. } => Some(Write::Delete { table, row_id, when }),
-        Operation::Get { .. } => None,
-    };
-    operations.into_iter().filter_map(step).collect()
-}
-
-/// The approximate size of a step's values in bytes.
-fn weight(step: &Write) -> usize {
-    let cell = |(_, cell): &(String, Cell)| match cell {
-        Cell::Exact(value) => size(value),
-        Cell::Text(text) => 8 + text.len(),
-    };
-    match step {
-        Write::Put { row_id, cells, .. } => row_id.len() + cells.iter().map(cell).sum::<usize>(),
-        _ => 0,
-    }
-}
-
-/// Combines consecutive inserts into one table.
-fn together(steps: Vec<Write>) -> Vec<Write> {
-    let mut all: Vec<Write> = Vec::with_capacity(steps.len().min(64));
-    for step in steps {
-        let Write::Put { table, row_id, cells, mode: PutMode::Insert, when: Precondition::Always } = step else {
-            all.push(step);
-            continue;
-        };
-        let names = || cells.iter().map(|(name, _)| name);
-        let is_alike = match all.last() {
-            Some(Write::PutRows { table: last, columns, .. }) => *last == table && columns.iter().eq(names()),
-            _ => false,
-        };
-        if !is_alike {
-            let (columns, on_conflict) = (names().cloned().collect(), OnConflict::Error);
-            all.push(Write::PutRows { table, columns, rows: Vec::new(), on_conflict });
-        }
-        if let Some(Write::PutRows { rows, .. }) = all.last_mut() {
-            let cells = (0..).zip(cells).map(|(at, (_, cell))| (at, cell)).collect();
-            rows.push(PutRow { line: rows.len() as u64 + 1, row_id, cells });
-        }
-    }
-    all
 }

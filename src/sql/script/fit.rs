@@ -6,19 +6,22 @@
 use rusqlite::types::ValueRef;
 
 use super::refused::refused;
-use crate::model::{Cell, ColumnType, Failure, Value, value_from_text};
+use crate::model::{Cell, Code, ColumnType, Failure, Value, value_from_text};
 
 /// Converts an SQL value to a `Value`.
 ///
 /// # Errors
-/// `bad_sql` for bytes and for infinite numbers.
+/// `bad_sql` for bytes and for infinite numbers; `type_mismatch` for a text that is not UTF-8.
 pub(super) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
     Ok(match value {
         ValueRef::Null => Value::Null,
         ValueRef::Integer(number) => Value::Int(number),
         ValueRef::Real(number) if number.is_finite() => Value::Float(number),
         ValueRef::Real(_) => return Err(refused("ddb keeps no infinite numbers", "write NULL instead")),
-        ValueRef::Text(text) => Value::Text(String::from_utf8_lossy(text).into_owned()),
+        ValueRef::Text(text) => Value::Text(String::from_utf8(text.into()).map_err(|_| {
+            Failure::new(Code::TypeMismatch, "a text is not valid UTF-8; nothing was written")
+                .hint("write bytes as text: hex(…), or base64")
+        })?),
         ValueRef::Blob(_) => {
             return Err(refused("ddb keeps no bytes that are no text", "write them as text: hex(…), or base64"));
         }

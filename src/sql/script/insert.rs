@@ -1,106 +1,78 @@
 //! INSERT: SQLite computes the rows, and the draft inserts them or reports the row that conflicts.
 
-use std::sync::Arc;
-
-use rusqlite::types::ValueRef;
-
-use super::change::{Changed, delete, put, row_id};
-use super::cut::{Assignment, Insert, OnClash, UpsertClause};
-use super::execute::{Bound, Run, check_count, id_of, place};
-use super::new_ids::GivenRow;
-use super::refused::refused;
+use super::change::{delete, put};
+use super::clauses::{Insert, OnClash};
+use super::execute::{Run, id_of};
+use super::new_values::{Layout, Rows, Targets, ValueQuery, given_id, places};
+use super::upsert::Upserts;
+use super::validate::Verdict;
 use crate::model::{
-    Cell, Effect, Failure, IndexState, Operation, PutMode, Reason, Refusal, SqlResult, Table, TableRight, Value, Write,
+    Cell, Column, Failure, Ids, Operation, PutMode, Reason, Refusal, SqlResult, Table, TableRight, Value, Write,
 };
 use crate::sql::error::{SqlError, bad};
-use crate::sql::read_sqlite_file::quoted;
-use crate::sql::value;
-
-/// A new row.
-pub(super) struct NewRow {
-    pub(super) row_id: String,
-    pub(super) cells: Vec<(String, Cell)>,
-}
-
-/// A conflict of a row with a constraint.
-struct Clash {
-    /// The columns that must be unique; empty if a value must not be null.
-    columns: Vec<String>,
-    /// The existing row with the same values.
-    row_id: Option<String>,
-}
 
 impl Run<'_> {
     pub(super) fn insert(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
-        if own.target.is_numbering() {
+        if own.dml.is_numbering() {
             return self.raise_ids(own);
         }
-        let table = self.table(TableRight::Insert, &own.target)?;
-        own.upserts.iter().try_for_each(|clause| check_unique(&table, clause))?;
-        let rows = self.new_rows(&table, own)?;
-        let clauses = (own.with.as_str(), &own.target, own.returning.as_deref());
-        let mut row_ids = Vec::with_capacity(rows.len());
-        if own.on_clash == OnClash::Refuse && own.upserts.is_empty() {
-            row_ids.extend(rows.iter().map(|row| row.row_id.clone()));
-            let writes = rows.into_iter().map(|row| put(&table, row.row_id, row.cells, PutMode::Insert));
-            self.write_all(writes.collect())?;
-            row_ids.last().into_iter().for_each(|row_id| self.last.inserted(&table, row_id));
-            return self.written(clauses, &table, &row_ids, None);
+        let (table, session) = (self.table(TableRight::Insert, &own.dml.table)?, self.session.clone());
+        let mut upserts = Upserts::new(&session, &table, own)?;
+        let is_valid = match self.validate(&own.dml, &table)? {
+            Verdict::Valid => true,
+            verdict => !upserts.warn_about_mistakes(self)? && verdict.into_result()?,
+        };
+        let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
+        let (targets, (rows, _memory)) = self.new_rows(&table, own)?;
+        let ids = self.with_ids(&table, rows.iter().map(|row| given_id(&table, &targets, row)).collect())?;
+        if own.dml.on_clash == OnClash::Refuse && own.upserts.is_empty() {
+            self.write_each(&table, ids.iter().zip(rows), |run, (id, values)| {
+                Ok(put(&table, id.clone(), run.cells(&table, &targets, values), PutMode::Insert))
+            })?;
+            for id in &ids {
+                self.last.inserted(&table, id);
+                returning.add(self, &table, id)?;
+            }
+            return Ok(returning.take());
         }
         // A row that is written twice is returned twice, each time in its state at that point.
-        let mut told = Vec::new();
-        for row in rows {
+        for (id, values) in ids.into_iter().zip(rows) {
+            let cells = self.cells(&table, &targets, values);
             let written = if own.upserts.is_empty() {
-                let write = put(&table, row.row_id.clone(), row.cells, PutMode::Insert);
-                let row_id = self.push(&table, write, own.on_clash)?.map(|_| row.row_id);
-                row_id.iter().for_each(|row_id| self.last.inserted(&table, row_id));
-                row_id
+                let write = put(&table, id.clone(), cells, PutMode::Insert);
+                self.push(&table, write, own.dml.on_clash)?.map(|_| id).inspect(|id| self.last.inserted(&table, id))
             } else {
-                self.upsert(&table, own, row)?
+                upserts.write(self, id, cells)?
             };
-            if let Some(row_id) = &written {
-                told.extend(self.told(clauses, &table, row_id)?);
-            }
-            row_ids.extend(written);
+            written.iter().try_for_each(|id| returning.add(self, &table, id))?;
         }
-        self.written(clauses, &table, &row_ids, Some(told))
+        Ok(returning.take())
     }
 
-    /// The rows of an INSERT, each with an id.
-    fn new_rows(&mut self, table: &Arc<Table>, own: &Insert) -> Result<Vec<NewRow>, SqlError> {
-        let mut places = match &own.columns {
-            Some(names) => names.iter().map(|name| place(table, name)).collect::<Result<Vec<_>, Failure>>()?,
-            None => all_places(table),
-        };
-        let mut rows: Vec<GivenRow> = Vec::new();
-        match &own.rows {
-            None => rows.push((None, Vec::new())),
-            Some(text) => drop(self.ask(text, &[], &mut |row, columns| {
-                if own.columns.is_none() && table.id_column().is_none() && columns.len() + 1 == places.len() {
-                    // The values do not include the row id, which is not a declared column.
-                    places.retain(Option::is_some);
-                }
-                if columns.len() != places.len() {
-                    let (name, wanted, given) = (&table.name, places.len(), columns.len());
-                    let said = format!("table \"{name}\" takes {wanted} values here, and {given} were given");
-                    return Err(bad(&said, "").into());
-                }
-                let (mut id, mut cells) = (None, Vec::with_capacity(places.len()));
-                for (at, place) in places.iter().enumerate() {
-                    let value = row.get_ref(at).unwrap_or(ValueRef::Null);
-                    match place {
-                        Some(place) => {
-                            let column = &table.columns[*place];
-                            cells.push((column.name.clone(), self.cell(column, value)?));
-                        }
-                        None => id = row_id(table, value)?,
-                    }
-                }
-                rows.push((id, cells));
-                check_count(rows.len())
-            })?),
+    /// The rows of an INSERT, and their columns.
+    fn new_rows(&self, table: &Table, own: &Insert) -> Result<(Targets, Rows), SqlError> {
+        let mut places = own.columns.as_ref().map_or_else(|| Ok(all_places(table)), |names| places(table, names))?;
+        let without_values = |rows| Ok((Targets::new(std::iter::empty()), (rows, self.notes.budget.empty())));
+        let Some(text) = &own.rows else { return without_values(vec![Vec::new()]) };
+        let mut query = self.prepare(&self.session, text)?;
+        let given = query.columns.len();
+        if own.columns.is_none() && table.id_column().is_none() && given + 1 == places.len() {
+            // The values do not include the row id, which is not a declared column.
+            places.retain(Option::is_some);
         }
-        self.with_ids(table, rows)
+        if given != places.len() {
+            let said = format!("table \"{}\" takes {} values here, and {given} were given", table.name, places.len());
+            query.for_each(|_, _| Err(bad(&said, "").into()))?;
+            // Programs written for release 0.2 may rely on it as long as there is no row.
+            self.warn_about("INSERT will fail as soon as there is a row", &bad(&said, ""));
+            return without_values(Vec::new());
+        }
+        // Of two values for a column SQLite takes the first, but for an integer row id the last.
+        let last_id = places.iter().rposition(Option::is_none).filter(|_| table.ids() == Ids::Int);
+        let targets = Targets::new(places.into_iter().enumerate().rev().chain(last_id.map(|index| (index, None))));
+        let mut source = ValueQuery { query, layout: Layout::Plain, widths: vec![1; given], targets };
+        let rows = self.compute(table, &mut source, &[])?;
+        Ok((source.targets, rows))
     }
 
     /// Writes a row. On a conflict it is skipped, or replaces the other rows. Returns the ids of those, or `None` if it
@@ -113,142 +85,47 @@ impl Run<'_> {
     ) -> Result<Option<Vec<String>>, SqlError> {
         let mut replaced = Vec::new();
         loop {
-            let Some(refusal) = self.try_write(write.clone())? else { return Ok(Some(replaced)) };
-            match (clash(table, &refusal), on_clash) {
-                (Some(clash), OnClash::Ignore) => {
-                    clash.row_id.iter().for_each(|row_id| self.note(table, row_id, false));
+            let Some(refusal) = self.try_write(table, write.clone())? else { return Ok(Some(replaced)) };
+            let null = match refusal.reason() {
+                Reason::NullValue { column, .. } => table.columns.iter().find(|own| own.name == *column),
+                _ => None,
+            };
+            match (on_clash, clash(table, &refusal), null) {
+                (OnClash::Ignore, _, Some(_)) => return Ok(None),
+                (OnClash::Ignore, Some((_, other)), _) => {
+                    self.note(table, &other, false);
                     return Ok(None);
                 }
-                (Some(Clash { row_id: Some(other), .. }), OnClash::Replace) => {
+                (OnClash::Replace, Some((_, other)), _) => {
                     self.note(table, &other, true);
                     match &mut write {
                         Write::Put { row_id, mode, .. } if *row_id == other => *mode = PutMode::Replace,
-                        _ => self.write_all(vec![delete(table, &other)])?,
+                        _ => self.write_all(table, vec![delete(table, &other)])?,
                     }
                     replaced.push(other);
                 }
-                (Some(_), OnClash::Replace) if set_default(table, &refusal, &mut write) => {}
+                (OnClash::Replace, _, Some(column)) if set_default(column, &mut write) => {}
                 _ => return Err(Failure::from(refusal).into()),
             }
         }
     }
 
     /// Applies one write; returns its refusal, if it is refused.
-    fn try_write(&mut self, write: Write) -> Result<Option<Refusal>, SqlError> {
-        let effect: Option<Result<Effect, Refusal>> = self.write(vec![write])?.pop();
-        Ok(effect.and_then(Result::err))
-    }
-
-    /// Inserts a row, or applies ON CONFLICT. Returns the id of the written row.
-    fn upsert(&mut self, table: &Arc<Table>, own: &Insert, row: NewRow) -> Result<Option<String>, SqlError> {
-        let write = put(table, row.row_id.clone(), row.cells.clone(), PutMode::Insert);
-        let Some(refusal) = self.try_write(write)? else {
-            self.last.inserted(table, &row.row_id);
-            return Ok(Some(row.row_id));
-        };
-        let refused = || SqlError::from(Failure::from(refusal.clone()));
-        let clash = clash(table, &refusal).ok_or_else(refused)?;
-        let other = clash.row_id.clone().ok_or_else(refused)?;
-        let mut first = None;
-        for clause in &own.upserts {
-            // The first clause with a conflicting row applies, whichever conflict the draft has reported.
-            let there = match &clause.columns {
-                Some(columns) if !same(columns, &clash.columns) => self.row_like(table, &row, columns)?,
-                _ => Some(other.clone()),
-            };
-            if let Some(there) = there {
-                first = Some((clause, there));
-                break;
-            }
-        }
-        let (clause, other) = first.ok_or_else(refused)?;
-        self.note(table, &other, false);
-        let Some((set, filter)) = &clause.update else { return Ok(None) };
-        let Some(changed) = self.upserted(table, own, row, &other, set, filter.as_deref())? else { return Ok(None) };
-        let (row_id, write) = self.changing(table, changed)?;
-        self.write_all(vec![write])?;
-        Ok(Some(row_id))
-    }
-
-    /// The row that has the same values as a new one in these columns.
-    fn row_like(&self, table: &Arc<Table>, new: &NewRow, columns: &[String]) -> Result<Option<String>, SqlError> {
-        let id = table.ids().value(&new.row_id);
-        let mut values = table.defaults();
-        table.fill(&id, new.cells.clone(), &mut values).map_err(Failure::from)?;
-        let names: Vec<String> = (0..columns.len()).map(|at| format!("_e{at}")).collect();
-        let (mut bound, mut alike): (Vec<Bound<'_>>, Vec<String>) = Default::default();
-        for (name, column) in names.iter().zip(columns) {
-            let (column, value) = match place(table, column)? {
-                Some(place) => {
-                    let column = &table.columns[place];
-                    (column.name.as_str(), value::shown(column.kind, &values[place]))
-                }
-                None => (id_of(table), value::given(&id)),
-            };
-            alike.push(format!("{} = :{name}", quoted(column)));
-            bound.push((name, value));
-        }
-        let text =
-            format!("SELECT {} FROM {} WHERE {}", quoted(id_of(table)), quoted(&table.name), alike.join(" AND "));
-        let mut found = None;
-        self.ask(&text, &bound, &mut |row, _| {
-            found = row_id(table, row.get_ref(0).unwrap_or(ValueRef::Null))?;
-            Ok(())
-        })?;
-        Ok(found)
-    }
-
-    /// The change of the existing row; `None` if the condition of DO UPDATE is false.
-    fn upserted(
-        &mut self,
-        table: &Arc<Table>,
-        own: &Insert,
-        row: NewRow,
-        other: &str,
-        set: &[Assignment],
-        filter: Option<&str>,
-    ) -> Result<Option<Changed>, SqlError> {
-        let places = self.set_places(table, set)?;
-        let id = table.ids().value(&row.row_id);
-        let mut values = table.defaults();
-        table.fill(&id, row.cells, &mut values).map_err(Failure::from)?;
-        let (id_name, known_as) = (id_of(table), &own.target.known_as);
-        let named = table.columns.iter().zip(&values).filter(|(column, _)| column.name != "id");
-        let mut excluded = vec![(id_name, value::given(&id))];
-        excluded.extend(named.map(|(column, own)| (column.name.as_str(), value::shown(column.kind, own))));
-        let names: Vec<String> = (0..excluded.len()).map(|at| format!("_e{at}")).collect();
-        let row = names.iter().zip(&excluded).map(|(name, (column, _))| format!(":{name} AS {}", quoted(column)));
-        let row = row.collect::<Vec<_>>().join(", ");
-        let here = format!("FROM {} AS {known_as} WHERE {known_as}.\"{id_name}\" = :_id", quoted(&table.name));
-        let wanted = set.iter().map(|own| format!("(SELECT {} {here})", own.value)).collect::<Vec<_>>().join(", ");
-        let filter = filter.map(|filter| format!(" AND ({filter})")).unwrap_or_default();
-        let text = format!(
-            "{} SELECT {wanted} FROM (SELECT {row}) AS excluded WHERE EXISTS (SELECT 1 {here}{filter})",
-            own.with
-        );
-        let there = table.ids().value(other);
-        let mut bound: Vec<Bound<'_>> = vec![("_id", value::given(&there))];
-        bound.extend(names.iter().zip(excluded).map(|(name, (_, value))| (name.as_str(), value)));
-        let mut changed = None;
-        self.ask(&text, &bound, &mut |row, _| {
-            changed = Some(self.changed_row(table, other.into(), &places, row, 0)?);
-            Ok(())
-        })?;
-        Ok(changed)
+    pub(super) fn try_write(&mut self, table: &Table, write: Write) -> Result<Option<Refusal>, SqlError> {
+        Ok(self.write(table, vec![write])?.pop().and_then(Result::err))
     }
 }
 
 /// The columns of `SELECT *`, in order; `None` stands for the row id.
 fn all_places(table: &Table) -> Vec<Option<usize>> {
-    let own = (table.id_column().is_none() && !table.hides_ids()).then_some(None);
-    let column = |place| Some(place).filter(|place| Some(*place) != table.id_column());
-    own.into_iter().chain((0..table.columns.len()).map(column)).collect()
+    let id = table.id_column();
+    let own = (id.is_none() && !table.hides_ids()).then_some(None);
+    own.into_iter().chain((0..table.columns.len()).map(|place| Some(place).filter(|_| Some(place) != id))).collect()
 }
 
-/// Replaces the null that was refused by the column's default. Returns whether there is one.
-fn set_default(table: &Table, refusal: &Refusal, write: &mut Write) -> bool {
-    let Reason::NullValue { column, .. } = refusal.reason() else { return false };
-    let default = table.column(column).ok().map(|place| table.defaults().swap_remove(place));
+/// Replaces a null for this column by its default. Returns whether there were both.
+pub(super) fn set_default(column: &Column, write: &mut Write) -> bool {
+    let Some(default) = column.default.as_ref().filter(|default| **default != Value::Null) else { return false };
     let cells = match write {
         Write::Put { cells, .. } => Some(cells),
         Write::Transaction { operations, .. } => operations.iter_mut().find_map(|own| match own {
@@ -257,52 +134,21 @@ fn set_default(table: &Table, refusal: &Refusal, write: &mut Write) -> bool {
         }),
         _ => None,
     };
-    let cell = cells.and_then(|cells| cells.iter_mut().find(|(name, _)| name == column));
-    match (cell, default.filter(|default| *default != Value::Null)) {
-        (Some((_, cell)), Some(default)) => {
-            *cell = Cell::Exact(default);
-            true
-        }
-        _ => false,
-    }
+    let is_null = |(name, cell): &&mut (String, Cell)| {
+        *name == column.name && matches!(cell.clone().fit(column.kind), Ok(Value::Null))
+    };
+    let null = cells.and_then(|cells| cells.iter_mut().find(is_null));
+    null.map(|(_, cell)| *cell = Cell::Exact(default.clone())).is_some()
 }
 
-fn clash(table: &Table, refusal: &Refusal) -> Option<Clash> {
+/// The columns that must be unique and the existing row with the same values, if that is why a write was refused.
+pub(super) fn clash(table: &Table, refusal: &Refusal) -> Option<(Vec<String>, String)> {
     match refusal.reason() {
-        Reason::RowExists { row_id, .. } => {
-            Some(Clash { columns: vec![id_of(table).into()], row_id: Some(row_id.clone()) })
-        }
+        Reason::RowExists { row_id, .. } => Some((vec![id_of(table).into()], row_id.clone())),
         Reason::NotUnique { index, other, .. } => {
             let index = table.index(index).ok().map(|place| &table.indexes[place])?;
-            let columns = table.index_columns(index).into_iter().map(String::from).collect();
-            Some(Clash { columns, row_id: Some(other.clone()) })
+            Some((table.index_columns(index).into_iter().map(String::from).collect(), other.clone()))
         }
-        Reason::NullValue { .. } => Some(Clash { columns: Vec::new(), row_id: None }),
         _ => None,
     }
-}
-
-/// Whether these are the same columns, in any order and case.
-fn same(one: &[String], other: &[String]) -> bool {
-    let sorted = |names: &[String]| {
-        let mut names: Vec<String> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
-        names.sort_unstable();
-        names
-    };
-    sorted(one) == sorted(other)
-}
-
-/// Refuses an ON CONFLICT on columns that are not unique.
-fn check_unique(table: &Table, clause: &UpsertClause) -> Result<(), Failure> {
-    let Some(columns) = &clause.columns else { return Ok(()) };
-    // One that could not be built, or is not yet, does not say which row has the same values.
-    let unique = table.indexes.iter().filter(|index| index.unique && index.state == IndexState::Ready);
-    let is_index = |index: &crate::model::Index| {
-        same(columns, &table.index_columns(index).into_iter().map(String::from).collect::<Vec<_>>())
-    };
-    if same(columns, &[id_of(table).into()]) || unique.into_iter().any(is_index) {
-        return Ok(());
-    }
-    let what = format!("ON CONFLICT names {}, which is neither the row id nor unique", columns.join(", "));
-    Err(refused(what, "name the row id, or the columns of a unique index that is ready"))
 }

@@ -4,18 +4,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::cut::Insert;
+use super::clauses::Insert;
 use super::execute::Run;
-use super::insert::NewRow;
 use super::refused::refused;
-use crate::model::{Cell, Failure, Ids, RowKey, SqlResult, Table, Write};
+use crate::model::{Failure, Ids, RowKey, SqlResult, Table, Value, Write};
 use crate::sql::error::SqlError;
 
 /// Integer row ids that are reserved for this request, by table.
 pub type ReservedIds = BTreeMap<String, Range<i64>>;
-
-/// The id of a new row, if the statement gives one, and its values.
-pub(super) type GivenRow = (Option<String>, Vec<(String, Cell)>);
 
 /// Generates row ids for statements.
 pub struct NewIds {
@@ -35,13 +31,13 @@ impl NewIds {
 }
 
 impl Run<'_> {
-    /// Adds an id to each row that has none.
-    pub(super) fn with_ids(&mut self, table: &Arc<Table>, rows: Vec<GivenRow>) -> Result<Vec<NewRow>, SqlError> {
+    /// The ids of new rows: those that are given, and generated ones for the others.
+    pub(super) fn with_ids(&mut self, table: &Arc<Table>, rows: Vec<Option<String>>) -> Result<Vec<String>, SqlError> {
         // The next id to generate, once it is known, and the first one after all given ids: generated ones are higher.
         let (mut next, mut above): (Option<i64>, Option<i64>) = (None, None);
         let mut needed = 0;
         let mut all = Vec::with_capacity(rows.len());
-        for (id, cells) in rows {
+        for id in rows {
             let row_id = match (id, table.ids()) {
                 (Some(id), Ids::Int) => {
                     above = above.max(id.parse::<i64>().ok().and_then(|id| id.checked_add(1)));
@@ -64,7 +60,7 @@ impl Run<'_> {
                     id.to_string()
                 }
             };
-            all.push(NewRow { row_id, cells });
+            all.push(row_id);
         }
         if needed > 0 {
             *self.ids.needed.entry(table.name.clone()).or_default() += needed;
@@ -86,19 +82,17 @@ impl Run<'_> {
     /// Raises the last ids of tables, as a dump of SQLite asks by the rows that it writes to `sqlite_sequence`. So no new
     /// row gets the id of one that was deleted before the dump.
     pub(super) fn raise_ids(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
-        let mut last: Vec<(String, i64)> = Vec::new();
-        self.ask(own.rows.as_deref().unwrap_or_default(), &[], &mut |row, _| {
-            last.extend(row.get(0).and_then(|name| Ok((name, row.get(1)?))).ok());
-            Ok(())
-        })?;
-        for (name, last) in last {
-            let table = self.named(&name)?;
+        let session = self.session.clone();
+        let mut query = self.prepare(&session, own.rows.as_deref().unwrap_or_default())?;
+        for row in self.answer(&mut query, &[])? {
+            let [Value::Text(name), Value::Int(last), ..] = &row[..] else { continue };
+            let table = self.named(name)?;
             if table.ids() == Ids::Int {
                 let count = last.saturating_sub(self.next_id(&table)?).saturating_add(1);
                 if count > 0 {
                     let count = u32::try_from(count)
                         .map_err(|_| refused(format!("the last id of table \"{name}\" is far too high"), "lower it"))?;
-                    self.write_all(vec![Write::ReserveIds { table: table.name.clone(), count }])?;
+                    self.write_all(&table, vec![Write::ReserveIds { table: table.name.clone(), count }])?;
                 }
             }
         }

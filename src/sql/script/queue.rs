@@ -1,12 +1,14 @@
 //! Recognizes a statement that takes the next row of a queue: `WHERE id = (SELECT id FROM t … LIMIT 1)`.
 
-use sqlite3_parser::ast::{
-    Expr, OneSelect, Operator, QualifiedName, ResultColumn, Select, SelectBody, SelectTable, SortedColumn,
-};
+use std::ops::Range;
 
-use super::cut::{list, plain, sql, unquoted};
-use super::table::constant;
+use sqlite3_parser::dialect::TokenType::*;
+
 use crate::model::{Op, Value};
+use crate::sql::lexer::Tokens;
+
+/// The most conditions that are looked at, which is the most filters of a write.
+const MAX_CONJUNCTS: usize = 100;
 
 /// The search for the next row, in the condition of an UPDATE or a DELETE of the same table.
 #[derive(Debug)]
@@ -34,70 +36,102 @@ pub(super) enum Constant {
     Parameter(String),
 }
 
-/// The search, if the condition consists of it and it reads nothing else.
-pub(super) fn next(filter: &Expr<'_>, table: &QualifiedName<'_>) -> Option<Next> {
-    let Expr::Binary(column, Operator::Equals, Expr::Subquery(select)) = filter else { return None };
-    let Select { with: None, body: SelectBody { select: one, compounds: None }, order_by, limit: Some(limit) } = select
-    else {
-        return None;
+/// The search, if the statement's condition consists of it, and the statement reads no other rows.
+pub(super) fn next(tokens: &Tokens<'_>, condition: Range<usize>, table: &str) -> Option<Next> {
+    let (outer, equals) = column(tokens, condition.start)?;
+    let select =
+        tokens.inside(equals + 1).filter(|select| tokens.kind(equals) == TK_EQ && select.end + 1 == condition.end)?;
+    let (inner, from) = column(tokens, select.start + 1)?;
+    let (source, after_source) = column(tokens, from + 1)?;
+    let limit = select.end - 2;
+    let is_first_row = [select.start, from, limit].map(|at| tokens.kind(at)) == [TK_SELECT, TK_FROM, TK_LIMIT]
+        && tokens.text(limit + 1) == "1"
+        && source.eq_ignore_ascii_case(table);
+    let reads_more = |at: usize| match tokens.kind(at) {
+        TK_SELECT => at != select.start,
+        TK_IN => tokens.kind(at + 1) != TK_LP,
+        TK_OVER => tokens.previous(at) == TK_RP,
+        kind => matches!(kind, TK_VALUES | TK_JOIN | TK_GROUP | TK_HAVING),
     };
-    let OneSelect::Select {
-        distinctness: None,
-        columns: [ResultColumn::Expr(own, None)],
-        from: Some(from),
-        where_clause,
-        group_by: None,
-        having: None,
-        window_clause: None,
-    } = one
-    else {
+    if !is_first_row || tokens.indexes().any(reads_more) {
         return None;
-    };
-    let is_one = limit.expr.is_integer() == Some(1) && limit.offset.is_none();
-    let is_same = matches!(from.select, Some(SelectTable::Table(name, ..)) if name.name == table.name);
-    let order = order_by.map(|own: &[SortedColumn<'_>]| format!(" ORDER BY {}", list(own))).unwrap_or_default();
-    let rows = sql(one) + &order;
-    let reads_more = rows.to_ascii_uppercase().matches("SELECT").count() > 1;
-    let columns = [name(column)?, name(own)?];
-    let mut tests = Vec::new();
-    where_clause.iter().for_each(|filter| collect(filter, &mut tests));
-    (is_one && is_same && from.joins.is_none() && !reads_more).then_some(Next { columns, rows, tests })
-}
-
-fn name(column: &Expr<'_>) -> Option<String> {
-    match column {
-        Expr::Id(id) => Some(unquoted(id.0)),
-        Expr::Name(name) | Expr::Qualified(_, name) => Some(plain(name)),
-        _ => None,
     }
+    let find = |kind| tokens.top_level(after_source..limit).find(|at| tokens.kind(*at) == kind);
+    let order = find(TK_ORDER).unwrap_or(limit);
+    let filter = find(TK_WHERE).unwrap_or(order);
+    let tests = conjuncts(tokens, filter + 1..order).into_iter().filter_map(|range| test(tokens, range)).collect();
+    let is_alone = (after_source..filter).all(|at| tokens.is_word(at));
+    is_alone.then(|| Next { columns: [outer, inner], rows: tokens.span(select.start..limit).into(), tests })
 }
 
-/// Adds the comparisons that must all be true for the filter to be true.
-fn collect(filter: &Expr<'_>, tests: &mut Vec<Test>) {
-    let (column, op, value) = match filter {
-        Expr::Parenthesized(own) if own.len() == 1 => return own.iter().for_each(|own| collect(own, tests)),
-        Expr::Binary(one, Operator::And, other) => return [one, other].into_iter().for_each(|own| collect(own, tests)),
-        Expr::IsNull(column) => (column, Op::Null, Some(Constant::Value(Value::Bool(true)))),
-        Expr::NotNull(column) => (column, Op::Null, Some(Constant::Value(Value::Bool(false)))),
-        Expr::Binary(column, operator, value) => {
-            let op = match operator {
-                Operator::Equals => Op::Eq,
-                Operator::NotEquals => Op::Ne,
-                Operator::Less => Op::Lt,
-                Operator::LessEquals => Op::Le,
-                Operator::Greater => Op::Gt,
-                Operator::GreaterEquals => Op::Ge,
-                _ => return,
-            };
-            let value = match value {
-                Expr::Variable(name) => Some(Constant::Parameter(name.trim_start_matches([':', '@', '$']).into())),
-                value => constant(value).map(Constant::Value),
-            };
-            (column, op, value)
+/// Whether a condition requires the row id to equal one value.
+pub(super) fn is_by_id(tokens: &Tokens<'_>, condition: Range<usize>) -> bool {
+    let is_id = |at: usize| tokens.is_any(at, &["id", "row_id"]);
+    conjuncts(tokens, condition).into_iter().any(|Range { start, end }| {
+        let first = tokens.qualified_end(start);
+        let has_one_value = match tokens.kind(first + 1) {
+            TK_IN => tokens.inside(first + 2).is_some_and(|list| list.len() == 1),
+            TK_IS => !matches!(tokens.kind(first + 2), TK_NOT | TK_DISTINCT),
+            kind => kind == TK_EQ,
+        };
+        is_id(first) && has_one_value || is_id(end - 1) && tokens.previous(tokens.qualified_start(end - 1)) == TK_EQ
+    })
+}
+
+/// The last part of the name that begins at `at`, and the token after it.
+fn column(tokens: &Tokens<'_>, at: usize) -> Option<(String, usize)> {
+    let last = tokens.qualified_end(at);
+    tokens.is_word(last).then(|| (tokens.name(last).into_owned(), last + 1))
+}
+
+/// Some of the conditions that must all be true for this one to be true.
+fn conjuncts(tokens: &Tokens<'_>, condition: Range<usize>) -> Vec<Range<usize>> {
+    let (mut found, mut pending) = (Vec::new(), vec![condition]);
+    while let Some(range) = pending.pop().filter(|_| found.len() < MAX_CONJUNCTS) {
+        let range = tokens.without_parentheses(range);
+        if range.is_empty() || tokens.top_level(range.clone()).any(|at| matches!(tokens.kind(at), TK_OR | TK_SELECT)) {
+            continue;
         }
-        _ => return,
-    };
-    if let (Some(column), Some(value)) = (name(column), value) {
-        tests.push(Test { column, op, value });
+        let (mut start, mut betweens) = (range.start, 0);
+        // END may be a name, so the end of a CASE is not known.
+        for at in tokens.top_level(range.clone()).take_while(|at| tokens.kind(*at) != TK_CASE) {
+            match tokens.kind(at) {
+                TK_BETWEEN => betweens += 1,
+                TK_AND if betweens > 0 => betweens -= 1,
+                TK_AND => pending.push(std::mem::replace(&mut start, at + 1)..at),
+                _ => {}
+            }
+        }
+        if start == range.start { found.push(range) } else { pending.push(start..range.end) }
     }
+    found
+}
+
+/// The comparison of a column with a constant, if the condition is one.
+fn test(tokens: &Tokens<'_>, condition: Range<usize>) -> Option<Test> {
+    let (column, operator) = column(tokens, condition.start)?;
+    let kinds: Vec<_> = (operator..condition.end).take(4).map(|at| tokens.kind(at)).collect();
+    let is_null =
+        |truth| Some(Test { column: column.clone(), op: Op::Null, value: Constant::Value(Value::Bool(truth)) });
+    let op = match kinds[..] {
+        [TK_ISNULL] | [TK_IS, TK_NULL] => return is_null(true),
+        [TK_NOTNULL] | [TK_NOT, TK_NULL] | [TK_IS, TK_NOT, TK_NULL] => return is_null(false),
+        [TK_EQ, ..] => Op::Eq,
+        [TK_NE, ..] => Op::Ne,
+        [TK_LT, ..] => Op::Lt,
+        [TK_LE, ..] => Op::Le,
+        [TK_GT, ..] => Op::Gt,
+        [TK_GE, ..] => Op::Ge,
+        _ => return None,
+    };
+    let text = tokens.span(operator + 1..condition.end);
+    let value = match kinds[1..] {
+        [TK_VARIABLE] => return Some(Test { column, op, value: Constant::Parameter(text[1..].into()) }),
+        [TK_STRING] => Value::Text(tokens.name(operator + 1).into_owned()),
+        [TK_INTEGER] | [TK_MINUS | TK_PLUS, TK_INTEGER] => Value::Int(text.parse().ok()?),
+        [TK_FLOAT] | [TK_MINUS | TK_PLUS, TK_FLOAT] => Value::Float(text.parse().ok().filter(|x: &f64| x.is_finite())?),
+        [TK_ID] => Value::Int(text.to_ascii_lowercase().parse::<bool>().ok()?.into()),
+        _ => return None,
+    };
+    Some(Test { column, op, value: Constant::Value(value) })
 }

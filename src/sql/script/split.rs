@@ -3,13 +3,21 @@
 
 use std::collections::BTreeSet;
 
-use sqlite3_parser::dialect::TokenType;
-use sqlite3_parser::lexer::Splitter as _;
-use sqlite3_parser::lexer::sql::Tokenizer;
+use sqlite3_parser::dialect::TokenType::{TK_COMMA, TK_SEMI, TK_VARIABLE};
 
 use super::refused::refused;
 use crate::model::{Failure, Part};
 use crate::sql::error::bad;
+use crate::sql::lexer::{is_word, lex};
+use crate::sql::memory::Reservation;
+
+/// The first words of statements that only enclose others.
+const FRAMES: [&str; 7] = ["BEGIN", "START", "COMMIT", "END", "ROLLBACK", "PRAGMA", "SET"];
+
+/// The memory for a parsed statement: a fixed part, copies of its text, and each parameter and name in a list.
+const STATEMENT_BYTES: usize = 320;
+const TEXT_COPIES: usize = 3;
+const NAME_BYTES: usize = 48;
 
 /// One statement of a text.
 #[derive(Debug, Default)]
@@ -18,12 +26,8 @@ pub(super) struct Piece {
     pub(super) text: String,
     /// The line and column of its first character, from 1.
     pub(super) place: (usize, usize),
-    /// Its first words, in upper case.
-    pub(super) first: Vec<String>,
-    /// The position in `text` after the word RETURNING, if there is one outside of all parentheses.
-    pub(super) returning: Option<usize>,
-    /// An upper bound for the nesting depth of its expressions.
-    pub(super) depth: usize,
+    /// Whether it only encloses other statements, as BEGIN does.
+    pub(super) is_frame: bool,
 }
 
 /// The parameters of a text.
@@ -35,66 +39,68 @@ pub(super) struct Names {
     pub(super) has_unnumbered: bool,
 }
 
-/// The name of the constraint that replaces `GENERATED … AS IDENTITY`, which SQLite's grammar does not have.
-pub(super) const IDENTITY: &str = "generated as identity";
-
 /// The name of the parameter with that number, from 1.
 pub(super) fn numbered(number: usize) -> String {
     format!("_p{number}")
 }
 
-/// A token and its position in the text.
-struct Token {
-    start: usize,
-    end: usize,
-    kind: TokenType,
-}
-
-impl Token {
-    fn is(&self, text: &str, word: &str) -> bool {
-        text[self.start..self.end].eq_ignore_ascii_case(word)
-    }
-}
-
-/// The statements of `text`.
+/// The statements of `text`. It reserves the memory that they need once they are parsed.
 ///
 /// # Errors
-/// `bad_sql` if the text cannot be split into tokens.
-pub(super) fn split(text: &str) -> Result<(Vec<Piece>, Names), Failure> {
-    let (mut pieces, mut names) = (Vec::new(), Names::default());
-    let mut tokens: Vec<Token> = Vec::new();
-    let (mut at, mut tokenizer) = (0, Tokenizer::new());
+/// `bad_sql` if the text cannot be split into tokens; the budget is used up.
+pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>, Names), Failure> {
+    let (mut pieces, mut names): (Vec<Piece>, Names) = Default::default();
     let mut places = Places { text, at: 0, place: (1, 1) };
-    while at < text.len() {
-        let (found, length) = tokenizer.split(&text.as_bytes()[at..]).map_err(|error| {
+    if let Some(at) = text.find('\0') {
+        // SQLite would ignore the rest, which may be a condition.
+        return Err(bad("it contains a NUL character", &told(places.at(at))).hint("write char(0), or use a parameter"));
+    }
+    memory.grow(TEXT_COPIES * text.len())?;
+    let (mut current, mut copied, mut highest, mut previous): (Option<Piece>, usize, usize, _) = (None, 0, 0, TK_SEMI);
+    for (range, token) in lex(text) {
+        let kind = token.map_err(|error| {
             // The message contains a position relative to the rest of the text, which is replaced.
             let said = error.to_string();
-            let failure = bad(said.split(" at ").next().unwrap_or(&said), &told(places.at(at)));
-            let before = pieces.iter().filter(|piece: &&Piece| !is_frame(&piece.first)).count();
+            let failure = bad(said.split(" at ").next().unwrap_or(&said), &told(places.at(range.start)));
+            let before = pieces.iter().filter(|piece| !piece.is_frame).count();
             if before > 0 { Part::Statement(before).says(failure) } else { failure }
         })?;
-        let (start, end) = (at, at + length);
-        at = end.max(at + 1);
-        match found {
-            Some((_, TokenType::TK_SEMI)) => {
-                pieces.extend(piece(text, &std::mem::take(&mut tokens), &mut names, &mut places));
+        let (token, is_item) = (&text[range.clone()], std::mem::replace(&mut previous, kind) == TK_COMMA);
+        if kind == TK_SEMI {
+            pieces.extend(current.take());
+            continue;
+        }
+        if current.is_none() {
+            memory.grow(STATEMENT_BYTES)?;
+            (copied, highest) = (range.start, 0);
+        }
+        let piece = current.get_or_insert_with(|| {
+            let is_frame = FRAMES.iter().any(|word| word.eq_ignore_ascii_case(token));
+            Piece { text: String::new(), place: places.at(range.start), is_frame }
+        });
+        if kind == TK_VARIABLE || is_item && is_word(token, kind) && !token.eq_ignore_ascii_case("null") {
+            memory.grow(NAME_BYTES)?;
+        }
+        piece.text.push_str(&text[std::mem::replace(&mut copied, range.end)..range.start]);
+        if kind == TK_VARIABLE {
+            let name = parameter(token, &mut highest, &mut names);
+            piece.text.push_str(&name);
+            names.used.insert(name[1..].into());
+            // A word may follow `?` directly, but not a name.
+            if text[range.end..]
+                .starts_with(|next: char| next.is_alphabetic() || !next.is_ascii() || "_$(:".contains(next))
+            {
+                piece.text.push(' ');
             }
-            Some((_, kind)) => tokens.push(Token { start, end, kind }),
-            None => {}
+        } else {
+            piece.text.push_str(token);
         }
     }
-    pieces.extend(piece(text, &tokens, &mut names, &mut places));
+    pieces.extend(current);
     if names.has_unnumbered && pieces.len() > 1 {
         return Err(refused("\"?\" has no number, and there are several statements", "write ?1, $1 or :name"));
     }
     Ok((pieces, names))
-}
-
-/// Whether a statement only encloses others, such as BEGIN.
-pub(super) fn is_frame(first: &[String]) -> bool {
-    first
-        .first()
-        .is_some_and(|word| ["BEGIN", "START", "COMMIT", "END", "ROLLBACK", "PRAGMA", "SET"].contains(&word.as_str()))
 }
 
 /// Finds the lines and columns of rising positions. It reads the text once, however many positions there are.
@@ -125,57 +131,12 @@ fn told((line, column): (usize, usize)) -> String {
     format!(" at line {line} column {column}")
 }
 
-fn piece(text: &str, tokens: &[Token], names: &mut Names, places: &mut Places<'_>) -> Option<Piece> {
-    let first = tokens.first()?;
-    let word = |token: &Token| text[token.start..token.end].to_ascii_uppercase();
-    let mut piece =
-        Piece { place: places.at(first.start), first: tokens.iter().take(4).map(word).collect(), ..Piece::default() };
-    let (mut last, mut skip) = (first.start, 0);
-    let mut highest = 0;
-    // The tokens since the last comma, for each open parenthesis. Each level of nesting needs at least one.
-    let (mut open, mut all) = (vec![0], 0);
-    for (at, token) in tokens.iter().enumerate() {
-        piece.text.push_str(&text[last..token.start]);
-        last = token.end;
-        let last_count = open.len() - 1;
-        match token.kind {
-            TokenType::TK_LP => open.push(0),
-            TokenType::TK_RP if last_count > 0 => all -= open.pop().unwrap_or(0),
-            TokenType::TK_COMMA => all -= std::mem::take(&mut open[last_count]),
-            _ => (open[last_count], all) = (open[last_count] + 1, all + 1),
-        }
-        piece.depth = piece.depth.max(open.len() + all);
-        if skip > 0 {
-            skip -= 1;
-            continue;
-        }
-        skip = identity(text, &tokens[at..]);
-        if skip > 0 {
-            skip -= 1;
-            piece.text.push_str(&format!("CONSTRAINT \"{IDENTITY}\" NULL"));
-            continue;
-        }
-        let own = &text[token.start..token.end];
-        if token.kind == TokenType::TK_VARIABLE {
-            let name = parameter(own, &mut highest, names);
-            piece.text.push_str(&name);
-            names.used.insert(name[1..].into());
-        } else {
-            piece.text.push_str(own);
-        }
-        if open.len() == 1 && token.kind == TokenType::TK_RETURNING {
-            piece.returning = Some(piece.text.len());
-        }
-    }
-    Some(piece)
-}
-
 /// The text that replaces a parameter.
 fn parameter(own: &str, highest: &mut usize, names: &mut Names) -> String {
     let number = match own.split_at(1) {
         ("?", "") => {
             names.has_unnumbered = true;
-            *highest + 1
+            highest.saturating_add(1)
         }
         ("?" | "$", number) => match number.parse() {
             Ok(number) => number,
@@ -187,28 +148,13 @@ fn parameter(own: &str, highest: &mut usize, names: &mut Names) -> String {
     format!(":{}", numbered(number))
 }
 
-/// The number of tokens of a leading `GENERATED … AS IDENTITY`.
-fn identity(text: &str, tokens: &[Token]) -> usize {
-    let begins = |words: &[&str]| {
-        tokens.len() >= words.len() && tokens.iter().zip(words).all(|(token, word)| token.is(text, word))
-    };
-    let words = if begins(&["GENERATED", "ALWAYS", "AS", "IDENTITY"]) {
-        4
-    } else if begins(&["GENERATED", "BY", "DEFAULT", "AS", "IDENTITY"]) {
-        5
-    } else {
-        return 0;
-    };
-    let options = &tokens[words..];
-    if options.first().is_none_or(|token| token.kind != TokenType::TK_LP) {
-        return words;
-    }
-    words + options.iter().position(|token| token.kind == TokenType::TK_RP).map_or(0, |end| end + 1)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn split(text: &str) -> Result<(Vec<Piece>, Names), Failure> {
+        super::split(text, &mut crate::sql::memory::Budget::default().empty())
+    }
 
     fn texts(text: &str) -> Vec<String> {
         split(text).unwrap().0.into_iter().map(|piece| piece.text).collect()
@@ -219,7 +165,7 @@ mod tests {
         let text = " ;UPDATE t SET a = ';' -- b;\n, c = \"d;e\";; DELETE FROM t /* ; */ ";
         assert_eq!(texts(text), ["UPDATE t SET a = ';' -- b;\n, c = \"d;e\"", "DELETE FROM t"]);
         let (pieces, _) = split("SELECT 1;\n  DELETE FROM t").unwrap();
-        assert_eq!((pieces[1].place, pieces[1].first[0].as_str()), ((2, 3), "DELETE"));
+        assert_eq!(pieces[1].place, (2, 3));
         let failure = split("SELECT 1;\nSELECT 'a").unwrap_err();
         assert!(failure.message.ends_with("non-terminated literal at line 2 column 8"), "{}", failure.message);
         let places: Vec<(usize, usize)> =
@@ -240,18 +186,5 @@ mod tests {
         let (_, names) = split("SELECT $1; SELECT ?1, :a").unwrap();
         assert_eq!(names.used.into_iter().collect::<Vec<_>>(), ["_p1", "a"]);
         assert!(split("SELECT ?; SELECT 1").unwrap_err().hint.unwrap().contains("?1"));
-    }
-
-    #[test]
-    fn clauses_and_nesting_are_found() {
-        let (pieces, _) = split("INSERT INTO t VALUES ('returning') RETURNING id, (SELECT 1)").unwrap();
-        assert_eq!(&pieces[0].text[pieces[0].returning.unwrap()..], " id, (SELECT 1)");
-        let identity = texts("a INT GENERATED BY DEFAULT AS IDENTITY (START 1) NOT NULL").remove(0);
-        let words: Vec<&str> = identity.split_whitespace().collect();
-        assert_eq!(words.join(" "), "a INT CONSTRAINT \"generated as identity\" NULL NOT NULL");
-        let depth = |text: &str| split(text).unwrap().0[0].depth;
-        assert!(depth(&format!("SELECT {}", "1, ".repeat(9_000))) < 9);
-        assert!(depth(&format!("SELECT {}", "1+".repeat(9_000))) > 9_000);
-        assert!(depth(&format!("SELECT {}", "(".repeat(9_000))) > 9_000);
     }
 }

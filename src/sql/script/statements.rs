@@ -1,27 +1,51 @@
 //! The statements of a request, all parsed and checked before the first one runs.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
 
-use super::cut::{Statement, cut};
+use super::clauses::Statement;
+use super::cut::cut;
 use super::refused::refused;
-use super::split::{Names, is_frame, numbered, split};
+use super::split::{Names, Piece, numbered, split};
+use super::steps::size;
 use super::table::Declared;
 use crate::model::{Failure, Part, SqlAction, SqlParams, SqlQuery, Value};
+use crate::sql::cancellation::QueryCancellation;
+use crate::sql::error::ended;
+use crate::sql::functions::has_slow_pattern;
+use crate::sql::lexer::Tokens;
+use crate::sql::memory::{Budget, Reservation};
+use crate::sql::moment::has_relative_time;
+use crate::sql::watchdog::supervise;
 use crate::sql::words;
+
+/// How long parsing may take outside of a request.
+const PARSE_TIME: Duration = Duration::from_secs(60);
+
+/// The memory for a parameter in the request and here, besides its text.
+const PARAMETER_BYTES: usize = 128;
 
 /// Statements that run as one transaction.
 pub struct Statements {
     pub(super) all: Vec<Statement>,
     /// The values of the parameters, by the names in the statements.
-    pub(super) given: Vec<(String, Value)>,
+    pub(super) given: HashMap<String, Value>,
+    pub(super) has_slow_pattern: bool,
+    pub(super) has_relative_time: bool,
     /// The words of the text as written.
-    pub(super) words: HashSet<String>,
+    pub(super) words: Arc<HashSet<String>>,
     /// The line and column at which each statement begins.
     pub(super) places: Vec<(usize, usize)>,
-    /// Whether the text is a single statement, without BEGIN or PRAGMA around it.
-    is_bare: bool,
+    /// Whether the text is a single query, without BEGIN or PRAGMA around it.
+    is_query: bool,
     /// Whether the request ends with ROLLBACK.
     pub(super) rolls_back: bool,
+    /// The length of the longest statement.
+    pub(super) longest: usize,
+    /// The request's budget, and the part of it that these statements take.
+    pub(super) budget: Budget,
+    _memory: Reservation,
 }
 
 impl Statements {
@@ -30,33 +54,66 @@ impl Statements {
     /// # Errors
     /// `bad_sql`: a statement is invalid, or ddb does not support it.
     pub fn parse(query: &SqlQuery) -> Result<Statements, Failure> {
-        let (pieces, names) = split(&query.text)?;
-        let given = given(&query.params, &names)?;
-        let words = words::spelled(&query.text).into_iter().collect();
-        let is_bare = pieces.len() == 1;
-        let mut own = Statements { all: Vec::new(), places: Vec::new(), given, words, is_bare, rolls_back: false };
+        Statements::parse_until(query, &Arc::new(QueryCancellation::new(PARSE_TIME)))
+    }
+
+    /// As `parse`, until the request is cancelled.
+    ///
+    /// # Errors
+    /// As `parse`; or there is no time or memory left.
+    pub fn parse_until(query: &SqlQuery, cancellation: &Arc<QueryCancellation>) -> Result<Statements, Failure> {
+        // A blank text tells a script that its generator has failed; an empty migration has at least a comment.
+        if query.text.chars().all(|c| c.is_ascii_whitespace() || matches!(c, ';' | '\u{feff}')) {
+            let hint = "write, for example: UPDATE students SET grade = 'A' WHERE id = 7";
+            return Err(refused("there is no statement in it", hint));
+        }
+        let budget = Budget::default();
+        let mut memory = budget.empty();
+        let (pieces, names) = split(&query.text, &mut memory)?;
+        let mut own = Statements {
+            all: Vec::new(),
+            places: Vec::new(),
+            given: given(&query.params, &names, &mut memory)?,
+            has_slow_pattern: has_slow_pattern(&query.params),
+            has_relative_time: has_relative_time(&query.params),
+            words: Arc::new(words::spelled(&query.text, &mut memory)?),
+            is_query: pieces.len() == 1,
+            rolls_back: false,
+            longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
+            budget: budget.clone(),
+            _memory: memory,
+        };
+        supervise(own.longest, cancellation, &budget, || own.add_all(pieces, cancellation))?;
+        Ok(own)
+    }
+
+    fn add_all(&mut self, pieces: Vec<Piece>, cancellation: &QueryCancellation) -> Result<(), Failure> {
         let (mut foreign_keys, mut has_begun, mut has_ended) = (true, false, false);
-        let several = pieces.iter().filter(|piece| !is_frame(&piece.first)).count() > 1;
-        for piece in &pieces {
-            let place = Part::Statement(own.all.len());
-            let statement = cut(piece, foreign_keys)
+        let several = pieces.iter().filter(|piece| !piece.is_frame).count() > 1;
+        for piece in pieces {
+            if cancellation.ended().is_some() {
+                return Err(ended(cancellation));
+            }
+            let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, &self.budget)?);
+            let statement = cut(&tokens, piece.place.0, foreign_keys)
                 .map_err(|failure| if several { at_line(failure, piece.place) } else { failure })
-                .map_err(|failure| if several && !is_frame(&piece.first) { place.says(failure) } else { failure })?;
+                .map_err(|failure| if several && !piece.is_frame { place.says(failure) } else { failure })?;
+            self.is_query &= matches!(statement, Statement::Read(_)) && !words::ask_for_last_write(&tokens);
             match statement {
                 Statement::ForeignKeys(keeps) => foreign_keys = keeps,
-                Statement::Begin if !has_begun && own.all.is_empty() => has_begun = true,
+                Statement::Begin if !has_begun && self.all.is_empty() => has_begun = true,
                 Statement::Commit | Statement::Rollback if !has_ended => {
                     has_ended = true;
-                    own.rolls_back = matches!(statement, Statement::Rollback);
+                    self.rolls_back = matches!(statement, Statement::Rollback);
                 }
                 Statement::Begin | Statement::Commit | Statement::Rollback => return Err(one_transaction()),
                 _ if has_ended => return Err(one_transaction()),
                 Statement::Statistics => {}
                 // Dumps empty this table before they fill it. A new table has no last id.
-                Statement::Delete(delete) if delete.target.is_numbering() => {}
+                Statement::Delete(delete) if delete.dml.is_numbering() => {}
                 statement => {
-                    own.all.push(statement);
-                    own.places.push(piece.place);
+                    self.all.push(statement);
+                    self.places.push(piece.place);
                 }
             }
         }
@@ -67,18 +124,12 @@ impl Statements {
                 "write COMMIT at the end, if this is all",
             ));
         }
-        if own.all.is_empty() {
-            return Err(refused(
-                "there is no statement in it",
-                "write, for example: UPDATE students SET grade = 'A' WHERE id = 7",
-            ));
-        }
-        Ok(own)
+        Ok(())
     }
 
     /// Whether there is a single statement, without BEGIN or PRAGMA, which only reads the tables.
     pub fn is_query(&self) -> bool {
-        self.is_bare && matches!(self.all.as_slice(), [Statement::Read(text)] if !words::ask_for_last_write(text))
+        self.is_query
     }
 
     /// The number of statements.
@@ -98,8 +149,9 @@ impl Statements {
 
     /// The index, if there is a single statement that creates one: its table and its name.
     pub fn created_index(&self) -> Option<(&str, &str)> {
-        match self.all.as_slice() {
-            [Statement::Declare(Declared::Index { table, index, .. })] => Some((table, index.name.as_deref()?)),
+        let [only] = self.all.as_slice() else { return None };
+        match only.declared()? {
+            Declared::Index { table, index, .. } => Some((table, index.name.as_deref()?)),
             _ => None,
         }
     }
@@ -107,20 +159,15 @@ impl Statements {
     /// Whether there is a single statement, which takes the next row of a queue.
     pub fn takes_next(&self) -> bool {
         match self.all.as_slice() {
-            [Statement::Update(own)] => own.next.is_some(),
-            [Statement::Delete(own)] => own.next.is_some(),
+            [Statement::Update(own)] => own.selection.next.is_some(),
+            [Statement::Delete(own)] => own.selection.next.is_some(),
             _ => false,
         }
     }
 
     /// The tables whose rows they change, sorted, each once.
     pub fn changed_tables(&self) -> Vec<String> {
-        let name = |statement: &Statement| match statement {
-            Statement::Insert(own) => Some(own.target.name.to_lowercase()),
-            Statement::Update(own) => Some(own.target.name.to_lowercase()),
-            Statement::Delete(own) => Some(own.target.name.to_lowercase()),
-            _ => None,
-        };
+        let name = |statement: &Statement| Some(statement.dml()?.table.to_lowercase());
         let mut names: Vec<String> = self.all.iter().filter_map(name).collect();
         names.sort_unstable();
         names.dedup();
@@ -136,14 +183,16 @@ impl Statements {
     pub fn actions(&self) -> Vec<SqlAction> {
         let action = |statement: &Statement| {
             let (action, name, all_rows) = match statement {
-                Statement::Insert(own) => ("insert", &own.target.name, false),
-                Statement::Update(own) => ("update", &own.target.name, own.is_whole),
-                Statement::Delete(own) => ("delete", &own.target.name, own.is_whole),
-                Statement::Declare(Declared::Table { name, .. }) => ("create_table", name, false),
-                Statement::Declare(Declared::Alter { table, .. }) => ("alter_table", table, false),
-                Statement::Declare(Declared::DropTable { name, .. }) => ("drop_table", name, true),
-                Statement::Declare(Declared::Index { table, .. }) => ("create_index", table, false),
-                Statement::Declare(Declared::DropIndex { name, .. }) => ("drop_index", name, false),
+                Statement::Insert(own) => ("insert", &own.dml.table, false),
+                Statement::Update(own) => ("update", &own.dml.table, own.selection.is_whole),
+                Statement::Delete(own) => ("delete", &own.dml.table, own.selection.is_whole),
+                Statement::Declare(own) => match &**own {
+                    Declared::Table { name, .. } => ("create_table", name, false),
+                    Declared::Alter { table, .. } => ("alter_table", table, false),
+                    Declared::DropTable { name, .. } => ("drop_table", name, true),
+                    Declared::Index { table, .. } => ("create_index", table, false),
+                    Declared::DropIndex { name, .. } => ("drop_index", name, false),
+                },
                 _ => return SqlAction { action: "select", name: None, all_rows: false },
             };
             SqlAction { action, name: Some(name.clone()), all_rows }
@@ -154,12 +203,12 @@ impl Statements {
     /// An operation that is often a mistake: dropping a table, or changing all of its rows.
     pub fn careless(&self) -> Option<String> {
         self.all.iter().find_map(|statement| match statement {
-            Statement::Update(own) if own.is_whole => Some(format!("update all rows of {}", own.target.name)),
-            Statement::Delete(own) if own.is_whole => Some(format!("delete all rows of {}", own.target.name)),
-            Statement::Declare(Declared::DropTable { name, .. }) => {
-                Some(format!("drop table {name} with all its rows"))
-            }
-            _ => None,
+            Statement::Update(own) if own.selection.is_whole => Some(format!("update all rows of {}", own.dml.table)),
+            Statement::Delete(own) if own.selection.is_whole => Some(format!("delete all rows of {}", own.dml.table)),
+            other => match other.declared()? {
+                Declared::DropTable { name, .. } => Some(format!("drop table {name} with all its rows")),
+                _ => None,
+            },
         })
     }
 }
@@ -181,20 +230,24 @@ fn one_transaction() -> Failure {
 }
 
 /// The values of the parameters by name. Every value must be used, and every parameter must have one.
-fn given(params: &SqlParams, names: &Names) -> Result<Vec<(String, Value)>, Failure> {
-    let given: Vec<(String, Value)> = match params {
-        SqlParams::Listed(values) => (1..).map(numbered).zip(values.iter().cloned()).collect(),
-        SqlParams::Named(values) => values.clone(),
+fn given(params: &SqlParams, names: &Names, memory: &mut Reservation) -> Result<HashMap<String, Value>, Failure> {
+    let values: Box<dyn Iterator<Item = (String, &Value)>> = match params {
+        SqlParams::Listed(values) => Box::new((1..).map(numbered).zip(values)),
+        SqlParams::Named(values) => Box::new(values.iter().map(|(name, value)| (name.clone(), value))),
     };
     let shown = |name: &str| match name.strip_prefix("_p").and_then(|number| number.parse::<usize>().ok()) {
         Some(number) => format!("number {number}"),
         None => format!("\":{name}\""),
     };
-    if let Some((name, _)) = given.iter().find(|(name, _)| !names.used.contains(name)) {
-        return Err(refused(format!("no statement has the parameter {}", shown(name)), "leave its value out"));
+    let mut given = HashMap::new();
+    for (name, value) in values {
+        if !names.used.contains(&name) {
+            return Err(refused(format!("no statement has the parameter {}", shown(&name)), "leave its value out"));
+        }
+        memory.grow(PARAMETER_BYTES + 2 * size(value))?;
+        given.insert(name, value.clone());
     }
-    let missing = names.used.iter().find(|name| given.iter().all(|(own, _)| own != *name));
-    match missing {
+    match names.used.iter().find(|name| !given.contains_key(*name)) {
         Some(name) => Err(refused(
             format!("no value was given for the parameter {}", shown(name)),
             "over HTTP they stand in \"params\"; for ddb sql write :name, and --param name=VALUE",

@@ -1,14 +1,16 @@
 //! Translates SQL declarations of tables and indexes.
 
+use std::collections::HashMap;
+
 use sqlite3_parser::ast::{
     AlterTableBody, ColumnConstraint, ColumnDefinition, CreateTableBody, Expr, Literal, NamedColumnConstraint,
     NamedTableConstraint, PragmaBody, Stmt, TabFlags, TableConstraint, UnaryOperator,
 };
 
-use super::cut::{Statement, column, own_name, plain, unquoted};
+use super::clauses::Statement;
+use super::declaration::{IDENTITY, column, own_name, plain, single_word, unquoted};
 use super::fit;
 use super::refused::refused;
-use super::split::IDENTITY;
 use crate::model::{Alteration, ColumnSpec, ColumnType, Failure, IndexSpec, Value};
 
 /// A change of tables or indexes.
@@ -20,6 +22,8 @@ pub(super) enum Declared {
         if_not_exists: bool,
         columns: Vec<ColumnSpec>,
         unique: Vec<Vec<String>>,
+        /// Whether there is a column `id` that was not declared unique.
+        has_implicit_key: bool,
     },
     Index {
         table: String,
@@ -131,11 +135,11 @@ pub(super) fn declared(statement: &Stmt<'_>, foreign_keys: bool) -> Result<State
         Stmt::Pragma(name, Some(PragmaBody::Equals(value) | PragmaBody::Call(value)))
             if own_name(name)?.eq_ignore_ascii_case("foreign_keys") =>
         {
-            return self::foreign_keys(&unquoted(&value.to_string()));
+            return self::foreign_keys(&single_word(value).unwrap_or_default());
         }
         other => return Err(unknown(other)),
     };
-    Ok(Statement::Declare(what))
+    Ok(Statement::Declare(Box::new(what)))
 }
 
 fn unknown(statement: &Stmt<'_>) -> Failure {
@@ -171,10 +175,10 @@ fn create_table(
     // Both ask for less than ddb always does.
     let _ = flags.contains(TabFlags::WithoutRowid | TabFlags::Strict);
     let mut unique: Vec<Vec<String>> = Vec::new();
-    let mut columns = Vec::new();
+    let (mut columns, mut positions) = (Vec::new(), HashMap::new());
     for definition in definitions {
         let column = column_spec(definition, foreign_keys)?;
-        if columns.iter().any(|other: &ColumnSpec| other.name.eq_ignore_ascii_case(&column.name)) {
+        if positions.insert(column.name.to_ascii_lowercase(), columns.len()).is_some() {
             let what = format!("there are two columns \"{}\"", column.name);
             return Err(refused(what, "give one of them another name; case does not matter"));
         }
@@ -189,11 +193,13 @@ fn create_table(
             TableConstraint::Check(..) => return Err(no_check()),
             _ => return Err(no_on_conflict()),
         };
-        let own = own.iter().map(column).collect::<Result<Vec<String>, Failure>>()?;
-        for name in &own {
-            let column = columns.iter_mut().find(|column| column.name.eq_ignore_ascii_case(name));
+        let mut own = own.iter().map(column).collect::<Result<Vec<String>, Failure>>()?;
+        for name in &mut own {
+            let column = positions.get(&name.to_ascii_lowercase()).map(|position| &mut columns[*position]);
             let column = column.ok_or_else(|| refused(format!("there is no column \"{name}\""), "declare it first"))?;
             column.not_null |= is_key;
+            column.unique |= column.name == "id";
+            name.clone_from(&column.name);
         }
         let has_id = own.iter().any(|name| name.eq_ignore_ascii_case("id"));
         if has_id && own.len() > 1 {
@@ -204,11 +210,12 @@ fn create_table(
             unique.push(own);
         }
     }
+    let has_implicit_key = columns.iter().any(|column| column.name == "id" && !column.unique);
     // The row id is always unique and not null.
     for column in columns.iter_mut().filter(|column| column.name == "id") {
         (column.not_null, column.unique) = (false, false);
     }
-    Ok(Declared::Table { name, if_not_exists, columns, unique })
+    Ok(Declared::Table { name, if_not_exists, columns, unique, has_implicit_key })
 }
 
 fn no_check() -> Failure {
@@ -271,21 +278,35 @@ fn column_spec(definition: &ColumnDefinition<'_>, foreign_keys: bool) -> Result<
 }
 
 /// The value of a constant expression; `None` for any other.
-pub(super) fn constant(value: &Expr<'_>) -> Option<Value> {
+fn constant(mut value: &Expr<'_>) -> Option<Value> {
+    // A loop, as there may be any number of signs.
+    let mut negations = 0;
+    loop {
+        value = match value {
+            Expr::Parenthesized(own) if own.len() == 1 => own.first()?,
+            Expr::Unary(UnaryOperator::Positive, own) => own,
+            Expr::Unary(UnaryOperator::Negative, own) => {
+                negations += 1;
+                own
+            }
+            _ => break,
+        };
+    }
+    (0..negations).try_fold(literal(value)?, |value, _| match value {
+        Value::Int(number) => number.checked_neg().map(Value::Int),
+        Value::Float(number) => Some(Value::Float(-number)),
+        _ => None,
+    })
+}
+
+fn literal(value: &Expr<'_>) -> Option<Value> {
     match value {
-        Expr::Parenthesized(own) if own.len() == 1 => constant(own.first()?),
         Expr::Literal(Literal::Null) => Some(Value::Null),
         Expr::Literal(Literal::String(text)) => Some(Value::Text(unquoted(text))),
         Expr::Literal(Literal::Numeric(text)) => {
             let float = || text.parse().ok().filter(|float: &f64| float.is_finite()).map(Value::Float);
             text.parse().ok().map(Value::Int).or_else(float)
         }
-        Expr::Unary(UnaryOperator::Positive, own) => constant(own),
-        Expr::Unary(UnaryOperator::Negative, own) => match constant(own)? {
-            Value::Int(number) => number.checked_neg().map(Value::Int),
-            Value::Float(number) => Some(Value::Float(-number)),
-            _ => None,
-        },
         Expr::Id(id) if id.0.eq_ignore_ascii_case("true") => Some(Value::Int(1)),
         Expr::Id(id) if id.0.eq_ignore_ascii_case("false") => Some(Value::Int(0)),
         _ => None,

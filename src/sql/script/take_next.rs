@@ -2,18 +2,17 @@
 //! rows, and the first one that is still unchanged is taken when it is applied. So concurrent workers get different
 //! rows, and few of them have to try again.
 
-use rusqlite::types::ValueRef;
+use std::sync::Arc;
 
-use super::change::{Changed, delete, put, row_id, text_of};
-use super::cut::{Delete, Target, Update};
+use super::change::{delete, text_of};
+use super::clauses::{Delete, Statement, Update};
 use super::execute::{Run, id_of, place};
 use super::queue::{Constant, Next, Test};
-use crate::model::{
-    Choice, ColumnType, Failure, Filter, Op, PutMode, RowKey, SqlResult, Table, TableRight, Value, Write,
-};
+use crate::model::{Choice, ColumnType, Failure, Filter, Op, RowKey, SqlResult, Table, TableRight, Value, Write};
 use crate::sql::error::SqlError;
 
 /// Rows of a queue to offer.
+#[derive(Default)]
 pub(super) struct Taken {
     pub(super) choices: Vec<Choice>,
     /// The answer for each choice.
@@ -22,78 +21,85 @@ pub(super) struct Taken {
     pub(super) filters: Vec<Filter>,
 }
 
-/// Whether a clause may read other rows than the one that is taken.
-fn reads_more(text: &str) -> bool {
-    text.to_ascii_uppercase().contains("SELECT")
-}
+/// The id of a row, the write that takes it, and its result.
+type Offer = (String, Write, SqlResult);
 
 impl Run<'_> {
     /// The first rows of a queue, at most `most`, each with the write that takes it. `None` if there are none, or if the
     /// statement is more complex.
-    pub(super) fn take_next(&mut self, own: &Update, most: usize) -> Result<Option<Taken>, SqlError> {
-        let Some(next) = &own.next else { return Ok(None) };
-        if own.set.iter().any(|set| reads_more(&set.value)) || own.returning.as_deref().is_some_and(reads_more) {
-            return Ok(None);
-        }
-        let table = self.table(TableRight::Write, &own.target)?;
-        for set in &own.set {
-            if place(&table, &set.column)?.is_none() {
-                return Ok(None);
-            }
-        }
-        let Some((row_ids, which)) = self.first_rows(&table, &own.with, &own.target, next, most)? else {
-            return Ok(None);
+    pub(super) fn take_next(&mut self, statement: &Statement, most: usize) -> Result<Option<Taken>, SqlError> {
+        let (dml, next) = match statement {
+            Statement::Update(own) => (&own.dml, &own.selection.next),
+            Statement::Delete(own) => (&own.dml, &own.selection.next),
+            _ => return Ok(None),
         };
-        let mut rows = self.changed_rows(&table, own, &which, &[])?;
-        rows.sort_by_key(|row| row_ids.iter().position(|id| *id == row.row_id));
-        let (row_ids, writes): (Vec<String>, Vec<Write>) = rows
-            .into_iter()
-            .map(|Changed { row_id, cells, .. }| (row_id.clone(), put(&table, row_id, cells, PutMode::Update)))
-            .unzip();
-        let effects = self.write(writes.clone())?;
-        let (mut choices, mut answers) = (Vec::new(), Vec::new());
-        for ((row_id, write), effect) in row_ids.iter().zip(writes).zip(effects) {
-            match effect {
-                Ok(_) => {}
-                Err(refusal) if choices.is_empty() => return Err(Failure::from(refusal).into()),
-                // It conflicts with the new values of an earlier row. Only one of the rows will be taken, so it is not
-                // offered.
-                Err(_) => continue,
-            }
-            let mut answer = SqlResult { changed: Some(1), ..SqlResult::default() };
-            if let Some(returning) = &own.returning {
-                let row_id = std::slice::from_ref(row_id);
-                (answer.columns, answer.rows) = self.returned(&own.with, &own.target, &table, returning, row_id)?;
-            }
-            answers.push(vec![answer]);
-            choices.push(choice(&table, row_id, write)?);
+        let (table, session) = (self.table(TableRight::Write, &dml.table)?, self.session.clone());
+        let compares_ids = |next: &&Next| next.columns.iter().all(|column| matches!(place(&table, column), Ok(None)));
+        let Some(next) = next.as_ref().filter(compares_ids) else { return Ok(None) };
+        let first_rows = format!("{} LIMIT {most}", next.rows);
+        let rows = self.answer(&mut self.prepare(&session, &first_rows)?, &[])?;
+        let rank = |id: &str| rows.iter().position(|row| text(&row[0]) == id);
+        let selection = format!(" WHERE {}.{} IN ({first_rows})", dml.alias, id_of(&table));
+        let offers = match statement {
+            Statement::Update(own) if !rows.is_empty() => self.update_offers(&table, own, &selection, rank)?,
+            Statement::Delete(own) if !rows.is_empty() => self.delete_offers(&table, own, &selection, rank)?,
+            _ => Vec::new(),
+        };
+        let mut taken = Taken { filters: self.filters(&table, next), ..Taken::default() };
+        for (row_id, write, result) in offers {
+            taken.choices.push(choice(&table, &row_id, write)?);
+            taken.answers.push(vec![result]);
         }
         // The chosen row is checked on its own.
         self.notes.reads.iter().for_each(|reads| reads.forget(&table));
-        Ok(Some(Taken { choices, answers, filters: self.filters(&table, next) }))
+        Ok(Some(taken).filter(|taken| !taken.choices.is_empty()))
     }
 
-    /// As `take_next`, for a DELETE.
-    pub(super) fn delete_next(&mut self, own: &Delete, most: usize) -> Result<Option<Taken>, SqlError> {
-        let Some(next) = &own.next else { return Ok(None) };
-        if own.returning.as_deref().is_some_and(reads_more) {
-            return Ok(None);
+    fn update_offers(
+        &mut self,
+        table: &Arc<Table>,
+        own: &Update,
+        selection: &str,
+        rank: impl Fn(&str) -> Option<usize>,
+    ) -> Result<Vec<Offer>, SqlError> {
+        let (session, mut offers) = (self.session.clone(), Vec::new());
+        let mut returning = self.returning(&session, &own.dml, table, self.check_update(table, own)?)?;
+        let mut source = self.update_query(&session, table, own, selection)?;
+        if source.targets.id.is_some() {
+            return Ok(offers);
         }
-        let table = self.table(TableRight::Write, &own.target)?;
-        let Some((row_ids, which)) = self.first_rows(&table, &own.with, &own.target, next, most)? else {
-            return Ok(None);
+        let (mut rows, _memory) = self.compute(table, &mut source, &[])?;
+        rows.sort_by_cached_key(|values| rank(&text(&values[0])));
+        for values in rows {
+            let (row_id, write) = self.changing(table, text(&values[0]), &source.targets, values)?;
+            // It may conflict with the new values of an earlier row. No row after it may be taken in its place.
+            if self.try_write(table, write.clone())?.is_some() {
+                break;
+            }
+            returning.add(self, table, &row_id)?;
+            offers.push((row_id, write, returning.take()));
+        }
+        Ok(offers)
+    }
+
+    fn delete_offers(
+        &mut self,
+        table: &Table,
+        own: &Delete,
+        selection: &str,
+        rank: impl Fn(&str) -> Option<usize>,
+    ) -> Result<Vec<Offer>, SqlError> {
+        if self.check_delete(table, own)? {
+            return Ok(Vec::new());
+        }
+        let (columns, mut rows) = self.deleted_rows(table, &own.dml, selection)?;
+        rows.sort_by_cached_key(|(row_id, _)| rank(row_id));
+        self.write_each(table, &rows, |_, (row_id, _)| Ok(delete(table, row_id)))?;
+        let offer = |(row_id, row): (String, Vec<Value>)| {
+            let (write, rows) = (delete(table, &row_id), if columns.is_empty() { Vec::new() } else { vec![row] });
+            (row_id, write, SqlResult { columns: columns.clone(), rows, changed: Some(1) })
         };
-        let (columns, mut rows) = self.deleted_rows(&table, own, &which)?;
-        rows.sort_by_key(|(row_id, _)| row_ids.iter().position(|id| id == row_id));
-        self.write_all(rows.iter().map(|(row_id, _)| delete(&table, row_id)).collect())?;
-        let (mut choices, mut answers) = (Vec::new(), Vec::new());
-        for (row_id, row) in rows {
-            let rows = if columns.is_empty() { Vec::new() } else { vec![row] };
-            answers.push(vec![SqlResult { columns: columns.clone(), rows, changed: Some(1) }]);
-            choices.push(choice(&table, &row_id, delete(&table, &row_id))?);
-        }
-        self.notes.reads.iter().for_each(|reads| reads.forget(&table));
-        Ok(Some(Taken { choices, answers, filters: self.filters(&table, next) }))
+        Ok(rows.into_iter().map(offer).collect())
     }
 
     /// Filters that each row of the queue passes. Conditions that filters do not have are left out.
@@ -102,7 +108,7 @@ impl Run<'_> {
             let column = &table.columns[place(table, &test.column).ok()??];
             let value = match &test.value {
                 Constant::Value(value) => value,
-                Constant::Parameter(name) => &self.given.iter().find(|(own, _)| own == name)?.1,
+                Constant::Parameter(name) => self.statements.given.get(name)?,
             };
             let text = match (column.kind, test.op, value) {
                 (_, Op::Null, Value::Bool(is_null)) => is_null.to_string(),
@@ -117,30 +123,6 @@ impl Run<'_> {
             Some(Filter { column: column.name.clone(), op: test.op, text }).filter(|filter| filter.bind(table).is_ok())
         };
         next.tests.iter().filter_map(filter).collect()
-    }
-
-    /// The ids of the first rows of a queue, in its order, and a condition that selects these rows. `None` if there are
-    /// none, or if the statement does not compare row ids.
-    fn first_rows(
-        &self,
-        table: &Table,
-        with: &str,
-        target: &Target,
-        next: &Next,
-        most: usize,
-    ) -> Result<Option<(Vec<String>, String)>, SqlError> {
-        for column in &next.columns {
-            if place(table, column)?.is_some() {
-                return Ok(None);
-            }
-        }
-        let mut row_ids: Vec<String> = Vec::new();
-        self.ask(&format!("{with} {} LIMIT {most}", next.rows), &[], &mut |row, _| {
-            row_ids.extend(row_id(table, row.get_ref(0).unwrap_or(ValueRef::Null))?);
-            Ok(())
-        })?;
-        let which = format!(" WHERE {}.\"{}\" IN ({} LIMIT {most})", target.known_as, id_of(table), next.rows);
-        Ok((!row_ids.is_empty()).then_some((row_ids, which)))
     }
 }
 

@@ -9,12 +9,9 @@ use super::{Done, Given, NewIds, ReservedIds, Statements};
 use crate::model::{
     Answer, Applied, Code, Effect, Failure, IdempotencyKey, Proposal, SqlParams, SqlQuery, SqlResult, Value, Write,
 };
-use crate::sql::tests::ask;
+use crate::sql::tests::{NOW_MS, ask};
 use crate::sql::{QueryCancellation, SqlError};
 use crate::store::{Draft, RaftMetadata, Store, View};
-
-/// The time at which statements run: 2001-09-09T01:46:40Z.
-const NOW_MS: u64 = 1_000_000_000_000;
 
 /// Tables for running statements.
 pub(super) struct Tables {
@@ -42,7 +39,7 @@ impl Tables {
         self.run_with(text, SqlParams::Listed(Vec::new()))
     }
 
-    fn run_with(&self, text: &str, params: SqlParams) -> Result<Done, Failure> {
+    pub(super) fn run_with(&self, text: &str, params: SqlParams) -> Result<Done, Failure> {
         let all = Statements::parse(&SqlQuery { text: text.into(), params })?;
         let (view, gate) = (self.store.view(), Arc::new(QueryCancellation::new(Duration::from_secs(60))));
         let made = self.ids.clone();

@@ -1,6 +1,5 @@
 //! A snapshot: the memtables and the file, merged at one sequence number.
 
-use std::collections::BTreeMap;
 use std::iter::Peekable;
 use std::sync::Arc;
 
@@ -15,7 +14,7 @@ use crate::store::tables::records::{CommitState, decode_table};
 use crate::store::tables::users;
 
 /// All tables, by name.
-pub(crate) type Schemas = Arc<BTreeMap<String, Arc<Table>>>;
+pub(crate) type Schemas = rpds::RedBlackTreeMapSync<String, Arc<Table>>;
 
 /// All pairs at one sequence number; it never changes.
 #[derive(Clone)]
@@ -54,7 +53,7 @@ impl Snapshot {
             let table = decode_table(base.file(), &pair?.1)?;
             Ok((table.name.clone(), Arc::new(table)))
         });
-        let (schemas, tip) = (Arc::new(tables.collect::<Result<_, StoreError>>()?), Arc::new(base.tip().clone()));
+        let (schemas, tip) = (tables.collect::<Result<_, StoreError>>()?, Arc::new(base.tip().clone()));
         let access = users::load(base.file(), base.scan(&[keys::USER], &keys::end(&[keys::TOKEN]))?)?;
         let log = Arc::new(LogTail::of(&base)?);
         let (active, sealed, written) = Default::default();

@@ -44,8 +44,8 @@ pub(crate) struct Catalog {
     pub(crate) access: Arc<AccessControl>,
     /// The user whose write is applied, if that user may not see every table.
     pub(crate) asks: Option<Principal>,
-    /// Whether this batch changed a schema.
-    schemas_changed: bool,
+    /// The tables whose schemas this batch may have changed.
+    schemas_changed: Vec<String>,
     touched: Vec<String>,
     /// The state at the savepoint.
     undo: Option<Undo>,
@@ -63,19 +63,31 @@ struct Undo {
 impl Catalog {
     /// Loads it from the store.
     pub(crate) fn load(snapshot: &Snapshot) -> Result<Catalog, StoreError> {
+        let mut catalog = Catalog::without_tables(snapshot)?;
+        snapshot.schemas.keys().try_for_each(|name| catalog.load_table(snapshot, name))?;
+        Ok(catalog)
+    }
+
+    /// Adds a table of the store, if there is one of this name and it is not loaded yet.
+    pub(crate) fn load_table(&mut self, snapshot: &Snapshot, name: &str) -> Result<(), StoreError> {
+        if let Some(table) = snapshot.schemas.get(name).filter(|_| !self.tables.contains_key(name)) {
+            let rows = read_count(snapshot, table.id)?;
+            self.tables.insert(name.into(), Entry { table: table.clone(), rows, highest_id: None, touched: false });
+        }
+        Ok(())
+    }
+
+    /// Loads all but the tables, which have to be loaded before they are written.
+    pub(crate) fn without_tables(snapshot: &Snapshot) -> Result<Catalog, StoreError> {
         let file = snapshot.file();
         let counters: Option<Counters> = snapshot.look(&keys::counters(), |own| decode(file, own))?;
         let counters = counters.unwrap_or_default();
         let edition = snapshot.tip.edition;
         let forgotten = snapshot.look(&keys::forgotten(), |own| decode(file, own))?.unwrap_or_default();
         let checksum = read_checksum(snapshot)?;
-        let mut tables = BTreeMap::new();
-        for (name, table) in snapshot.schemas.iter() {
-            let rows = read_count(snapshot, table.id)?;
-            tables.insert(name.clone(), Entry { table: table.clone(), rows, highest_id: None, touched: false });
-        }
+        let tables = BTreeMap::new();
         let (history, log) = (snapshot.tip.history, Recorder::default());
-        let (schemas_changed, touched, undo) = (false, Vec::new(), None);
+        let (schemas_changed, touched, undo) = (Vec::new(), Vec::new(), None);
         let (access, asks) = (snapshot.access.clone(), None);
         Ok(Catalog {
             edition,
@@ -130,14 +142,14 @@ impl Catalog {
     /// Adds an empty table.
     pub(crate) fn add_table(&mut self, table: Arc<Table>) {
         self.note(&table.name);
-        self.schemas_changed = true;
+        self.schemas_changed.push(table.name.clone());
         self.tables.insert(table.name.clone(), Entry { table, rows: 0, highest_id: None, touched: false });
     }
 
     /// Replaces the schema of a table.
     pub(crate) fn set_table(&mut self, table: Arc<Table>) {
         self.note(&table.name);
-        self.schemas_changed = true;
+        self.schemas_changed.push(table.name.clone());
         if let Some(entry) = self.tables.get_mut(&table.name) {
             entry.table = table;
         }
@@ -146,15 +158,16 @@ impl Catalog {
     /// Removes a table.
     pub(crate) fn remove_table(&mut self, name: &str) {
         self.note(name);
-        self.schemas_changed = true;
+        self.schemas_changed.push(name.into());
         self.tables.remove(name);
     }
 
     /// Renames a table with its rows; `table` has the new schema.
     pub(crate) fn rename_table(&mut self, from: &str, table: Arc<Table>) {
         self.note(from);
+        self.schemas_changed.push(from.into());
         self.note(&table.name);
-        self.schemas_changed = true;
+        self.schemas_changed.push(table.name.clone());
         let Some(Entry { rows, highest_id, touched, .. }) = self.tables.remove(from) else { return };
         if touched {
             self.touched.push(table.name.clone());
@@ -226,11 +239,13 @@ impl Catalog {
             batch.put(keys::membership(), membership.clone());
             all.membership = Some(membership);
         }
-        let schemas = if std::mem::take(&mut self.schemas_changed) {
-            Arc::new(self.tables.iter().map(|(name, entry)| (name.clone(), entry.table.clone())).collect())
-        } else {
-            batch.snapshot.schemas.clone()
-        };
+        let mut schemas = batch.snapshot.schemas.clone();
+        for name in self.schemas_changed.drain(..) {
+            match self.tables.get(&name) {
+                Some(entry) => schemas.insert_mut(name, entry.table.clone()),
+                None => _ = schemas.remove_mut(&name),
+            }
+        }
         let Catalog { edition, history, .. } = *self;
         Ok((CommitState { revision: self.counters.revision, edition, history, marks: all }, schemas))
     }

@@ -1,0 +1,275 @@
+//! A cursor over a virtual table. Its trait is unsafe to implement for the same reason as that of the table.
+
+use std::ffi::c_int;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+
+use rusqlite::fallible_iterator::FallibleIterator as _;
+use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::vtab::{Context, Filters, VTabCursor, sqlite3_vtab_cursor};
+use rusqlite::{Error, Result, ffi};
+
+use super::authorizer::LONG_VALUE;
+use super::error::stopped;
+use super::grouped::Grouped;
+use super::memory::Reservation;
+use super::plan::{Sign, VtabColumn};
+use super::pushdown::Test;
+use super::read_plan::ReadPlan;
+use super::rows_to_read::{BYTES_PER_VALUE, RowsToRead, Sought, combined_bytes, reach};
+use super::value;
+use super::vtab::Source;
+use super::watchdog::spare_next_allocation;
+use crate::model::{ColumnType, KeyRange, RowIdPlan};
+use crate::store::{RowCursor, StoreError, View};
+
+/// The number of skipped rows between checks whether the query has to end: SQLite does not check while it gets no rows.
+const LOOK: u32 = 1_000;
+
+/// The most memory for the values that a cursor searches for. For more it reads all rows, which SQLite then tests.
+const MAX_SOUGHT_BYTES: usize = 48 << 20;
+
+#[repr(C)]
+pub(super) struct Cursor {
+    /// SQLite's part, which must come first.
+    base: sqlite3_vtab_cursor,
+    source: Arc<Source>,
+    view: View,
+    places: Arc<[VtabColumn]>,
+    /// The columns without a type in which no numeric text has been found yet, although it would matter.
+    watched: Vec<usize>,
+    rows: RowCursor,
+    /// The last plan, after its description. In a join it is used for each row of the outer table.
+    plan: Option<(String, Arc<ReadPlan>)>,
+    /// The conditions that rows must pass before SQLite sees them.
+    tests: Vec<Test>,
+    /// The rows, if they are grouped here.
+    grouped: Option<Grouped>,
+    /// Whether there is a current row; false at the end.
+    there: bool,
+    /// The rows that it reads, if reads are recorded.
+    reach: Option<RowsToRead>,
+    /// How many rows it has read.
+    examined: u64,
+    /// The memory for the values that it searches for.
+    memory: Reservation,
+}
+
+impl Drop for Cursor {
+    fn drop(&mut self) {
+        self.note_reads();
+        // Without a plan it was never used.
+        if let Some((_, plan)) = &self.plan {
+            self.source.gate.scans.note(&self.source.table, plan, self.examined);
+        }
+    }
+}
+
+impl Cursor {
+    pub(super) fn new(source: Arc<Source>, places: Arc<[VtabColumn]>) -> Cursor {
+        let columns = source.table.columns.iter().enumerate();
+        let loose = columns.filter(|(_, column)| column.kind == ColumnType::Any);
+        let sized = loose.filter(|(_, column)| source.notes.sized.contains(&column.name.to_lowercase()));
+        let watched = sized.map(|(index, _)| index).collect();
+        let view = source.present.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let rows = view.cursor(&source.table);
+        let (base, plan, tests) = (sqlite3_vtab_cursor::default(), None, Vec::new());
+        let memory = source.notes.budget.empty();
+        let (grouped, there, reach, examined) = (None, false, None, 0);
+        Cursor { base, source, view, places, watched, rows, plan, tests, grouped, there, reach, examined, memory }
+    }
+
+    /// Starts reading these rows.
+    fn begin(&mut self, reach: RowsToRead) -> Result<(), StoreError> {
+        self.note_reads();
+        self.reach = self.source.notes.reads.is_some().then(|| reach.clone());
+        let (view, table) = (&self.view, &self.source.table);
+        match reach {
+            RowsToRead::Rows(RowIdPlan::Scan) => self.rows.scan(&KeyRange::default())?,
+            RowsToRead::Rows(RowIdPlan::Range(range)) => self.rows.scan(&range)?,
+            RowsToRead::Rows(RowIdPlan::Point(keys)) => self.rows.look_up(keys),
+            RowsToRead::Index(place, ranges) => {
+                self.rows.look_up_entries(view.index_scan(table, &table.indexes[place], &ranges))
+            }
+        }
+        Ok(())
+    }
+
+    /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
+    fn note_reads(&mut self) {
+        if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.notes.reads) {
+            let last = if self.there { self.rows.row().ok() } else { None };
+            reads.note(&self.source.table, reach, last);
+        }
+    }
+
+    fn advance(&mut self) -> Result<()> {
+        let Some(grouped) = &mut self.grouped else { return self.find() };
+        self.there = grouped.advance();
+        Ok(())
+    }
+
+    /// Collects all rows that may match, to return them group by group.
+    fn gather(&mut self, mut grouped: Grouped) -> Result<()> {
+        let mut key = Vec::new();
+        for found in 1_u32.. {
+            self.find()?;
+            if !self.there {
+                break;
+            }
+            if !grouped.add(&self.rows, &mut key).map_err(|error| self.noted(error))? {
+                self.source.notes.crowded.store(true, Ordering::Relaxed);
+                return Err(stopped(ffi::SQLITE_NOMEM));
+            }
+            self.look(found)?;
+        }
+        grouped.sort();
+        self.grouped = Some(grouped);
+        Ok(())
+    }
+
+    /// Checks regularly whether the query has to end.
+    fn look(&self, rows: u32) -> Result<()> {
+        let ended = rows.is_multiple_of(LOOK) && self.source.gate.ended().is_some();
+        if ended { Err(stopped(ffi::SQLITE_INTERRUPT)) } else { Ok(()) }
+    }
+
+    /// Moves to the next row that may match.
+    fn find(&mut self) -> Result<()> {
+        for passed in 1_u32.. {
+            self.there = self.rows.advance().map_err(|error| self.noted(error))?;
+            self.examined += u64::from(self.there);
+            if !self.there || !self.fails().map_err(|error| self.noted(error))? {
+                break;
+            }
+            self.look(passed)?;
+        }
+        if self.there && !self.watched.is_empty() { self.watch().map_err(|error| self.noted(error)) } else { Ok(()) }
+    }
+
+    /// Whether the row certainly fails one of the conditions.
+    fn fails(&self) -> Result<bool, StoreError> {
+        for test in &self.tests {
+            if test.fails(&self.rows)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Records the columns that contain a numeric text in this row.
+    fn watch(&mut self) -> Result<(), StoreError> {
+        let Source { table, notes, .. } = &*self.source;
+        let mut rest = Vec::new();
+        for column in self.watched.drain(..) {
+            if value::is_number_as_text(self.rows.value(column)?) {
+                let name = table.columns[column].name.clone();
+                notes.texts.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
+            } else {
+                rest.push(column);
+            }
+        }
+        self.watched = rest;
+        Ok(())
+    }
+
+    /// Records why a row could not be read, for the result of the query.
+    fn noted(&self, error: StoreError) -> Error {
+        let said = Error::ModuleError(error.to_string());
+        self.source.notes.error.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+        said
+    }
+
+    /// The value of the column with SQLite's number.
+    fn shown(&self, at: c_int) -> Result<ToSqlOutput<'_>, StoreError> {
+        let Some(place) = usize::try_from(at).ok().and_then(|at| self.places.get(at)) else {
+            return Ok(ToSqlOutput::Borrowed(ValueRef::Null));
+        };
+        let own = match &self.grouped {
+            Some(grouped) => grouped.value(*place),
+            None => value::of(&self.rows, *place)?,
+        };
+        Ok(match place {
+            VtabColumn::Column(column) => self.source.notes.probe.shown(self.source.table.columns[*column].kind, own),
+            VtabColumn::Revision => value::revision(own, self.view.revision()),
+            VtabColumn::RowId => value::given(own),
+        })
+    }
+}
+
+/// The values for the comparisons of a plan. If there is no memory for them, they restrict nothing.
+fn sought_values(plan: &ReadPlan, given: &Filters<'_>, memory: &mut Reservation) -> Result<Vec<Sought>> {
+    let unknown = || Ok(vec![Sought::One(None); given.len()]);
+    let size = |value: ValueRef<'_>| BYTES_PER_VALUE + 2 * value.as_bytes().map_or(0, <[u8]>::len);
+    let mut bytes = 0;
+    let mut fits = |more: usize| {
+        bytes += more;
+        bytes <= MAX_SOUGHT_BYTES && memory.grow_to(bytes).is_ok()
+    };
+    if !fits(given.iter().map(size).sum()) {
+        return unknown();
+    }
+    let mut values: Vec<Sought> = given.iter().map(|own| Sought::One(value::sought(own))).collect();
+    for (at, _) in plan.bounds.iter().enumerate().filter(|(_, (_, sign))| *sign == Sign::AnyOf) {
+        let (mut list, mut rest) = (Vec::new(), given.in_values(at)?);
+        while let Some(own) = rest.next()? {
+            if !fits(size(own)) {
+                return unknown();
+            }
+            list.push(value::sought(own));
+        }
+        values[at] = Sought::AnyOf(list);
+    }
+    if plan.index.is_some() && !fits(combined_bytes(&values[..plan.bounds.len()])) { unknown() } else { Ok(values) }
+}
+
+/// Catches panics, which would end the process if they reached C. Every error with a message must pass through here.
+pub(super) fn catch_panic<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
+    let broken = |_| Err(Error::ModuleError("a row could not be read because of an internal error".into()));
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(broken).inspect_err(|_| spare_next_allocation())
+}
+
+#[expect(unsafe_code, reason = "SQLite accesses the struct through a pointer to its first field")]
+unsafe impl VTabCursor for Cursor {
+    fn filter(&mut self, _: c_int, plan: Option<&str>, given: &Filters<'_>) -> Result<()> {
+        let text = plan.unwrap_or_default();
+        if self.plan.as_ref().is_none_or(|(last, _)| last != text) {
+            let plans = self.source.plans.lock().unwrap_or_else(PoisonError::into_inner);
+            self.plan = plans.get(text).map(|plan| (text.into(), plan.clone()));
+        }
+        // It is only missing if SQLite had no memory for its description.
+        let plan = self.plan.as_ref().ok_or_else(|| stopped(ffi::SQLITE_NOMEM))?.1.clone();
+        catch_panic(|| {
+            let Source { table, notes, .. } = &*self.source;
+            let values = sought_values(&plan, given, &mut self.memory)?;
+            let (sought, tested) = values.split_at(plan.bounds.len());
+            self.tests = Test::bind(&plan.tests, tested);
+            let grouped = plan.grouping.clone().map(|grouping| Grouped::new(grouping, notes.budget.empty()));
+            self.begin(reach(table, &plan, sought, notes.now_ms)).map_err(|error| self.noted(error))?;
+            self.grouped = None;
+            grouped.map_or(Ok(()), |grouped| self.gather(grouped))?;
+            self.advance()
+        })
+    }
+
+    fn next(&mut self) -> Result<()> {
+        catch_panic(|| self.advance())
+    }
+
+    fn eof(&self) -> bool {
+        !self.there
+    }
+
+    fn column(&self, context: &mut Context, at: c_int) -> Result<()> {
+        let value = self.shown(at).map_err(|error| self.noted(error))?;
+        if matches!(value, ToSqlOutput::Borrowed(ValueRef::Text(text)) if text.len() > LONG_VALUE) {
+            self.look(LOOK)?;
+        }
+        context.set_result(value)
+    }
+
+    fn rowid(&self) -> Result<i64> {
+        catch_panic(|| Err(Error::ModuleError("the tables have no rowid".into())))
+    }
+}

@@ -1,0 +1,19 @@
+//! SQL functions that ddb defines in place of SQLite's.
+//!
+//! `math` has those that SQLite only has with a compiler flag, which most ways to install cannot set. The others
+//! replace functions that cannot be interrupted and whose time is the product of two lengths: `text` by linear ones,
+//! `pattern` by ones that end with their request, and `json` by ones that refuse too much work. `builtins` calls the
+//! originals, and `registry` adds to a connection what a statement needs.
+
+mod builtins;
+mod json;
+mod math;
+mod pattern;
+mod registry;
+mod text;
+
+#[cfg(test)]
+mod tests;
+
+pub(super) use pattern::has_slow_pattern;
+pub(super) use registry::Functions;

@@ -1,0 +1,72 @@
+//! Adds the functions that a statement calls to its connection.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use rusqlite::{Connection, Result};
+use sqlite3_parser::dialect::TokenType::{TK_COLLATE, TK_CONCAT, TK_DOT, TK_LIKE_KW, TK_PTR, TK_STRING, TK_VARIABLE};
+
+use super::builtins::Builtins;
+use super::{json, math, pattern, text};
+use crate::sql::cancellation::QueryCancellation;
+use crate::sql::lexer::Tokens;
+
+/// The functions of a connection.
+pub(in crate::sql) struct Functions {
+    registered: HashSet<&'static str>,
+    builtins: Arc<Builtins>,
+    has_slow_parameter: bool,
+}
+
+fn names() -> impl Iterator<Item = &'static str> {
+    math::names().chain(text::NAMES).chain(pattern::NAMES).chain(json::WITH_PATHS).chain(json::OTHERS)
+}
+
+impl Functions {
+    /// `has_slow_parameter` is the result of `has_slow_pattern`.
+    pub(in crate::sql) fn new(cancellation: Arc<QueryCancellation>, has_slow_parameter: bool) -> Functions {
+        Functions { registered: HashSet::new(), builtins: Arc::new(Builtins::new(cancellation)), has_slow_parameter }
+    }
+
+    /// Registers what a statement needs. SQLite's own functions stay where they are known to be quick: only with them
+    /// does it use an index for a prefix, or keep JSON parsed.
+    pub(in crate::sql) fn register(&mut self, connection: &Connection, tokens: &Tokens<'_>) -> Result<()> {
+        if !tokens.is_reliable {
+            return names().try_for_each(|name| self.add(connection, name));
+        }
+        for at in tokens.indexes() {
+            let is_needed = match tokens.inside(at + 1) {
+                Some(arguments) if tokens.is_any(at, &json::WITH_PATHS) => {
+                    tokens.items(arguments).count() > json::MAX_QUICK_ARGUMENTS
+                }
+                Some(_) => tokens.is_word(at),
+                None => tokens.kind(at) == TK_LIKE_KW && !self.is_quick_pattern(tokens, at + 1),
+            };
+            if is_needed {
+                let called = tokens.name(at);
+                names()
+                    .filter(|name| name.eq_ignore_ascii_case(&called))
+                    .try_for_each(|name| self.add(connection, name))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn is_quick_pattern(&self, tokens: &Tokens<'_>, at: usize) -> bool {
+        !matches!(tokens.kind(at + 1), TK_CONCAT | TK_PTR | TK_COLLATE | TK_DOT)
+            && match tokens.kind(at) {
+                TK_STRING => !pattern::is_slow(tokens.text(at)),
+                kind => kind == TK_VARIABLE && !self.has_slow_parameter,
+            }
+    }
+
+    fn add(&mut self, connection: &Connection, name: &'static str) -> Result<()> {
+        match name {
+            _ if !self.registered.insert(name) => Ok(()),
+            _ if text::NAMES.contains(&name) => text::register(connection, name, self.builtins.clone()),
+            _ if pattern::NAMES.contains(&name) => pattern::register(connection, name, &self.builtins),
+            _ if name.starts_with("json") => json::register(connection, name, self.builtins.clone()),
+            _ => math::register(connection, name),
+        }
+    }
+}

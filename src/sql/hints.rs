@@ -1,0 +1,83 @@
+//! What a plan has to know about a statement, and SQLite does not tell a virtual table.
+//!
+//! SQLite does not pass on the affinity of a comparison, which decides whether the text `'07'` equals 7. These hints
+//! err towards reading more rows.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use sqlite3_parser::dialect::TokenType::{
+    TK_CAST, TK_DOT, TK_GROUP, TK_ID, TK_IN, TK_JOIN, TK_LIMIT, TK_LP, TK_RP, TK_SELECT, TK_VALUES,
+};
+
+use super::lexer::Tokens;
+use crate::model::Table;
+
+/// Facts about the text of a statement.
+#[derive(Debug, Default)]
+pub(super) struct PlanHints {
+    pub(super) has_join: bool,
+    pub(super) groups_without_limit: bool,
+    /// Whether a constant may come from a `CAST`, and so have an affinity, unlike a literal.
+    pub(super) casts_constants: bool,
+    /// The lower-case columns in `(a, b) IN (SELECT …)`, and whether others may be there under another name.
+    row_value_columns: HashSet<String>,
+    has_unknown_row_value: bool,
+}
+
+impl PlanHints {
+    /// The hints for a statement that uses these tables.
+    pub(super) fn new(tokens: &Tokens<'_>, tables: &[Arc<Table>]) -> PlanHints {
+        let all = |kind| tokens.indexes().filter(move |at| tokens.kind(*at) == kind);
+        let has = |kind| all(kind).next().is_some();
+        let columns = std::cell::LazyCell::new(|| -> HashSet<String> {
+            let declared = tables.iter().flat_map(|table| &table.columns);
+            declared.map(|column| column.name.to_ascii_lowercase()).chain(["row_id".into()]).collect()
+        });
+        let name = |at: usize| tokens.name(at).to_ascii_lowercase();
+        // SQLite replaces the columns of a subquery by their expressions, which may be constants.
+        let has_subquery = all(TK_SELECT).nth(1).is_some() || has(TK_VALUES);
+        let is_variable = |at: usize| match (tokens.kind(at), tokens.kind(at + 1)) {
+            (kind, TK_LP) => kind == TK_ID,
+            _ => !has_subquery && tokens.is_word(at) && columns.contains(&name(tokens.qualified_end(at))),
+        };
+        let mut hints = PlanHints {
+            has_join: has(TK_JOIN),
+            groups_without_limit: has(TK_GROUP) && !has(TK_LIMIT),
+            casts_constants: all(TK_CAST).any(|at| tokens.kind(at + 1) == TK_LP && !is_variable(at + 2)),
+            ..PlanHints::default()
+        };
+        for at in all(TK_IN).filter(|at| tokens.previous(*at) == TK_RP) {
+            let Some(open) = tokens.enclosing(at - 1) else { continue };
+            let row = tokens.without_parentheses(open..at);
+            if tokens.previous(open) == TK_ID
+                || tokens.items(row.clone()).count() < 2
+                || is_literal_list(tokens, at + 1)
+            {
+                continue;
+            }
+            for item in tokens.items(row) {
+                let last = tokens.qualified_end(item.start);
+                if last + 1 == item.end && columns.contains(&name(last)) {
+                    hints.row_value_columns.insert(name(last));
+                } else {
+                    hints.has_unknown_row_value = true;
+                }
+            }
+        }
+        hints
+    }
+
+    /// Whether a column may be part of a row value before `IN`. If a plan takes such a condition, SQLite checks it
+    /// again without the affinity and collation of the other side, and drops rows that match.
+    pub(super) fn is_in_row_value(&self, column: &str) -> bool {
+        self.has_unknown_row_value
+            || !self.row_value_columns.is_empty() && self.row_value_columns.contains(&column.to_ascii_lowercase())
+    }
+}
+
+/// Whether the parentheses at `open` hold only literals and parameters, which have no affinity.
+fn is_literal_list(tokens: &Tokens<'_>, open: usize) -> bool {
+    let is_literal = |at| !tokens.is_word(at) && tokens.kind(at) != TK_DOT || tokens.is_any(at, &["values", "null"]);
+    tokens.inside(open).is_some_and(|mut list| list.all(is_literal))
+}

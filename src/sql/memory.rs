@@ -1,0 +1,123 @@
+//! Memory accounting. All SQL of a process shares one pool: SQLite's heap, and a budget per request for what ddb holds
+//! itself, such as tokens, values, changed rows and answers.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicIsize, AtomicUsize};
+
+use crate::model::{Code, Failure};
+
+/// The most memory for all SQL of this process.
+const POOL_BYTES: usize = 256 << 20;
+
+/// The most of it for SQLite's heap.
+pub(super) const HEAP_BYTES: usize = 192 << 20;
+
+/// The most of it for the budget of one request.
+const REQUEST_BYTES: usize = 128 << 20;
+
+/// A request may use this much even if the pool is empty, so that large requests do not fail small ones.
+const GUARANTEED_BYTES: usize = 256 << 10;
+
+/// If other requests hold this much, a request that found the pool empty may succeed later.
+const CONTENDED_BYTES: usize = 16 << 20;
+
+static HEAP: AtomicIsize = AtomicIsize::new(0);
+static RESERVED: AtomicUsize = AtomicUsize::new(0);
+
+/// Records that SQLite's heap has grown or shrunk.
+pub(super) fn resize_heap(bytes: isize) {
+    HEAP.fetch_add(bytes, Relaxed);
+}
+
+fn heap() -> usize {
+    usize::try_from(HEAP.load(Relaxed)).unwrap_or(0)
+}
+
+/// Whether SQLite's heap may grow by this much.
+pub(super) fn heap_has_room(bytes: usize) -> bool {
+    let heap = heap() + bytes;
+    heap <= HEAP_BYTES && heap + RESERVED.load(Relaxed) <= POOL_BYTES
+}
+
+/// The bytes that one request holds. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Budget(Arc<AtomicUsize>);
+
+impl Budget {
+    /// A reservation of nothing, which can grow.
+    pub(super) fn empty(&self) -> Reservation {
+        Reservation { budget: self.clone(), bytes: 0 }
+    }
+
+    /// Reserves memory, as `Reservation::grow` does.
+    pub(super) fn reserve(&self, bytes: usize) -> Result<Reservation, Failure> {
+        let mut reservation = self.empty();
+        reservation.grow(bytes).map(|()| reservation)
+    }
+
+    /// The error of this request when the pool is empty.
+    pub(super) fn pool_exhausted(&self) -> Failure {
+        if RESERVED.load(Relaxed).saturating_sub(self.0.load(Relaxed)) >= CONTENDED_BYTES {
+            let message = "other requests are using this node's memory for SQL";
+            return Failure::new(Code::Overloaded, message).hint("try again, or ask another node");
+        }
+        let most = POOL_BYTES >> 20;
+        let message = format!("the query needs more memory than the {most} MiB that all queries of a node share");
+        Failure::new(Code::TooLarge, message).hint("sort, group or join fewer rows and columns")
+    }
+}
+
+/// Memory that counts against a request and the node until this is dropped.
+#[derive(Debug)]
+pub struct Reservation {
+    budget: Budget,
+    bytes: usize,
+}
+
+impl Reservation {
+    /// Reserves more.
+    ///
+    /// # Errors
+    /// `too_large` if the request needs too much; `overloaded` if other requests have the memory.
+    pub(super) fn grow(&mut self, bytes: usize) -> Result<(), Failure> {
+        let own = self.budget.0.load(Relaxed).saturating_add(bytes);
+        if own > REQUEST_BYTES {
+            let message = format!("the request needs more than {} MiB of memory", REQUEST_BYTES >> 20);
+            let hint = "send fewer statements or values at once; for many rows: ddb import, or ddb update --where";
+            return Err(Failure::new(Code::TooLarge, message).hint(hint));
+        }
+        if own > GUARANTEED_BYTES && heap() + RESERVED.load(Relaxed) + bytes > POOL_BYTES {
+            return Err(self.budget.pool_exhausted());
+        }
+        self.budget.0.fetch_add(bytes, Relaxed);
+        RESERVED.fetch_add(bytes, Relaxed);
+        self.bytes += bytes;
+        Ok(())
+    }
+
+    /// Grows to this size, if it is smaller.
+    pub(super) fn grow_to(&mut self, bytes: usize) -> Result<(), Failure> {
+        if bytes > self.bytes { self.grow(bytes - self.bytes) } else { Ok(()) }
+    }
+
+    /// Takes over another reservation of the same request.
+    pub(super) fn merge(&mut self, mut other: Reservation) {
+        self.bytes += std::mem::take(&mut other.bytes);
+    }
+
+    /// Shrinks to this size, if it is larger.
+    pub fn shrink_to(&mut self, bytes: usize) {
+        if bytes < self.bytes {
+            self.budget.0.fetch_sub(self.bytes - bytes, Relaxed);
+            RESERVED.fetch_sub(self.bytes - bytes, Relaxed);
+            self.bytes = bytes;
+        }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.shrink_to(0);
+    }
+}

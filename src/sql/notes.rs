@@ -1,0 +1,67 @@
+//! The state that a request shares with its virtual tables and collations, which SQLite calls.
+
+use std::collections::{BTreeSet, HashSet};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::hints::PlanHints;
+use super::memory::Budget;
+use super::reads::Reads;
+use super::type_probe::TypeProbe;
+use crate::store::StoreError;
+
+/// The most warnings for a request.
+const MAX_WARNINGS: usize = 100;
+
+/// Information from the text of a query, and results that are read after it has ended.
+#[derive(Default)]
+pub(super) struct Notes {
+    /// Its words as written.
+    pub(super) spelled: Arc<HashSet<String>>,
+    /// The columns that it sorts or compares, in lower case.
+    pub(super) sized: HashSet<String>,
+    /// Those of them that have no type and contain numeric texts.
+    pub(super) texts: Mutex<BTreeSet<String>>,
+    /// Whether rows may be grouped here, and whether that needed more memory than there is.
+    pub(super) groups: bool,
+    pub(super) crowded: AtomicBool,
+    /// The columns of the tables that it uses.
+    pub(super) columns: Mutex<Vec<String>>,
+    /// The failure of a read.
+    pub(super) error: Mutex<Option<StoreError>>,
+    /// What a script reads, to be checked when it is applied; `None` for a query.
+    pub(super) reads: Option<Reads>,
+    /// The time that `'now'` means, in milliseconds since 1970.
+    pub(super) now_ms: u64,
+    /// Whether a parameter would be slow as a pattern of LIKE or GLOB.
+    pub(super) has_slow_pattern: bool,
+    /// Whether a parameter is a time such as `now`.
+    pub(super) has_relative_time: bool,
+    pub(super) budget: Budget,
+    pub(super) probe: TypeProbe,
+    /// The hints for the statement that SQLite plans.
+    pub(super) hints: Mutex<Arc<PlanHints>>,
+    pub(super) warnings: Mutex<Vec<String>>,
+}
+
+impl Notes {
+    pub(super) fn hints(&self) -> Arc<PlanHints> {
+        self.hints.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_hints(&self, hints: &Arc<PlanHints>) {
+        *self.hints.lock().unwrap_or_else(PoisonError::into_inner) = hints.clone();
+    }
+
+    /// Adds a warning to the answer, once.
+    pub(super) fn warn(&self, warning: String) {
+        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
+            warnings.push(warning);
+        }
+    }
+
+    pub(super) fn take_warnings(&self) -> Vec<String> {
+        std::mem::take(&mut self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}

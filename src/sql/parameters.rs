@@ -1,0 +1,72 @@
+//! The parameters of a statement. SQLite searches a list for each one that has a name or a number, which takes
+//! quadratic time. So if there are many, it gets a plain `?` for each use.
+
+use std::collections::{BTreeSet, HashMap};
+
+use rusqlite::Statement;
+use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
+
+use super::lexer::Tokens;
+use crate::model::{SqlParams, Value};
+
+/// Up to this many uses, parameters stay as they are written.
+const MAX_KEPT: usize = 500;
+
+/// SQLite's limit on the number of parameters.
+const MAX_PARAMETERS: usize = 32_766;
+
+/// Whether the value of any parameter is a text that passes `predicate`.
+pub(super) fn any_text(params: &SqlParams, predicate: fn(&str) -> bool) -> bool {
+    let passes = |value: &Value| matches!(value, Value::Text(text) | Value::Json(text) if predicate(text));
+    match params {
+        SqlParams::Listed(values) => values.iter().any(passes),
+        SqlParams::Named(values) => values.iter().any(|(_, value)| passes(value)),
+    }
+}
+
+/// The parameters as the user wrote them, and as SQLite knows them.
+#[derive(Default)]
+pub(super) struct Parameters {
+    /// The names without their signs, in SQLite's numbering of the user's text; empty for `?`.
+    pub(super) names: Vec<String>,
+    /// For each parameter of the prepared statement, its index in `names`.
+    pub(super) slots: Vec<usize>,
+}
+
+impl Parameters {
+    /// The parameters of a statement in which they were not replaced.
+    pub(super) fn of(statement: &Statement<'_>) -> Parameters {
+        let name = |slot: &usize| statement.parameter_name(slot + 1).map_or("", |name| &name[1..]).to_string();
+        let slots: Vec<usize> = (0..statement.parameter_count()).collect();
+        Parameters { names: slots.iter().map(name).collect(), slots }
+    }
+
+    /// The tokens to replace by `?`, and the resulting parameters; `None` if the text should stay as it is.
+    pub(super) fn anonymize(tokens: &Tokens<'_>) -> Option<(BTreeSet<usize>, Parameters)> {
+        let uses = || tokens.indexes().filter(|at| tokens.kind(*at) == TK_VARIABLE);
+        if !(MAX_KEPT + 1..=MAX_PARAMETERS).contains(&uses().count()) {
+            return None;
+        }
+        let Parameters { mut names, mut slots } = Parameters::default();
+        let (mut named, mut kept, mut replaced) = (HashMap::new(), BTreeSet::new(), BTreeSet::new());
+        for at in uses() {
+            let (sign, name) = tokens.text(at).split_at(1);
+            let index = match (sign, name) {
+                ("?", "") => names.len(),
+                ("?", number) => number.parse().ok().filter(|number| (1..=MAX_PARAMETERS).contains(number))? - 1,
+                _ => *named.entry((sign, name)).or_insert(names.len()),
+            };
+            names.resize(names.len().max(index + 1), String::new());
+            if names[index].is_empty() {
+                names[index] = name.into();
+            }
+            // Outside of parentheses it may be the name of a result column.
+            let is_replaced = sign == "?" || tokens.enclosing(at).is_some();
+            let is_new = if is_replaced { replaced.insert(at) } else { kept.insert(index) };
+            if is_new {
+                slots.push(index);
+            }
+        }
+        Some((replaced, Parameters { names, slots }))
+    }
+}

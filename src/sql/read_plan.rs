@@ -1,0 +1,49 @@
+//! How a cursor reads its table, with columns and indexes by number.
+//!
+//! SQLite can only pass a text from planning to the cursor. That text is shown by `EXPLAIN` and is the key under which
+//! the plan is found again; it is never parsed.
+
+use super::plan::{Sign, VtabColumn};
+use crate::model::Table;
+
+/// A comparison of a column with a value that is known when the cursor starts.
+pub(super) type Comparison = (VtabColumn, Sign);
+
+/// The plan for a cursor.
+#[derive(Debug, Default)]
+pub(super) struct ReadPlan {
+    /// The position of the index; `None` to read by row id.
+    pub(super) index: Option<usize>,
+    /// The comparisons that narrow the access path.
+    pub(super) bounds: Vec<Comparison>,
+    /// The comparisons to test on each row.
+    pub(super) tests: Vec<Comparison>,
+    /// The columns to group by, and the other ones that are needed.
+    pub(super) grouping: Option<(Vec<VtabColumn>, Vec<VtabColumn>)>,
+}
+
+impl ReadPlan {
+    /// Describes the plan. Names are single words at fixed positions, so different plans have different texts.
+    pub(super) fn describe(&self, table: &Table) -> String {
+        let comparisons = |all: &[Comparison]| {
+            let one = |(column, sign): &Comparison| match column {
+                VtabColumn::RowId => sign.word().to_string(),
+                column => format!("{} {}", column.name(table), sign.word()),
+            };
+            all.iter().map(one).collect::<Vec<_>>().join(" and ")
+        };
+        let names = |all: &[VtabColumn]| all.iter().map(|column| column.name(table)).collect::<Vec<_>>().join(", ");
+        let mut text = match self.index {
+            Some(index) => format!("index {}: {}", table.indexes[index].name, comparisons(&self.bounds)),
+            None if self.bounds.is_empty() => "all rows".into(),
+            None => format!("row id {}", comparisons(&self.bounds)),
+        };
+        if !self.tests.is_empty() {
+            text += &format!(" where {}", comparisons(&self.tests));
+        }
+        if let Some((by, kept)) = &self.grouping {
+            text += &format!(" grouped by {} with {}", names(by), names(kept));
+        }
+        text
+    }
+}

@@ -1,0 +1,135 @@
+//! Statements, cut into clauses. Every clause is the user's own text.
+
+use super::queue::Next;
+use super::table::Declared;
+
+/// A parsed statement.
+#[derive(Debug)]
+pub(super) enum Statement {
+    /// A statement that only reads; its text.
+    Read(String),
+    Insert(Box<Insert>),
+    Update(Box<Update>),
+    Delete(Box<Delete>),
+    /// It changes tables or indexes.
+    Declare(Box<Declared>),
+    Begin,
+    Commit,
+    Rollback,
+    /// Whether REFERENCES is refused from here on, because ddb has no foreign keys.
+    ForeignKeys(bool),
+    /// `ANALYZE` and its results, as in dumps. ddb has its own statistics.
+    Statistics,
+}
+
+impl Statement {
+    /// The common clauses of a statement that changes rows.
+    pub(super) fn dml(&self) -> Option<&Dml> {
+        match self {
+            Statement::Insert(insert) => Some(&insert.dml),
+            Statement::Update(update) => Some(&update.dml),
+            Statement::Delete(delete) => Some(&delete.dml),
+            _ => None,
+        }
+    }
+
+    pub(super) fn declared(&self) -> Option<&Declared> {
+        if let Statement::Declare(declared) = self { Some(declared) } else { None }
+    }
+}
+
+/// What INSERT, UPDATE and DELETE have in common.
+#[derive(Debug, Default)]
+pub(super) struct Dml {
+    /// The whole statement, for SQLite to validate. It lacks what only ddb accepts: the schema `public`, an index that
+    /// `INDEXED BY` names, and `ORDER BY` and `LIMIT`. All parameters are `?1`.
+    pub(super) text: String,
+    /// `WITH …`, or empty.
+    pub(super) with: String,
+    pub(super) on_clash: OnClash,
+    /// The table that it changes.
+    pub(super) table: String,
+    /// The quoted name that its clauses use for that table.
+    pub(super) alias: String,
+    pub(super) returning: Option<String>,
+}
+
+impl Dml {
+    /// Whether it changes the table in which SQLite keeps the last ids of tables with AUTOINCREMENT, as dumps do.
+    pub(super) fn is_numbering(&self) -> bool {
+        self.table.eq_ignore_ascii_case("sqlite_sequence")
+    }
+}
+
+/// What to do if a new row conflicts with an existing one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum OnClash {
+    #[default]
+    Refuse,
+    Ignore,
+    Replace,
+}
+
+#[derive(Debug)]
+pub(super) struct Insert {
+    pub(super) dml: Dml,
+    pub(super) columns: Option<Vec<String>>,
+    /// The SELECT with the rows; `None` for `DEFAULT VALUES`.
+    pub(super) rows: Option<String>,
+    pub(super) upserts: Vec<UpsertClause>,
+}
+
+/// One `ON CONFLICT …`.
+#[derive(Debug)]
+pub(super) struct UpsertClause {
+    /// The columns of the constraint; `None` for any constraint.
+    pub(super) columns: Option<Vec<String>>,
+    /// The assignments and the condition; `None` for `DO NOTHING`.
+    pub(super) update: Option<(Assignments, Option<String>)>,
+}
+
+/// What follows SET.
+#[derive(Debug, Default)]
+pub(super) struct Assignments {
+    pub(super) columns: Vec<String>,
+    /// The expressions, with commas between them.
+    pub(super) values: String,
+    /// For each expression, the number of columns that it sets. Several come packed (`row_value`).
+    pub(super) widths: Vec<usize>,
+}
+
+#[derive(Debug)]
+pub(super) struct Update {
+    pub(super) dml: Dml,
+    pub(super) set: Assignments,
+    pub(super) from: Option<(String, Joins)>,
+    pub(super) selection: Selection,
+}
+
+/// The joins within the FROM of an UPDATE.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Joins {
+    None,
+    /// Inner and left joins with their own conditions.
+    Explicit,
+    /// `USING`, `NATURAL`, `RIGHT` or `FULL`, whose results depend on all tables to their left.
+    Positional,
+}
+
+#[derive(Debug)]
+pub(super) struct Delete {
+    pub(super) dml: Dml,
+    pub(super) selection: Selection,
+}
+
+/// The rows that an UPDATE or DELETE changes.
+#[derive(Debug)]
+pub(super) struct Selection {
+    /// `WHERE …`, `ORDER BY …` and `LIMIT …`, as far as they are given.
+    pub(super) text: String,
+    pub(super) is_whole: bool,
+    /// Whether the row id has to equal one value.
+    pub(super) is_by_id: bool,
+    /// The search, if the statement takes the next row of a queue.
+    pub(super) next: Option<Next>,
+}

@@ -1,0 +1,9 @@
+//! The differential test: a seeded grammar makes writes, and each runs on ddb and on ordinary SQLite tables. Rows,
+//! answers and refusals must agree, apart from the differences that `docs/sql.md` lists.
+//!
+//! `schema` has the tables, `expressions` and `statements` are the grammar, and `harness` compares.
+
+mod expressions;
+mod harness;
+mod schema;
+mod statements;

@@ -1,0 +1,137 @@
+//! Indexes within a transaction: their names, and those that follow the rows of their table.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::change::{delete, put};
+use super::execute::Run;
+use super::refused::refused;
+use super::steps::creates_table;
+use crate::model::{Cell, Code, Failure, IndexSpec, IndexState, PutMode, Table, Write, suggestion};
+use crate::sql::error::SqlError;
+
+/// The longest name of an index, in bytes.
+const MAX_NAME_BYTES: usize = 63;
+
+/// An index is built for this many rows at a time.
+const ROWS_PER_STEP: u32 = 1_000;
+
+/// The tables that have, or had, an index of each lower-case name.
+#[derive(Default)]
+pub(super) struct IndexOwners(BTreeMap<String, BTreeSet<String>>);
+
+impl IndexOwners {
+    pub(super) fn add(&mut self, table: &Table) {
+        for index in &table.indexes {
+            self.0.entry(index.name.to_ascii_lowercase()).or_default().insert(table.name.clone());
+        }
+    }
+}
+
+/// A unique index over these columns. It is named after them, shortened and numbered only if that is not possible.
+pub(super) fn unique_key(columns: Vec<String>, is_taken: impl Fn(&str) -> bool) -> IndexSpec {
+    let joined = columns.join("_");
+    let numbered = |number: usize| {
+        let suffix = if number == 1 { String::new() } else { format!("_{number}") };
+        joined.chars().take(MAX_NAME_BYTES - suffix.len()).chain(suffix.chars()).collect::<String>()
+    };
+    IndexSpec { name: (1..).map(numbered).find(|name| !is_taken(name)), columns, unique: true }
+}
+
+impl Run<'_> {
+    /// Creates an index on a table that these statements have created and filled, as dumps do. On a replica an index is
+    /// only ready at once if its table is empty. So its step is moved before the rows or, if the rows were not valid for
+    /// it all the time, they are deleted and inserted again around it.
+    pub(super) fn index_filled_table(&mut self, table: &Arc<Table>, index: Write) -> Result<(), SqlError> {
+        if !self.steps.of(&table.name).next().is_some_and(creates_table) {
+            let instead = "send CREATE INDEX alone: it is built while others write";
+            return Err(refused("in a transaction only tables without rows get an index", instead).into());
+        }
+        self.build_in_draft(&table.name, &index)?;
+        let changes_rows =
+            |step: &Write| matches!(step, Write::Put { .. } | Write::Delete { .. } | Write::ReserveIds { .. });
+        let declarations = self.steps.of(&table.name).take_while(|step| !changes_rows(step)).count();
+        let later = || self.steps.of(&table.name).skip(declarations);
+        let only_inserts =
+            later().all(|step| matches!(step, Write::Put { mode: PutMode::Insert, .. } | Write::ReserveIds { .. }));
+        if only_inserts || later().all(changes_rows) && self.succeeds_with(table, declarations, &index)? {
+            self.steps.insert(&table.name, declarations, index);
+            return Ok(());
+        }
+        let view = self.draft.view();
+        for row in view.scan(table, None) {
+            self.steps.push(&table.name, delete(table, &row?.0.text(table)))?;
+        }
+        self.steps.push(&table.name, index)?;
+        for row in view.scan(table, None) {
+            let (key, row) = row?;
+            let named = table.columns.iter().zip(row.values).filter(|(column, _)| column.name != "id");
+            let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
+            self.steps.push(&table.name, put(table, key.text(table), cells, PutMode::Insert))?;
+        }
+        Ok(())
+    }
+
+    /// Adds an index with all its entries to the draft, but not to the steps.
+    fn build_in_draft(&mut self, name: &str, create: &Write) -> Result<(), SqlError> {
+        let mut step = create.clone();
+        self.draft.check(std::slice::from_ref(&step))?;
+        loop {
+            self.apply(name, &[step])?.pop().transpose().map_err(Failure::from)?;
+            let table = self.named(name)?;
+            let Some(index) = table.indexes.last() else { return Ok(()) };
+            step = match &index.state {
+                IndexState::Ready => return Ok(()),
+                IndexState::Building => {
+                    Write::BuildIndex { table: name.into(), index: index.name.clone(), rows: ROWS_PER_STEP }
+                }
+                IndexState::Refused(refusal) => return Err(Failure::from(refusal.clone()).into()),
+                IndexState::Failed(why) => return Err(Failure::new(Code::UniqueViolation, why).into()),
+            };
+        }
+    }
+
+    /// Whether the steps of a new table succeed if `index` follows the first `count` of them.
+    fn succeeds_with(&self, table: &Table, count: usize, index: &Write) -> Result<bool, SqlError> {
+        let (name, mut draft, mut memory) = (&table.name, self.draft.anew()?, self.notes.budget.empty());
+        // There may have been another table of this name.
+        draft.apply_to(name, &[Write::DropTable { name: name.clone() }])?;
+        for step in self.steps.of(name).take(count).chain([index]).chain(self.steps.of(name).skip(count)) {
+            if draft.apply_to(name, std::slice::from_ref(step))?.iter().any(Result::is_err) {
+                return Ok(false);
+            }
+            memory.grow_to(draft.bytes())?;
+            self.session.check_cancelled()?;
+        }
+        Ok(true)
+    }
+
+    /// The index with this name, and its table before it.
+    pub(super) fn find_index(&mut self, name: &str, if_exists: bool) -> Result<Option<(String, String)>, SqlError> {
+        let view = self.draft.view();
+        let owners = self.index_owners.get_or_insert_with(|| {
+            let mut owners = IndexOwners::default();
+            view.shown().for_each(|table| owners.add(table));
+            owners
+        });
+        let candidates = owners.0.get(&name.to_ascii_lowercase()).into_iter().flatten();
+        let mut found = BTreeSet::new();
+        for table in candidates.flat_map(|table| view.tables_ignoring_case(table)) {
+            let alike = table.indexes.iter().filter(|index| index.name.eq_ignore_ascii_case(name));
+            found.extend(alike.map(|index| (table.name.clone(), index.name.clone())));
+        }
+        if found.iter().any(|(_, index)| index == name) {
+            found.retain(|(_, index)| index == name);
+        }
+        if found.len() > 1 {
+            let instead = "drop it with: ddb table index TABLE drop";
+            return Err(refused(format!("several tables have an index \"{name}\""), instead).into());
+        }
+        if found.is_empty() && !if_exists {
+            let names = view.shown().flat_map(|table| table.indexes.iter().map(|index| index.name.as_str()));
+            let failure = Failure::new(Code::IndexNotFound, format!("there is no index \"{name}\""));
+            return Err(Failure { hint: suggestion(name, names), ..failure }.into());
+        }
+        Ok(found.pop_first())
+    }
+}

@@ -1,0 +1,146 @@
+//! The writes of a transaction so far, within its limits.
+
+use std::collections::BTreeMap;
+
+use crate::model::{
+    Cell, Code, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation, Precondition, PutMode, PutRow,
+    Value, Write,
+};
+use crate::sql::error::SqlError;
+use crate::sql::memory::Reservation;
+
+/// The position of a step. The second number orders steps that were inserted after the same one.
+type Position = (usize, usize);
+
+/// Writes in the order in which they will be applied.
+pub(super) struct Steps {
+    all: BTreeMap<Position, Write>,
+    /// The steps of each table since it was last created.
+    by_table: BTreeMap<String, Vec<Position>>,
+    /// The numbers of changed rows and of written bytes.
+    rows: usize,
+    bytes: usize,
+    memory: Reservation,
+}
+
+impl Steps {
+    pub(super) fn new(memory: Reservation) -> Steps {
+        Steps { all: BTreeMap::new(), by_table: BTreeMap::new(), rows: 0, bytes: 0, memory }
+    }
+
+    /// Adds the write of one more row.
+    pub(super) fn push_row(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
+        self.rows += 1;
+        check_count(self.rows)?;
+        plain(write).into_iter().try_for_each(|step| self.push(table, step))
+    }
+
+    /// Adds a step that changes no row, or one that was counted before.
+    pub(super) fn push(&mut self, table: &str, step: Write) -> Result<(), SqlError> {
+        let bytes = weight(&step);
+        self.bytes += bytes;
+        if self.bytes > MAX_TRANSACTION_BYTES {
+            return Err(too_large());
+        }
+        let cells = if let Write::Put { cells, .. } = &step { &cells[..] } else { &[] };
+        let names: usize = cells.iter().map(|(name, _)| name.len()).sum();
+        self.memory.grow(2 * size_of::<Write>() + size_of_val(cells) + names + bytes)?;
+        let (position, positions) = ((self.all.len(), 0), self.by_table.entry(table.into()).or_default());
+        if creates_table(&step) {
+            positions.clear();
+        }
+        positions.push(position);
+        self.all.insert(position, step);
+        Ok(())
+    }
+
+    /// Inserts a step after the first `count` of its table, which must be at least one.
+    pub(super) fn insert(&mut self, table: &str, count: usize, step: Write) {
+        let positions = self.by_table.entry(table.into()).or_default();
+        let position = (positions[count - 1].0, self.all.len());
+        positions.insert(count, position);
+        self.all.insert(position, step);
+    }
+
+    /// The steps of a table, from its creation on if that is one of them.
+    pub(super) fn of(&self, table: &str) -> impl Iterator<Item = &Write> {
+        self.by_table.get(table).into_iter().flatten().map(|position| &self.all[position])
+    }
+
+    /// The writes for the log, and their memory.
+    pub(super) fn finish(self) -> (Vec<Write>, Reservation) {
+        (together(self.all.into_values()), self.memory)
+    }
+}
+
+pub(super) fn creates_table(step: &Write) -> bool {
+    matches!(step, Write::CreateTable { .. } | Write::CreateKeyless { .. })
+}
+
+fn too_large() -> SqlError {
+    let most = MAX_TRANSACTION_BYTES >> 20;
+    let message = format!("a transaction changes {MAX_SCRIPT_ROWS} rows and {most} MiB at most; nothing was written");
+    let hint = "for more: ddb import, or ddb update and delete with --where";
+    Failure::new(Code::TooLarge, message).hint(hint).into()
+}
+
+/// Refuses more rows than a script may change, before they are all in memory.
+pub(super) fn check_count(rows: usize) -> Result<(), SqlError> {
+    if rows > MAX_SCRIPT_ROWS { Err(too_large()) } else { Ok(()) }
+}
+
+pub(super) fn size(value: &Value) -> usize {
+    match value {
+        Value::Text(text) | Value::Json(text) => 8 + text.len(),
+        Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) => 8,
+    }
+}
+
+/// The steps for a write: those of a transaction are written one by one, because all steps take effect or none.
+fn plain(write: Write) -> Vec<Write> {
+    let Write::Transaction { operations, .. } = write else { return vec![write] };
+    let when = Precondition::Always;
+    let step = |operation| match operation {
+        Operation::Put { table, row_id, cells, mode } => Some(Write::Put { table, row_id, cells, mode, when }),
+        Operation::Delete { table, row_id, .. } => Some(Write::Delete { table, row_id, when }),
+        Operation::Get { .. } => None,
+    };
+    operations.into_iter().filter_map(step).collect()
+}
+
+/// The approximate size of a step's values in bytes.
+fn weight(step: &Write) -> usize {
+    let cell = |(_, cell): &(String, Cell)| match cell {
+        Cell::Exact(value) => size(value),
+        Cell::Text(text) => 8 + text.len(),
+    };
+    match step {
+        Write::Put { row_id, cells, .. } => row_id.len() + cells.iter().map(cell).sum::<usize>(),
+        _ => 0,
+    }
+}
+
+/// Combines consecutive inserts into one table.
+fn together(steps: impl ExactSizeIterator<Item = Write>) -> Vec<Write> {
+    let mut all: Vec<Write> = Vec::with_capacity(steps.len().min(64));
+    for step in steps {
+        let Write::Put { table, row_id, cells, mode: PutMode::Insert, when: Precondition::Always } = step else {
+            all.push(step);
+            continue;
+        };
+        let names = || cells.iter().map(|(name, _)| name);
+        let is_alike = match all.last() {
+            Some(Write::PutRows { table: last, columns, .. }) => *last == table && columns.iter().eq(names()),
+            _ => false,
+        };
+        if !is_alike {
+            let (columns, on_conflict) = (names().cloned().collect(), OnConflict::Error);
+            all.push(Write::PutRows { table, columns, rows: Vec::new(), on_conflict });
+        }
+        if let Some(Write::PutRows { rows, .. }) = all.last_mut() {
+            let cells = (0..).zip(cells).map(|(at, (_, cell))| (at, cell)).collect();
+            rows.push(PutRow { line: rows.len() as u64 + 1, row_id, cells });
+        }
+    }
+    all
+}

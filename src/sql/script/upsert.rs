@@ -1,0 +1,212 @@
+//! `ON CONFLICT`: finds the row that a new one conflicts with, and computes its change.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use super::change::{put, row_id};
+use super::clauses::{Assignments, Insert, OnClash, UpsertClause};
+use super::execute::{INPUT, Input, Run, by_id, id_of, target};
+use super::insert::{clash, set_default};
+use super::new_values::{Layout, Targets, ValueQuery, places};
+use super::refused::refused;
+use super::row_value::PACK;
+use super::validate::misused_aggregate;
+use crate::model::{Cell, Code, ColumnType, Failure, Index, IndexState, PutMode, Table, Value, Write};
+use crate::sql::error::SqlError;
+use crate::sql::instants::COLLATE;
+use crate::sql::read_sqlite_file::quoted;
+use crate::sql::session::{Query, Session};
+use crate::sql::value;
+use crate::sql::words::spelled;
+
+/// The `ON CONFLICT` clauses of a running INSERT. Their queries are prepared when a row first needs them.
+pub(super) struct Upserts<'s> {
+    session: &'s Session,
+    table: &'s Arc<Table>,
+    insert: &'s Insert,
+    /// For each clause, the search for a conflicting row, and the query for its new values.
+    searches: Vec<Option<Query<'s>>>,
+    updates: Vec<Option<ValueQuery<'s>>>,
+}
+
+// The inputs of these queries: the id of the existing row, that of the new one, and then the new row's columns.
+const NEW_ID: usize = 1;
+const FIRST_COLUMN: usize = 2;
+
+impl<'s> Upserts<'s> {
+    /// # Errors
+    /// A clause names columns that are not unique.
+    pub(super) fn new(session: &'s Session, table: &'s Arc<Table>, insert: &'s Insert) -> Result<Self, SqlError> {
+        insert.upserts.iter().try_for_each(|clause| check_unique(table, clause))?;
+        let (searches, updates) = insert.upserts.iter().map(|_| (None, None)).unzip();
+        Ok(Upserts { session, table, insert, searches, updates })
+    }
+
+    /// Warns about each `DO UPDATE` that would fail, and returns whether there is one. SQLite refuses the statement,
+    /// but programs written for release 0.2 may rely on it as long as no row conflicts.
+    pub(super) fn warn_about_mistakes(&mut self, run: &Run<'_>) -> Result<bool, SqlError> {
+        let mut has_mistake = false;
+        for (clause, slot) in self.insert.upserts.iter().zip(0..) {
+            let Some((set, condition)) = &clause.update else { continue };
+            match self.prepare_update(run, set, condition.as_deref()) {
+                Ok(query) => self.updates[slot] = Some(query),
+                Err(SqlError::Refused(failure)) if !matches!(failure.code, Code::Timeout | Code::Overloaded) => {
+                    has_mistake = true;
+                    run.warn_about("DO UPDATE will fail as soon as a row conflicts", &failure);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(has_mistake)
+    }
+
+    /// Inserts a row, or resolves its conflict. Returns the id of the written row.
+    pub(super) fn write(
+        &mut self,
+        run: &mut Run<'_>,
+        id: String,
+        cells: Vec<(String, Cell)>,
+    ) -> Result<Option<String>, SqlError> {
+        let (table, on_clash) = (self.table, self.insert.dml.on_clash);
+        let mut write = put(table, id.clone(), cells, PutMode::Insert);
+        if on_clash == OnClash::Replace {
+            table
+                .columns
+                .iter()
+                .filter(|column| column.not_null)
+                .for_each(|column| _ = set_default(column, &mut write));
+        }
+        let Some(refusal) = run.try_write(table, write.clone())? else {
+            run.last.inserted(table, &id);
+            return Ok(Some(id));
+        };
+        if let (Some((columns, other)), Write::Put { cells, .. }) = (clash(table, &refusal), &write) {
+            let (new_id, mut values) = (table.ids().value(&id), table.defaults());
+            table.fill(&new_id, cells.clone(), &mut values).map_err(Failure::from)?;
+            let lacks_value = table
+                .columns
+                .iter()
+                .zip(&values)
+                .any(|(column, value)| column.not_null && column.name != "id" && *value == Value::Null);
+            if lacks_value && on_clash == OnClash::Ignore {
+                return Ok(None);
+            }
+            let mut inputs: Vec<Input<'_>> = vec![(ColumnType::Text, &new_id); FIRST_COLUMN];
+            inputs.extend(table.columns.iter().map(|column| column.kind).zip(&values));
+            // The first clause with a conflicting row applies, whichever conflict the draft has reported.
+            for (clause, slot) in self.insert.upserts.iter().zip(0..) {
+                let existing = match &clause.columns {
+                    Some(key) if !same(key, &columns) => self.search(run, slot, key, &inputs)?,
+                    _ => Some(other.clone()),
+                };
+                if let Some(existing) = existing {
+                    return self.resolve(run, slot, existing, &inputs);
+                }
+            }
+        }
+        let written = run.push(table, write, on_clash)?.map(|_| id);
+        Ok(written.inspect(|id| run.last.inserted(table, id)))
+    }
+
+    /// The row that has the same values as the new one in the columns of `key`.
+    fn search(
+        &mut self,
+        run: &Run<'_>,
+        slot: usize,
+        key: &[String],
+        inputs: &[Input<'_>],
+    ) -> Result<Option<String>, SqlError> {
+        let table = self.table;
+        let prepare = || {
+            let equal = |place: Option<usize>| match place {
+                Some(place) => format!("{} = :{INPUT}{}", quoted(&table.columns[place].name), FIRST_COLUMN + place),
+                None => format!("{} = :{INPUT}{NEW_ID}", id_of(table)),
+            };
+            let condition = places(table, key)?.into_iter().map(equal).collect::<Vec<_>>().join(" AND ");
+            self.session.prepare(&format!("SELECT {} FROM {} WHERE {condition}", id_of(table), quoted(&table.name)))
+        };
+        let query = self.searches[slot].take().map_or_else(prepare, Ok)?;
+        let (query, mut found) = (self.searches[slot].insert(query), None);
+        run.bind(query, inputs)?;
+        query.for_each(|row, _| {
+            found = row.get_ref(0).ok().and_then(|id| row_id(table, value::answered(id)));
+            Ok(())
+        })?;
+        Ok(found)
+    }
+
+    /// Does what a clause says to the existing row; returns its id afterwards, if it is changed.
+    fn resolve(
+        &mut self,
+        run: &mut Run<'_>,
+        slot: usize,
+        existing: String,
+        inputs: &[Input<'_>],
+    ) -> Result<Option<String>, SqlError> {
+        let table = self.table;
+        run.note(table, &existing, false);
+        let Some((set, condition)) = &self.insert.upserts[slot].update else { return Ok(None) };
+        let query =
+            self.updates[slot].take().map_or_else(|| self.prepare_update(run, set, condition.as_deref()), Ok)?;
+        let (query, id) = (self.updates[slot].insert(query), table.ids().value(&existing));
+        let inputs = [&[(ColumnType::Text, &id)], &inputs[NEW_ID..]].concat();
+        let Some(values) = run.compute(table, query, &inputs)?.0.pop() else { return Ok(None) };
+        let (id, write) = run.changing(table, existing, &query.targets, values)?;
+        run.write_all(table, vec![write]).map(|()| Some(id))
+    }
+
+    /// `excluded` is in an outer query, so a column without a table's name is that of the existing row.
+    fn prepare_update(
+        &self,
+        run: &Run<'_>,
+        set: &Assignments,
+        condition: Option<&str>,
+    ) -> Result<ValueQuery<'s>, SqlError> {
+        let (table, dml, values, condition) = (self.table, &self.insert.dml, &set.values, condition.unwrap_or("1"));
+        let targets = Targets::new(places(table, &set.columns)?.into_iter().enumerate());
+        let (from, filter) = (target(table, &dml.alias), by_id(table, &dml.alias));
+        let head = format!("{} SELECT (SELECT {PACK}({values}) FROM {from}{filter} AND ({condition}))", dml.with);
+        let exact = spelled(&head, &mut run.notes.budget.empty())?;
+        let words: HashSet<String> = exact.iter().map(|word| word.to_ascii_lowercase()).collect();
+        let mut columns: Vec<_> = (FIRST_COLUMN..).zip(&table.columns).collect();
+        columns.retain(|(_, column)| column.name != "id" && words.contains(&column.name.to_ascii_lowercase()));
+        // Of names that differ only in case, SQLite takes the first.
+        columns.sort_by_key(|(_, column)| !exact.contains(&column.name));
+        let mut excluded = format!(":{INPUT}{NEW_ID} AS {}", id_of(table));
+        for (input, column) in columns {
+            let collation = if column.kind == ColumnType::Timestamp { COLLATE } else { "" };
+            excluded += &format!(", :{INPUT}{input}{collation} AS {}", quoted(&column.name));
+        }
+        let mut query = run.prepare(self.session, &format!("{head} FROM (SELECT {excluded}) AS excluded"))?;
+        // No id is bound yet, so only an aggregate has values.
+        query.for_each(|row, _| match row.get_ref(0) {
+            Ok(rusqlite::types::ValueRef::Null) => Ok(()),
+            _ => Err(misused_aggregate()),
+        })?;
+        Ok(ValueQuery { query, layout: Layout::Packed, widths: set.widths.clone(), targets })
+    }
+}
+
+/// Whether these are the same columns, in any order and case.
+fn same(one: &[String], other: &[String]) -> bool {
+    let sorted = |names: &[String]| {
+        let mut names: Vec<String> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
+        names.sort_unstable();
+        names
+    };
+    sorted(one) == sorted(other)
+}
+
+/// Refuses an ON CONFLICT on columns that are not unique.
+fn check_unique(table: &Table, clause: &UpsertClause) -> Result<(), Failure> {
+    let Some(columns) = &clause.columns else { return Ok(()) };
+    // One that could not be built, or is not yet, does not say which row has the same values.
+    let unique = table.indexes.iter().filter(|index| index.unique && index.state == IndexState::Ready);
+    let is_index =
+        |index: &Index| same(columns, &table.index_columns(index).into_iter().map(String::from).collect::<Vec<_>>());
+    if same(columns, &[id_of(table).into()]) || unique.into_iter().any(is_index) {
+        return Ok(());
+    }
+    let what = format!("ON CONFLICT names {}, which is neither the row id nor unique", columns.join(", "));
+    Err(refused(what, "name the row id, or the columns of a unique index that is ready"))
+}

@@ -1,0 +1,60 @@
+//! Finds tables by a name whose case does not matter, as in SQL, without looking at all of them.
+
+use std::ops::Bound::{Included, Unbounded};
+use std::sync::Arc;
+
+use super::View;
+use crate::model::{Table, is_hidden};
+
+impl View {
+    /// Whether a table has exactly this name, even if the reader may not see it.
+    pub fn has_table(&self, name: &str) -> bool {
+        !is_hidden(name) && self.snapshot().schemas.contains_key(name)
+    }
+
+    /// The visible tables that have this name in any case, by name.
+    pub fn tables_ignoring_case(&self, name: &str) -> Vec<Arc<Table>> {
+        let schemas = &self.snapshot().schemas;
+        let mut found = Vec::new();
+        // Upper case sorts first. From each table, skip to the next spelling that sorts after it.
+        let mut spelling = (name.is_ascii() && !is_hidden(name)).then(|| name.to_ascii_uppercase());
+        while let Some(from) = spelling {
+            let Some((key, table)) = schemas.range::<str, _>((Included(&*from), Unbounded)).next() else { break };
+            if key.eq_ignore_ascii_case(name) && self.may_see(key) {
+                found.push(table.clone());
+            }
+            spelling = next_spelling(name.as_bytes(), key.as_bytes());
+        }
+        found
+    }
+}
+
+/// The least spelling of `name` that sorts after `key`.
+fn next_spelling(name: &[u8], key: &[u8]) -> Option<String> {
+    let common = name.iter().zip(key).take_while(|(own, other)| own.eq_ignore_ascii_case(other)).count();
+    (0..name.len().min(common + 1)).rev().find_map(|at| {
+        let cases = [name[at].to_ascii_uppercase(), name[at].to_ascii_lowercase()];
+        let greater = cases.into_iter().find(|case| Some(case) > key.get(at))?;
+        String::from_utf8([&key[..at], &[greater], &name[at + 1..].to_ascii_uppercase()].concat()).ok()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::btree_set;
+
+    use crate::model::{ColumnSpec, Proposal, Write};
+    use crate::store::{RaftMetadata, Store};
+
+    proptest::proptest! {
+        #[test]
+        fn lookup_equals_a_scan(names in btree_set("[aAbB][aAbB_1]{0,2}", 0..40), wanted in "[abAB_1]{0,3}") {
+            let create = |name: &String| Write::CreateTable { name: name.clone(), columns: vec![ColumnSpec::parse("a").unwrap()] };
+            let proposals: Vec<_> = names.iter().map(|name| Proposal { write: create(name), key: None, at_ms: 0 }).collect();
+            let store = Store::in_memory().unwrap();
+            store.apply(&proposals, RaftMetadata::default()).unwrap();
+            let found = store.view().tables_ignoring_case(&wanted);
+            assert!(found.iter().map(|table| &table.name).eq(names.iter().filter(|name| name.eq_ignore_ascii_case(&wanted))));
+        }
+    }
+}
