@@ -11,7 +11,6 @@ use crate::model::{Condition, Failure, Filter, SqlColumn, SqlQuery, Value};
 use crate::protocol::{LineFormat, write_csv_head, write_line};
 use crate::sql::{QueryCancellation, Sink, SqlError, run};
 use crate::store::{StoreError, View};
-use crate::world::{Clock as _, WallClock};
 
 /// The default timeout of a query: nobody else has to wait for it.
 const QUERY: Duration = Duration::from_secs(24 * 3600);
@@ -90,7 +89,8 @@ pub(crate) fn sql(
     let view = tables(file)?;
     let gate = std::sync::Arc::new(QueryCancellation::new(context.timeout.unwrap_or(QUERY)));
     let mut gathered = Gathered { rows: Vec::new(), taker, error: None };
-    let answered = run(&view, query, &gate, WallClock.now_ms(), &mut gathered);
+    let answered =
+        run(&view, query, &gate, std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64, &mut gathered);
     if let Some(error) = gathered.error.take() {
         return Err(error);
     }

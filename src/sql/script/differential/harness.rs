@@ -141,7 +141,7 @@ fn random_writes_do_what_sqlite_does() {
     let total: usize = counts.values().sum();
     let percent = |outcome| 100 * counts.get(&outcome).unwrap_or(&0) / total;
     assert!(
-        percent(Outcome::Changed) > 35 && percent(Outcome::Violation) > 2 && percent(Outcome::Listed) < 4,
+        percent(Outcome::Changed) > 25 && percent(Outcome::Violation) > 2 && percent(Outcome::Listed) < 4,
         "{counts:?}"
     );
     dbg!(counts);

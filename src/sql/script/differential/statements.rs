@@ -136,7 +136,11 @@ impl Generator {
             let pair = [self.pick(&columns), self.pick(&columns)];
             all.push(match self.below(100) {
                 0..15 => format!("({}) = ({})", self.names(&pair), self.list(&pair, Generator::value_for)),
-                15..30 => format!("({}) = ({})", self.names(&pair), self.select(&pair.map(|(_, kind)| kind), true)),
+                15..30 => {
+                    // If OFFSET skips all distinct rows, SQLite assigns values of a skipped one instead of nulls.
+                    let (names, select) = (self.names(&pair), self.select(&pair.map(|(_, kind)| kind), true));
+                    format!("({names}) = ({})", select.replacen("SELECT DISTINCT", "SELECT", 1))
+                }
                 _ => format!("{} = {}", self.name(pair[0].0), self.value_for(pair[0])),
             });
         }
