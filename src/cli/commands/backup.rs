@@ -83,7 +83,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     let backup = context.client_for(STALL_TIMEOUT)?.backup(&args.table).await?;
     let target = Target::open(&file)?;
-    let header = target.fill(backup).await?;
+    let header = target.fill(backup, context).await?;
     let told = header_view(&header, &format!("backed up {} to {file}", what(&header)));
     // Stdout has the backup.
     if file == "-" { Ok(()) } else { context.done(&told) }
@@ -151,10 +151,12 @@ impl Target {
     }
 
     /// Writes a whole backup and checks it at the same time.
-    async fn fill(mut self, backup: Export) -> Result<BackupHeader, CliError> {
+    async fn fill(mut self, backup: Export, context: &Context) -> Result<BackupHeader, CliError> {
         let unfinished = if let Target::New { part, .. } = &self { Some(Unfinished::new(part)) } else { None };
         let header = self.copy(backup).await?;
+        let kept = if let Target::New { name, .. } = &self { keep_newer(name, header.revision)? } else { None };
         self.end()?;
+        kept.iter().for_each(|warning| context.warn(warning));
         if let Some(unfinished) = unfinished {
             unfinished.finish();
         }
@@ -208,16 +210,36 @@ fn remove_leftovers(name: &Path) {
         let Ok(mut file) = File::options().read(true).write(true).open(&path) else { continue };
         let written = file.metadata().and_then(|about| about.modified()).ok();
         let is_old = written.and_then(|at| at.elapsed().ok()).is_some_and(|age| age > GROWING);
-        if is_old && file.try_lock().is_ok() && begins_like_a_backup(&mut file) {
+        if is_old && file.try_lock().is_ok() && revision_of(&mut file).is_some() {
             drop(std::fs::remove_file(&path));
         }
     }
 }
 
-fn begins_like_a_backup(file: &mut File) -> bool {
-    let (mut reader, mut start) = (Reader::checksum_only(), Vec::new());
-    let read = file.take(READ_BYTES as u64).read_to_end(&mut start);
-    read.is_ok() && reader.take(&start).is_ok() && reader.header().is_some()
+/// The revision in a file's first line; `None` if it does not begin like a backup.
+fn revision_of(file: &mut File) -> Option<u64> {
+    let (mut reader, mut piece) = (Reader::checksum_only(), vec![0; READ_BYTES]);
+    while reader.header().is_none() {
+        let length = file.read(&mut piece).ok().filter(|length| *length > 0)?;
+        reader.take(&piece[..length]).ok()?;
+    }
+    reader.header().map(|header| header.revision)
+}
+
+/// Keeps a backup that is about to be replaced by one of a lower revision, as from a cluster that has formed anew by
+/// accident. Returns the warning.
+fn keep_newer(name: &Path, revision: u64) -> Result<Option<String>, CliError> {
+    let stored = |path: &Path| revision_of(&mut File::open(path).ok()?);
+    let Some(old) = stored(name).filter(|old| *old > revision) else { return Ok(None) };
+    let kept = name.with_added_extension("replaced");
+    let fate = match stored(&kept).filter(|other| *other > old) {
+        Some(other) => format!("revision {other} is still in"),
+        None => {
+            std::fs::rename(name, &kept).map_err(|error| unwritable(&kept, &error))?;
+            "it is kept as".into()
+        }
+    };
+    Ok(Some(format!("the replaced backup has revision {old}, the new one only {revision}; {fate} {}", kept.display())))
 }
 
 fn check(file: &str, context: &Context) -> Result<(), CliError> {
