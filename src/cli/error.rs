@@ -102,6 +102,9 @@ fn tls_hint(tried: &FailedAttempt) -> Option<String> {
     if about.starts_with("expired") || about.starts_with("has expired") {
         return Some("renew tls_cert on that machine; the node reads it again within 10 s".into());
     }
+    if about.starts_with("is valid from") {
+        return Some("set the clocks of both machines by NTP: timedatectl set-ntp true".into());
+    }
     match about.strip_prefix("is for ") {
         Some(names) => Some(format!("write https://{}:{port}", names.split(", ").next().unwrap_or(names))),
         None => Some("copy cluster.crt from a node's machine, then --ca cluster.crt".into()),

@@ -5,7 +5,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use super::error::{CliError, usage};
-use crate::client::Endpoint;
+use crate::client::{Endpoint, short_socket_path};
 use crate::config::Config;
 use crate::server::LOCAL_SOCKET;
 
@@ -46,7 +46,7 @@ pub(crate) fn find(explicit: Option<&Path>) -> Result<Option<Endpoint>, CliError
     sockets.sort_unstable();
     let mut refused = None;
     for path in sockets {
-        match UnixStream::connect(&path) {
+        match UnixStream::connect(short_socket_path(&path)) {
             Ok(_) => {
                 let endpoint = Endpoint::parse(&format!("unix:{}", path.display()));
                 return endpoint.map(Some).map_err(|bad| usage(bad.to_string(), HINT));

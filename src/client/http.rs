@@ -70,7 +70,7 @@ impl Http {
             .pool_idle_timeout(IDLE_TIMEOUT)
             .tls_backend_preconfigured(trusted);
         let builder = match endpoints.iter().find_map(Endpoint::socket) {
-            Some(socket) => builder.unix_socket(short(socket)),
+            Some(socket) => builder.unix_socket(short_socket_path(socket)),
             None => builder,
         };
         Ok(Http { client: builder.build()?, credential: None })
@@ -99,7 +99,7 @@ impl Http {
 }
 
 /// A path that the system accepts for a socket whose own path is too long: through its open directory.
-fn short(socket: &Path) -> PathBuf {
+pub(crate) fn short_socket_path(socket: &Path) -> PathBuf {
     if socket.as_os_str().len() <= LONGEST_SOCKET {
         return socket.into();
     }

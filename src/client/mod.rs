@@ -37,6 +37,7 @@ pub use error::{ClientError, FailedAttempt};
 pub use export::Export;
 pub use feed::{Feed, Watch};
 pub use http::Credential;
+pub(crate) use http::short_socket_path;
 pub use import::{Import, Piece, PieceError, Pieces};
 pub use members::MembersChange;
 pub use methods::{Client, Put};

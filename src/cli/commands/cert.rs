@@ -80,6 +80,7 @@ pub(crate) fn create(config: &Path) -> Result<bool, CliError> {
         let mut file = File::options().write(true).create_new(true).mode(mode).open(path)?;
         file.write_all(text.as_bytes()).and_then(|()| file.sync_all())
     };
+    key.parent().map_or(Ok(()), fs::create_dir_all).map_err(|error| cannot(&key, error.to_string()))?;
     match write(&key, 0o600, &secret) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
         written => written.map_err(|error| cannot(&key, error.to_string()))?,

@@ -9,13 +9,16 @@ use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit, usage};
 use crate::cli::global::Global;
 use crate::cli::{log, output, runtime};
-use crate::client::{BadEndpoint, Endpoint};
+use crate::client::{BadEndpoint, ClientError, Endpoint};
 use crate::config::{Config, ConfigError};
 use crate::model::{Level, without_scheme};
 use crate::server::{Ended, ServeError, StartError, inspect, serve};
 
 /// The timeout for getting the name of the cluster to join.
 const JOIN_TIME: Duration = Duration::from_secs(30);
+
+/// The pause before that node is tried again while it is down.
+const JOIN_PAUSE: Duration = Duration::from_millis(500);
 
 const EXAMPLES: &str = "\
 Without a configuration the node is a cluster of one: it listens on
@@ -158,11 +161,27 @@ fn cluster_at(join: &Endpoint, config: &Config, id: u64, context: &Context) -> R
     }
     let runtime = runtime::with_threads(1).map_err(CliError::Runtime)?;
     let status = runtime.block_on(async {
-        let client = context.reach(std::slice::from_ref(join), JOIN_TIME, Level::Stale)?;
-        client.status().await.map_err(CliError::from)
+        let mut has_told = false;
+        loop {
+            match context.reach(std::slice::from_ref(join), JOIN_TIME, Level::Stale)?.status().await {
+                // Something that listens and does not answer, as with a wrong certificate, is a mistake.
+                Err(ClientError::Unreachable(_)) if !is_listening(join).await => {}
+                status => return status.map_err(CliError::from),
+            }
+            if !std::mem::replace(&mut has_told, true) {
+                context.note(&format!("waiting for the node at {join}"));
+            }
+            while !is_listening(join).await {
+                tokio::time::sleep(JOIN_PAUSE).await;
+            }
+        }
     });
     runtime.shutdown_background();
     Ok(status?.cluster)
+}
+
+async fn is_listening(node: &Endpoint) -> bool {
+    tokio::net::TcpStream::connect(without_scheme(node.as_str())).await.is_ok()
 }
 
 /// The node to run on this machine if no id is given.
