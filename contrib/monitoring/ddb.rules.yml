@@ -88,8 +88,15 @@ groups:
           summary: Node {{ $labels.node }} of {{ $labels.job }} has other data than its peers.
           description: Either side may lack acknowledged writes. ddb status says how to save the rows of both, and repair.
 
+      - alert: DdbFilesLost
+        expr: max by (job, node) (ddb_alarm{code="files_lost"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The data directory of node {{ $labels.node }} of {{ $labels.job }} was deleted or replaced.
+          description: Do not restart it yet. ddb status says how to save its rows.
+
       - alert: DdbAlarm
-        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ"}) == 1
+        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ|files_lost"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:

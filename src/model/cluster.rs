@@ -110,6 +110,32 @@ pub struct NodeStatus {
     /// Whether it serves only stale reads and backups, because its data differs from that of a majority.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub quarantined: bool,
+    /// Why else it does not count although it answers. Release 0.2 reports none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub impairment: Option<Impairment>,
+    /// If it leads: the members to which it cannot replicate.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stalled: Vec<u64>,
+    /// The alarms that only it can know of. They are among those of the cluster too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub alarms: Vec<Alarm>,
+}
+
+/// Why a node that answers does not count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Impairment {
+    /// It has not received the cluster's data.
+    NoData,
+    /// Its data directory was deleted or replaced while it ran.
+    FilesLost,
+    /// The leader cannot replicate to it.
+    Stalled,
+    /// It refuses writes because there is a second cluster.
+    SplitBrain,
+    /// A reason of a later release.
+    #[serde(other)]
+    Other,
 }
 
 /// A node that contacted another one without being a member.
@@ -153,7 +179,30 @@ impl NodeStatus {
             elsewhere: Vec::new(),
             differs_from: Vec::new(),
             quarantined: false,
+            impairment: None,
+            stalled: Vec::new(),
+            alarms: Vec::new(),
         }
+    }
+
+    /// Why the node does not count towards the cluster's health and tolerance; `None` if it does.
+    pub fn problem(&self) -> Option<String> {
+        let id = self.id;
+        Some(match self.impairment {
+            _ if !self.up => format!("node {id} is not up"),
+            _ if self.quarantined => format!("node {id} is quarantined"),
+            None => return None,
+            Some(Impairment::NoData) => format!("node {id} has not received the cluster's data"),
+            Some(Impairment::FilesLost) => format!("the data directory of node {id} was deleted or replaced"),
+            Some(Impairment::Stalled) => format!("node {id} answers, but takes no entries from the leader"),
+            Some(Impairment::SplitBrain) => format!("node {id} refuses writes while there are two clusters"),
+            Some(Impairment::Other) => format!("node {id} is impaired"),
+        })
+    }
+
+    /// Whether it has no `problem`.
+    pub fn is_healthy(&self) -> bool {
+        self.problem().is_none()
     }
 }
 
@@ -174,7 +223,7 @@ pub struct ClusterStatus {
     pub quorum: bool,
     /// The id of the configured master.
     pub preferred_leader: Option<u64>,
-    /// Whether there is a quorum, every node is up, no replicas differ, and the preferred leader leads.
+    /// Whether there is a quorum, every node counts, no replicas differ, and the preferred leader leads.
     pub healthy: bool,
     /// The problems, one sentence each.
     pub problems: Vec<String>,
@@ -220,6 +269,12 @@ pub struct HistoryStatus {
 
 /// The code of the alarm that nodes have different data.
 pub const REPLICAS_DIFFER: &str = "replicas_differ";
+
+/// The code of the alarm that a node's data directory was deleted or replaced.
+pub const FILES_LOST: &str = "files_lost";
+
+/// The code of the alarm that a node of another cluster makes contact.
+pub const OTHER_CLUSTER: &str = "other_cluster";
 
 /// A condition that needs attention.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -56,8 +56,8 @@ pub use address::{parse_address, parse_site, without_scheme};
 pub use alter::Alteration;
 pub use backup::{BackupHeader, Restored, RestoredFrom, TableRows};
 pub use cluster::{
-    Alarm, ClusterStatus, Configured, Contact, HistoryStatus, Leader, NodeDigest, NodeStatus, NodeVersion,
-    REPLICAS_DIFFER, Role, VerifyReport,
+    Alarm, ClusterStatus, Configured, Contact, FILES_LOST, HistoryStatus, Impairment, Leader, NodeDigest, NodeStatus,
+    NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
 };
 pub use column::{Column, ColumnSpec};
 pub use column_type::ColumnType;

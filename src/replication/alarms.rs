@@ -1,19 +1,26 @@
 //! Alarms: conditions that need attention although the cluster may serve requests.
 //!
 //! They are computed from the last reports of the peers, so a request for them waits for no peer. Each clears when its
-//! cause is gone. Only `replicas_differ` affects whether the cluster is `healthy` (`report`).
+//! cause is gone. `report` says which of them affect whether the cluster is `healthy`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use super::group_state::GroupState;
+use super::health::progress::{mark_stalled, stall_alarm};
 use super::peer::addresses::NonMember;
 use super::report::tolerates;
 use crate::config::{NODES, master, outdated_nodes};
-use crate::model::{Alarm, Contact, NodeStatus, utc};
+use crate::model::{Alarm, Contact, FILES_LOST, NodeStatus, OTHER_CLUSTER, utc};
 
 /// How long an upgrade may stay unfinished before there is an alarm, in milliseconds: seven days.
 const UPGRADE_TIME: u64 = 7 * 24 * 3_600_000;
+
+pub(crate) const NODE_COPIED: &str = "node_copied";
+pub(crate) const KEY_UNUSABLE: &str = "key_unusable";
+
+/// The codes of the alarms that come with a node's status.
+const REPORTED: [&str; 4] = [FILES_LOST, OTHER_CLUSTER, NODE_COPIED, KEY_UNUSABLE];
 
 /// The cause of an alarm.
 pub(crate) struct Cause {
@@ -30,8 +37,18 @@ pub(crate) struct Cause {
 }
 
 impl Cause {
-    fn new(code: &'static str, node: u64, message: String, hint: impl Into<String>) -> Cause {
+    pub(crate) fn new(code: &'static str, node: u64, message: String, hint: impl Into<String>) -> Cause {
         Cause { code, node, since_ms: None, message, hint: hint.into() }
+    }
+
+    fn reported(alarm: &Alarm) -> Option<Cause> {
+        let code = REPORTED.into_iter().find(|code| *code == alarm.code)?;
+        Some(Cause::new(code, alarm.node, alarm.message.clone(), &alarm.hint))
+    }
+
+    fn into_alarm(self, since_ms: u64) -> Alarm {
+        let since = utc(i128::from(since_ms) * 1_000_000).unwrap_or_default();
+        Alarm { code: self.code.into(), node: self.node, since, message: self.message, hint: self.hint }
     }
 }
 
@@ -61,8 +78,14 @@ impl Alarms {
     }
 
     /// Whether a peer answered the last time that it was asked.
-    fn answers(&self, node: u64) -> bool {
+    pub(crate) fn answers(&self, node: u64) -> bool {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&node).is_some_and(Option::is_some)
+    }
+
+    /// Whether a leader of this term or a later one has reported that it cannot replicate to a node.
+    pub(crate) fn is_stalled(&self, node: u64, term: u64) -> bool {
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        peers.values().flatten().any(|peer| peer.term >= Some(term) && peer.stalled.contains(&node))
     }
 
     /// The alarms for the current causes; also remembers when they began and updates the metrics.
@@ -78,15 +101,16 @@ impl Alarms {
             let since_ms = cause.since_ms.or(*since).unwrap_or(now_ms);
             *since = Some(since_ms);
             gauge((cause.code, cause.node), 1);
-            Alarm {
-                code: cause.code.into(),
-                node: cause.node,
-                since: utc(i128::from(since_ms) * 1_000_000).unwrap_or_default(),
-                message: cause.message,
-                hint: cause.hint,
-            }
+            cause.into_alarm(since_ms)
         };
         causes.into_iter().map(alarm).collect()
+    }
+}
+
+/// Adds a cause, unless there is one with its code and node.
+fn push_new(causes: &mut Vec<Cause>, cause: Cause) {
+    if causes.iter().all(|known| (known.code, known.node) != (cause.code, cause.node)) {
+        causes.push(cause);
     }
 }
 
@@ -103,13 +127,7 @@ impl GroupState {
             peers.iter().filter_map(|(id, said)| Some((*id, said.as_ref()?))).collect();
         let mut causes: Vec<Cause> = silent.iter().map(|id| self.silence(*id)).collect();
         causes.extend(self.replica_alarms(&said));
-        let quarantined = self.quarantined_nodes(&said);
-        causes.extend(no_tolerance(&(&silent | &quarantined), &self.voting_nodes()).map(|cause| match cause.node {
-            node if quarantined.contains(&node) => {
-                Cause { hint: format!("repair the quarantined node {node}"), ..cause }
-            }
-            _ => cause,
-        }));
+        causes.extend(self.health_alarms(&said, &silent));
         let mut free: BTreeMap<u64, u64> =
             said.iter().filter_map(|(id, status)| Some((*id, status.disk_free?))).collect();
         free.extend(self.disk_space.free().map(|own| (self.id, own)));
@@ -122,10 +140,42 @@ impl GroupState {
         settings.insert(self.id, self.shared_settings());
         causes.extend(self.outdated_configs(&mut settings));
         causes.extend(differing(&settings));
-        causes.extend(self.non_members());
+        for cause in self.non_members() {
+            push_new(&mut causes, cause);
+        }
         let now_ms = self.world.clock.now_ms();
         causes.extend(self.unfinished(now_ms));
         self.alarms.raise(causes, now_ms)
+    }
+
+    /// The alarms for this node's status.
+    pub(crate) fn reported_alarms(&self) -> Vec<Alarm> {
+        let (causes, now_ms) = (self.local_alarms(), self.world.clock.now_ms());
+        let raised = self.alarms.raised.lock().unwrap_or_else(PoisonError::into_inner);
+        let alarm = |cause: Cause| {
+            let since_ms = raised.get(&(cause.code, cause.node)).copied().flatten();
+            cause.into_alarm(since_ms.unwrap_or(now_ms))
+        };
+        causes.into_iter().map(alarm).collect()
+    }
+
+    /// The alarms that the nodes report, and those about nodes that do not count.
+    fn health_alarms(&self, said: &BTreeMap<u64, &NodeStatus>, silent: &BTreeSet<u64>) -> Vec<Cause> {
+        let mut nodes = vec![self.own_status()];
+        nodes.extend(said.values().map(|status| (*status).clone()));
+        mark_stalled(&mut nodes);
+        let mut causes: Vec<Cause> = nodes.iter().filter_map(stall_alarm).collect();
+        for cause in nodes.iter().flat_map(|node| &node.alarms).filter_map(Cause::reported) {
+            push_new(&mut causes, cause);
+        }
+        let impaired: BTreeSet<u64> = nodes.iter().filter(|node| !node.is_healthy()).map(|node| node.id).collect();
+        // A node without data does not know the voters, and those that refuse it are not down.
+        let intolerant = no_tolerance(&(silent | &impaired), &self.voting_nodes()).filter(|_| self.has_data());
+        causes.extend(intolerant.map(|cause| match cause.node {
+            node if impaired.contains(&node) => Cause { hint: format!("repair node {node}"), ..cause },
+            _ => cause,
+        }));
+        causes
     }
 
     /// The alarms about configurations whose nodes are not the current members. What is left of their nodes in
@@ -172,6 +222,9 @@ impl GroupState {
     /// The alarms about nodes that make contact without being members.
     fn non_members(&self) -> Vec<Cause> {
         let book = self.network.book();
+        let recovery = self.recovery_command().map(|command| {
+            format!("if the empty disks are lost, stop node {}, which has data, and run there: {command}", self.id)
+        });
         let waiting = self.waiting().into_iter().map(|(node, address)| {
             let command = if book.has_member(node) { "replace" } else { "add" };
             let mut message = format!("node {node} at {address} has no data and waits to join");
@@ -181,12 +234,12 @@ impl GroupState {
                     ", but node {node} at {other} answers: start the new one with another id, or give up that one's data"
                 );
             }
-            Cause::new("node_waiting", node, message, format!("ddb node {command} {node}"))
+            Cause::new("node_waiting", node, message, recovery.clone().unwrap_or_else(|| format!("ddb node {command} {node}")))
         });
         let other = book.non_members(NonMember::OfOtherCluster).into_iter().map(|Contact { id, address, .. }| {
             let message = format!("node {id} at {address} has the data of another cluster, and is refused");
             let hint = "start it with its own data directory, and with the configuration of its own cluster";
-            Cause::new("other_cluster", id, message, hint)
+            Cause::new(OTHER_CLUSTER, id, message, hint)
         });
         waiting.chain(other).collect()
     }

@@ -1,9 +1,12 @@
 //! The differences between the nodes' clocks, as seen by this node.
 //!
-//! Since edition 2 the cluster uses the leader's clock, so it must agree with most others.
+//! Since edition 2 the cluster uses the leader's clock, so it must agree with most others. A node outside a majority
+//! that agrees may be elected, but hands leadership over, and does not get it back.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -14,17 +17,32 @@ use super::members::disk_ids::node_of;
 /// The largest accepted difference between the leader's clock and the others, in milliseconds.
 const MAX_SKEW_MS: u64 = 1_000;
 
+/// How long this node's clock differs before it counts as wrong: the others may have been set at the same moment.
+const CONFIRMATION_TIME: Duration = Duration::from_millis(1_500);
+
 /// The other nodes' clocks.
 #[derive(Default)]
-pub(crate) struct Clocks(Mutex<State>);
+pub(crate) struct Clocks {
+    state: Mutex<State>,
+    correction_ms: AtomicI64,
+}
+
+impl Clocks {
+    /// How far a majority is ahead of this node's clock, once that is known to be wrong; else 0.
+    pub(crate) fn correction_ms(&self) -> i64 {
+        self.correction_ms.load(Ordering::Relaxed)
+    }
+}
 
 #[derive(Default)]
 struct State {
     /// What each clock showed, and when. The time since then is monotonic, so a jump of this node's clock is noticed at
     /// once.
     heard: BTreeMap<u64, (u64, Instant)>,
-    /// The leader whose clock differs from most others, and since when, by this node's clock.
-    skewed: Option<(u64, u64)>,
+    /// What this node's clock showed at the last check, and when.
+    own: Option<(u64, Instant)>,
+    /// Since when it is outside a majority that agrees.
+    outlier_since: Option<Instant>,
 }
 
 impl State {
@@ -57,21 +75,43 @@ fn agree(clocks: &BTreeMap<u64, u64>, leader: u64, voters: &BTreeSet<u64>) -> bo
     voters.iter().filter(agrees).count() * 2 > voters.len()
 }
 
+/// The time of a majority of the voters that agrees, if `node` is known to be outside it.
+fn outvoting_time(clocks: &BTreeMap<u64, u64>, node: u64, voters: &BTreeSet<u64>) -> Option<u64> {
+    let own = clocks.get(&node).filter(|_| !agree(clocks, node, voters))?;
+    let agreed = voters.iter().filter(|voter| agree(clocks, **voter, voters)).filter_map(|voter| clocks.get(voter));
+    agreed.copied().find(|ms| ms.abs_diff(*own) > MAX_SKEW_MS)
+}
+
 impl GroupState {
     fn clocks(&self) -> (BTreeSet<u64>, MutexGuard<'_, State>) {
         let voters = self.voting_nodes().into_iter().flatten().collect();
-        (voters, self.clocks.0.lock().unwrap_or_else(PoisonError::into_inner))
+        (voters, self.clocks.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Records that the clock of node `peer` shows `peers_ms`, while this node's shows `now_ms`.
-    pub(crate) fn heard_clock(&self, peer: u64, peers_ms: u64, now_ms: u64) {
-        let leader = self.health.borrow().leader.map(node_of);
+    /// Records that the clock of node `peer` shows `peers_ms`.
+    pub(crate) fn heard_clock(&self, peer: u64, peers_ms: u64) {
+        self.clocks().1.heard.insert(peer, (peers_ms, Instant::now()));
+    }
+
+    /// Logs a jump of this node's clock, and updates its correction.
+    pub(crate) fn check_own_clock(&self) {
         let (voters, mut state) = self.clocks();
-        state.heard.insert(peer, (peers_ms, Instant::now()));
-        let clocks = state.all(self.id, now_ms);
-        let skewed = leader.filter(|leader| skew(&clocks, *leader, &voters).is_some());
-        let same = state.skewed.filter(|(node, _)| Some(*node) == skewed);
-        state.skewed = same.or(skewed.map(|node| (node, now_ms)));
+        let now_ms = self.world.clock.now_ms();
+        let expected = state.own.replace((now_ms, Instant::now())).map(|(ms, at)| ms + at.elapsed().as_millis() as u64);
+        if let Some(expected) = expected.filter(|expected| expected.abs_diff(now_ms) > MAX_SKEW_MS) {
+            tracing::warn!("the clock of this node has jumped by {:+.1} s", (now_ms as f64 - expected as f64) / 1e3);
+        }
+        let right_ms = outvoting_time(&state.all(self.id, now_ms), self.id, &voters);
+        state.outlier_since = right_ms.map(|_| state.outlier_since.unwrap_or_else(Instant::now));
+        let right_ms =
+            right_ms.filter(|_| state.outlier_since.is_some_and(|since| since.elapsed() > CONFIRMATION_TIME));
+        self.clocks.correction_ms.store(right_ms.map_or(0, |ms| ms as i64 - now_ms as i64), Ordering::Relaxed);
+    }
+
+    /// Whether a node's clock is outside a majority that agrees.
+    pub(crate) fn has_wrong_clock(&self, node: u64) -> bool {
+        let (voters, state) = self.clocks();
+        outvoting_time(&state.all(self.id, self.world.clock.now_ms()), node, &voters).is_some()
     }
 
     /// This leader's time, if most voters' clocks agree with it. Only such a time may delete anything: an alarm comes up
@@ -86,25 +126,30 @@ impl GroupState {
     pub(crate) fn leaders_time(&self) -> u64 {
         let leader = self.health.borrow().leader.map(node_of).filter(|leader| *leader != self.id);
         let shown =
-            leader.and_then(|leader| self.clocks.0.lock().unwrap_or_else(PoisonError::into_inner).shows(leader));
+            leader.and_then(|leader| self.clocks.state.lock().unwrap_or_else(PoisonError::into_inner).shows(leader));
         shown.unwrap_or_else(|| self.world.clock.now_ms())
     }
 
-    /// The alarm that the leader's clock differs from most others.
-    pub(crate) fn clock_skew(&self) -> Option<Cause> {
+    /// The alarms about clocks outside a majority that agrees, and about a leader's that differs from most others.
+    pub(crate) fn clock_skew(&self) -> Vec<Cause> {
+        let leader = self.health.borrow().leader.map(node_of);
         let (voters, state) = self.clocks();
-        let (node, since_ms) = state.skewed?;
-        let apart = skew(&state.all(self.id, self.world.clock.now_ms()), node, &voters)?;
-        Some(Cause {
-            code: "clock_skew",
-            node,
-            since_ms: Some(since_ms),
-            message: format!(
-                "the clock of node {node}, which leads, is {:.1} s away from most others",
-                apart as f64 / 1e3
-            ),
-            hint: "set the clocks of all nodes by NTP: timedatectl set-ntp true".into(),
-        })
+        let clocks = state.all(self.id, self.world.clock.now_ms());
+        drop(state);
+        let alarm = |(&node, own_ms): (&u64, &u64)| {
+            let leads = leader == Some(node);
+            let outvoted = outvoting_time(&clocks, node, &voters).map(|ms| ms.abs_diff(*own_ms));
+            let seconds = skew(&clocks, node, &voters).filter(|_| leads).or(outvoted)? as f64 / 1e3;
+            let role = if leads { ", which leads," } else { "" };
+            let message = format!("the clock of node {node}{role} is {seconds:.1} s away from most others");
+            Some(Cause::new(
+                "clock_skew",
+                node,
+                message,
+                "set the clocks of all nodes by NTP: timedatectl set-ntp true",
+            ))
+        };
+        clocks.iter().filter(|(node, _)| **node == self.id || self.alarms.answers(**node)).filter_map(alarm).collect()
     }
 }
 

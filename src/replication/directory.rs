@@ -106,6 +106,18 @@ pub enum DirectoryError {
     /// A node has used it, but its stamp is missing.
     #[error("{0} is gone, though the node has run before; put it back, or a copy of it")]
     Lost(PathBuf),
+    /// It was refused as a copy of a node that runs elsewhere.
+    #[error(
+        "{why}; if the node has really moved, delete {file}. To use the copy by itself, run: ddb recover --id {node} --fork"
+    )]
+    Copy {
+        /// What the peer said.
+        why: String,
+        /// The node.
+        node: u64,
+        /// The file that records this.
+        file: PathBuf,
+    },
 }
 
 /// An open, locked data directory.
@@ -215,6 +227,12 @@ impl Directory {
         Ok(())
     }
 
+    /// Gives the directory a new instance id and this cluster name, from its next opening on.
+    pub(crate) fn renew(self, cluster: &str) -> io::Result<()> {
+        let stamp = self.stamp.into_inner().unwrap_or_else(PoisonError::into_inner);
+        write_json(&self.disk, STAMP, &Stamp { cluster: cluster.into(), instance: random_uuid(), ..stamp })
+    }
+
     /// When this node's last backup began, in milliseconds since 1970.
     pub(crate) fn last_backup(&self) -> Option<u64> {
         Some(self.backup.load(Ordering::Relaxed)).filter(|at_ms| *at_ms > 0)
@@ -249,9 +267,9 @@ impl Directory {
         &self.path
     }
 
-    /// Whether it is in the file system.
-    pub(crate) fn is_real(&self) -> bool {
-        self.lock.is_some()
+    /// The open lock file; `None` if the directory is not in the file system.
+    pub(crate) fn lock(&self) -> Option<&fs::File> {
+        self.lock.as_ref()
     }
 
     /// The files in it.

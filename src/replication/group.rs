@@ -93,6 +93,11 @@ impl Group {
         self.core.leaders_time()
     }
 
+    /// This node's time, or a majority's if that agrees on another one: milliseconds since 1970, UTC.
+    pub(crate) fn majority_time_ms(&self) -> u64 {
+        self.now_ms().saturating_add_signed(self.core.clocks.correction_ms())
+    }
+
     /// The tables as this node has them now.
     pub fn local(&self) -> View {
         self.core.store.view()
@@ -123,8 +128,9 @@ impl Group {
     /// # Errors
     /// `no_leader` or `timeout` if that freshness cannot be confirmed in time; `unauthenticated`.
     pub async fn read(&self, by: &Requester, want: ReadWant, deadline: Instant) -> Result<View, Failure> {
+        self.core.check_split(false)?;
         if want.level == Level::Linearizable && !on(Mutant::LocalRead) {
-            self.core.check_quarantine("nothing was read")?;
+            self.core.check_fence("nothing was read")?;
             let until = self.leader_until(deadline);
             match self.read_barrier(until).await {
                 Ok(()) => {}
@@ -133,6 +139,8 @@ impl Group {
                 Err(ReadIndexError::Late) => return Err(Box::pin(self.not_in_time(until == deadline)).await),
             }
             self.core.check_readable().await?;
+        } else if !self.core.has_data() {
+            Box::pin(self.await_applied(1, self.leader_until(deadline))).await.map_err(|_| self.core.no_data())?;
         }
         let view = self.core.store.view();
         let view = match want.min_revision {
@@ -251,34 +259,6 @@ impl Group {
         }
     }
 
-    /// The checks in `/readyz`, in order.
-    pub fn checks(&self) -> Vec<Check> {
-        let health = *self.core.health.borrow();
-        let lag = {
-            let metrics = self.core.metrics();
-            let committed = metrics.local_committed.map_or(0, |id| id.index);
-            committed.saturating_sub(*self.core.applied.borrow())
-        };
-        let leader = match super::leadership::formation::waits(&self.core) {
-            _ if health.leader.is_some() && health.fresh => Ok(()),
-            waits => Err(waits.unwrap_or_else(|| "no leader is known".into())),
-        };
-        let check = |name, result| Check { name, result };
-        vec![
-            check("raft", self.alive()),
-            check("leader", leader),
-            check(
-                "applied",
-                if lag < 1_000 { Ok(()) } else { Err(format!("{lag} committed entries are not applied yet")) },
-            ),
-            check(
-                "disk",
-                self.core.check_accepts_writes().and_then(|()| self.core.own_disk()).map_err(|failure| failure.message),
-            ),
-            check("replica", if self.core.is_quarantined() { Err(self.core.quarantine_reason()) } else { Ok(()) }),
-        ]
-    }
-
     /// Updates the metrics that are only computed on request.
     pub fn measure(&self) {
         let health = *self.core.health.borrow();
@@ -315,7 +295,7 @@ impl Group {
     /// The reason if they do not.
     pub fn alive(&self) -> Result<(), String> {
         let state = self.core.metrics().running_state.map_err(|e| e.to_string());
-        if self.core.is_quarantined() { Ok(()) } else { state }
+        if state.is_err() && self.core.is_running() { Ok(()) } else { state }
     }
 
     /// Serves the connection of a peer until it closes or `ending` becomes true; the headers of the request were
@@ -335,6 +315,11 @@ impl Group {
     /// `forbidden`, with the difference.
     pub fn check_peer(&self, headers: &http::HeaderMap) -> Result<Greeted, Failure> {
         self.dialer.check(headers)
+    }
+
+    /// Refuses a copy of a running peer; call it before `check_peer`.
+    pub(crate) async fn check_peer_address(&self, headers: &http::HeaderMap) -> Result<(), Failure> {
+        self.dialer.check_address(headers).await
     }
 
     /// Adds this node's identity to the headers of the answer.
@@ -451,7 +436,7 @@ impl Group {
 
     /// Hands leadership to the healthy node with the lowest id, if this node leads; if `ready` is set, the node must
     /// also be ready to serve.
-    async fn hand_over(&self, ready: bool) {
+    pub(super) async fn hand_over(&self, ready: bool) {
         let metrics = self.core.metrics();
         if !metrics.state.is_leader() {
             return;

@@ -23,6 +23,7 @@ use super::consistency::hashes::ReplicaHashes;
 use super::directory::Directory;
 use super::disk_space::{DiskSpace, SpaceLeft, frees};
 use super::disk_stats;
+use super::health::monitor::Findings;
 use super::leadership::failure_detector::DeadLeader;
 use super::leadership::formation;
 use super::leadership::formation::Obstacles;
@@ -99,6 +100,7 @@ pub(crate) struct GroupState {
     pub(crate) gone: watch::Sender<Option<DeadLeader>>,
     pub(crate) hashes: ReplicaHashes,
     pub(crate) differences: Differences,
+    pub(crate) findings: Findings,
     /// Damaged data or a failed disk of this node, which then stops.
     pub(crate) damage: watch::Sender<Option<String>>,
     /// What prevents this node from taking part in a new cluster.
@@ -260,13 +262,15 @@ impl GroupState {
         let dir = self.data_dir();
         let metrics = self.metrics();
         let role = match metrics.state {
-            _ if self.is_quarantined() => Role::Follower,
+            _ if self.is_fenced() => Role::Follower,
             openraft::ServerState::Leader => Role::Leader,
             openraft::ServerState::Candidate => Role::Candidate,
             openraft::ServerState::Follower => Role::Follower,
             _ => Role::Learner,
         };
         let (address, configured) = self.configured(self.disk());
+        // Within the literal its lock would be held while `impairment` takes it again.
+        let applied_index = Some(*self.applied.borrow());
         NodeStatus {
             id: self.id,
             address,
@@ -275,8 +279,9 @@ impl GroupState {
             role: Some(role),
             term: Some(metrics.current_term),
             revision: Some(self.store.view().revision()),
-            applied_index: Some(*self.applied.borrow()),
-            last_log_index: metrics.last_log_index,
+            applied_index,
+            // The metrics may be behind what followers were sent.
+            last_log_index: metrics.last_log_index.max(self.log.last_index()),
             lag: None,
             version: Some(env!("CARGO_PKG_VERSION").into()),
             silent_ms: None,
@@ -294,6 +299,9 @@ impl GroupState {
             elsewhere: self.network.book().elsewhere(),
             differs_from: self.differs_from(),
             quarantined: self.is_quarantined(),
+            impairment: self.impairment(),
+            stalled: self.stalled_followers(&metrics),
+            alarms: self.reported_alarms(),
         }
     }
 
@@ -314,7 +322,7 @@ impl GroupState {
     /// disk, and the next sync may report success nevertheless.
     pub(crate) fn checkpoint_failed(&self, error: &StoreError) {
         tracing::error!("cannot checkpoint the store: {error}");
-        if !matches!(error, StoreError::NoSpace { .. }) {
+        if !matches!(error, StoreError::NoSpace { .. }) && !self.are_files_lost() {
             self.damage.send_replace(Some(error.to_string()));
         }
     }
@@ -351,14 +359,14 @@ impl GroupState {
             return fault(why);
         }
         match request {
-            Request::Append(_) if self.is_quarantined() => fault(self.quarantine_reason()),
-            Request::Forward(..) if self.is_quarantined() => Response::Forward(Err(Refusal::NotLeader(None))),
+            Request::Forward(..) if self.is_fenced() => Response::Forward(Err(Refusal::NotLeader(None))),
             // Without space, no entries are accepted. Heartbeats have none, so they still pass.
             Request::Append(rpc) if self.has_no_room() && !rpc.entries.is_empty() => {
                 fault(format!("the disk of node {} is nearly full", self.id))
             }
             Request::Append(rpc) => {
-                if let Err(why) = self.prepare_for(&rpc.entries) {
+                let ids = rpc.prev_log_id.into_iter().chain(rpc.entries.iter().map(|entry| entry.log_id));
+                if let Err(why) = self.check_history(rpc.vote, ids).and_then(|()| self.prepare_for(&rpc.entries)) {
                     return fault(why);
                 }
                 self.raft().append_entries(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Append)

@@ -28,6 +28,7 @@ mod formats;
 pub mod fuzz;
 mod group;
 mod group_state;
+mod health;
 mod leader_tasks;
 mod leadership;
 mod log;

@@ -40,6 +40,7 @@ impl Group {
     /// in no log, or may be repeated.
     pub(super) async fn propose_item(&self, item: Item, repeatable: bool, deadline: Instant) -> Answer {
         self.core.check_accepts_writes()?;
+        self.core.check_split(true)?;
         fail_point("propose").map_err(|e| Failure::internal(format!("{e}; nothing was written")))?;
         let bytes = match item.encode() {
             Ok(bytes) => bytes,
@@ -113,7 +114,7 @@ impl Group {
 
     /// Waits for a leader that has a quorum.
     pub(super) async fn leader(&self, until: Instant) -> Option<u64> {
-        if self.core.is_quarantined() {
+        if self.core.is_fenced() {
             return None;
         }
         let mut health = self.core.health.subscribe();

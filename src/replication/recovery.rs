@@ -2,7 +2,7 @@
 //!
 //! It works on a copy of the data directory, which replaces the original at the very end. The whole log of the copy is
 //! applied, including entries that no majority confirmed. The disk and the cluster get new ids, so that former members
-//! are refused afterwards.
+//! are refused afterwards. A fork of a copied directory also forgets the old ids.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -19,6 +19,7 @@ use super::consistency::hashes::ReplicaHashes;
 use super::directory::{Directory, DirectoryError, sync_directory};
 use super::encoding::Encoded;
 use super::members::disk_ids::{disk_of, node_of};
+use super::peer::copies::COPY_FILE;
 use super::start::{StartError, open_files};
 use super::types::{LogId, Membership};
 use crate::config::Config;
@@ -57,6 +58,11 @@ impl Recovery {
     /// # Errors
     /// The data cannot be read or copied.
     pub async fn prepare(config: &Config, id: u64) -> Result<Recovery, StartError> {
+        Recovery::prepare_as(config, id, None).await
+    }
+
+    /// As `prepare`; with `fork`, the result is an unrelated cluster of that name.
+    pub(crate) async fn prepare_as(config: &Config, id: u64, fork: Option<&str>) -> Result<Recovery, StartError> {
         let world = World::default();
         let name = format!("node-{id}");
         let path = config.data_dir.join(&name);
@@ -83,13 +89,21 @@ impl Recovery {
             copy: copy.clone(),
             _lock: lock,
         };
-        recovery.convert(&Directory::open(&world, &copy, &config.cluster, id)?, config, id).await?;
+        let directory = Directory::open(&world, &copy, &config.cluster, id)?;
+        recovery.convert(&directory, config, id, fork.is_some()).await?;
+        fork.map_or(Ok(()), move |cluster| directory.renew(cluster)).map_err(failed)?;
         // The command may be run by root, and the node by a user of its own.
         give_to_owner(&copy.join(&name), &fs::metadata(&path).map_err(failed)?).map_err(failed)?;
         Ok(recovery)
     }
 
-    async fn convert(&mut self, directory: &Directory, config: &Config, id: u64) -> Result<(), StartError> {
+    async fn convert(
+        &mut self,
+        directory: &Directory,
+        config: &Config,
+        id: u64,
+        is_fork: bool,
+    ) -> Result<(), StartError> {
         let (store, mut log) = open_files(directory)?;
         let (applied, _) = read_marks(&store.marks())?;
         let entries = log.try_get_log_entries(applied.map_or(0, |applied| applied.index + 1)..).await?;
@@ -110,7 +124,7 @@ impl Recovery {
         // A node that joined with `--join` need not be in any configuration.
         let address = config.node(id).map(|node| node.address.clone()).or_else(|| self.members.get(&id).cloned());
         let address = address.unwrap_or_default();
-        let (disk, cluster) = found_anew(&store, &list, last, id, &address)?;
+        let (disk, cluster) = found_anew(&store, &list, last, id, &address, is_fork)?;
         store.checkpoint()?;
         log.purge(last).await?;
         directory.join(disk, &cluster, NEWEST_EDITION)?;
@@ -146,6 +160,7 @@ fn found_anew(
     last: LogId,
     id: u64,
     address: &str,
+    is_fork: bool,
 ) -> Result<(u64, String), StartError> {
     let odd = |e: serde_json::Error| io::Error::new(io::ErrorKind::InvalidData, e);
     let (version, json) = store.view().members()?;
@@ -157,6 +172,9 @@ fn found_anew(
     let disk = disk_of(id, *count);
     members.former.insert(std::mem::take(&mut members.cluster));
     (members.cluster, members.change, members.preferred, members.held_until_ms) = (random_uuid(), None, None, None);
+    if is_fork {
+        members = Members { cluster: members.cluster, disks: members.disks, ..Members::default() };
+    }
     let writes = [
         Write::RaiseEdition { to: NEWEST_EDITION },
         // Clients of the former cluster must not mistake new revisions for old ones.
@@ -191,7 +209,7 @@ fn give_to_owner(path: &Path, original: &fs::Metadata) -> io::Result<()> {
     chown(path, Some(original.uid()), Some(original.gid()))
 }
 
-/// Copies a directory recursively, except for its lock, and syncs the copy to disk.
+/// Copies a directory recursively, except for its lock and its mark as a copy, and syncs the copy to disk.
 fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     fs::set_permissions(to, fs::metadata(from)?.permissions())?;
@@ -202,7 +220,7 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
         if kind.is_dir() {
             copy_all(&entry.path(), &copy)?;
         // The node creates a new lock and a new local socket.
-        } else if kind.is_file() && entry.file_name() != "lock" {
+        } else if kind.is_file() && entry.file_name() != "lock" && entry.file_name() != COPY_FILE {
             fs::copy(entry.path(), &copy)?;
             fs::File::open(&copy)?.sync_all()?;
         }

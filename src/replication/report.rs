@@ -8,13 +8,14 @@ use tokio::time::Instant;
 
 use super::group::Group;
 use super::group_state::GroupState;
+use super::health::progress::mark_stalled;
 use super::members::disk_ids::node_of;
 use super::peer::handshake::FIRST_PROTOCOL;
 use super::peer::wire::{Request, Response};
 use super::read_index::missing;
 use crate::model::{
-    ClusterStatus, Code, Failure, HistoryStatus, Leader, Member, NodeStatus, REPLICAS_DIFFER, Role, editions_up_to,
-    utc_ms,
+    ClusterStatus, Code, Failure, HistoryStatus, Leader, Member, NodeStatus, OTHER_CLUSTER, REPLICAS_DIFFER, Role,
+    editions_up_to, utc_ms,
 };
 use crate::store::View;
 
@@ -77,8 +78,12 @@ impl Group {
     pub async fn status(&self) -> ClusterStatus {
         let core = &self.core;
         let (mut nodes, silent) = self.ask_nodes().await;
+        for node in nodes.iter().filter(|node| node.id != core.id) {
+            core.alarms.heard(node.id, node.up.then(|| node.clone()));
+        }
+        mark_stalled(&mut nodes);
         let (up, voters) = (up(&nodes), core.voting_nodes());
-        let leading = if core.is_quarantined() {
+        let leading = if core.is_fenced() {
             // It hears from no leader, so it goes by what the others report.
             let leaders = nodes.iter().filter(|node| node.role == Some(Role::Leader) && missing(&up, &voters) == 0);
             leaders.max_by_key(|node| node.term).map(|node| core.network.book().disk(node.id))
@@ -91,16 +96,13 @@ impl Group {
             node.lag = leader_log.zip(node.applied_index).map(|(last, applied)| last.saturating_sub(applied));
             (node.member, node.progress) = core.part_of(node.id);
         }
-        for node in nodes.iter().filter(|node| node.id != core.id) {
-            core.alarms.heard(node.id, node.up.then(|| node.clone()));
-        }
         let (metrics, moving) = (core.metrics(), core.moving(&nodes, leader));
         let (no_leader, silent) = match super::leadership::formation::waits(core) {
             Some(waits) => (format!("no leader: {waits}"), core.obstacles.borrow().values().cloned().collect()),
             None => (no_leader(&up, &voters), silent),
         };
-        let mut problems =
-            problems(&nodes, leader.is_none().then_some(no_leader), silent, leader, core.preferred_leader());
+        let mut problems = problems(&nodes, leader.is_none().then_some(no_leader), silent);
+        problems.extend(leader.and_then(|leader| core.deputy_problem(leader)));
         problems.extend(core.disk_space.problems(&nodes));
         let alarms = core.alarms();
         problems.extend(alarms.iter().filter(|alarm| alarm.code == REPLICAS_DIFFER).map(|alarm| alarm.message.clone()));
@@ -135,7 +137,7 @@ impl Group {
     /// The error that there is no leader, with the facts: what this node waits for, or how many nodes are up and
     /// needed. `not_done` ends the sentence.
     pub(super) async fn no_leader(&self, not_done: &str) -> Failure {
-        if let Err(failure) = self.core.check_quarantine(not_done) {
+        if let Err(failure) = self.core.check_fence(not_done) {
             return failure;
         }
         let (facts, hint) = match super::leadership::formation::waits(&self.core) {
@@ -145,7 +147,9 @@ impl Group {
                 (no_leader(&up, &self.core.voting_nodes()), "ddb wait --for leader --timeout 30s")
             }
         };
-        Failure::new(Code::NoLeader, format!("{facts}; {not_done}")).hint(hint)
+        let recovery =
+            self.core.recovery_command().map(|command| format!("most disks are empty; see ddb status, and: {command}"));
+        Failure::new(Code::NoLeader, format!("{facts}; {not_done}")).hint(recovery.as_deref().unwrap_or(hint))
     }
 
     /// The status of all nodes by id, and why some do not answer.
@@ -157,29 +161,22 @@ impl Group {
     }
 }
 
-fn problems(
-    nodes: &[NodeStatus],
-    no_leader: Option<String>,
-    silent: Vec<String>,
-    leader: Option<u64>,
-    preferred: Option<u64>,
-) -> Vec<String> {
+fn problems(nodes: &[NodeStatus], no_leader: Option<String>, silent: Vec<String>) -> Vec<String> {
     let mut problems: Vec<String> = no_leader.into_iter().chain(silent).collect();
     let lacks_vote =
         |node: &&NodeStatus| node.up && node.role == Some(Role::Learner) && node.member != Some(Member::Replica);
     for node in nodes.iter().filter(lacks_vote) {
         problems.push(format!("node {} has no vote yet", node.id));
     }
-    if let (Some(leader), Some(preferred)) = (leader, preferred)
-        && leader != preferred
-    {
-        problems.push(format!("node {leader} leads for node {preferred}, the configured master"));
-    }
+    problems.extend(nodes.iter().filter(|node| node.up && !lacks_vote(node)).filter_map(NodeStatus::problem));
+    // Nodes report a second cluster, but no stray node of another one.
+    let splits = nodes.iter().flat_map(|node| &node.alarms).filter(|alarm| alarm.code == OTHER_CLUSTER);
+    problems.extend(splits.map(|alarm| alarm.message.clone()).collect::<BTreeSet<_>>());
     problems
 }
 
 fn up(nodes: &[NodeStatus]) -> BTreeSet<u64> {
-    nodes.iter().filter(|node| node.up && !node.quarantined).map(|node| node.id).collect()
+    nodes.iter().filter(|node| node.is_healthy()).map(|node| node.id).collect()
 }
 
 /// How many more voters can fail before the others have no majority in each set.

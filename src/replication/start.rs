@@ -22,7 +22,9 @@ use super::directory::{Directory, DirectoryError};
 use super::disk_space::DiskSpace;
 use super::group::Group;
 use super::group_state::{GroupState, Health, MOST_FORWARDED, OwnRaft};
+use super::health::monitor::Findings;
 use super::log::LogStore;
+use super::peer::copies::check_not_copy;
 use super::peer::dial::Dialer;
 use super::peer::handshake::Knows;
 use super::peer::network::{Factory, Network};
@@ -37,7 +39,7 @@ use crate::world::{World, spawn_blocking};
 /// The directory of the log.
 pub(super) const LOG: &str = "log";
 /// The file of the store.
-const STORE: &str = "store.redb";
+pub(super) const STORE: &str = "store.redb";
 /// The number of log entries kept after a snapshot, for followers that are slightly behind.
 const KEPT_ENTRIES: u64 = 1_000;
 
@@ -87,6 +89,7 @@ impl Group {
     #[expect(clippy::too_many_lines, reason = "it is a list of what is started, in order")]
     pub async fn start_in(world: World, config: Config, id: u64) -> Result<Group, StartError> {
         let directory = Arc::new(Directory::open(&world, &config.data_dir, &config.cluster, id)?);
+        check_not_copy(&directory, id)?;
         let opening = directory.clone();
         let (store, mut log) =
             spawn_blocking(move || open_files(&opening)).await.map_err(|e| StartError::Raft(e.to_string()))??;
@@ -111,8 +114,7 @@ impl Group {
         joined.iter().for_each(|(_, cluster)| dialer.book.set_cluster(cluster));
         let dialer = Arc::new(dialer);
         let network = Arc::new(Network::new(dialer.clone(), lease * 2));
-        let is_unchecked = !waits && directory.edition() < THIRD_EDITION;
-        let (hashes, differences) = (ReplicaHashes::default(), Differences::load(&directory, disk, is_unchecked)?);
+        let (hashes, differences) = (ReplicaHashes::default(), Differences::load(&directory, disk, !waits)?);
         let at = read_marks(&store.marks())?.0.map_or(0, |applied| applied.index);
         let (applied_sender, applied) = watch::channel(at);
         let spare = applied_sender.clone();
@@ -146,6 +148,7 @@ impl Group {
             gone: watch::Sender::new(None),
             hashes,
             differences,
+            findings: Findings::default(),
             damage: watch::Sender::new(None),
             obstacles: watch::Sender::default(),
             met: Mutex::default(),
@@ -161,7 +164,7 @@ impl Group {
         });
         core.learn_members();
         if core.is_quarantined() {
-            core.clone().enter_quarantine().await;
+            core.clone().fence().await;
         } else {
             tokio::spawn(super::leadership::manager::run(core.clone()));
         }
@@ -175,6 +178,7 @@ impl Group {
         let barrier = Barrier::start(move || round.clone().read_index());
         let group = Group { core, dialer, local, remote, barrier };
         tokio::spawn(super::leader_tasks::run(group.clone()));
+        tokio::spawn(super::health::monitor::run(group.clone()));
         if knows.edition >= THIRD_EDITION {
             tokio::spawn(super::consistency::monitor::run(group.clone()));
         }
@@ -195,7 +199,7 @@ pub(super) fn open_files(directory: &Directory) -> Result<(Store, LogStore), Sta
         return Err(StartError::Log(io::Error::new(io::ErrorKind::NotFound, no_log(directory.path()))));
     }
     let open = || {
-        if directory.is_real() { Ok(Store::open(&directory.path().join(STORE))?) } else { open_store(disk) }
+        if directory.lock().is_some() { Ok(Store::open(&directory.path().join(STORE))?) } else { open_store(disk) }
     };
     // This does not change the store yet, as the log may turn out to be from a newer release.
     let store = if there { Some(open()?) } else { None };
@@ -259,6 +263,8 @@ pub(super) fn raft_config(config: &Config) -> Result<openraft::Config, StartErro
         election_timeout_max: config.election_timeout_ms,
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
+        // A follower whose disk was rolled back gets its entries again.
+        allow_log_reversion: Some(true),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
         max_in_snapshot_log_to_keep: KEPT_ENTRIES.min(config.snapshot_entries / 2),
         replication_lag_threshold: config.snapshot_entries.saturating_mul(2),

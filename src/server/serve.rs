@@ -34,7 +34,7 @@ pub enum ServeError {
     /// The host name is unknown.
     #[error("cannot listen on {0}: {1}")]
     Unknown(String, std::io::Error),
-    /// The cluster has removed the node's disk.
+    /// The cluster has removed the node's disk, or does not admit it.
     #[error("{0}")]
     Removed(String),
     /// The node had to stop.
@@ -48,7 +48,9 @@ impl ServeError {
         match self {
             ServeError::Config(_)
             | ServeError::Removed(_)
-            | ServeError::Start(StartError::Directory(DirectoryError::Foreign { .. })) => true,
+            | ServeError::Start(StartError::Directory(DirectoryError::Foreign { .. } | DirectoryError::Copy { .. })) => {
+                true
+            }
             ServeError::Start(error) => error.is_newer(),
             ServeError::Listen(_, error) => error.kind() == std::io::ErrorKind::InvalidInput,
             _ => false,

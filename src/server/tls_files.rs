@@ -140,7 +140,9 @@ impl TlsFiles {
         let only = config.node(id).is_some_and(|node| node.address.starts_with("https://"));
         if only && certificates.is_none() {
             let message = "the address of this node is https://, but it has neither a cluster key nor tls_cert";
-            return Err(unusable(format!("{message}; ddb cert create writes a key")));
+            return Err(unusable(format!(
+                "{message}; copy cluster.key from another node, or for a new cluster: ddb cert create"
+            )));
         }
         let acceptor = certificates.map(|certificates| Acceptor::new(&certificates, keys.as_ref(), only));
         let network = keys.as_ref().map(|keys| KeyedNetwork::new(Tcp, keys));
@@ -175,6 +177,7 @@ impl TlsFiles {
             if let Some(error) = failed.as_ref().filter(|_| failed != complaint) {
                 tracing::error!("{error}; the old keys and certificates stay in use");
             }
+            group.set_key_error(failed.clone());
             complaint = failed;
             let is_closed = group.auth_mode() == AuthMode::On;
             if is_closed && !told && group.has_vote() && group.access().users.is_empty() {

@@ -53,7 +53,7 @@ async fn await_quarantine(cluster: &Cluster, node: u64) -> String {
 }
 
 /// The arguments of the commands in a hint that contain `word`.
-fn commands<'h>(hint: &'h str, word: &str) -> Vec<&'h str> {
+pub(crate) fn commands<'h>(hint: &'h str, word: &str) -> Vec<&'h str> {
     let parts = hint.split(". ").flat_map(|part| part.split("; ")).flat_map(|part| part.split(": "));
     parts.filter_map(|part| part.strip_prefix("ddb ")).filter(|command| command.contains(word)).collect()
 }
@@ -62,7 +62,7 @@ async fn stale_value(cluster: &Cluster, id: u64) -> Value {
     cluster.get(id, "/v1/tables/t/rows/1?level=stale").await.expect(200).json["data"]["v"].clone()
 }
 
-async fn start_empty(cluster: &mut Cluster, id: u64) {
+pub(crate) async fn start_empty(cluster: &mut Cluster, id: u64) {
     fs::remove_dir_all(cluster.data(id)).expect("removed");
     cluster.spawn(id);
     let waits =

@@ -379,3 +379,13 @@ async fn a_backup_brings_users_back_into_a_cluster_without_any() {
     assert!(say(&own, "user show sara", 4).contains("sara"));
     own.get(1, "/v1/tables").await.expect(200);
 }
+
+#[tokio::test]
+async fn whoami_refuses_a_dropped_user_at_every_node() {
+    let cluster = closed(3).await;
+    let bearer = format!("Bearer {}", token(&cluster, "temp", "admin"));
+    let headers = [("authorization", bearer.as_str())];
+    cluster.send(3, "GET", "/v1/whoami", &headers, None).await.unwrap().expect(200);
+    cluster.send(1, "DELETE", "/v1/users/temp", &headers, None).await.unwrap().expect(200);
+    cluster.send(3, "GET", "/v1/whoami", &headers, None).await.unwrap().expect(401);
+}

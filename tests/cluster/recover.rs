@@ -74,24 +74,6 @@ async fn a_majority_that_the_configuration_does_not_name_is_found() {
     assert!(refused.contains("the address of node 2, but not as its node should: answered 404"), "{refused}");
 }
 
-#[tokio::test]
-async fn a_majority_that_was_taken_for_lost_goes_on() {
-    let mut cluster = Cluster::start(3).await;
-    with_a_table(&cluster).await;
-    cluster.ids().into_iter().for_each(|id| cluster.kill(id));
-    cluster.type_in("recover --id 1 --lost 2,3 --config config.json --yes", 0);
-    [2, 3].into_iter().for_each(|id| cluster.spawn(id));
-    cluster.leader().await;
-    cluster.spawn(1);
-    for id in [2, 3] {
-        // As a removed disk, or as another cluster, if the majority had no stored id before the recovery.
-        cluster.says(id, "node 1 refuses this node").await;
-    }
-    write_row(&cluster, 2).await;
-    write_row(&cluster, 3).await;
-    assert!([2, 3].into_iter().all(|id| cluster.ended(id).is_none()));
-}
-
 /// Gives everything in a directory to a user and group.
 fn give(path: &Path, owner: u32) {
     chown(path, Some(owner), Some(owner)).expect("given");

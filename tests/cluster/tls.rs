@@ -49,6 +49,7 @@ async fn a_cluster_with_a_key_is_closed_from_the_beginning() {
         (status["nodes"][2]["up"] == false).then_some(())
     })
     .await;
+    cluster.says(3, "node 1 has another cluster key").await;
     say(&cluster, &format!("insert t 2 n=2 {tls}"), 0);
 
     // A node without data knows no users, which says nothing about the cluster's.

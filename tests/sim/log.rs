@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Write as _;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use tracing::field::{Field, Visit};
@@ -27,6 +27,8 @@ pub(crate) struct Said {
     pub(crate) resumed: Arc<AtomicU64>,
     /// How often a node reported that replicas differ.
     pub(crate) differences: Arc<AtomicU64>,
+    /// Whether a disk was rolled back. Otherwise no node may lack an entry that it has acknowledged.
+    pub(crate) expects_rollback: Arc<AtomicBool>,
     /// The last node that became leader; 0 for none.
     pub(crate) leader: Arc<AtomicU64>,
     /// The last granted vote, by whom and to whom, until it is taken.
@@ -79,6 +81,8 @@ impl<S: Subscriber> Layer<S> for Listening {
             self.said.installed.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("replicas differ") {
             self.said.differences.fetch_add(1, Ordering::Relaxed);
+        } else if text.starts_with("acknowledged log entries are gone") {
+            assert!(self.said.expects_rollback.load(Ordering::Relaxed), "{text}");
         } else if text.starts_with("the log has room again") {
             self.said.resumed.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("handle vote request result") && text.ends_with("result: Ok(())") {

@@ -42,6 +42,7 @@ mod partial;
 mod releases;
 mod replay;
 mod rights;
+mod rollbacks;
 mod run;
 mod scene;
 mod scripts;

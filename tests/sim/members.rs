@@ -198,3 +198,17 @@ pub(crate) fn a_node_that_moves_is_found_at_its_new_address() {
         });
     }
 }
+
+#[test]
+fn one_change_replaces_all_voters() {
+    play(6, |scene| {
+        (1..=3).for_each(|node| scene.lists(node, 3));
+        scene.begin();
+        let new: Vec<Value> = (4..=6).map(|id| json!({"id": id, "address": address(id)})).collect();
+        change(scene, 1, json!({"add": new, "remove": [1, 2, 3]}));
+        scene.pass(Duration::from_secs(10));
+        assert!(scene.ask("the voters", are_voters(4, &[4, 5, 6])));
+        assert!((1..=3).all(|node| scene.is_removed(node)));
+        scene.write(5).unwrap();
+    });
+}

@@ -79,13 +79,20 @@ pub(crate) fn check_tolerance(sim: &mut Sim<'_>, shared: &Rc<Shared>, seed: u64)
 enum Fault {
     PowerOff(u64),
     Start(u64),
+    /// Takes snapshots of all volumes.
+    Snapshot,
+    /// Puts a follower's snapshot back.
+    RollBack,
+    Move(u64),
 }
 
 /// Runs phases until every kind of operation has taken effect, each with a node away or a power failure at its end.
+/// After some, an operator rolls a node back or moves it.
 async fn phases(options: Options, faults: Sender<Fault>) -> Checked {
     let (mut workload, mut rng) = (Workload::new(Network(3), options), StdRng::seed_from_u64(options.seed));
     let cause = |fault| faults.send(fault).unwrap();
     while workload.steps < PHASES * PHASE_STEPS || !workload.is_complete()? {
+        cause(Fault::Snapshot);
         let away = rng.random_bool(0.5).then(|| rng.random_range(1..=3));
         away.into_iter().map(Fault::PowerOff).for_each(cause);
         for _ in 0..PHASE_STEPS {
@@ -94,6 +101,12 @@ async fn phases(options: Options, faults: Sender<Fault>) -> Checked {
         away.map_or(1..=3, |node| node..=node)
             .flat_map(|node| [Fault::PowerOff(node), Fault::Start(node)])
             .for_each(cause);
+        workload.check_nodes().await?;
+        match rng.random_range(0..8) {
+            node @ 1..=3 => cause(Fault::Move(node)),
+            4..=6 => cause(Fault::RollBack),
+            _ => continue,
+        }
         workload.check_nodes().await?;
     }
     eprintln!("seed {}: {} steps", options.seed, workload.steps);
@@ -104,11 +117,19 @@ async fn phases(options: Options, faults: Sender<Fault>) -> Checked {
 fn run_phases(scene: &mut Scene, options: Options) -> Checked {
     let ((sender, faults), (finish, result)) = (channel(), channel());
     scene.sim.client("workload", async move { Ok(finish.send(phases(options, sender).await)?) });
+    let mut snapshots = Vec::new();
     while !scene.sim.step().map_err(|error| error.to_string())? {
         for fault in faults.try_iter() {
             match fault {
                 Fault::PowerOff(node) => scene.lose_power(node, ddb::world::random_u64()),
                 Fault::Start(node) => scene.restart(node),
+                Fault::Move(node) => scene.move_away(node),
+                Fault::Snapshot => snapshots = scene.shared.ids().map(|node| scene.copy_disk(node)).collect(),
+                Fault::RollBack => {
+                    // Neither the leader nor the master: they may be needed for an entry that is under way.
+                    let node = if scene.leader() == 3 { 2 } else { 3 };
+                    scene.roll_back(node, snapshots.swap_remove(node as usize - 1));
+                }
             }
         }
     }

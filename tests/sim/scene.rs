@@ -88,6 +88,17 @@ impl Scene {
         old
     }
 
+    /// A snapshot of a node's volume.
+    pub(crate) fn copy_disk(&self, node: u64) -> SimDisk {
+        self.shared.with(node, |node| node.disk.after_power_loss(0))
+    }
+
+    /// Restarts a node with an earlier copy of its disk.
+    pub(crate) fn roll_back(&mut self, node: u64, disk: SimDisk) {
+        self.said.expects_rollback.store(true, Ordering::Relaxed);
+        self.change_disk(node, disk);
+    }
+
     /// Restarts a node at another address.
     pub(crate) fn move_away(&mut self, node: u64) {
         self.kill(node);

@@ -13,7 +13,7 @@ use crate::cli::global::Global;
 use crate::cli::print::{Layout, View, number, text};
 use crate::cli::runtime;
 use crate::client::{BadEndpoint, ClientError, Endpoint};
-use crate::config::Config;
+use crate::config::{Config, NodeConfig};
 use crate::model::{ClusterStatus, Code, Level, NodeStatus, utc, without_scheme};
 use crate::server::{Recovery, ServeError, StartError, inspect};
 
@@ -23,10 +23,14 @@ becomes a cluster of one; writes that it does not have are lost. Then start the
 node, and add the others with empty data directories. If a majority is left, use
 ddb node replace instead.
 
+With --fork, a copy of a data directory becomes a cluster of its own, as for
+staging. It gets the name and the address in the configuration.
+
 Examples:
   ddb recover --id 1 --lost 2,3 --dry-run
   ddb recover --id 1 --lost 2,3 --yes
-  ddb recover --id 1 --lost 2,3 --data-dir /var/lib/ddb --dry-run";
+  ddb recover --id 1 --lost 2,3 --data-dir /var/lib/ddb --dry-run
+  ddb recover --id 3 --fork --config staging/config.json";
 
 /// The timeout for other nodes to respond.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -39,8 +43,11 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N")]
     id: u64,
     /// The nodes that are permanently lost
-    #[arg(long, value_name = "ID", value_delimiter = ',', required = true)]
+    #[arg(long, value_name = "ID", value_delimiter = ',', required_unless_present = "fork")]
     lost: Vec<u64>,
+    /// The directory is a copy: make it a cluster that keeps no id or address of the original
+    #[arg(long, conflicts_with = "lost")]
+    fork: bool,
     /// The node's address, if it differs from the configuration
     #[arg(long, value_name = "URL")]
     address: Option<String>,
@@ -60,15 +67,16 @@ fn refuse<T>(message: String) -> Result<T, CliError> {
 }
 
 pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(), CliError> {
-    let config = load(args, global)?;
+    let (config, name) = load(args, global)?;
     let runtime = runtime::with_threads(1).map_err(CliError::Runtime)?;
-    let result = runtime.block_on(recover(args, &config, context));
+    let result = runtime.block_on(recover(args, &config, &name, context));
     runtime.shutdown_background();
     result
 }
 
 /// The configuration of the node, as `ddb serve` finds it; a file is optional, because the data names the members.
-fn load(args: &Args, global: &Global) -> Result<Config, CliError> {
+/// It has the cluster's name in the data; the name for a fork follows.
+fn load(args: &Args, global: &Global) -> Result<(Config, String), CliError> {
     let (explicit, flags) = (global.config.as_deref(), args.data_dir.iter().map(|dir| ("data_dir", dir.clone())));
     let flags: Vec<(&str, String)> = flags.collect();
     let bad = |bad: BadEndpoint| CliError::Usage { message: bad.to_string(), hint: None };
@@ -82,7 +90,10 @@ fn load(args: &Args, global: &Global) -> Result<Config, CliError> {
     let directory = config.data_dir.join(format!("node-{}", args.id));
     let found = if directory.exists() { inspect(&directory) } else { Ok(None) };
     match found.map_err(|error| CliError::Serve(ServeError::from(StartError::from(error))))? {
-        Some(found) => Ok(Config { cluster: found.cluster, ..config }),
+        Some(found) => {
+            let name = if Config::found(explicit).is_some() { &config.cluster } else { &found.cluster }.clone();
+            Ok((Config { cluster: found.cluster, ..config }, name))
+        }
         None => Err(usage(
             format!("there is no data of node {} in {}", args.id, config.data_dir.display()),
             "give the --data-dir and --config with which ddb serve runs the node",
@@ -90,8 +101,13 @@ fn load(args: &Args, global: &Global) -> Result<Config, CliError> {
     }
 }
 
-async fn recover(args: &Args, config: &Config, context: &Context) -> Result<(), CliError> {
-    let recovery = Recovery::prepare(config, args.id).await.map_err(ServeError::from)?;
+/// Refuses a recovery while a majority may be left, or another node has more data.
+async fn check_majority_lost(
+    args: &Args,
+    config: &Config,
+    recovery: &Recovery,
+    context: &Context,
+) -> Result<(), CliError> {
     let lost: BTreeSet<u64> = args.lost.iter().copied().collect();
     let voters: BTreeSet<u64> = recovery.voters.iter().flatten().copied().collect();
     if let Some(stranger) = lost.iter().find(|id| !voters.contains(id) || **id == args.id) {
@@ -101,13 +117,30 @@ async fn recover(args: &Args, config: &Config, context: &Context) -> Result<(), 
         let (left, all) = (voters.difference(&lost).count(), voters.len());
         return refuse(format!("{left} of {all} nodes are left, which is a majority: start them"));
     }
-    let answers = ask_others(&recovery, config, args.id, context).await?;
-    if let Some(leader) = answers.values().flatten().filter(|status| status.quorum).find_map(|s| s.leader.as_ref()) {
+    let answers = ask_others(recovery, config, args.id, context).await?;
+    // A node that has just started still names the leader that it had. One that only others reach is up in their view.
+    let leaders = answers.values().flatten().filter_map(|status| Some((status, status.leader.as_ref()?.id)));
+    let mut leaders = leaders.flat_map(|(status, id)| status.nodes.iter().filter(move |node| node.id == id));
+    if let Some(leader) = leaders.find(|leader| leader.up) {
         return refuse(format!("node {} is the leader, so there is a majority", leader.id));
     }
     for (id, status) in &answers {
         let own = status.as_ref().and_then(|status| status.nodes.iter().find(|node| node.id == *id));
         check(*id, own, lost.contains(id), voters.contains(id), recovery.last_log_entry)?;
+    }
+    Ok(())
+}
+
+async fn recover(args: &Args, config: &Config, name: &str, context: &Context) -> Result<(), CliError> {
+    let recovery = Recovery::prepare_as(config, args.id, args.fork.then_some(name)).await.map_err(ServeError::from)?;
+    let is_original = |node: &NodeConfig| recovery.members.values().any(|address| *address == node.address);
+    if !args.fork {
+        check_majority_lost(args, config, &recovery, context).await?;
+    } else if config.node(args.id).is_none() || config.nodes.iter().any(is_original) {
+        return refuse(format!(
+            "a fork needs a configuration with node {}, and with no address of the original",
+            args.id
+        ));
     }
     let time = recovery.time_ms.and_then(|at_ms| utc(i128::from(at_ms) * 1_000_000));
     let at = time.as_ref().map_or_else(String::new, |time| format!(", last written to at {time}"));
@@ -169,6 +202,10 @@ async fn ask(id: u64, address: &str, context: &Context) -> Result<Option<Cluster
             tried.first().map_or_else(|| error.to_string(), |tried| tried.reason.clone())
         }
     };
+    // With a cluster key, an empty node cannot check a login. This is all that it says, also in release 0.2.
+    if why.contains(&format!("node {id} has no data yet")) {
+        return Ok(None);
+    }
     refuse(format!("something answers at {address}, the address of node {id}, but not as its node should: {why}"))
 }
 

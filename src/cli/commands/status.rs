@@ -169,6 +169,7 @@ fn row(node: &NodeStatus, led: bool) -> Vec<Value> {
     let size = |count: Option<u64>| count.map_or(Value::Null, |count| text(bytes(count)));
     let state = match (node.up, node.silent_ms) {
         (true, _) if node.quarantined => "quarantined".into(),
+        (true, _) if !node.is_healthy() => "impaired".into(),
         (true, _) => "up".into(),
         (false, Some(ms)) => format!("down for {} s", ms / 1_000),
         (false, None) => "down".into(),
@@ -222,6 +223,9 @@ mod tests {
             elsewhere: Vec::new(),
             differs_from: Vec::new(),
             quarantined: false,
+            impairment: None,
+            stalled: Vec::new(),
+            alarms: Vec::new(),
         };
         let down = NodeStatus::silent(2, up.address.clone(), Configured::Slave, Some(3_400));
         ClusterStatus {

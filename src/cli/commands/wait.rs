@@ -84,7 +84,7 @@ impl Condition {
                     .then(|| status.problems.first().cloned().unwrap_or_else(|| "there is no leader".into()))
             }),
             Condition::Nodes(wanted) => client.status().await.map(|status| {
-                let up = status.nodes.iter().filter(|node| node.up && !node.quarantined).count();
+                let up = status.nodes.iter().filter(|node| node.is_healthy()).count();
                 (up < *wanted).then(|| format!("{up} of {wanted} nodes are up"))
             }),
             Condition::AllNodes => client.status().await.map(|status| {
@@ -106,8 +106,7 @@ impl Condition {
 /// Why a node does not count as caught up; `None` if it does.
 fn behind(node: &NodeStatus) -> Option<String> {
     match node.lag {
-        _ if !node.up => Some(format!("node {} is not up", node.id)),
-        _ if node.quarantined => Some(format!("node {} is quarantined", node.id)),
+        _ if !node.is_healthy() => node.problem(),
         None => Some("there is no leader".into()),
         Some(lag) => (lag > CAUGHT_UP_ENTRIES).then(|| format!("node {} is {lag} log entries behind", node.id)),
     }

@@ -8,7 +8,7 @@ use crate::replication::group_state::GroupState;
 
 impl GroupState {
     /// The quarantined nodes, by the last status of each peer.
-    pub(crate) fn quarantined_nodes(&self, peers: &BTreeMap<u64, &NodeStatus>) -> BTreeSet<u64> {
+    fn quarantined_nodes(&self, peers: &BTreeMap<u64, &NodeStatus>) -> BTreeSet<u64> {
         let others = peers.values().filter(|peer| peer.quarantined).map(|peer| peer.id);
         others.chain(self.is_quarantined().then_some(self.id)).collect()
     }

@@ -87,7 +87,7 @@ pub(crate) struct Differences {
     is_dirty: AtomicBool,
     /// A copy from the record, as every request reads it.
     quarantined: AtomicBool,
-    /// Whether the node started with data from before edition 3, and has not compared a checksum yet.
+    /// Whether the node started with data, and has not compared a checksum yet.
     pub(super) is_unchecked: AtomicBool,
 }
 
@@ -125,6 +125,18 @@ impl GroupState {
     /// Takes note of a comparison, which may quarantine this node.
     pub(crate) fn record_comparison<H: PartialEq>(self: &Arc<GroupState>, comparison: &Comparison<H>) {
         let is_outvoted = comparison.edition >= THIRD_EDITION && comparison.is_outvoted(&self.voters());
+        self.record(comparison, is_outvoted);
+    }
+
+    /// Quarantines this node, because a leader lacks the entry that was applied here at this index.
+    pub(super) fn record_conflict(self: &Arc<GroupState>, leader: u64, index: u64) {
+        let (kind, edition) = (HashKind::Checksum, self.store.view().edition());
+        if edition >= THIRD_EDITION && !self.is_fenced() {
+            self.record(&Comparison { kind, index, edition, own: true, peers: [(leader, false)].into() }, true);
+        }
+    }
+
+    fn record<H: PartialEq>(self: &Arc<GroupState>, comparison: &Comparison<H>, is_outvoted: bool) {
         let mut record = self.differences.lock();
         let before = record.clone();
         record.update(comparison);
@@ -133,7 +145,7 @@ impl GroupState {
         drop(record);
         self.save_differences();
         if is_outvoted && !self.differences.quarantined.swap(true, Ordering::Relaxed) {
-            tokio::spawn(self.clone().enter_quarantine());
+            tokio::spawn(self.clone().fence());
         }
     }
 

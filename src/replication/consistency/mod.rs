@@ -2,7 +2,8 @@
 //!
 //! Each node compares its own `hashes` with those of every peer at equal log indexes (`monitor`), and keeps the
 //! `differences` that it found. They are part of its status, from which every node makes the `alarm`. A node that
-//! differs from a majority that agrees puts itself into `quarantine`.
+//! differs from a majority that agrees puts itself into quarantine (`health/fence`); so does one that finds a
+//! `rollback` of the others.
 //!
 //! Deliberately missing: repair, and any judgement of who is right. A majority can have lost the same writes.
 
@@ -10,5 +11,5 @@ mod alarm;
 pub(super) mod differences;
 pub(super) mod hashes;
 pub(super) mod monitor;
-mod quarantine;
+pub(super) mod rollback;
 mod verify;

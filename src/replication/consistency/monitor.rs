@@ -47,7 +47,7 @@ pub(crate) async fn run(group: Group) {
             return;
         }
         core.save_differences();
-        if !core.is_quarantined() {
+        if !core.is_fenced() {
             tokio::join!(compare_checksums(core), digests.step(&group));
         }
     }
@@ -72,7 +72,7 @@ async fn checksums_up_to(core: &GroupState, index: u64) -> BTreeMap<u64, (u64, u
 }
 
 /// Compares with each peer at the last index that both have applied.
-async fn compare_checksums(core: &Arc<GroupState>) {
+pub(crate) async fn compare_checksums(core: &Arc<GroupState>) {
     let Some((last, _)) = core.hashes.checksum_up_to(u64::MAX) else { return };
     for (peer, (index, checksum)) in checksums_up_to(core, last).await {
         let Some((_, own)) = core.hashes.checksum_up_to(index) else { continue };
@@ -88,13 +88,13 @@ async fn compare_checksums(core: &Arc<GroupState>) {
 }
 
 impl GroupState {
-    /// Refuses a read in quarantine. A node that was left out of the upgrade to edition 3 was not compared then, so it
-    /// is compared before its first read: SQL would compute from its rows, and write the results to all nodes.
+    /// Refuses a read in quarantine. A node may have been away from an upgrade or a rollback of the others, so it is
+    /// compared before its first read: SQL would compute from its rows, and write the results to all nodes.
     pub(crate) async fn check_readable(self: &Arc<GroupState>) -> Result<(), Failure> {
         if self.differences.is_unchecked.load(Ordering::Relaxed) && self.directory.edition() >= THIRD_EDITION {
             Box::pin(compare_checksums(self)).await;
         }
-        self.check_quarantine("nothing was read")
+        self.check_fence("nothing was read")
     }
 }
 

@@ -109,7 +109,7 @@ impl GroupState {
     pub(crate) fn own_digest(&self, token: u64) -> Option<NodeDigest> {
         match self.hashes.digest(token) {
             Some(job) => job.result,
-            None => self.is_quarantined().then(|| NodeDigest::failed(self.id, self.quarantine_reason())),
+            None => self.is_quarantined().then(|| NodeDigest::failed(self.id, self.fence_reason())),
         }
     }
 

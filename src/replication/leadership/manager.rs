@@ -1,5 +1,5 @@
 //! Leadership management: when to stand for election, when to hand leadership back, and when to hand it over because of
-//! a full disk.
+//! a full disk or a wrong clock.
 //!
 //! Raft alone decides who may lead; this task only chooses when to ask. All nodes have the same election timeout, which
 //! is also the leader's lease. Once the lease has expired, or the leader's process is known to have ended
@@ -108,7 +108,7 @@ impl LeadershipManager {
     async fn step(&mut self) -> Option<Duration> {
         let metrics = self.core.metrics();
         if let Err(e) = &metrics.running_state {
-            if !self.core.stopping.load(Ordering::Relaxed) && !self.core.is_quarantined() {
+            if !self.core.stopping.load(Ordering::Relaxed) && !self.core.is_fenced() {
                 tracing::error!("this node has stopped taking part: {e}");
             }
             return None;
@@ -169,7 +169,7 @@ impl LeadershipManager {
         } else {
             metrics.current_leader.is_some() && silence < core.lease() * 2
         };
-        let health = Health { leader: metrics.current_leader, fresh: fresh && !core.is_quarantined() };
+        let health = Health { leader: metrics.current_leader, fresh: fresh && !core.is_fenced() };
         core.health.send_if_modified(|old| std::mem::replace(old, health) != health);
         metrics::gauge!("ddb_term").set(metrics.current_term as f64);
         let behind = metrics.last_log_index.unwrap_or(0).saturating_sub(*core.applied.borrow());
@@ -265,6 +265,7 @@ impl LeadershipManager {
             .core
             .preferred_leader()
             .filter(|preferred| *preferred != self.core.id && !self.core.is_hand_back_paused());
+        let preferred = preferred.filter(|preferred| !self.core.has_wrong_clock(*preferred));
         let preferred = preferred.map(|preferred| self.core.network.book().disk(preferred));
         let Some(target) = preferred.filter(|target| is_well(&self.core, metrics, *target)) else {
             self.hand_back.well_since = None;
@@ -286,16 +287,23 @@ impl LeadershipManager {
         }
     }
 
-    /// Gives leadership to the node with the lowest id that has disk space, if this node's disk is getting full.
+    /// Gives leadership to the node with the lowest id that has disk space, if this node's disk is getting full, or that
+    /// also has the right time, if this node's clock is wrong.
     async fn maybe_hand_over(&mut self, metrics: &RaftMetrics) {
         let core = &self.core;
-        if !core.disk_space.should_hand_over() && !core.log.is_full() {
+        let is_full = core.disk_space.should_hand_over() || core.log.is_full();
+        if !is_full && core.clocks.correction_ms() == 0 {
             return;
         }
-        let fit = |id: &u64| *id != core.disk() && core.disk_space.may_take_over(*id) && is_well(core, metrics, *id);
+        let is_better = |id: u64| match is_full {
+            true => core.disk_space.may_take_over(id),
+            false => core.disk_space.may_return(id) && !core.has_wrong_clock(node_of(id)),
+        };
+        let fit = |id: &u64| *id != core.disk() && is_better(*id) && is_well(core, metrics, *id);
         let mut fit: Vec<u64> = metrics.membership_config.membership().voter_ids().filter(fit).collect();
         fit.sort_by_key(|id| node_of(*id));
-        self.transfer(fit, "the disk is nearly full: handing leadership over").await;
+        let why = if is_full { "the disk is nearly full" } else { "the clock is wrong" };
+        self.transfer(fit, &format!("{why}: handing leadership over")).await;
     }
 
     /// Gives leadership to the first of these that is ready, and says why. A transfer cannot be called off; one that

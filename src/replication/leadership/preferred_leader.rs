@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::Configured;
+use crate::model::{Configured, utc_ms};
 use crate::replication::group_state::GroupState;
 
 impl GroupState {
@@ -13,6 +13,18 @@ impl GroupState {
         let master = self.config.nodes.iter().find(|node| node.role == Configured::Master).map(|node| node.id);
         let chosen = [self.stored_members.borrow().members.preferred, master].into_iter().flatten();
         chosen.into_iter().find(|node| voters.contains(node)).or(voters.first().copied())
+    }
+
+    /// The problem that `leader` is not the preferred one.
+    pub(crate) fn deputy_problem(&self, leader: u64) -> Option<String> {
+        let preferred = self.preferred_leader().filter(|preferred| *preferred != leader)?;
+        let held_until_ms = self.stored_members.borrow().members.held_until_ms;
+        let reason = match held_until_ms.filter(|_| self.is_hand_back_paused()) {
+            Some(until_ms) => format!(", as ddb node transfer asked, until {}", utc_ms(until_ms)),
+            None if self.has_wrong_clock(preferred) => ", whose clock is wrong".into(),
+            None => String::new(),
+        };
+        Some(format!("node {leader} leads for node {preferred}, the configured master{reason}"))
     }
 
     /// Whether leadership is not handed back for now, because another node was chosen for a limited time.

@@ -62,6 +62,16 @@ impl LogStore {
         self.shared.state().purged.is_some()
     }
 
+    /// The index of the last entry, which may not be durable yet.
+    pub(crate) fn last_index(&self) -> Option<u64> {
+        self.shared.state().last.map(|last| last.index)
+    }
+
+    /// The last vote that was saved.
+    pub(crate) fn saved_vote(&self) -> Option<Vote> {
+        self.shared.state().vote
+    }
+
     /// The term of the last entry.
     pub(crate) fn last_term(&self) -> Option<u64> {
         let state = self.shared.state();

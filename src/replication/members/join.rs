@@ -12,6 +12,7 @@ use crate::mutants::{Mutant, on};
 use crate::replication::applier::Applier;
 use crate::replication::group_state::{GroupState, OwnRaft};
 use crate::replication::peer::client::ask_once;
+use crate::replication::peer::copies::PROBE_TIMEOUT;
 use crate::replication::peer::dial::{Dialer, upgraded};
 use crate::replication::peer::handshake::Hello;
 use crate::replication::peer::network::Factory;
@@ -109,7 +110,9 @@ pub(in crate::replication) async fn find_members(core: Arc<GroupState>) {
         let has_data = core.metrics().last_log_index.is_some();
         if has_data && core.health.borrow().serving().is_none() {
             let dialer = core.network.dialer();
-            if let Err(why) = timeout(core.lease() * 4, dialer.meet_member(&join)).await.unwrap_or(Ok(())) {
+            if let Err(why) =
+                timeout(core.lease() * 4 + PROBE_TIMEOUT * 2, dialer.meet_member(&join)).await.unwrap_or(Ok(()))
+            {
                 tracing::debug!("the node at {join} does not help to find the cluster: {why}");
             }
         }

@@ -241,6 +241,8 @@ impl Group {
     /// Why the change is impossible or not permitted; `confirmation_needed`.
     pub async fn change_members(&self, mut order: ChangeOrder, deadline: Instant) -> Result<MembersAnswer, Failure> {
         order.waiting.extend(self.core.waiting());
+        let MembersRequest { remove, replace, .. } = &order.request;
+        let is_leaving = remove.contains(&self.id()) || replace.iter().any(|node| node.id == self.id());
         let (key, dry_run) = (order.key.clone(), order.dry_run);
         let mut answer: MembersAnswer = self.ask_leader(&Order::Change(order), deadline).await?;
         answer.revision = self.core.store.view().revision();
@@ -249,7 +251,12 @@ impl Group {
         }
         let mut kept = self.core.stored_members.subscribe();
         let ended = |kept: &super::follow::StoredMembers| kept.members.ended.iter().any(|ended| ended.key == key);
-        let waited = timeout_at(deadline - ANSWER_MARGIN, kept.wait_for(ended)).await.is_ok();
+        let waited = tokio::select! {
+            biased;
+            waited = timeout_at(deadline - ANSWER_MARGIN, kept.wait_for(ended)) => waited.is_ok(),
+            // A disk that leaves does not receive the end of the change, but is refused from then on.
+            _ = self.removed(), if is_leaving => return Ok(MembersAnswer { pending: Vec::new(), ..answer }),
+        };
         let members = self.core.stored_members.borrow().members.clone();
         let voters = voters(&steps::voters(&self.core.metrics().membership_config));
         if let Some(EndedChange { done: false, .. }) = members.ended.iter().find(|ended| ended.key == key) {

@@ -22,7 +22,7 @@ use crate::model::{Actor, Code, EndedChange, Failure, MemberChange, Members, Pro
 use crate::mutants::{Mutant, on};
 use crate::replication::group_state::GroupState;
 use crate::replication::leadership::manager::{first_ready, has_caught_up, is_well};
-use crate::replication::peer::wire::Request;
+use crate::replication::peer::wire::{Request, Response};
 use crate::replication::types::{Item, Membership, RaftMetrics};
 use crate::world::random_uuid;
 
@@ -86,7 +86,9 @@ impl GroupState {
         let answers = disks.into_iter().map(async |disk| {
             let is_up = disk == self.disk() || {
                 let until = self.within(UP_TIMEOUT, disk);
-                self.network.service(disk).call(&Request::Voted, until).await.is_ok() || on(Mutant::SilentCounted)
+                // A fenced node answers with a fault.
+                let answer = self.network.service(disk).call(&Request::Voted, until).await;
+                matches!(answer, Ok(Response::Voted(_))) || on(Mutant::SilentCounted)
             };
             is_up.then_some(disk)
         });
@@ -166,7 +168,7 @@ impl GroupState {
 
     /// Whether the joining disks have caught up and all votes are as requested.
     fn is_reached(&self, metrics: &RaftMetrics, list: &Membership, change: &MemberChange) -> bool {
-        let has_data = change.joins.keys().all(|disk| has_caught_up(self, metrics, *disk));
+        let has_data = change.joins.keys().all(|disk| *disk == self.disk() || has_caught_up(self, metrics, *disk));
         has_data && voters(list) == target(&voters(list), change)
     }
 
@@ -185,6 +187,10 @@ impl GroupState {
         }
         if !has_majority(&next, &self.answering(next.clone()).await) {
             return Ok(false);
+        }
+        if now.is_disjoint(&next) {
+            // Only a voter can take leadership over, so old and new ones vote together for a moment.
+            return self.change_list(list, ChangeMembers::AddVoterIds(next)).await.map(|()| true);
         }
         if !next.contains(&self.disk()) {
             let mut fit: Vec<u64> =

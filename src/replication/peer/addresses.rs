@@ -16,6 +16,9 @@ use crate::replication::members::disk_ids::node_of;
 /// How long a waiting node is remembered after its last request to join, which it repeats all the time.
 const CONTACT_REMEMBERED: Duration = Duration::from_secs(5);
 
+/// How long a copy is remembered, which ends at its first refusal.
+const COPY_REMEMBERED: Duration = Duration::from_secs(900);
+
 /// A node that contacts this one without being a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum NonMember {
@@ -23,6 +26,16 @@ pub(crate) enum NonMember {
     Waiting,
     /// A node with the data of another cluster.
     OfOtherCluster,
+    /// A second process with the data directory of a member.
+    Copy,
+    /// At a member's address: the cluster that `ddb recover` has made of it.
+    Recovered,
+    /// A member from before `ddb recover`, whose cluster has a leader.
+    LeftBehind,
+    /// At a member's address: a new cluster of one.
+    FormedAnew,
+    /// A member of an older cluster, which counts this node as a member.
+    Claimant,
 }
 
 /// The known addresses of other nodes.
@@ -42,6 +55,8 @@ struct State {
     former: BTreeSet<String>,
     /// The address that each disk announced.
     told: BTreeMap<u64, String>,
+    /// How often that has changed. A connection from before a change may be one to another process.
+    moves: BTreeMap<u64, u64>,
     /// The last address where each disk responded.
     reached: BTreeMap<u64, String>,
     /// How many addresses have failed since.
@@ -139,11 +154,42 @@ impl AddressBook {
     pub(crate) fn learn_address(&self, disk: u64, address: &str) {
         let mut state = self.state();
         if state.told.get(&disk).is_none_or(|known| known != address) {
-            state.told.insert(disk, address.into());
+            if state.told.insert(disk, address.into()).is_some() {
+                *state.moves.entry(disk).or_default() += 1;
+            }
             // It may have moved.
             state.reached.remove(&disk);
             state.failures.remove(&disk);
         }
+    }
+
+    /// How often a disk has announced another address.
+    pub(crate) fn moves(&self, disk: u64) -> u64 {
+        self.state().moves.get(&disk).copied().unwrap_or(0)
+    }
+
+    /// The address of a disk in the list of members.
+    pub(crate) fn stored_address(&self, disk: u64) -> Option<String> {
+        self.state().members.get(&disk).cloned()
+    }
+
+    /// Where a disk was before, if `address` is new for it.
+    pub(crate) fn former_addresses(&self, disk: u64, address: &str) -> BTreeSet<String> {
+        let state = self.state();
+        let known: BTreeSet<String> =
+            state.members.get(&disk).into_iter().chain(state.told.get(&disk)).cloned().collect();
+        if known.contains(address) { BTreeSet::new() } else { known }
+    }
+
+    /// Whether this cluster has only ever had one disk.
+    pub(crate) fn is_alone(&self) -> bool {
+        let state = self.state();
+        state.members.len() == 1 && state.removed.is_empty()
+    }
+
+    /// Forgets a contact before its time.
+    pub(crate) fn forget_contact(&self, kind: NonMember, node: u64) {
+        self.state().non_members.remove(&(kind, node));
     }
 
     /// A member that was reached at its announced address, which differs from the one in the list of members.
@@ -208,7 +254,9 @@ impl AddressBook {
     /// The nodes that recently made contact without being members.
     pub(crate) fn non_members(&self, kind: NonMember) -> Vec<Contact> {
         let mut state = self.state();
-        state.non_members.retain(|_, (_, at)| at.elapsed() < CONTACT_REMEMBERED);
+        state.non_members.retain(|(kind, _), (_, at)| {
+            at.elapsed() < if *kind == NonMember::Copy { COPY_REMEMBERED } else { CONTACT_REMEMBERED }
+        });
         let own = state.non_members.iter().filter(|((other, _), _)| *other == kind);
         own.map(|(_, (contact, _))| contact.clone()).collect()
     }

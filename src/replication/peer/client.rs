@@ -57,6 +57,8 @@ pub(crate) struct PeerClient {
 #[derive(Default)]
 struct Slot {
     connection: Option<Connection>,
+    /// How often the peer had moved when it was made.
+    moves: u64,
     /// Until when a peer that refused the last connection is not dialled again, and why.
     rest_until: Option<(Instant, String)>,
 }
@@ -222,7 +224,7 @@ impl PeerClient {
         }
         match self.dial().await {
             Ok((io, knows)) => {
-                slot.rest_until = None;
+                (slot.rest_until, slot.moves) = (None, self.dialer.book.moves(self.peer));
                 Ok(slot.connection.insert(Connection::start(self.peer, knows, io, self.stale_after)).clone())
             }
             Err(why) => {
@@ -252,10 +254,11 @@ impl PeerClient {
         }
     }
 
-    /// The connection, if it is open and the peer knows the edition of this node's data.
+    /// The connection, if it is open, and the peer has not moved since and knows the edition of this node's data.
     fn open(&self, slot: &Slot) -> Option<Connection> {
         let least = self.dialer.least_edition();
-        slot.connection.clone().filter(|connection| connection.shared.is_open() && connection.knows.edition >= least)
+        let current = slot.connection.clone().filter(|_| slot.moves == self.dialer.book.moves(self.peer));
+        current.filter(|connection| connection.shared.is_open() && connection.knows.edition >= least)
     }
 
     fn not_accepted(&self) -> String {

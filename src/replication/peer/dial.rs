@@ -1,8 +1,4 @@
 //! Reaches and identifies peers: dials them, upgrades the connections, and checks their identities.
-//!
-//! Each node's data directory has an instance id. A peer remembers the first instance that it has seen with the id of a
-//! disk, and refuses any other. A node whose disk was erased has forgotten its votes and acknowledged writes, and must
-//! not take part with the old disk's id.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -19,9 +15,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::addresses::{AddressBook, NonMember};
+use super::admission::{FORMED_ANEW, RECOVERED, RECOVERS, TAKES_IN};
+use super::copies::IS_COPY;
 use super::handshake::{FIRST_PROTOCOL, Hello, Knows};
 use crate::model::{Code, Failure, SECOND_EDITION, io_message};
-use crate::mutants::{Mutant, on};
 use crate::replication::directory::Directory;
 use crate::replication::members::disk_ids::node_of;
 use crate::world::Network;
@@ -32,11 +29,8 @@ pub(crate) type PeerIo = TokioIo<hyper::upgrade::Upgraded>;
 /// The time before a repeated complaint is logged again.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(3_600);
 
-/// The hint to a node that belongs to the cluster from before a recovery.
-const RECOVERED: &str = "ddb recover has continued with the data of one node";
-
-/// The beginning of the commands that add a node to a cluster.
-const TAKES_IN: &str = "ddb node ";
+/// Continues the name of a node.
+const OTHER_KEY: &str = "has another cluster key: all machines need the same cluster.key";
 
 /// The side that refuses the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,29 +45,33 @@ pub struct Greeted {
     pub(crate) id: u64,
     /// The protocol and edition that both nodes know.
     pub(crate) knows: Knows,
+    /// How often it had moved by then.
+    pub(crate) moves: u64,
 }
 
 /// Dials peers by the ids of their disks.
 pub(crate) struct Dialer {
     network: Arc<dyn Network>,
-    cluster: String,
+    pub(super) cluster: String,
     /// The id of this node's disk.
     id: AtomicU64,
     /// Whether this node has no data and belongs to no cluster yet.
     waits: AtomicBool,
-    directory: Arc<Directory>,
+    pub(super) directory: Arc<Directory>,
     /// This node's address in its own configuration.
     address: Option<String>,
     pub(crate) book: AddressBook,
     /// The protocol and edition that this node knows.
     pub(crate) knows: Knows,
     /// The protocols and editions of the peers that were met since this node started.
-    met: Mutex<BTreeMap<u64, Knows>>,
+    pub(super) met: Mutex<BTreeMap<u64, Knows>>,
     /// The last complaint logged about each peer, and when, by the side that refuses.
     complaints: Mutex<BTreeMap<(u64, Refuses), (String, Instant)>>,
     /// The command that adds this node, as reported by a member.
     invitation: Mutex<Option<String>>,
-    /// Set once a member reports that this node's disk was removed from the cluster.
+    /// Whether the cluster has a leader, and the command that it needs if it can never have one again.
+    outlook: Mutex<(bool, Option<String>)>,
+    /// Set once this node cannot take part any more, as when a member reports that its disk was removed.
     pub(crate) removed: watch::Sender<Option<String>>,
     /// Set once a node refuses this one because `ddb recover` made it a cluster of its own.
     pub(crate) left_behind: watch::Sender<Option<String>>,
@@ -103,6 +101,7 @@ impl Dialer {
             met: Mutex::default(),
             complaints: Mutex::default(),
             invitation: Mutex::default(),
+            outlook: Mutex::default(),
             removed: watch::Sender::new(None),
             left_behind: watch::Sender::new(None),
             patience,
@@ -129,12 +128,21 @@ impl Dialer {
         self.waits.store(waits, Ordering::Relaxed);
     }
 
-    fn waits(&self) -> bool {
+    pub(super) fn waits(&self) -> bool {
         self.waits.load(Ordering::Relaxed)
     }
 
+    /// Sets what other nodes are told about the state of the cluster.
+    pub(crate) fn set_outlook(&self, has_leader: bool, recovery_command: Option<String>) {
+        *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) = (has_leader, recovery_command);
+    }
+
+    pub(super) fn recovery_command(&self) -> Option<String> {
+        self.outlook.lock().unwrap_or_else(PoisonError::into_inner).1.clone()
+    }
+
     /// Whether commands can add nodes without data to this node's cluster.
-    fn takes_in(&self) -> bool {
+    pub(super) fn takes_in(&self) -> bool {
         self.least_edition() >= SECOND_EDITION && !self.waits()
     }
 
@@ -192,14 +200,27 @@ impl Dialer {
     }
 
     async fn dial_at(&self, peer: u64, address: &str) -> Result<(PeerIo, Knows), String> {
-        let response = self.knock(address).await.map_err(|refusal| {
+        let expects = (self.book.stored_address(peer).as_deref() == Some(address)).then_some(node_of(peer));
+        let answer = self.knock_as(address, Hello { expects, ..self.hello() }).await;
+        let hint = answer.as_ref().err().and_then(|refusal| refusal.hint.as_deref());
+        for (kind, own) in [(NonMember::Recovered, RECOVERED), (NonMember::FormedAnew, FORMED_ANEW)] {
+            match expects {
+                Some(node) if hint == Some(own) => self.book.record_contact(kind, node, address),
+                Some(node) => self.book.forget_contact(kind, node),
+                None => {}
+            }
+        }
+        let response = answer.map_err(|refusal| {
             if [Code::Forbidden, Code::NodeNotFound].contains(&refusal.code) {
                 self.complain(peer, Refuses::Peer, &format!("node {} refuses this node: {refusal}", node_of(peer)));
+            }
+            if refusal.message == OTHER_KEY {
+                self.complain_of(peer, &format!("node {} {OTHER_KEY}", node_of(peer)));
             }
             self.learn_from_refusal(&refusal);
             if refusal.code == Code::NoLeader { refusal.message } else { format!("refuses this node: {refusal}") }
         })?;
-        let knows = match self.check(response.headers()) {
+        let knows = match self.check_address(response.headers()).await.and_then(|()| self.check(response.headers())) {
             Ok(greeted) if greeted.id == peer => greeted.knows,
             Ok(greeted) if node_of(greeted.id) == node_of(peer) => return Err("answers with another disk".into()),
             Ok(greeted) => return Err(format!("answers as node {}", node_of(greeted.id))),
@@ -213,6 +234,11 @@ impl Dialer {
     /// # Errors
     /// The node's refusal, or `no_leader` without an answer from a node. The message continues the name of the node.
     pub(crate) async fn knock(&self, address: &str) -> Result<http::Response<Incoming>, Failure> {
+        self.knock_as(address, self.hello()).await
+    }
+
+    /// As `knock`, with this description of the node.
+    pub(super) async fn knock_as(&self, address: &str, hello: Hello) -> Result<http::Response<Incoming>, Failure> {
         let silent = |why: String| Failure::new(Code::NoLeader, why);
         let mut sender = self.connect(address).await.map_err(silent)?;
         let mut request = http::Request::get("/peer")
@@ -221,7 +247,7 @@ impl Dialer {
             .header(http::header::UPGRADE, "ddb-peer")
             .body(Empty::new())
             .map_err(|e| silent(e.to_string()))?;
-        self.greet(request.headers_mut());
+        hello.write(request.headers_mut());
         let response = sender.send_request(request).await.map_err(|e| silent(format!("hung up: {e}")))?;
         match response.status() {
             http::StatusCode::SWITCHING_PROTOCOLS => Ok(response),
@@ -243,13 +269,15 @@ impl Dialer {
     /// Makes contact with the member at `address`: both then know the other's address.
     pub(crate) async fn meet_member(&self, address: &str) -> Result<(), Failure> {
         let response = self.knock(address).await.inspect_err(|refusal| self.learn_from_refusal(refusal))?;
+        self.check_address(response.headers()).await?;
         self.check(response.headers()).map(drop)
     }
 
     /// Takes over what the refusal of a member says about this node.
     fn learn_from_refusal(&self, refusal: &Failure) {
         match &refusal.hint {
-            Some(hint) if hint.starts_with(TAKES_IN) => {
+            Some(hint) if hint == IS_COPY => self.end_as_copy(&refusal.message),
+            Some(hint) if hint.starts_with(TAKES_IN) || hint.starts_with(RECOVERS) => {
                 *self.invitation.lock().unwrap_or_else(PoisonError::into_inner) = Some(hint.clone());
             }
             hint if refusal.code == Code::NodeNotFound => {
@@ -274,11 +302,20 @@ impl Dialer {
 
     /// Opens a connection for a request to the node at `address`. The error continues the name of the node.
     async fn connect(&self, address: &str) -> Result<SendRequest<Empty<Bytes>>, String> {
-        let refused = |error: std::io::Error| format!("cannot be reached: {}", io_message(&error.to_string()));
+        let refused = |error: std::io::Error| match error.to_string() {
+            // The name that rustls gives to the refusal by `tls/peers`.
+            text if text.contains("ApplicationVerificationFailure") => OTHER_KEY.into(),
+            text => format!("cannot be reached: {}", io_message(&text)),
+        };
         let stream = self.network.connect(host_of(address)).await.map_err(refused)?;
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|e| e.to_string())?;
         tokio::spawn(connection.with_upgrades());
         Ok(sender)
+    }
+
+    /// Logs why this node refuses a peer.
+    pub(super) fn complain_of(&self, peer: u64, why: &str) {
+        self.complain(peer, Refuses::ThisNode, why);
     }
 
     /// Logs a complaint, unless it is a repetition.
@@ -302,140 +339,23 @@ impl Dialer {
 
     /// Adds this node's identity, and the protocols and editions that it knows, to headers.
     pub(crate) fn greet(&self, headers: &mut HeaderMap) {
-        let id = self.id();
-        let hello = Hello {
+        self.hello().write(headers);
+    }
+
+    pub(super) fn hello(&self) -> Hello {
+        Hello {
             protocol: FIRST_PROTOCOL,
-            id,
+            id: self.id(),
             instance: self.directory.instance().into(),
             cluster: self.cluster.clone(),
             knows: self.knows,
             address: self.address.clone(),
             cluster_id: self.book.cluster(),
             waits: self.waits(),
-        };
-        hello.write(headers);
-    }
-
-    /// Identifies another node by its headers.
-    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<Greeted, Failure> {
-        let refuse = |why: String| Err(Failure::new(Code::Forbidden, why));
-        let Some(hello) = Hello::read(headers) else {
-            return refuse("this route is for the nodes of the cluster".into());
-        };
-        let (id, node) = (hello.id, node_of(hello.id));
-        self.check_cluster(&hello)?;
-        let (knows, least) = (hello.knows, self.least_edition());
-        if knows.edition < least {
-            let why = format!(
-                "the cluster uses edition {least}, and the release of node {node} knows editions up to {}; start a newer \
-                 release there, its data stays as it is",
-                knows.edition
-            );
-            self.complain(id, Refuses::ThisNode, &why);
-            return refuse(why);
+            expects: None,
+            seen_at: None,
+            has_leader: self.outlook.lock().unwrap_or_else(PoisonError::into_inner).0,
         }
-        self.check_disk(&hello)?;
-        match self.directory.know_peer(id, &hello.instance) {
-            Ok(true) => {
-                let knows = self.knows.common(knows);
-                self.met.lock().unwrap_or_else(PoisonError::into_inner).insert(id, knows);
-                let moved = hello.address.iter().filter(|_| !on(Mutant::MoveUnnoticed));
-                moved.for_each(|address| self.book.learn_address(id, address));
-                Ok(Greeted { id, knows })
-            }
-            Ok(false) => {
-                // Before edition 2 there is no command that adds a disk.
-                let or = if hello.waits {
-                    format!(", or run: ddb upgrade finish --without {node} --yes, then ddb node replace {node}")
-                } else {
-                    String::new()
-                };
-                let why = format!(
-                    "node {node} comes with another data directory than before: is its disk mounted? One that lost its \
-                     data cannot take part; put its directory back{or}"
-                );
-                self.complain(id, Refuses::ThisNode, &why);
-                refuse(why)
-            }
-            Err(e) => Err(Failure::internal(format!("cannot remember peer {node}: {e}"))),
-        }
-    }
-
-    /// Refuses nodes of other clusters.
-    fn check_cluster(&self, hello: &Hello) -> Result<(), Failure> {
-        let refuse = |why: String| Err(Failure::new(Code::Forbidden, why));
-        let (node, own) = (node_of(hello.id), FIRST_PROTOCOL..=self.knows.protocol);
-        if !own.contains(&hello.protocol) {
-            let (protocol, from, to) = (hello.protocol, own.start(), own.end());
-            return refuse(format!("node {node} speaks peer protocol {protocol}, and this node {from} to {to}"));
-        }
-        let note_other = || {
-            self.book.record_contact(NonMember::OfOtherCluster, node, hello.address.as_deref().unwrap_or_default());
-        };
-        if hello.cluster != self.cluster {
-            let why = format!("cluster \"{}\" is not \"{}\"", hello.cluster.escape_debug(), self.cluster);
-            if !hello.waits {
-                note_other();
-                self.complain(
-                    hello.id,
-                    Refuses::ThisNode,
-                    &format!("node {node} has the data of another cluster: {why}"),
-                );
-            }
-            return refuse(why);
-        }
-        let same = hello.cluster_id.as_ref().and_then(|peers| {
-            // A node with data may add one without data, whatever that one's configuration says.
-            self.book.is_cluster(peers).or(self.waits().then_some(true))
-        });
-        if same == Some(false) {
-            note_other();
-            let why = format!("node {node} has the data of another cluster, which is called \"{}\" too", self.cluster);
-            self.complain(hello.id, Refuses::ThisNode, &why);
-            return refuse(why);
-        }
-        let known = same == Some(true) || self.book.knows(hello.id) || hello.waits && self.takes_in();
-        if !known || hello.id == self.id() {
-            return refuse(format!("node {node} is not a peer of node {}", node_of(self.id())));
-        }
-        Ok(())
-    }
-
-    /// Refuses removed disks, and disks without data that were not added yet.
-    fn check_disk(&self, hello: &Hello) -> Result<(), Failure> {
-        let node = node_of(hello.id);
-        let known = self.directory.is_peer(hello.id, &hello.instance);
-        // Until it is added, a node without data uses the id of its first disk.
-        if !hello.waits && known != Some(false) && self.book.is_removed(hello.id) && !on(Mutant::RemovedLetIn) {
-            let why =
-                format!("this disk of node {node} was removed from the cluster or replaced; its files are left alone");
-            let refusal = Failure::new(Code::NodeNotFound, why);
-            let is_left_behind = self.book.is_from_before(hello.cluster_id.as_deref());
-            return Err(if is_left_behind { refusal.hint(RECOVERED) } else { refusal });
-        }
-        if !hello.waits || !self.takes_in() || on(Mutant::IdTwice) {
-            return Ok(());
-        }
-        if known == Some(true) {
-            // It took part in forming the cluster, and receives its data now.
-            return Ok(());
-        }
-        let address = hello.address.as_deref().unwrap_or_default();
-        self.book.record_contact(NonMember::Waiting, node, address);
-        let (why, command) = if self.book.has_member(node) {
-            let why = format!(
-                "node {node} comes with another data directory than before, an empty one: is its disk mounted? If it is \
-                 lost, run: ddb node replace {node}"
-            );
-            (why, format!("{TAKES_IN}replace {node}"))
-        } else {
-            let why = format!("node {node} has no data and is not a member; to add it, run: ddb node add {node}");
-            (why, format!("{TAKES_IN}add {node}"))
-        };
-        if known == Some(false) {
-            self.complain(hello.id, Refuses::ThisNode, &why);
-        }
-        Err(Failure::new(Code::Forbidden, why).hint(command))
     }
 }
 

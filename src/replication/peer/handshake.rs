@@ -27,6 +27,12 @@ const ADDRESS: HeaderName = HeaderName::from_static("ddb-peer-address");
 const CLUSTER: HeaderName = HeaderName::from_static("ddb-peer-cluster");
 /// Present if the node has no data and belongs to no cluster yet.
 const WAITS: HeaderName = HeaderName::from_static("ddb-peer-waits");
+/// The member that the node has stored at the address which it dials.
+const EXPECTS: HeaderName = HeaderName::from_static("ddb-peer-expects");
+/// In a probe: the new address at which that member has appeared.
+const SEEN_AT: HeaderName = HeaderName::from_static("ddb-peer-seen-at");
+/// Present if its cluster has a leader.
+const LED: HeaderName = HeaderName::from_static("ddb-peer-led");
 
 /// A node's description of itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +51,12 @@ pub(crate) struct Hello {
     pub(crate) cluster_id: Option<String>,
     /// Whether it has no data, and belongs to no cluster yet.
     pub(crate) waits: bool,
+    /// The id of the member that it has stored at the address which it dials.
+    pub(crate) expects: Option<u64>,
+    /// In a probe: the new address at which that member has appeared.
+    pub(crate) seen_at: Option<String>,
+    /// Whether its cluster has a leader.
+    pub(crate) has_leader: bool,
 }
 
 impl Hello {
@@ -61,6 +73,9 @@ impl Hello {
             address: text(ADDRESS).and_then(|address| parse_address(address).ok()),
             cluster_id: text(CLUSTER).map(String::from),
             waits: headers.contains_key(WAITS),
+            expects: text(EXPECTS).and_then(|node| node.parse().ok()),
+            seen_at: text(SEEN_AT).and_then(|address| parse_address(address).ok()),
+            has_leader: headers.contains_key(LED),
         })
     }
 
@@ -76,6 +91,11 @@ impl Hello {
         if self.knows != Knows::FIRST {
             self.address.iter().for_each(|address| put(ADDRESS, address));
             self.cluster_id.iter().for_each(|id| put(CLUSTER, id));
+            self.expects.iter().for_each(|node| put(EXPECTS, &node.to_string()));
+            self.seen_at.iter().for_each(|address| put(SEEN_AT, address));
+            if self.has_leader {
+                put(LED, "1");
+            }
             if self.waits {
                 put(WAITS, "1");
             }
@@ -155,6 +175,9 @@ mod tests {
             address: Some("http://a:1".into()),
             cluster_id: Some("y".into()),
             waits: true,
+            expects: Some(2),
+            seen_at: Some("http://b:2".into()),
+            has_leader: true,
         };
         let mut headers = HeaderMap::new();
         hello.write(&mut headers);

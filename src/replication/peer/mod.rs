@@ -1,7 +1,9 @@
 //! The connections between nodes: how a peer is reached and recognised, the messages, and the stream of log entries.
 
 pub(super) mod addresses;
+mod admission;
 pub(super) mod client;
+pub(super) mod copies;
 pub(super) mod dial;
 pub(super) mod handshake;
 pub(super) mod heartbeat;

@@ -28,6 +28,7 @@ use super::round_trips::RoundTrips;
 use super::wire::{Request, Response};
 use crate::mutants::{Mutant, on};
 use crate::replication::applier::SnapshotData;
+use crate::replication::consistency::rollback::Acknowledged;
 use crate::replication::types::{TypeConfig, Vote};
 use crate::store::Export;
 use crate::world::spawn_blocking;
@@ -51,6 +52,7 @@ pub(crate) struct Network {
     entries: Mutex<BTreeMap<u64, PeerClient>>,
     service: Mutex<BTreeMap<u64, PeerClient>>,
     pub(crate) round_trips: RoundTrips,
+    acknowledged: Acknowledged,
     /// How many bytes of a snapshot each peer has taken so far.
     copied: Mutex<BTreeMap<u64, u64>>,
     /// Notified when a peer waits for the commit index.
@@ -62,8 +64,8 @@ pub(crate) struct Network {
 impl Network {
     /// Clients that connect through `dialer`.
     pub(crate) fn new(dialer: Arc<Dialer>, patience: Duration) -> Network {
-        let (entries, service, round_trips, copied, flush_commit_index) = Default::default();
-        Network { dialer, entries, service, round_trips, copied, flush_commit_index, patience }
+        let (entries, service, round_trips, acknowledged, copied, flush_commit_index) = Default::default();
+        Network { dialer, entries, service, round_trips, acknowledged, copied, flush_commit_index, patience }
     }
 
     /// Dials the peers.
@@ -175,7 +177,7 @@ impl Peer {
         option: &RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         let (request, deadline) = (Request::Append(request), self.deadline(option));
-        let result = append(&self.entries, &request, deadline).await;
+        let result = append(&self.network, &self.entries, &request, deadline).await;
         if let Err(RPCError::Network(_)) = &result
             && request.size() > PACKET_BYTES
         {
@@ -194,11 +196,23 @@ impl Peer {
 }
 
 async fn append(
+    network: &Network,
     link: &PeerClient,
     request: &Request,
     deadline: Instant,
 ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    let (peer, acknowledged) = (link.peer(), &network.acknowledged);
+    let rpc = if let Request::Append(rpc) = request { Some(rpc) } else { None };
+    let must_match =
+        rpc.is_some_and(|rpc| rpc.prev_log_id.is_some_and(|id| acknowledged.includes(peer, rpc.vote, id.index)));
     let result = link.call(request, deadline).await;
+    match (&result, rpc.and_then(|rpc| Some((rpc.vote, rpc.entries.last()?.log_id.index)))) {
+        (Ok(Response::Append(AppendEntriesResponse::Success)), Some((vote, last))) => {
+            acknowledged.record(peer, vote, last)
+        }
+        (Ok(Response::Append(AppendEntriesResponse::Conflict)), _) if must_match => acknowledged.report_loss(peer),
+        _ => {}
+    }
     if tracing::enabled!(tracing::Level::DEBUG) {
         let status = result.as_ref().map_or_else(ToString::to_string, |_| "200 OK".into());
         tracing::debug!("Sent to {} - Status: {status}", link.address());
@@ -241,14 +255,15 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             if self.heartbeats.is_none() {
                 return Ok(pipeline::send(self, input, option));
             }
-            let (link, patience) = (self.service.clone(), self.patience);
+            let (network, link, patience) = (self.network.clone(), self.service.clone(), self.patience);
             let answers = stream::unfold((input, &mut self.heartbeats), move |(mut input, heartbeats)| {
-                let (link, interval) = (link.clone(), option.hard_ttl());
+                let (network, link, interval) = (network.clone(), link.clone(), option.hard_ttl());
                 async move {
                     let heartbeat = input.next().await?;
                     let matching = heartbeat.prev_log_id;
-                    let sent =
-                        async move { append(&link, &Request::Append(heartbeat), Instant::now() + patience).await };
+                    let sent = async move {
+                        append(&network, &link, &Request::Append(heartbeat), Instant::now() + patience).await
+                    };
                     let answer = heartbeats.as_mut()?.send(sent, matching, interval).await;
                     Some((answer, (input, heartbeats)))
                 }

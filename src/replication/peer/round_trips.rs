@@ -118,8 +118,11 @@ pub(crate) async fn measure(core: Arc<GroupState>, peer: u64) {
             }
             return;
         }
-        let asked = Instant::now();
+        let (asked, applied) = (Instant::now(), core.applied_mark());
         let status = core.describe(peer, asked + ANSWER_TIMEOUT).await.ok();
+        if let (Some(status), Some(applied)) = (&status, applied) {
+            core.check_log_length(peer, status, applied);
+        }
         // A peer that does not report its free space is assumed to have enough.
         let free = status.as_ref().map(|status| status.disk_free.unwrap_or(u64::MAX));
         core.disk_space.heard(peer, free, &core.voters());
@@ -132,9 +135,11 @@ pub(crate) async fn measure(core: Arc<GroupState>, peer: u64) {
         } else if answered {
             core.network.round_trips.note(peer, asked.elapsed());
             core.met(peer);
-            if let Some(peers_ms) = status.and_then(|status| status.time_ms) {
+            // A late answer says too little about when the clock was read.
+            let is_prompt = asked.elapsed() < PING_INTERVAL + core.network.round_trips.to(peer);
+            if let Some(peers_ms) = status.and_then(|status| status.time_ms).filter(|_| is_prompt) {
                 let way_back = asked.elapsed().as_millis() as u64 / 2;
-                core.heard_clock(node, peers_ms + way_back, core.world.clock.now_ms());
+                core.heard_clock(node, peers_ms + way_back);
             }
             let trip = core.network.round_trips.to(peer);
             let timings = timings_for(trip, core.config.election_timeout_ms);

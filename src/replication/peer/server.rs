@@ -15,6 +15,7 @@ use super::network::PIECES_IN_FLIGHT;
 use super::wire::{FrameReader, Request, Response, encode};
 use crate::replication::applier::received_snapshot;
 use crate::replication::batcher::Batcher;
+use crate::replication::consistency::monitor::compare_checksums;
 use crate::replication::group_state::GroupState;
 use crate::replication::leadership::failure_detector;
 use crate::replication::types::Vote;
@@ -81,7 +82,7 @@ async fn close<R: AsyncRead + Unpin>(
 async fn read_requests<R: AsyncRead + Unpin>(
     core: &Arc<GroupState>,
     local: &Batcher,
-    Greeted { id: peer, knows }: Greeted,
+    Greeted { id: peer, knows, moves }: Greeted,
     frames: &mut FrameReader<R>,
     answers: &mpsc::UnboundedSender<Bytes>,
     slots: &Arc<Semaphore>,
@@ -92,6 +93,9 @@ async fn read_requests<R: AsyncRead + Unpin>(
     while let Some((id, request)) = frames.next::<Request>().await? {
         if knows.edition < core.directory.edition() {
             return Err(std::io::Error::other("its release does not know the edition of the cluster"));
+        }
+        if core.network.book().moves(peer) != moves {
+            return Err(std::io::Error::other("another process has taken its place"));
         }
         if members.has_changed().unwrap_or(false) {
             members.mark_unchanged();
@@ -161,8 +165,10 @@ async fn receive_snapshot(
 ) -> Result<Response, String> {
     let said = |e: StoreError| e.to_string();
     match request {
-        _ if core.is_quarantined() => Err(core.quarantine_reason()),
+        _ if core.is_fenced() => Err(core.fence_reason()),
         Request::SnapshotBegin(vote) => {
+            // The snapshot would replace what may be the only copy of acknowledged writes.
+            compare_checksums(core).await;
             let receiver = core.store.receive().map_err(said)?;
             *incoming = Some(Incoming { vote, receiver });
             Ok(Response::Received)
@@ -180,6 +186,7 @@ async fn receive_snapshot(
             let received = received.await.map_err(|e| e.to_string())?.map_err(said)?;
             core.prepare_for_edition(received.edition())?;
             let snapshot = received_snapshot(received).map_err(|e| e.to_string())?;
+            core.check_history(vote, snapshot.meta.last_log_id.into_iter())?;
             let installed = core.raft().install_full_snapshot(vote, snapshot).await.map_err(|e| e.to_string())?;
             Ok(Response::Installed(installed.vote))
         }

@@ -129,7 +129,7 @@ impl Gate {
     /// The sender with this token, or that it has expired; `None` for an unknown token.
     fn known_token(&self, access: &AccessControl, digest: TokenDigest) -> Option<Result<Actor, Failure>> {
         let token = access.tokens.get(&digest)?;
-        Some(check_end(token, self.group.now_ms()).map(|()| Actor::Token(digest)))
+        Some(check_end(token, self.group.majority_time_ms()).map(|()| Actor::Token(digest)))
     }
 
     /// Checks the credentials.

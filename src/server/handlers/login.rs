@@ -83,7 +83,15 @@ pub(in crate::server) async fn logout(app: &App, ask: RequestContext) -> Result<
 }
 
 /// `GET /v1/whoami`.
-pub(in crate::server) fn whoami(app: &App, ask: RequestContext) -> Result<Response, Failure> {
+pub(in crate::server) async fn whoami(app: &App, ask: RequestContext) -> Result<Response, Failure> {
+    // The login may just have ended at another node. Without a quorum, this node's knowledge has to do.
+    if app.group.known_leader().is_some()
+        && ask.by.actor != Actor::Anonymous
+        && let Err(failure) = app.group.read(&ask.by, ask.params.want, ask.deadline).await
+        && failure.code == Code::Unauthenticated
+    {
+        return Err(failure);
+    }
     encoded(200, &sender_info(&app.group.access(), &ask.by.actor))
 }
 

@@ -15,11 +15,12 @@ use crate::tls::Shown;
 const PROTOCOL: &str = "ddb-peer";
 
 /// `GET /peer` with `Upgrade: ddb-peer`.
-pub(in crate::server) fn connect(app: &App, ask: RequestContext) -> Result<Response, Failure> {
+pub(in crate::server) async fn connect(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     if shown() != Shown::ClusterKey && app.group.peers_need_key() {
         let message = "this cluster takes only nodes that have its cluster key";
         return Err(Failure::new(Code::Forbidden, message).hint("copy cluster.key from another node's machine"));
     }
+    app.group.check_peer_address(&ask.headers).await?;
     let peer = app.group.check_peer(&ask.headers)?;
     let named =
         ask.headers.get(UPGRADE).is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(PROTOCOL.as_bytes()));

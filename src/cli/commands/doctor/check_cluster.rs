@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::finding::Finding;
 use crate::client::{Client, ClientError, Credential, Endpoint, FailedAttempt};
 use crate::config::timings_for;
-use crate::model::{ClusterStatus, Level, Member, NodeStatus, NodeVersion, REPLICAS_DIFFER};
+use crate::model::{ClusterStatus, Code, Level, Member, NodeStatus, NodeVersion, REPLICAS_DIFFER};
 
 /// The clock difference from which timestamps are misleading, and the one from which idempotency keys expire early.
 const WARN_SKEW: Duration = Duration::from_secs(1);
@@ -68,7 +68,13 @@ impl Asked {
 
     /// Whether a ddb node answered at this address.
     pub(super) fn answers_at(&self, address: &str) -> bool {
-        self.endpoint.as_str() == address && self.version.as_ref().is_ok_and(|version| version.name == "ddb")
+        self.endpoint.as_str() == address
+            && (self.needs_login() || self.version.as_ref().is_ok_and(|version| version.name == "ddb"))
+    }
+
+    fn needs_login(&self) -> bool {
+        let failure = self.version.as_ref().err().and_then(ClientError::failure);
+        failure.is_some_and(|failure| failure.code == Code::Unauthenticated)
     }
 
     /// The difference between the node's clock and the start of all requests, in ms.
@@ -101,6 +107,14 @@ pub(super) fn findings(asked: &[Asked]) -> Vec<Finding> {
             .into();
     }
     let answered: Vec<&Asked> = asked.iter().filter(|asked| asked.version.is_ok()).collect();
+    if answered.is_empty() && asked.iter().any(Asked::needs_login) {
+        let why = "a login is needed";
+        let skipped = ["versions", "clocks", "distance", "quorum", "logins"].map(|check| Finding::skip(check, why));
+        return [Finding::fail("nodes", why, "ddb login NAME, or ddb --local doctor")]
+            .into_iter()
+            .chain(skipped)
+            .collect();
+    }
     if answered.is_empty() {
         let why = "no node answers";
         return vec![
@@ -243,6 +257,14 @@ fn quorum(answered: &[&Asked]) -> Finding {
             alarm.message.clone(),
             "ddb status says how to save the rows of each side, and repair",
         );
+    }
+    // Either side of two clusters, or the only node with data, may be the one that knows.
+    let reports = || answered.iter().filter_map(|asked| asked.status.as_ref());
+    let local = reports().flat_map(|status| &status.nodes).flat_map(|node| &node.alarms);
+    let waiting = reports().flat_map(|status| &status.alarms).filter(|alarm| alarm.code == "node_waiting");
+    let mut grave = local.filter(|alarm| alarm.code != "node_copied").chain(waiting.filter(|_| !status.quorum));
+    if let Some(alarm) = grave.next() {
+        return Finding::fail(name, alarm.message.clone(), alarm.hint.clone());
     }
     let size = status.nodes.len();
     let (up, spare) = status.up_and_spare();

@@ -1,0 +1,99 @@
+//! Checks this node's own health, and keeps what it finds for its status.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::progress::{Progress, STALL_TIMEOUT};
+use crate::model::{Code, Failure, Impairment};
+use crate::replication::alarms::{Cause, KEY_UNUSABLE};
+use crate::replication::group::Group;
+use crate::replication::group_state::GroupState;
+
+/// The pause between two checks.
+const INTERVAL: Duration = Duration::from_millis(200);
+
+/// What the checks have found.
+#[derive(Default)]
+pub(crate) struct Findings {
+    pub(super) progress: Progress,
+    /// It stays set until the process ends.
+    pub(super) has_lost_files: AtomicBool,
+    /// Saves requests from asking for the `rival`.
+    pub(super) has_rival: AtomicBool,
+    /// Why the files for TLS cannot be loaded.
+    key_error: Mutex<Option<String>>,
+}
+
+/// Runs until the node stops.
+pub(crate) async fn run(group: Group) {
+    let (core, dialer, mut admitted) = (&group.core, &group.dialer, Instant::now());
+    while !core.stopping.load(Ordering::Relaxed) {
+        core.stalled_followers(&core.metrics());
+        core.check_own_clock();
+        core.findings.has_rival.store(core.rival().is_some(), Ordering::Relaxed);
+        dialer.set_outlook(group.known_leader().is_some(), core.recovery_command());
+        if !core.findings.has_lost_files.load(Ordering::Relaxed) && core.are_files_lost() {
+            group.hand_over(false).await;
+            core.findings.has_lost_files.store(true, Ordering::Relaxed);
+            core.clone().fence().await;
+        }
+        // Such a node refuses every leader, so it would not even learn that the key is no longer needed.
+        let lacks_key = core.config.cluster_key.is_none() && group.peers_need_key() && !core.is_fenced();
+        if !lacks_key || group.known_leader().is_some() && !core.is_stalled() {
+            admitted = Instant::now();
+        } else if admitted.elapsed() > STALL_TIMEOUT.max(core.lease() * 4) {
+            let why =
+                "this node needs the cluster key: copy cluster.key from another node's machine, beside config.json";
+            dialer.removed.send_replace(Some(why.into()));
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+impl GroupState {
+    /// Whether this node has applied anything of a cluster.
+    pub(crate) fn has_data(&self) -> bool {
+        *self.applied.borrow() > 0
+    }
+
+    /// The refusal of a read at a node without data.
+    pub(crate) fn no_data(&self) -> Failure {
+        let message = format!("node {} has not received the cluster's data; nothing was read", self.id);
+        Failure::new(Code::NoLeader, message).hint("use another node; ddb status says what this one waits for")
+    }
+
+    /// Whether the leader last reported that it cannot replicate to this process.
+    pub(super) fn is_stalled(&self) -> bool {
+        self.started.elapsed() > STALL_TIMEOUT && self.alarms.is_stalled(self.id, self.metrics().current_term)
+    }
+
+    /// Why this node does not count, as far as it can tell without the leader.
+    pub(crate) fn impairment(&self) -> Option<Impairment> {
+        let is_set = |flag: &AtomicBool| flag.load(Ordering::Relaxed);
+        (is_set(&self.findings.has_lost_files).then_some(Impairment::FilesLost))
+            .or(is_set(&self.findings.has_rival).then_some(Impairment::SplitBrain))
+            .or((!self.has_data()).then_some(Impairment::NoData))
+    }
+
+    /// The alarms that only this node can know of. The others get them with its status.
+    pub(crate) fn local_alarms(&self) -> Vec<Cause> {
+        let mut causes = self.split_alarms();
+        causes.extend(self.findings.has_lost_files.load(Ordering::Relaxed).then(|| self.lost_files_alarm()));
+        causes.extend(self.network.dialer().copy_alarms());
+        causes.extend(self.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|error| {
+            let message = format!("node {} cannot load its keys, and would not start again: {error}", self.id);
+            Cause::new(KEY_UNUSABLE, self.id, message, "put the file back before any restart")
+        }));
+        causes
+    }
+}
+
+impl Group {
+    /// Reports why the files for TLS cannot be loaded, or that they can.
+    pub(crate) fn set_key_error(&self, error: Option<String>) {
+        *self.core.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
+    }
+}
