@@ -34,6 +34,8 @@ fn large_requests() -> Vec<(&'static str, u16, String)> {
     let chain = |link: &str| format!("WITH c0 AS (SELECT a FROM t), {} SELECT * FROM c400", repeat(link, 400, ","));
     let nested = format!("{}1{}", "(".repeat(1_500), format!("{})", "+1".repeat(1_500)).repeat(1_500));
     let default = format!("ALTER TABLE t ADD d DEFAULT '{}'", "x".repeat(900_000));
+    // SQLite materializes a WITH name inside of IN, so a LIMIT further out would not end the recursion.
+    let million = NUMBERS.replace("FROM c)", "FROM c LIMIT 1000000)");
     vec![
         ("nested sums", 400, format!("UPDATE t SET a = {nested} WHERE id = 0")),
         ("a chain of subqueries", 400, chain(&format!("c# AS (SELECT (SELECT a FROM c^){sum} a)"))),
@@ -55,7 +57,7 @@ fn large_requests() -> Vec<(&'static str, u16, String)> {
         ("many names", 413, format!("SELECT 1 IN ({})", repeat("a#", 1_000_000, ","))),
         ("a long list", 413, format!("DELETE FROM t WHERE id IN ({}1)", "1,".repeat(4_000_000))),
         ("a list of many ids", 200, format!("DELETE FROM t WHERE id IN ({})", repeat("#", 500_000, ","))),
-        ("a computed list", 200, format!("{NUMBERS} SELECT a FROM t WHERE id IN (SELECT x FROM c LIMIT 1000000)")),
+        ("a computed list", 200, format!("{million} SELECT a FROM t WHERE id IN (SELECT x FROM c)")),
     ]
 }
 
