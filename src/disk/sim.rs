@@ -86,6 +86,11 @@ impl SimDisk {
         state.fails = Some((from, from + count, kind));
     }
 
+    /// Removes all names, as `rm -r` does. Open files stay usable.
+    pub fn remove_all(&self) {
+        self.state().names = Names::default();
+    }
+
     /// Ends all failures.
     pub fn heal(&self) {
         self.state().fails = None;

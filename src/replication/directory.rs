@@ -16,7 +16,7 @@ use crate::mutants::{Mutant, on};
 use crate::world::{World, random_uuid};
 
 /// The file that identifies the owner of the directory.
-const STAMP: &str = "node.json";
+pub(super) const STAMP: &str = "node.json";
 /// The file with the peers' instance ids.
 const PEERS: &str = "peers.json";
 /// The file with the time of the node's last backup.

@@ -76,6 +76,10 @@ async fn alarms_come_and_go_with_their_causes_and_only_some_make_a_cluster_unwel
         (output.status.success() && said.contains("heartbeat_ms is 90, elsewhere 100")).then_some(())
     })
     .await;
+    std::fs::write(cluster.config(), config).expect("written");
+    cluster.terminate(3);
+    cluster.spawn(3);
+    alarms(&cluster, &[]).await;
 }
 
 #[tokio::test]

@@ -27,11 +27,13 @@ mod far;
 mod feeds;
 mod full;
 mod growth;
+mod hints;
 mod http;
 mod judge;
 mod left_out;
 mod log;
 mod members;
+mod mistakes;
 mod mixed;
 mod money;
 #[cfg(feature = "mutants")]

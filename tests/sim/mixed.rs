@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
+use ddb::disk::SimDisk;
 use ddb::model::Thresholds;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
@@ -16,6 +17,7 @@ use turmoil::Sim;
 
 use crate::http::{Http, Reply};
 use crate::judge::{SERVES_AGAIN, compare};
+use crate::mistakes::{DiskCopies, Fault, Mistake};
 use crate::replay;
 use crate::run::{TICK, act};
 use crate::scene::{Scene, play_seed};
@@ -75,22 +77,12 @@ pub(crate) fn check_tolerance(sim: &mut Sim<'_>, shared: &Rc<Shared>, seed: u64)
     });
 }
 
-/// What the client has done to a node; the simulation does it before its next tick.
-enum Fault {
-    PowerOff(u64),
-    Start(u64),
-    /// Takes snapshots of all volumes.
-    Snapshot,
-    /// Puts a follower's snapshot back.
-    RollBack,
-    Move(u64),
-}
-
-/// Runs phases until every kind of operation has taken effect, each with a node away or a power failure at its end.
-/// After some, an operator rolls a node back or moves it.
+/// Runs phases until every kind of operation has taken effect, each with a node away or a power failure at its end,
+/// and then a mistake of the operator. The last mistake deletes a directory.
 async fn phases(options: Options, faults: Sender<Fault>) -> Checked {
     let (mut workload, mut rng) = (Workload::new(Network(3), options), StdRng::seed_from_u64(options.seed));
     let cause = |fault| faults.send(fault).unwrap();
+    let mut mistakes = Mistake::REVERSIBLE.into_iter().cycle().skip(rng.random_range(0..Mistake::REVERSIBLE.len()));
     while workload.steps < PHASES * PHASE_STEPS || !workload.is_complete()? {
         cause(Fault::Snapshot);
         let away = rng.random_bool(0.5).then(|| rng.random_range(1..=3));
@@ -102,38 +94,28 @@ async fn phases(options: Options, faults: Sender<Fault>) -> Checked {
             .flat_map(|node| [Fault::PowerOff(node), Fault::Start(node)])
             .for_each(cause);
         workload.check_nodes().await?;
-        match rng.random_range(0..8) {
-            node @ 1..=3 => cause(Fault::Move(node)),
-            4..=6 => cause(Fault::RollBack),
-            _ => continue,
-        }
-        workload.check_nodes().await?;
+        mistakes.next().unwrap().make(&mut workload, &mut rng, &faults).await?;
     }
+    // A node that joins makes the leader purge its log.
+    cause(Fault::KeepLog);
+    Mistake::Delete.make(&mut workload, &mut rng, &faults).await?;
     eprintln!("seed {}: {} steps", options.seed, workload.steps);
     compare(Instant::now()).await.map_or(Ok(()), Err)
 }
 
-/// Runs `phases` on a single host, as each host slows all later ticks.
-fn run_phases(scene: &mut Scene, options: Options) -> Checked {
+/// Runs `phases` on a single host, as each host slows all later ticks. Returns a disk with the whole log, too.
+fn run_phases(scene: &mut Scene, options: Options) -> (Checked, SimDisk) {
     let ((sender, faults), (finish, result)) = (channel(), channel());
     scene.sim.client("workload", async move { Ok(finish.send(phases(options, sender).await)?) });
-    let mut snapshots = Vec::new();
-    while !scene.sim.step().map_err(|error| error.to_string())? {
-        for fault in faults.try_iter() {
-            match fault {
-                Fault::PowerOff(node) => scene.lose_power(node, ddb::world::random_u64()),
-                Fault::Start(node) => scene.restart(node),
-                Fault::Move(node) => scene.move_away(node),
-                Fault::Snapshot => snapshots = scene.shared.ids().map(|node| scene.copy_disk(node)).collect(),
-                Fault::RollBack => {
-                    // Neither the leader nor the master: they may be needed for an entry that is under way.
-                    let node = if scene.leader() == 3 { 2 } else { 3 };
-                    scene.roll_back(node, snapshots.swap_remove(node as usize - 1));
-                }
-            }
+    let mut copies = DiskCopies::default();
+    let checked = loop {
+        match scene.sim.step() {
+            Ok(false) => faults.try_iter().for_each(|fault| fault.cause(scene, &mut copies)),
+            Ok(true) => break result.recv().unwrap(),
+            Err(error) => break Err(error.to_string()),
         }
-    }
-    result.recv().unwrap()
+    };
+    (checked, copies.whole_log.unwrap_or_else(|| scene.copy_disk(1)))
 }
 
 /// Runs a seed, and panics if a law is broken. Returns the kinds of writes that took effect.
@@ -148,12 +130,11 @@ pub(crate) fn run(seed: u64) -> BTreeSet<&'static str> {
         scene.begin();
         let options =
             Options { is_exclusive: true, has_small_records, ..Options::shared(seed, "mixed", Release::Current) };
-        let lived = run_phases(scene, options);
+        let (lived, disk) = run_phases(scene, options);
         if lived.is_ok() {
             check_tolerance(&mut scene.sim, &scene.shared, seed);
         }
         scene.shared.ids().for_each(|node| scene.lose_power(node, seed));
-        let disk = scene.shared.with(1, |node| node.disk.clone());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         // L1 is reported first: it breaks other laws too, and names the entries.
         let checked = runtime.block_on(replay::check(seed, &disk)).and_then(|kinds| lived.map(|()| kinds));

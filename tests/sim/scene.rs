@@ -12,7 +12,7 @@ use turmoil::Sim;
 use crate::http::{Http, Reply};
 use crate::log::{Said, listening, panics, watch_panics};
 use crate::run::{act, build, step};
-use crate::world::{Shared, name};
+use crate::world::{Shared, copy, name};
 
 /// The cluster of a scenario.
 pub(crate) struct Scene {
@@ -97,6 +97,13 @@ impl Scene {
     pub(crate) fn roll_back(&mut self, node: u64, disk: SimDisk) {
         self.said.expects_rollback.store(true, Ordering::Relaxed);
         self.change_disk(node, disk);
+    }
+
+    /// Starts a copy of a node's disk on a new host.
+    pub(crate) fn start_copy(&mut self, node: u64, disk: SimDisk) {
+        let (shared, host) = (self.shared.clone(), format!("copy{}", self.sim.elapsed().as_millis()));
+        shared.running_copies.set(shared.running_copies.get() + 1);
+        self.sim.host(host.clone(), move || copy(shared.clone(), node, host.clone(), disk.clone()));
     }
 
     /// Restarts a node at another address.

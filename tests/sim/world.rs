@@ -69,6 +69,8 @@ pub(crate) struct Shared {
     pub(crate) refused: Cell<u64>,
     /// The setting with which nodes start.
     pub(crate) snapshot_entries: Cell<u64>,
+    /// How many copies of nodes were started and have not been refused.
+    pub(crate) running_copies: Cell<u64>,
     lying: bool,
 }
 
@@ -94,8 +96,19 @@ impl Shared {
         let nodes = (0..nodes).map(|_| Node::default()).collect();
         let (problems, failed, refused) = Default::default();
         let (nodes, begun, told) = (RefCell::new(nodes), Cell::new(NEWEST_EDITION), Cell::new(NEWEST_EDITION));
-        let whole = Cell::new(false);
-        Rc::new(Shared { nodes, problems, failed, begun, told, whole, refused, snapshot_entries: Cell::new(16), lying })
+        let (whole, snapshot_entries, running_copies) = (Cell::new(false), Cell::new(16), Cell::new(0));
+        Rc::new(Shared {
+            nodes,
+            problems,
+            failed,
+            begun,
+            told,
+            whole,
+            refused,
+            snapshot_entries,
+            running_copies,
+            lying,
+        })
     }
 
     pub(crate) fn ids(&self) -> std::ops::RangeInclusive<u64> {
@@ -234,6 +247,22 @@ pub(crate) async fn node(shared: Rc<Shared>, id: u64) -> turmoil::Result {
         *shared.failed.borrow_mut() += 1;
     } else {
         shared.problem(format!("node {id} stopped though its disk was well: {why}"));
+    }
+    Ok(())
+}
+
+/// Runs a copy of a node's disk on another host, until it is refused.
+pub(crate) async fn copy(shared: Rc<Shared>, id: u64, host: String, disk: SimDisk) -> turmoil::Result {
+    let mut config = shared.config(id);
+    config.nodes[id as usize - 1].address = format!("http://{host}:{PORT}");
+    let clock = Arc::new(SimClock(Arc::default()));
+    let world = World { network: Arc::new(SimNetwork), clock, disk: Some(Arc::new(disk)), edition: None };
+    let listener = SimListener(turmoil::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?);
+    let group = Group::start_in(world, config, id).await?;
+    tokio::select! {
+        biased;
+        _refused = group.removed() => shared.running_copies.set(shared.running_copies.get() - 1),
+        () = run(listener, group.clone(), Limits::default(), std::future::pending()) => {}
     }
     Ok(())
 }

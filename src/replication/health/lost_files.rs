@@ -8,6 +8,7 @@ use std::path::Path;
 
 use crate::model::FILES_LOST;
 use crate::replication::alarms::Cause;
+use crate::replication::directory::STAMP;
 use crate::replication::group_state::GroupState;
 use crate::replication::start::{LOG, STORE};
 
@@ -21,10 +22,15 @@ fn is_in_place(path: &Path, lock: &fs::File) -> io::Result<bool> {
 impl GroupState {
     /// Asks the file system. Other errors, such as a lack of descriptors, say nothing.
     pub(crate) fn are_files_lost(&self) -> bool {
-        self.directory.lock().is_some_and(|lock| match is_in_place(self.directory.path(), lock) {
+        let found = match self.directory.lock() {
+            Some(lock) => is_in_place(self.directory.path(), lock),
+            // A simulated disk has no lock.
+            None => self.directory.disk().open(STAMP).map(|_| true),
+        };
+        match found {
             Ok(is_in_place) => !is_in_place,
             Err(error) => matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
-        })
+        }
     }
 
     pub(super) fn lost_files_alarm(&self) -> Cause {
