@@ -119,6 +119,12 @@ pub struct NodeStatus {
     /// The alarms that only it can know of. They are among those of the cluster too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alarms: Vec<Alarm>,
+    /// The cluster keys that it accepts, by the beginning of their fingerprints. It uses the first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub keys: Vec<String>,
+    /// `is_healthy`, for other programs; set by the node that collects the status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub healthy: Option<bool>,
 }
 
 /// Why a node that answers does not count.
@@ -182,6 +188,8 @@ impl NodeStatus {
             impairment: None,
             stalled: Vec::new(),
             alarms: Vec::new(),
+            keys: Vec::new(),
+            healthy: None,
         }
     }
 

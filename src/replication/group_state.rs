@@ -302,6 +302,8 @@ impl GroupState {
             impairment: self.impairment(),
             stalled: self.stalled_followers(&metrics),
             alarms: self.reported_alarms(),
+            keys: self.key_ids(),
+            healthy: None,
         }
     }
 

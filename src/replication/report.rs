@@ -95,6 +95,7 @@ impl Group {
         for node in &mut nodes {
             node.lag = leader_log.zip(node.applied_index).map(|(last, applied)| last.saturating_sub(applied));
             (node.member, node.progress) = core.part_of(node.id);
+            node.healthy = Some(node.is_healthy());
         }
         let (metrics, moving) = (core.metrics(), core.moving(&nodes, leader));
         let (no_leader, silent) = match super::leadership::formation::waits(core) {

@@ -177,7 +177,8 @@ impl TlsFiles {
             if let Some(error) = failed.as_ref().filter(|_| failed != complaint) {
                 tracing::error!("{error}; the old keys and certificates stay in use");
             }
-            group.set_key_error(failed.clone());
+            let keys = self.files.keys(&self.used).ok().flatten();
+            group.report_keys(keys.map(|keys| keys.ids()).unwrap_or_default(), failed.clone());
             complaint = failed;
             let is_closed = group.auth_mode() == AuthMode::On;
             if is_closed && !told && group.has_vote() && group.access().users.is_empty() {

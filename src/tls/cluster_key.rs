@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ::ring::digest::{Digest, SHA256, digest};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, KeyPair, KeyUsagePurpose,
     PKCS_ECDSA_P256_SHA256,
@@ -68,6 +69,11 @@ impl ClusterKeys {
         Ok(ClusterKeys(keys.into()))
     }
 
+    /// The beginning of each key's fingerprint, which is enough to tell them apart.
+    pub fn ids(&self) -> Vec<String> {
+        self.0.iter().map(|key| hex_pairs(&sha256(&key.certificate).as_ref()[..4])).collect()
+    }
+
     pub(super) fn first(&self) -> &ClusterKey {
         &self.0[0]
     }
@@ -79,6 +85,19 @@ impl ClusterKey {
         KeyPair::from_pkcs8_der_and_sign_algo(&self.key, &PKCS_ECDSA_P256_SHA256)
             .map_err(|_| KeyError::new("its private key is damaged"))
     }
+}
+
+fn sha256(certificate: &CertificateDer<'_>) -> Digest {
+    digest(&SHA256, certificate)
+}
+
+fn hex_pairs(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(":")
+}
+
+/// The SHA-256 fingerprint of the first certificate in `pem`, as OpenSSL shows it; `None` if there is none.
+pub fn fingerprint(pem: &[u8]) -> Option<String> {
+    Some(hex_pairs(sha256(&CertificateDer::from_pem_slice(pem).ok()?).as_ref()))
 }
 
 /// The parameters of a cluster key's certificate. It never expires.

@@ -14,7 +14,7 @@ mod tests;
 mod trust;
 
 pub use accept::{Accepted, Acceptor, Shown};
-pub use cluster_key::{ClusterKeys, KeyError, new_cluster_key};
+pub use cluster_key::{ClusterKeys, KeyError, fingerprint, new_cluster_key};
 pub use connect::Connector;
 pub use explain_error::{explained, is_not_tls};
 pub use peers::KeyedNetwork;

@@ -210,3 +210,26 @@ async fn emptied_nodes_with_a_cluster_key_count_as_lost() {
     cluster.terminate(3);
     say(&cluster, "recover --id 3 --lost 1,2 --yes", 0);
 }
+
+#[tokio::test]
+async fn status_shows_the_node_that_a_key_rotation_left_out() {
+    let mut cluster = Cluster::prepare(2, json!({"cluster_key": "cluster.key"}));
+    let fingerprint = |config: &str| {
+        say(&cluster, &format!("cert create --config {config}"), 0);
+        let shown: Value =
+            serde_json::from_str(&say(&cluster, &format!("cert show -o json --config {config}"), 0)).unwrap();
+        assert_eq!(shown["fingerprint"].as_str().unwrap().split(':').count(), 32);
+        shown["fingerprint"].as_str().unwrap()[..11].to_string()
+    };
+    let (old, new) = (fingerprint("config.json"), fingerprint("new/config.json"));
+    assert!(!say(&cluster, "cert show -o csv", 0).contains("fingerprint"));
+    let key = |name: &str| fs::read_to_string(cluster.path().join(name)).unwrap();
+    let (both, path) = (key("cluster.key") + &key("new/cluster.key"), cluster.path().join("both.key"));
+    fs::copy(cluster.path().join("cluster.key"), &path).unwrap();
+    fs::write(&path, both).unwrap();
+    cluster.launch(1, "DDB_CLUSTER_KEY", path.to_str().unwrap());
+    cluster.spawn(2);
+    say(&cluster, "--local wait --for nodes=all", 0);
+    let status = say(&cluster, "--local status", 0);
+    assert!(status.contains(&format!("node 1 uses key {old}, and accepts {new}\nnode 2 uses key {old}\n")), "{status}");
+}

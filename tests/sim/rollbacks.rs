@@ -84,7 +84,11 @@ fn a_node_that_takes_no_entries_does_not_count_until_it_does() {
                 let status = request(scene, node, "GET", "/v1/status").1;
                 assert_eq!(status["tolerates"], tolerates, "{status}");
                 assert_eq!(status["alarms"].to_string().contains("replication_stalled"), tolerates == 0);
+                assert_eq!(status["nodes"][2]["healthy"], tolerates == 1);
             }
+            let remove = async { ask(1, "POST", "/v1/nodes?dry_run=true", Some(json!({"remove": [2]}))).await };
+            let (code, answer) = scene.ask(&format!("a removal with {free} bytes free"), remove).unwrap();
+            assert_eq!(code == 200, tolerates == 1, "{answer}");
         }
     });
 }

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit, usage};
 use crate::cli::global::Global;
-use crate::cli::print::{Layout, View, text};
+use crate::cli::print::{Format, Layout, View, text};
 use crate::config::Config;
 use crate::secrets::sha256;
-use crate::tls::new_cluster_key;
+use crate::tls::{fingerprint, new_cluster_key};
 
 const EXAMPLES: &str = "\
 cluster.key is secret and the same on the machine of every node. cluster.crt is
@@ -54,8 +54,12 @@ pub(crate) fn run(command: &Command, global: &Global, context: &Context) -> Resu
             let bytes = fs::read(&certificate)
                 .map_err(|_| usage(format!("there is no {}", certificate.display()), "ddb cert create writes one"))?;
             let digest: Vec<String> = sha256(&[&bytes]).iter().map(|byte| format!("{byte:02x}")).collect();
-            let row = vec![text(certificate.display().to_string()), text(digest.concat())];
-            context.show(&View::single(&["certificate", "sha256"], row))
+            let mut row = vec![text(certificate.display().to_string()), text(digest.concat())];
+            // Scripts rely on the columns of the other formats.
+            if context.format.is_json() || context.format == Format::Table && context.style.terminal {
+                row.extend(fingerprint(&bytes).map(text));
+            }
+            context.show(&View::single(&["certificate", "sha256", "fingerprint"][..row.len()], row))
         }
     }
 }

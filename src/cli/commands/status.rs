@@ -153,7 +153,20 @@ fn title(status: &ClusterStatus) -> String {
             title += &format!("\nwithout the cluster key: node {}", nodes.join(", "));
         }
     }
-    title
+    title + &key_lines(nodes)
+}
+
+/// Which cluster keys each node uses and accepts, while that may matter: during a rotation, or if a node is missing.
+fn key_lines(nodes: &[NodeStatus]) -> String {
+    if nodes.iter().all(|node| node.keys.len() == 1 && node.keys == nodes[0].keys) {
+        return String::new();
+    }
+    let line = |node: &NodeStatus| {
+        let (used, others) = node.keys.split_first()?;
+        let accepted = if others.is_empty() { String::new() } else { format!(", and accepts {}", others.join(", ")) };
+        Some(format!("\nnode {} uses key {}", node.id, escape(&format!("{used}{accepted}"))))
+    };
+    nodes.iter().filter_map(line).collect()
 }
 
 fn row(node: &NodeStatus, led: bool) -> Vec<Value> {
@@ -225,6 +238,8 @@ mod tests {
             quarantined: false,
             impairment: None,
             stalled: Vec::new(),
+            keys: Vec::new(),
+            healthy: None,
             alarms: Vec::new(),
         };
         let down = NodeStatus::silent(2, up.address.clone(), Configured::Slave, Some(3_400));

@@ -25,6 +25,8 @@ pub(crate) struct Findings {
     pub(super) has_rival: AtomicBool,
     /// Why the files for TLS cannot be loaded.
     key_error: Mutex<Option<String>>,
+    /// The cluster keys in use.
+    key_ids: Mutex<Vec<String>>,
 }
 
 /// Runs until the node stops.
@@ -78,6 +80,10 @@ impl GroupState {
             .or((!self.has_data()).then_some(Impairment::NoData))
     }
 
+    pub(crate) fn key_ids(&self) -> Vec<String> {
+        self.findings.key_ids.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// The alarms that only this node can know of. The others get them with its status.
     pub(crate) fn local_alarms(&self) -> Vec<Cause> {
         let mut causes = self.split_alarms();
@@ -92,8 +98,9 @@ impl GroupState {
 }
 
 impl Group {
-    /// Reports why the files for TLS cannot be loaded, or that they can.
-    pub(crate) fn set_key_error(&self, error: Option<String>) {
+    /// Reports the cluster keys in use, and why the files for TLS cannot be loaded, if they cannot.
+    pub(crate) fn report_keys(&self, ids: Vec<String>, error: Option<String>) {
+        *self.core.findings.key_ids.lock().unwrap_or_else(PoisonError::into_inner) = ids;
         *self.core.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
     }
 }

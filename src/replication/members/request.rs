@@ -105,9 +105,10 @@ impl GroupState {
         let metrics = self.metrics();
         let list = &metrics.membership_config;
         let disks: BTreeMap<u64, String> = list.nodes().map(|(disk, node)| (*disk, node.addr.clone())).collect();
+        let stalled = self.stalled_followers(&metrics);
         let mut found = Found {
             voters: steps::voters(list),
-            up: self.answering(disks.keys().copied()).await,
+            up: self.answering(disks.keys().copied().filter(|disk| !stalled.contains(&node_of(*disk)))).await,
             disks,
             members: members.clone(),
             waiting,

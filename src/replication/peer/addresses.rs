@@ -106,6 +106,11 @@ impl AddressBook {
         if !kept.cluster.is_empty() {
             state.cluster = Some(kept.cluster.clone());
         }
+        // A node that has joined must not be taken to wait again if it is removed soon afterwards.
+        let mut contacts = std::mem::take(&mut state.non_members);
+        contacts
+            .retain(|(kind, node), (contact, _)| *kind != NonMember::Waiting || state.member(*node) == contact.disk);
+        state.non_members = contacts;
     }
 
     /// Stores the random id of the cluster that this node joins.
@@ -332,5 +337,7 @@ mod tests {
         assert_eq!(waits(), [4]);
         learn(&[1, disk_of(3, 1), disk_of(4, 1)]);
         assert!(waits().is_empty());
+        learn(&[1, disk_of(3, 1)]);
+        assert!(waits().is_empty(), "node 4 was removed again");
     }
 }

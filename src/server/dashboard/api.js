@@ -69,6 +69,7 @@ export class Failure extends Error {
  * @property {number} id
  * @property {string} address
  * @property {boolean} up
+ * @property {boolean} healthy
  * @property {string | null} role
  * @property {number | null} revision
  * @property {number | null} lag

@@ -43,7 +43,7 @@ export function verdict(status) {
   const spare = nodes.length === 1 ? 'It is a cluster of one: there is no other copy of the tables.'
     : tolerates ? `${tolerates === 1 ? 'One node' : `${tolerates} nodes`} may fail without anybody noticing.` : 'If one more node fails, nothing can be written.';
   if (up < nodes.length) return { tone: 'warn', head: `${up} of ${nodes.length} nodes are up`, text: `Reads and writes go on. ${spare}` };
-  if (status.alarms.length) return { tone: 'warn', head: 'Serving, and somebody should look', text: spare };
+  if (status.alarms.length || !nodes.every((node) => node.healthy)) return { tone: 'warn', head: 'Serving, and somebody should look', text: spare };
   return { tone: 'good', head: 'All is well', text: spare };
 }
 
@@ -99,7 +99,7 @@ function Troubles({ troubles }) {
 
 /** How a node is called by what it does. Without a quorum nobody leads. @param {NodeStatus} node @param {boolean} quorum */
 function roleOf(node, quorum) {
-  if (node.up) return (quorum && node.role) || 'up';
+  if (node.up) return node.healthy ? (quorum && node.role) || 'up' : 'impaired';
   return node.silent_ms === null ? 'never heard of' : `silent for ${span(node.silent_ms)}`;
 }
 
@@ -119,9 +119,9 @@ function Nodes({ status }) {
     <div class="scroll"><table class="data">
       <thead><tr><th scope="col">node</th><th scope="col">role</th><th scope="col">address</th><th scope="col" class="number">behind</th>
         <th scope="col" class="number">revision</th><th scope="col" class="number">sync</th><th scope="col" class="number">data</th><th scope="col" class="number">disk free</th><th scope="col">version</th></tr></thead>
-      <tbody>${status.nodes.map((node) => html`<tr key=${node.id} class=${node.up ? '' : 'down'}>
+      <tbody>${status.nodes.map((node) => html`<tr key=${node.id} class=${node.healthy ? '' : 'down'}>
         <th scope="row">${node.id}${node.id === status.node && html` <small class="soft">this page</small>`}</th>
-        <td><span class=${`role ${node.up ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>${able.members && status.quorum && node.up && node.role === 'follower' && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
+        <td><span class=${`role ${node.healthy ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>${able.members && status.quorum && node.healthy && node.role === 'follower' && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
         <td>${node.id === status.node || relayed() ? node.address : html`<a href=${`${node.address}/${location.hash}`}>${node.address}</a>`}</td>
         <td class="number">${node.lag === null || node.lag === undefined ? '–' : node.lag ? (node.lag === 1 ? '1 entry' : `${count(node.lag)} entries`) : '0'}</td>
         <td class="number">${count(node.revision)}</td>
