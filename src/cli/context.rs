@@ -327,7 +327,9 @@ impl Context {
             return Ok(());
         }
         self.check_confirmable(what)?;
-        output::remark(&format!("{}? [y/N] ", escape(what)));
+        let cluster = if self.names_endpoints() { None } else { self.last_cluster() };
+        let place = cluster.map_or(String::new(), |endpoints| format!(", in the cluster at {}", endpoints.join(",")));
+        output::remark(&format!("{}? [y/N] ", escape(&format!("{what}{place}"))));
         let mut answer = String::new();
         let read = stdin().read_line(&mut answer);
         match answer.trim() {

@@ -49,6 +49,7 @@ impl Client {
         limit: u64,
         cursor: Option<&str>,
     ) -> Result<VersionList, ClientError> {
+        let row_id = &self.canonical_id(table, row_id).await;
         let request = self.page(&row_path(table, row_id)?, since, limit, cursor);
         Ok(decode_versions(&self.call(&request).await?.body)?)
     }

@@ -215,6 +215,7 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn row(&self, table: &str, row_id: &str) -> Result<RowObject, ClientError> {
+        let row_id = &self.canonical_id(table, row_id).await;
         self.ask(&self.past(self.get(&row_path(table, row_id)?))).await
     }
 
@@ -231,6 +232,7 @@ impl Client {
         when: Precondition,
     ) -> Result<Put, ClientError> {
         self.check_digits(table, cells).await?;
+        let row_id = &self.canonical_id(table, row_id).await;
         match self.put_exactly(table, row_id, cells, mode, when).await {
             Ok(put) => Ok(put),
             Err(refusal) => {
@@ -279,6 +281,7 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn delete(&self, table: &str, row_id: &str, when: Precondition) -> Result<Written, ClientError> {
+        let row_id = &self.canonical_id(table, row_id).await;
         let request = Request::write(Method::DELETE, row_path(table, row_id)?, Vec::new());
         self.ask(&conditional(request, when)).await
     }

@@ -2,6 +2,8 @@
 //!
 //! Nodes parse strictly, and only they know the columns' types. So a write that is valid costs nothing more.
 
+use std::borrow::Cow;
+
 use super::Client;
 use super::error::ClientError;
 use crate::ingest::plain_word;
@@ -30,6 +32,16 @@ impl Client {
             }
         }
         Ok(())
+    }
+
+    /// A row id as nodes expect it: without leading zeros, if the table's ids are integers.
+    pub(super) async fn canonical_id<'i>(&self, table: &str, row_id: &'i str) -> Cow<'i, str> {
+        let has_zeros = row_id.len() > 1 && row_id.trim_start_matches('-').starts_with('0');
+        let Some(number) = row_id.parse::<i64>().ok().filter(|_| has_zeros) else { return row_id.into() };
+        // A missing table is reported by the request itself.
+        let columns = self.table(table).await.map(|known| known.columns).unwrap_or_default();
+        let has_int_ids = columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Int);
+        if has_int_ids { number.to_string().into() } else { row_id.into() }
     }
 
     /// The same values, spelled as nodes expect. If that does not help, the error says what the column holds.

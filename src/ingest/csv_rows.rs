@@ -30,6 +30,10 @@ pub(super) struct Rows {
     pub(super) null_word: Option<String>,
     /// A text column that may contain escaped line breaks or tabs.
     pub(super) backslash: Option<String>,
+    /// The first text id that begins or ends with a space.
+    pub(super) padded_id: Option<String>,
+    /// The position of the column with the row id, if that is text.
+    text_id: Option<usize>,
 }
 
 /// The part of the text that was processed.
@@ -60,8 +64,24 @@ impl Rows {
             && plan.columns.iter().all(|column| column.decimal.is_point())
             && !options.typed
             && options.null.is_empty();
-        let (fields, repeated, null_word, backslash) = (Vec::new(), 0, None, None);
-        Rows { target, options, dialect, plan, header, encoding, fields, plain, repeated, null_word, backslash }
+        let text_id = plan.columns.iter().position(|column| {
+            column.kind != ColumnType::Int && matches!(&column.place, ColumnPlace::Kept(name) if *name == target.id)
+        });
+        Rows {
+            target,
+            options,
+            dialect,
+            plan,
+            header,
+            encoding,
+            fields: Vec::new(),
+            plain,
+            repeated: 0,
+            null_word: None,
+            backslash: None,
+            padded_id: None,
+            text_id,
+        }
     }
 
     pub(super) fn renamed(&self) -> &[(String, String)] {
@@ -167,6 +187,7 @@ impl Rows {
             let word = &rest[..length];
             let good = match (column.kind, word) {
                 (_, []) => true,
+                (_, [.., b' '] | [.., b' ', b'\r']) if self.text_id == Some(nth) => false,
                 (ColumnType::Any | ColumnType::Text | ColumnType::Json, [first, ..]) => {
                     !matches!(first, b'"' | b' ' | b'\\') && !word.starts_with(b"NULL") && !word.ends_with(b"\r\r")
                 }
@@ -227,6 +248,10 @@ impl Rows {
                 1 => "if each line is a single value, use --delimiter tab",
                 _ => "--max-errors N leaves out up to N such lines, and reports each",
             }));
+        }
+        if let (None, Some(field)) = (&self.padded_id, self.text_id.and_then(|at| fields.get(at))) {
+            let id = &text[field.start..field.end];
+            self.padded_id = (!field.quoted && id.trim_matches(' ') != id).then(|| id.into());
         }
         let same = strict && self.plan.whole && fields.len() == many && !self.options.typed;
         if same && self.is_clean(text, fields) {

@@ -216,6 +216,10 @@ impl Reader {
                 if let Some(column) = rows.null_word.take() {
                     remarks.push(format!("NULL in column \"{column}\" is text: --null NULL reads it as null"));
                 }
+                if let Some(id) = rows.padded_id.take() {
+                    remarks
+                        .push(format!("spaces around row ids are kept, as in \"{}\"", crate::model::excerpt(&id, 60)));
+                }
                 remarks.extend(rows.decimals());
             }
             _ => {}

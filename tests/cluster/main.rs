@@ -40,6 +40,7 @@ mod mistakes;
 mod past;
 mod recipes;
 mod recover;
+mod row_ids;
 mod schema;
 mod search;
 mod shell;

@@ -16,6 +16,33 @@ use crate::server::params::Params;
 /// The message if a body is incomplete.
 pub(super) const BROKEN: &str = "the body ended early";
 
+/// The options of `ddb import` that the reader's hints name, and the parameters that do the same.
+const PARAMETERS: [(&str, &str); 5] = [
+    ("--map '", "map='"),
+    ("--ignore-extra", "map='NAME='"),
+    ("--id COLUMN", "id=COLUMN"),
+    ("--generate-ids", "generate_ids=PREFIX"),
+    ("--max-errors N", "max_errors=N"),
+];
+
+/// The options that have no parameter.
+const COMMAND_OPTIONS: [&str; 9] =
+    ["--columns", "--dates", "--decimal", "--delimiter", "--encoding", "--escape", "--from", "--null", "--skip-lines"];
+
+/// Advice of the reader with parameters in place of options; it names the command where only that helps.
+fn for_http(advice: &str) -> String {
+    let advice =
+        PARAMETERS.iter().fold(advice.to_string(), |text, (option, parameter)| text.replace(option, parameter));
+    match COMMAND_OPTIONS.iter().filter_map(|option| advice.find(option)).min() {
+        Some(at) => format!("{}ddb import {}", &advice[..at], &advice[at..]),
+        None => advice,
+    }
+}
+
+fn with_http_hint(failure: Failure) -> Failure {
+    Failure { hint: failure.hint.as_deref().map(for_http), ..failure }
+}
+
 /// A body that is read as clean lines.
 pub(super) struct Cleaned<'a, S> {
     body: &'a mut S,
@@ -57,9 +84,9 @@ where
         while own.reader.format().is_none() {
             let late = || Failure::new(Code::Timeout, "the body did not arrive in time");
             match timeout(limits.progress, own.body.next()).await.map_err(|_| late())? {
-                Some(Ok(piece)) => own.push(piece)?,
+                Some(Ok(piece)) => own.push(piece).map_err(with_http_hint)?,
                 Some(Err(_)) => return Err(Failure::new(Code::BadRequest, BROKEN)),
-                None => own.end()?,
+                None => own.end().map_err(with_http_hint)?,
             }
         }
         Ok(own)
@@ -98,20 +125,21 @@ where
 
     /// What was detected about the body.
     pub(super) fn remarks(&mut self) -> Vec<String> {
-        self.reader.remarks()
+        self.reader.remarks().iter().map(|remark| for_http(remark)).collect()
     }
 
     /// Replaces the message about a rejected line by the reader's.
     pub(super) fn explain(&self, bad: &mut BadLine) {
         explain(bad, &self.refused);
+        bad.message = for_http(&bad.message);
     }
 
     /// Replaces the message of the error that ended the import by the reader's.
     pub(super) fn worded(&self, failure: Failure) -> Failure {
-        match (self.reader.stopped(), failure.message.strip_prefix(BROKEN)) {
+        with_http_hint(match (self.reader.stopped(), failure.message.strip_prefix(BROKEN)) {
             (Some(own), Some(rest)) => Failure { message: format!("{}{rest}", own.message), ..own.clone() },
             _ => worded(failure, &self.refused, self.reader.unit()),
-        }
+        })
     }
 }
 

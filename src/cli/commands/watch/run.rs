@@ -9,7 +9,7 @@ use super::show;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit, usage};
 use crate::cli::filter_hints::filters;
-use crate::cli::local_time::moment;
+use crate::cli::local_time::{local, moment, time_of_day};
 use crate::cli::output;
 use crate::cli::print::Format;
 use crate::cli::signals::end_if_told;
@@ -98,6 +98,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     });
     let mut follower = Follower::new(context, watch);
     let mut left = args.limit;
+    // Programs rely on the number of words in a line.
+    let format_time = if context.style.terminal { local } else { time_of_day };
     let mut gone = pin!(output::reader_gone());
     loop {
         // The program of --exec has its own output.
@@ -112,7 +114,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         };
         match &exec {
             Some(exec) if is_told => exec.run(&raw, &line, &follower.endpoints().join(",")).await?,
-            None if is_told && format == Format::Table => output::result(&show::lines(&line, args.all))?,
+            None if is_told && format == Format::Table => output::result(&show::lines(&line, args.all, format_time))?,
             None if is_told => output::result_bytes(&[raw.as_slice(), b"\n"].concat())?,
             _ => {}
         }

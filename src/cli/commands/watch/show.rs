@@ -1,6 +1,5 @@
 //! Changes as text for people, one per line.
 
-use crate::cli::local_time::time_of_day;
 use crate::cli::print::{escape, value_text};
 use crate::model::Value;
 use crate::protocol::{ChangeLine, FeedLine};
@@ -9,7 +8,7 @@ use crate::protocol::{ChangeLine, FeedLine};
 const NO_TIME: &str = "        ";
 
 /// The lines of a record; they include the table if several are watched.
-pub(super) fn lines(line: &FeedLine, with_table: bool) -> String {
+pub(super) fn lines(line: &FeedLine, with_table: bool, format_time: fn(&str) -> String) -> String {
     let head = |time: &str, revision: u64, op: &str, table: &str, id: &str| {
         let table = if with_table { format!("{table}  ") } else { String::new() };
         format!("{time}  {revision}  {op}  {table}{id}")
@@ -24,7 +23,7 @@ pub(super) fn lines(line: &FeedLine, with_table: bool) -> String {
             rows.iter().map(row).collect()
         }
         FeedLine::Changes(record) => {
-            let time = record.time.as_deref().map_or(NO_TIME.into(), time_of_day);
+            let time = record.time.as_deref().map_or(NO_TIME.into(), format_time);
             let change = |change: &ChangeLine| {
                 let id = change.row_id.as_ref().map_or_else(|| change.table.clone(), shown);
                 let table = if change.row_id.is_some() { change.table.as_str() } else { "" };
@@ -82,7 +81,7 @@ mod tests {
     use crate::protocol::decode_feed_line;
 
     fn shown(line: &str, with_table: bool) -> String {
-        let text = lines(&decode_feed_line(line.as_bytes()).unwrap(), with_table);
+        let text = lines(&decode_feed_line(line.as_bytes()).unwrap(), with_table, crate::cli::local_time::time_of_day);
         // The time depends on the zone of the machine.
         text.lines().map(|line| format!("{}\n", &line[8..])).collect()
     }
