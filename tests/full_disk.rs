@@ -69,6 +69,7 @@ async fn fill_and_empty() {
         all_are_there(&cluster, &rows).await;
     }
     cluster.led_by(1).await;
+    history_makes_room(&cluster).await;
     all_nodes(&cluster, &mut rows).await;
     all_are_there(&cluster, &rows).await;
     let pids: Vec<i32> = cluster.ids().into_iter().map(|id| cluster.pid(id)).collect();
@@ -102,6 +103,16 @@ async fn one_node(cluster: &Cluster, full: u64, rows: &mut Vec<u64>) {
 }
 
 /// During writes: acknowledged writes are kept, others are refused, and all rows can be read.
+/// One row is replaced until its history would be larger than a disk.
+async fn history_makes_room(cluster: &Cluster) {
+    for version in 0..150 {
+        let row = json!({"data": {"x": format!("{version}{}", "y".repeat(1_000_000))}});
+        let answer = cluster.request(1, "PUT", "/v1/tables/t/rows/0?timeout=19s", Some(row)).await;
+        assert_eq!(answer.status, 200, "version {version}: {}", answer.text);
+    }
+    cluster.says(1, "dropping the oldest history").await;
+}
+
 async fn all_nodes(cluster: &Cluster, rows: &mut Vec<u64>) {
     for id in cluster.ids() {
         // Less than the 32 of 256 MiB that a node reserves, as on a disk that fills up slowly.

@@ -48,6 +48,7 @@ impl Backup {
             level: about.stale.then(|| "stale".into()),
             tables: tables.iter().map(rows).collect(),
             users: if whole { view.access().users.len() as u64 } else { 0 },
+            partial: !whole,
         };
         let mut head = serde_json::to_vec(&header)?;
         head.push(b'\n');

@@ -44,6 +44,8 @@ pub(crate) struct Context {
     pub(crate) literal: usize,
     /// Whether long results may use a pager.
     pub(crate) paged: bool,
+    /// Whether the command is a statement in a script of the shell.
+    pub(crate) in_script: bool,
     /// Connections shared with other commands, if any.
     pool: Option<Pool>,
     /// Whether these connections are used for long, so that their client learns the members of the cluster.
@@ -70,6 +72,7 @@ impl Context {
             format_given: global.output_given,
             literal: global.literal,
             paged: !global.no_pager,
+            in_script: false,
             pool: None,
             lasting: false,
             endpoints: global.endpoints.clone(),
@@ -185,7 +188,7 @@ impl Context {
 
     /// A client that reports to a person at the terminal what it is waiting for.
     fn telling(&self, client: Client) -> Client {
-        let somebody_looks = !self.quiet && stderr().is_terminal();
+        let (somebody_looks, client) = (!self.quiet && stderr().is_terminal(), client.warning(warn));
         if somebody_looks { client.telling(|why| output::remark(&format!("{}\n", escape(why)))) } else { client }
     }
 
@@ -297,7 +300,7 @@ impl Context {
 
     /// Prints a warning to stderr, also with --quiet.
     pub(crate) fn warn(&self, text: &str) {
-        output::remark(&format!("warning: {}\n", escape(text)));
+        warn(text);
     }
 
     /// Prints a note to stderr.
@@ -316,6 +319,11 @@ impl Context {
             return Ok(());
         }
         Err(usage(format!("confirmation is needed to {}", escape(what)), "add --yes"))
+    }
+
+    /// Whether a person can be asked a question that scripts of earlier releases do not expect.
+    pub(crate) fn is_interactive(&self) -> bool {
+        stdin().is_terminal() && stderr().is_terminal() && std::env::var_os("CI").is_none() && !self.in_script
     }
 
     /// Asks for confirmation of an irreversible operation.
@@ -340,6 +348,10 @@ impl Context {
             }
         }
     }
+}
+
+fn warn(text: &str) {
+    output::remark(&format!("warning: {}\n", escape(text)));
 }
 
 /// An error with its labels in colour, if stderr supports colours.

@@ -51,8 +51,9 @@ pub(super) async fn attempt(
 /// Reads a complete answer.
 pub(super) async fn whole(response: reqwest::Response) -> AttemptResult<Answer> {
     let status = response.status().as_u16();
+    let command = response.headers().get("ddb-command").and_then(|value| value.to_str().ok()?.parse().ok());
     match response.bytes().await {
-        Ok(body) => AttemptResult::Done(Answer { status, body }),
+        Ok(body) => AttemptResult::Done(Answer { status, command, body }),
         Err(error) => AttemptResult::Lost(reason(&error)),
     }
 }

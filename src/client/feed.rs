@@ -20,6 +20,8 @@ pub struct Watch {
     pub initial: bool,
     /// Whether to end at the latest change instead of waiting for more.
     pub ends: bool,
+    /// Whether a feed of all tables reports one that was restored or replaced, instead of ending.
+    pub reports_replaced: bool,
 }
 
 /// An open feed.
@@ -47,6 +49,9 @@ impl Client {
         }
         if let Some(since) = &watch.since {
             request = request.param("since", since);
+        }
+        if watch.reports_replaced {
+            request = request.param("report_replaced", "true");
         }
         for (name, value) in [("initial", watch.initial), ("follow", !watch.ends)] {
             request = request.param(name, if value { "true" } else { "false" });

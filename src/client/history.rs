@@ -5,7 +5,14 @@ use reqwest::Method;
 use super::Client;
 use super::error::ClientError;
 use super::request::Request;
-use crate::protocol::{CommandList, HistoryInfo, Undo, Undone, VersionList, decode_versions, row_path, table_path};
+use crate::model::{Code, Failure};
+use crate::protocol::{
+    CommandList, HistoryInfo, TableInfo, Undo, UndoProgress, Undone, VersionList, decode, decode_failure,
+    decode_versions, row_path, table_path,
+};
+
+/// How often in a row an undo is sent again although it has not come further.
+const MAX_FRUITLESS_ATTEMPTS: u32 = 3;
 
 impl Client {
     /// The same client, which reads rows as of a moment of the past.
@@ -95,7 +102,71 @@ impl Client {
     /// # Errors
     /// As for every call; `condition_failed` if a row has changed since.
     pub async fn undo(&self, undo: &Undo) -> Result<Undone, ClientError> {
-        let body = serde_json::to_vec(undo).unwrap_or_default();
-        self.ask(&Request::write(Method::POST, "/v1/undo", body)).await
+        self.ask(&undo_request(undo)).await
     }
+
+    /// As `undo`, for one that may take long: the client's timeout applies to each step, and `report` is told how far it
+    /// has come. If its node is lost, another one continues.
+    ///
+    /// # Errors
+    /// As every call.
+    pub async fn undo_reporting(
+        &self,
+        undo: &Undo,
+        mut report: impl FnMut(UndoProgress),
+    ) -> Result<Undone, ClientError> {
+        let request = undo_request(undo).header("accept", "application/x-ndjson".into());
+        // The most rows that were reverted, and how many attempts have not come further.
+        let (mut reverted, mut fruitless) = (0, 0);
+        loop {
+            let mut stream = self.until(self.timeout).stream(&request, "the undo").await?;
+            let mut last = Vec::new();
+            let failure = loop {
+                match stream.next().await {
+                    Ok(Some(bytes)) => last.extend_from_slice(&bytes),
+                    Ok(None) => match decode_failure(&last) {
+                        Some(failure) => break failure,
+                        None => {
+                            self.report_warnings(&last);
+                            return Ok(decode(&last)?);
+                        }
+                    },
+                    Err(error) => {
+                        let lost = error.failure().map(|failure| failure.message.clone()).unwrap_or_default();
+                        break Failure::new(Code::Timeout, lost).unknown().hint("run it again to continue");
+                    }
+                }
+                while let Some(end) = last.iter().position(|byte| *byte == b'\n')
+                    && let Ok(progress) = serde_json::from_slice::<UndoProgress>(&last[..end])
+                {
+                    last.drain(..=end);
+                    if progress.reverted > reverted {
+                        (reverted, fruitless) = (progress.reverted, 0);
+                    }
+                    report(progress);
+                }
+            };
+            fruitless += 1;
+            if !failure.retryable || fruitless > MAX_FRUITLESS_ATTEMPTS {
+                return Err(ClientError::Failed { failure, write: true, tried: Vec::new() });
+            }
+        }
+    }
+
+    /// A table as of the client's moment, or as it is if there is none. Nodes of release 0.2 only know the latter.
+    ///
+    /// # Errors
+    /// As every call.
+    pub async fn table_then(&self, name: &str) -> Result<TableInfo, ClientError> {
+        match self.ask(&self.past(self.get(&table_path(name)?))).await {
+            Err(error) if error.failure().is_some_and(|failure| failure.code == Code::BadRequest) => {
+                self.table(name).await
+            }
+            table => table,
+        }
+    }
+}
+
+fn undo_request(undo: &Undo) -> Request {
+    Request::write(Method::POST, "/v1/undo", serde_json::to_vec(undo).unwrap_or_default())
 }

@@ -9,6 +9,7 @@ use reqwest::Method;
 
 use super::Client;
 use super::error::ClientError;
+use super::methods::read;
 use super::request::Request;
 use crate::ingest::{Reader, explain, worded};
 use crate::model::{Code, ColumnType, Failure, OnConflict};
@@ -82,7 +83,8 @@ impl Client {
         };
         request = request.header("content-type", kind.into());
         request.body = piece.body.clone();
-        match self.patient(HEDGE_AFTER).ask::<Imported>(&request).await {
+        let answer = self.patient(HEDGE_AFTER).call(&request).await;
+        match answer.and_then(|answer| Ok(Imported { command: answer.command, ..read(&request, &answer)? })) {
             Ok(mut imported) => {
                 for bad in &mut imported.rejected {
                     explain(bad, &piece.refused);

@@ -46,6 +46,10 @@ pub struct Client {
     level: Level,
     /// Called once if a call takes long, with the reason.
     pub(super) tell: Option<fn(&str)>,
+    /// Called with each warning about a write.
+    warn: Option<fn(&str)>,
+    /// The first revision of the command that writes continue.
+    pub(super) command: Option<u64>,
     /// The past moment at which rows are read.
     pub(super) moment: Option<String>,
 }
@@ -98,6 +102,8 @@ impl Client {
             patience,
             level,
             tell: None,
+            warn: None,
+            command: None,
             moment: None,
         })
     }
@@ -114,10 +120,40 @@ impl Client {
         Client { tell: Some(tell), ..self }
     }
 
+    /// The same client. It calls `warn` with each warning in the answer to a write, apart from SQL.
+    #[must_use]
+    pub fn warning(self, warn: fn(&str)) -> Client {
+        Client { warn: Some(warn), ..self }
+    }
+
+    pub(super) fn report_warnings(&self, body: &[u8]) {
+        #[derive(serde::Deserialize)]
+        struct Warned {
+            warnings: Vec<String>,
+        }
+        if let Some(warn) = self.warn
+            && let Ok(Warned { warnings }) = serde_json::from_slice(body)
+        {
+            warnings.iter().for_each(|warning| warn(warning));
+        }
+    }
+
+    /// The same client, whose imports, transactions and writes of rows belong to the command that began at this
+    /// revision: the history shows them as one, and they are undone as one.
+    #[must_use]
+    pub fn continuing(&self, command: Option<u64>) -> Client {
+        Client { command, ..self.clone() }
+    }
+
     /// The same client with a new deadline, `timeout` from now.
     #[must_use]
     pub fn until(&self, timeout: Duration) -> Client {
         Client { timeout, deadline: Instant::now() + timeout, ..self.clone() }
+    }
+
+    /// The time from its creation to its deadline.
+    pub fn timeout(&self) -> Duration {
+        self.timeout
     }
 
     /// The same client with other endpoints.

@@ -24,6 +24,8 @@ pub(super) struct Request {
 #[derive(Debug)]
 pub(super) struct Answer {
     pub(super) status: u16,
+    /// The command that its writes belong to, if it says.
+    pub(super) command: Option<u64>,
     pub(super) body: Bytes,
 }
 

@@ -38,6 +38,8 @@ pub struct Restore {
     pub replace: bool,
     /// Whether to only check the backup.
     pub dry_run: bool,
+    /// Whether the restored tables have no expiry.
+    pub no_ttl: bool,
 }
 
 impl Client {
@@ -64,6 +66,9 @@ impl Client {
         if restore.replace {
             request = request.param("replace", "true").param("yes", "true");
         }
+        if restore.no_ttl {
+            request = request.param("no_ttl", "true");
+        }
         // Without a file, the request finds a node that can do it, and is refused for the same reasons: a refusal may be
         // lost while a file is being sent. If there are none, the node misses the file.
         let mut empty = request.clone().param("dry_run", "true");
@@ -82,7 +87,10 @@ impl Client {
         for endpoint in endpoints.iter().cycle().skip(first).take(endpoints.len()) {
             let source: Source = if file == "-" { Box::pin(stdin()) } else { Box::pin(File::open(file).await?) };
             let failure = match self.send_all(&request, endpoint, source, sent.clone()).await {
-                AttemptResult::Done(answer) => return Ok(read(&request, &answer)),
+                AttemptResult::Done(answer) => {
+                    self.report_warnings(&answer.body);
+                    return Ok(read(&request, &answer));
+                }
                 AttemptResult::Refused(failure)
                     if can_repeat && failure.retryable && failure.fate == WriteOutcome::NotApplied =>
                 {

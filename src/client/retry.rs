@@ -46,7 +46,16 @@ struct AttemptHistory {
 impl Client {
     /// Sends `request` until there is a final answer or the deadline passes.
     pub(super) async fn call(&self, request: &Request) -> Result<Answer, ClientError> {
-        self.each(request.write, async |endpoint, left| attempt(&self.http, request, endpoint, left).await).await
+        let continued = self.command.filter(|_| request.write);
+        let continued = continued.map(|command| request.clone().header("ddb-command", command.to_string()));
+        let request = continued.as_ref().unwrap_or(request);
+        let answer =
+            self.each(request.write, async |endpoint, left| attempt(&self.http, request, endpoint, left).await).await?;
+        // The warnings of SQL are a part of its result.
+        if request.write && !request.path.starts_with("/v1/sql") {
+            self.report_warnings(&answer.body);
+        }
+        Ok(answer)
     }
 
     /// As `call`, for an answer that is read as it arrives; it has to begin before the deadline.

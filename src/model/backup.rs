@@ -29,6 +29,9 @@ pub struct BackupHeader {
     /// The number of its users. A backup of some tables has none.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub users: u64,
+    /// Whether it has only the tables that were named. Release 0.2 does not say.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

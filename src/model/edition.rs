@@ -41,6 +41,8 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "a node whose data differs from that of a majority is quarantined",
             "one command can change both the type of a column and the expiry of rows",
             "--at shows the right columns before a transaction that altered a table several times",
+            "the history keeps writes of more than 12 MiB, and finds times after quiet periods and wrong clocks",
+            "users who get a right after a table was dropped cannot read its changes",
         ],
         _ => &[],
     }
@@ -79,6 +81,7 @@ impl Write {
             | Write::InsertNew { .. }
             | Write::TakeRows { .. }
             | Write::ReserveIds { .. } => SECOND_EDITION,
+            Write::Revert { .. } => THIRD_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
         }

@@ -37,6 +37,7 @@ mod retype;
 mod right;
 mod row;
 mod row_id_plan;
+mod row_migration;
 mod schema;
 mod script;
 mod sql;
@@ -47,6 +48,7 @@ mod upgrade;
 mod value;
 pub mod value_from_text;
 mod write;
+mod write_result;
 
 pub use access_control::{
     AccessControl, Actor, AuthMode, AuthSwitch, Lacks, PasswordHash, Principal, Requester, Token, TokenDigest, User,
@@ -85,6 +87,7 @@ pub use retype::{Awaited, Retype, Unfit};
 pub use right::{Need, Right, TableRight, check_account};
 pub use row::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
 pub use row_id_plan::{KeyRange, RowIdPlan};
+pub use row_migration::{MigrationError, RowMigration};
 pub use schema::{MAX_COLUMNS, Table};
 pub use script::{
     Choice, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, Script, ScriptAnswer, Seen, SeenPart, SqlAction, SqlResult,
@@ -94,10 +97,9 @@ pub use thresholds::Thresholds;
 pub use time::{instant, is_date, relative_time, span_ms, utc, utc_ms};
 pub use transaction::{
     Change, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, OperationEffect, OperationResult, ReadRow,
-    check_transaction,
+    SchemaVersion, check_transaction,
 };
 pub use upgrade::{Upgrade, UpgradeNode, editions_up_to};
 pub use value::{Cell, Misfit, Value, ValueRef};
-pub use write::{
-    Answer, Applied, Counts, Effect, IdempotencyKey, Level, OnConflict, Precondition, Proposal, PutMode, PutRow, Write,
-};
+pub use write::{IdempotencyKey, Level, OnConflict, Precondition, Proposal, PutMode, PutRow, Write};
+pub use write_result::{Answer, Applied, Counts, Effect};

@@ -28,7 +28,7 @@ impl Write {
                 Some((_, table)) => of(TableRight::Write, table),
                 None => of(on_conflict.right(), table),
             }),
-            Write::Transaction { checks, operations } => {
+            Write::Transaction { checks, operations } | Write::Revert { checks, operations, .. } => {
                 checks.iter().try_for_each(|own| check(of(TableRight::Read, &own.table)))?;
                 operations.iter().try_for_each(|operation| {
                     let right = match operation {

@@ -116,6 +116,12 @@ impl Table {
         std::iter::from_fn(before).collect()
     }
 
+    /// The id that column `id` had before its last change of type, with the types before and after.
+    pub(super) fn converted_from(&self, id: u32) -> Option<(u32, (ColumnType, ColumnType))> {
+        let conversion = self.retype.conversions.iter().find(|own| own.is == id)?;
+        Some((conversion.was, (conversion.from, conversion.to)))
+    }
+
     /// Forgets the changes of type of column `id`, which is dropped.
     pub(super) fn forget_history(&mut self, id: u32) {
         let mut places = self.history(id);

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Cell, Column, ColumnSpec, ColumnType, Ids, Index, IndexSpec, Reason, Refusal, Retype, Value, check_name, excerpt,
-    nearest,
+    instant, nearest,
 };
 
 /// The most columns a table may have.
@@ -107,6 +107,12 @@ impl Table {
                 Err(Reason::NullValue { table: self.name.clone(), column: column.name.clone() }.into())
             }
         }
+    }
+
+    /// Whether a row with these values, in column order, has expired at `now_ms`.
+    pub fn is_expired(&self, values: &[Value], now_ms: u64) -> bool {
+        let until = self.ttl.and_then(|id| values.get(self.place_of(id)?));
+        matches!(until, Some(Value::Text(text)) if instant(text).is_some_and(|due| due <= i128::from(now_ms) * 1_000_000))
     }
 
     /// The position of the `id` column, if the table declares one.

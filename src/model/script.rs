@@ -77,12 +77,8 @@ pub struct SqlResult {
 impl SqlResult {
     /// Approximate size in memory, in bytes.
     pub fn bytes(&self) -> usize {
-        let value = |value: &Value| match value {
-            Value::Text(text) | Value::Json(text) => 8 + text.len(),
-            Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) => 8,
-        };
         let names: usize = self.columns.iter().map(|column| 8 + column.name.len()).sum();
-        names + self.rows.iter().flatten().map(value).sum::<usize>()
+        names + self.rows.iter().flatten().map(Value::size).sum::<usize>()
     }
 }
 

@@ -9,7 +9,7 @@ pub struct Thresholds {
     pub seen_rows: usize,
     /// The rows in a batch of an import, a bulk change, an undo or a change of types.
     pub batch_rows: usize,
-    /// The bytes of a change record.
+    /// The bytes of a change record, or of one of its parts.
     pub record_bytes: usize,
 }
 

@@ -25,6 +25,17 @@ pub struct Check {
     pub filters: Vec<Filter>,
 }
 
+/// The schema that a write was made for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SchemaVersion {
+    /// The table's name.
+    pub table: String,
+    /// The table's id.
+    pub id: u32,
+    /// The revision of the last change to its schema.
+    pub revision: u64,
+}
+
 /// One operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Operation {

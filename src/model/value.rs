@@ -168,6 +168,14 @@ impl fmt::Display for Misfit {
 }
 
 impl Value {
+    /// Its approximate size in bytes.
+    pub fn size(&self) -> usize {
+        match self {
+            Value::Text(text) | Value::Json(text) => 8 + text.len(),
+            Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) => 8,
+        }
+    }
+
     /// Appends the value as JSON text.
     pub fn write_json(&self, out: &mut String) {
         use std::fmt::Write as _;

@@ -1,11 +1,11 @@
-//! Writes, the commands in the log, and their answers.
+//! Writes, the commands in the log.
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{
-    AccessStep, Alteration, Cell, Change, Check, ColumnSpec, Failure, Filter, HistoryLimits, Ids, IndexSpec, Operation,
-    OperationResult, ReadRow, RestoreStep, Script, ScriptAnswer, Table, Value,
+    AccessStep, Alteration, Cell, Change, Check, ColumnSpec, Filter, HistoryLimits, IndexSpec, Operation, RestoreStep,
+    SchemaVersion, Script,
 };
 
 /// How a put treats an existing row.
@@ -110,7 +110,8 @@ pub enum Write {
         /// A condition on the current row.
         when: Precondition,
     },
-    /// Inserts or replaces rows, all or none, at one revision.
+    /// Inserts or replaces rows, all or none, at one revision. Since edition 3, one that replaces large rows takes only
+    /// the first ones; its counts say how many.
     PutRows {
         /// The table's name.
         table: String,
@@ -272,6 +273,15 @@ pub enum Write {
         /// The filters that each row in the queue passes. A row that has changed is skipped only if it fails them.
         filters: Vec<Filter>,
     },
+    /// A transaction of an undo, which the history marks as one. It is a `conflict` if one of the schemas has changed.
+    Revert {
+        /// The schemas of its tables.
+        schemas: Vec<SchemaVersion>,
+        /// The conditions, one for each row.
+        checks: Vec<Check>,
+        /// The operations, in order.
+        operations: Vec<Operation>,
+    },
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {
@@ -327,6 +337,7 @@ impl Write {
             | Write::CreateExpiring { .. }
             | Write::Expire { .. }
             | Write::CreateKeyless { .. }
+            | Write::Revert { .. }
             | Write::InsertNew { .. } => false,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => false,
@@ -341,6 +352,8 @@ impl Write {
             Write::Script(_) | Write::TakeNext { .. } => true,
             // Generated ids follow those of rows that the batch deleted. Edition 1 does not store such ids.
             Write::RaiseEdition { .. } => true,
+            // It reads the time of the last change that it drops.
+            Write::TrimHistory { .. } => true,
             Write::Continue { write, .. } => write.starts_batch(),
             Write::CreateTable { .. }
             | Write::DropTable { .. }
@@ -356,7 +369,7 @@ impl Write {
             | Write::FitRows { .. }
             | Write::Restore(_)
             | Write::SetMembers { .. }
-            | Write::TrimHistory { .. }
+            | Write::Revert { .. }
             | Write::LimitHistory(_)
             | Write::Access(_)
             | Write::CreateExpiring { .. }
@@ -390,90 +403,6 @@ pub struct Proposal {
     /// When the node received it: milliseconds since 1970, UTC.
     pub at_ms: u64,
 }
-
-/// The result of an import.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Counts {
-    /// Rows that were new.
-    pub inserted: u64,
-    /// Rows that were replaced.
-    pub replaced: u64,
-    /// Existing rows that were left unchanged.
-    pub skipped: u64,
-}
-
-impl Counts {
-    /// The number of all rows.
-    pub fn rows(&self) -> u64 {
-        self.inserted + self.replaced + self.skipped
-    }
-
-    /// Adds the counts of a later part.
-    pub fn add(&mut self, more: Counts) {
-        self.inserted += more.inserted;
-        self.replaced += more.replaced;
-        self.skipped += more.skipped;
-    }
-}
-
-/// The effect of a write.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Effect {
-    /// The table was created, with this schema.
-    Created(Table),
-    /// The table was dropped.
-    Dropped,
-    /// The row was created; its table has ids of this type.
-    Inserted(Ids),
-    /// The row was changed.
-    Updated(Ids),
-    /// The row was deleted.
-    Deleted(Ids),
-    /// The rows of an import were written.
-    Imported(Counts),
-    /// The result of each operation of a transaction.
-    Transacted(Vec<OperationResult>),
-    /// The rows of a bulk change were changed.
-    Changed {
-        /// The number of rows.
-        rows: u64,
-        /// The last row id checked, as text; `None` if there were no rows.
-        through: Option<String>,
-        /// Whether this was the last batch.
-        last: bool,
-    },
-    /// The table's columns or indexes were changed; this is the new schema.
-    Altered(Table),
-    /// A step was done: of building an index, changing types, or a restore.
-    Built,
-    /// The table's schema will change once all rows are checked and fit; this is the current one.
-    Altering(Table),
-    /// A script was applied.
-    Scripted {
-        /// Its answer, if the request has an idempotency key.
-        answer: Option<ScriptAnswer>,
-        /// The position of the choice that took effect, if it has any.
-        choice: u32,
-    },
-    /// A row was inserted with this generated id.
-    InsertedNew(Value),
-    /// Rows were taken, in their new state, or in their last state if they were deleted.
-    Taken(Vec<ReadRow>),
-    /// Row ids were reserved, beginning with this one.
-    ReservedIds(i64),
-}
-
-/// The answer to a successful write.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Applied {
-    /// The position of the write among all writes of its group: 1, 2, 3 …
-    pub revision: u64,
-    /// Its effect.
-    pub effect: Effect,
-}
-
-/// The answer to any write that went through the log.
-pub type Answer = Result<Applied, Failure>;
 
 /// How fresh a read has to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

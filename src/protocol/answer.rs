@@ -61,6 +61,9 @@ pub struct Imported {
     /// The lines that were rejected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rejected: Vec<BadLine>,
+    /// The command that the import's writes belong to, for `Client::continuing`. It comes in a header.
+    #[serde(skip)]
+    pub command: Option<u64>,
     /// What the node guessed about the file, if it detected the format.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<String>,
@@ -98,6 +101,7 @@ impl Imported {
             replaced,
             skipped,
             rejected,
+            command: None,
             remarks: Vec::new(),
             revision,
         }

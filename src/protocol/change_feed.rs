@@ -7,7 +7,9 @@ use super::error::encode_failure;
 use super::json::{write_number, write_text, write_value};
 use super::row_json::{Columns, Exact};
 use super::rows::{RowObject, write_row};
-use crate::model::{Code, ColumnType, Failure, RevisionChanges, Row, SchemaChange, Table, Value, WriteOutcome, utc_ms};
+use crate::model::{
+    Code, ColumnType, Failure, RevisionChanges, Row, RowMigration, SchemaChange, Table, Value, WriteOutcome, utc_ms,
+};
 
 /// Why a change is reported as an insert or a delete although it was something else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,9 +119,35 @@ pub fn write_version(out: &mut Vec<u8>, revision: u64, time: &str, op: &str, tab
 
 /// Appends a change of a table.
 pub fn write_changed_table(out: &mut Vec<u8>, table: &Table, change: SchemaChange) {
+    write_table(out, table, change, |_, _| {});
+}
+
+/// Appends a change of a table's columns, with what a copy needs to follow it from the schema `before`.
+pub fn write_altered_table(out: &mut Vec<u8>, before: &Table, table: &Table) {
+    let migration = RowMigration::through(before, [table]);
+    write_table(out, table, SchemaChange::Altered, |out, place| {
+        let column = &table.columns[place];
+        let Some(old) = migration.source(place).map(|source| &before.columns[source]) else {
+            out.extend_from_slice(b",\"added\":true,\"default\":");
+            return write_value(out, column.default.as_ref().unwrap_or(&Value::Null));
+        };
+        if old.name != column.name {
+            out.extend_from_slice(b",\"renamed_from\":");
+            write_text(out, &old.name);
+        }
+        if migration.converts(place) {
+            out.extend_from_slice(b",\"converted_from\":");
+            write_text(out, old.kind.as_str());
+        }
+    });
+}
+
+/// `more` appends further fields of the column at a position.
+fn write_table(out: &mut Vec<u8>, table: &Table, change: SchemaChange, more: impl Fn(&mut Vec<u8>, usize)) {
     let (op, columns) = match change {
         SchemaChange::Created => ("create", true),
-        SchemaChange::Altered | SchemaChange::Replaced => ("alter", true),
+        SchemaChange::Altered => ("alter", true),
+        SchemaChange::Replaced => ("replace", true),
         SchemaChange::Dropped => ("drop", false),
     };
     out.extend_from_slice(format!("{{\"op\":\"{op}\",\"table\":\"{}\"", table.name).as_bytes());
@@ -127,7 +155,9 @@ pub fn write_changed_table(out: &mut Vec<u8>, table: &Table, change: SchemaChang
         for (place, column) in table.columns.iter().enumerate() {
             let before = if place == 0 { ",\"columns\":[" } else { "," };
             let kind = column.kind.as_str();
-            out.extend_from_slice(format!("{before}{{\"name\":\"{}\",\"type\":\"{kind}\"}}", column.name).as_bytes());
+            out.extend_from_slice(format!("{before}{{\"name\":\"{}\",\"type\":\"{kind}\"", column.name).as_bytes());
+            more(out, place);
+            out.push(b'}');
         }
         out.push(b']');
     }
@@ -205,7 +235,7 @@ pub struct RevisionLine {
 /// One change.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChangeLine {
-    /// `insert`, `update` or `delete` of a row, or `create`, `alter` or `drop` of a table.
+    /// `insert`, `update` or `delete` of a row, or `create`, `alter`, `drop` or `replace` of a table.
     pub op: String,
     /// The table.
     pub table: String,

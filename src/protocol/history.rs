@@ -102,13 +102,17 @@ pub struct HistoryInfo {
     pub revision: u64,
     /// When that revision was written, if the history has it.
     pub time: Option<String>,
+    /// The time of the last change up to that revision, if it is known. It differs in another history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<String>,
 }
 
 impl HistoryInfo {
     /// The limits and extent of a history; times are in milliseconds since 1970.
     pub fn new(limits: HistoryLimits, oldest: u64, since_ms: Option<u64>, bytes: u64) -> HistoryInfo {
         let (keep, max_mb) = (span_text(limits.keep_ms), limits.max_bytes >> 20);
-        HistoryInfo { keep, max_mb, oldest, since: since_ms.map(utc_ms), bytes, revision: oldest, time: None }
+        let since = since_ms.map(utc_ms);
+        HistoryInfo { keep, max_mb, oldest, since, bytes, revision: oldest, time: None, identity: None }
     }
 
     /// The same, for a moment.
@@ -207,6 +211,15 @@ pub struct Undone {
     pub transactions: u64,
     /// The revision of the last transaction, or the current one if there was none.
     pub revision: u64,
+}
+
+/// How far a long undo has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoProgress {
+    /// The number of rows reverted so far.
+    pub reverted: u64,
+    /// The number of all rows; `None` while they are checked.
+    pub total: Option<u64>,
 }
 
 #[cfg(test)]

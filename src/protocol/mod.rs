@@ -34,13 +34,14 @@ mod users;
 pub use answer::{BadLine, Changed, CreatedTable, Imported, Replaced, TableInfo, TableList, Written, decode};
 pub use change_feed::{
     ChangeLine, FeedLine, RevisionLine, ToldRow, Why, bookmark, close_changes, close_rows, decode_feed_line, feed_end,
-    feed_failure, open_changes, open_rows, write_changed_row, write_changed_table, write_table_row, write_version,
+    feed_failure, open_changes, open_rows, write_altered_table, write_changed_row, write_changed_table,
+    write_table_row, write_version,
 };
 pub use cursor::{decode_cursor, decode_ordered_cursor, encode_cursor, encode_ordered_cursor};
 pub use error::{decode_failure, encode_failure};
 pub use history::{
-    Command, CommandList, HistoryInfo, RowVersion, Undo, Undone, VersionList, decode_versions, parse_history_limits,
-    span_text,
+    Command, CommandList, HistoryInfo, RowVersion, Undo, UndoProgress, Undone, VersionList, decode_versions,
+    parse_history_limits, span_text,
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{

@@ -62,7 +62,9 @@ fn write_frees(write: &Write) -> bool {
             let mut steps = script.writes().peekable();
             steps.peek().is_some() && steps.all(write_frees)
         }
-        Write::Transaction { operations, .. } => !operations.iter().any(|o| matches!(o, Operation::Put { .. })),
+        Write::Transaction { operations, .. } | Write::Revert { operations, .. } => {
+            !operations.iter().any(|o| matches!(o, Operation::Put { .. }))
+        }
         Write::CreateTable { .. }
         | Write::Put { .. }
         | Write::PutRows { .. }
@@ -221,6 +223,14 @@ impl DiskSpace {
     /// Whether little is left before writes are refused.
     pub(crate) fn is_short(&self) -> bool {
         self.free.load(Ordering::Relaxed) / 2 < self.least
+    }
+
+    /// The most bytes of history that leave room for writes on the fullest disk that answers. The store reuses the space
+    /// of dropped changes, but needs some for those that it has not removed yet.
+    pub(crate) fn history_room(&self) -> u64 {
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = peers.values().flatten().copied().fold(self.free.load(Ordering::Relaxed), u64::min);
+        (free.saturating_sub(self.least) / 3).max(self.least / 4)
     }
 
     /// Whether there is not even space for entries from the leader.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::group::Group;
-use crate::model::{Actor, Condition, Filter, IndexPlan, Op, Table, Write, utc};
+use crate::model::{Actor, Condition, Filter, IndexPlan, MAX_TRANSACTION_BYTES, Op, Table, Value, Write, utc};
 use crate::store::{StoreError, View};
 
 /// The time between two searches.
@@ -62,5 +62,15 @@ fn due(view: &View, table: &Arc<Table>, now_ms: u64) -> Result<Vec<String>, Stor
     let Some(plan) = IndexPlan::best(table, &conditions, None) else { return Ok(Vec::new()) };
     let rows = view.rows_under(table, view.walk(table, &plan).take(MAX_ROWS));
     let due = rows.filter(|row| row.as_ref().map_or(true, |(_, row)| Condition::all_pass(&conditions, row)));
-    due.map(|row| row.map(|(key, _)| key.text(table))).collect()
+    // The history keeps the rows of a write together.
+    let (mut row_ids, mut bytes) = (Vec::new(), 0);
+    for row in due {
+        let (key, row) = row?;
+        row_ids.push(key.text(table));
+        bytes += row.values.iter().map(Value::size).sum::<usize>();
+        if bytes >= MAX_TRANSACTION_BYTES {
+            break;
+        }
+    }
+    Ok(row_ids)
 }

@@ -15,25 +15,44 @@ const TRIM_TIME: Duration = Duration::from_secs(10);
 /// The fraction of the limit that stays free, for changes until the next check and for pages that are not full.
 const SPARE_FRACTION: u64 = 16;
 
-/// The time of the last check.
+/// How often it is logged that the history is cut for lack of space.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The times of the last check and of the last warning.
 #[derive(Default)]
-pub(super) struct Trimmer(Option<Instant>);
+pub(super) struct Trimmer {
+    checked: Option<Instant>,
+    warned: Option<Instant>,
+}
 
 impl Trimmer {
-    /// Drops changes that are too old or exceed the size limit.
+    /// Drops changes that are too old, or exceed the size limit or the room on a disk.
     pub(super) async fn tidy(&mut self, group: &Group) {
-        if self.0.is_some_and(|last| last.elapsed() < CHECK_INTERVAL) {
+        let (view, disk_space) = (group.core.store.view(), &group.core.disk_space);
+        let (room, is_short) = (disk_space.history_room(), disk_space.is_short());
+        // Writes can fill a small disk between two ordinary checks.
+        let is_small = !is_short && view.history().is_some_and(|history| room < history.limits.max_bytes);
+        let interval = if is_small { CHECK_INTERVAL / 20 } else { CHECK_INTERVAL };
+        if self.checked.is_some_and(|last| last.elapsed() < interval) {
             return;
         }
-        self.0 = Some(Instant::now());
-        let view = group.core.store.view();
-        let (now_ms, is_short) = (group.core.agreed_time(), group.core.disk_space.is_short());
-        let through = match crate::world::spawn_blocking(move || last_to_go(&view, now_ms, is_short)).await {
-            Ok(Ok(Some(through))) => through,
-            Ok(Err(error)) => return group.core.note(&error),
-            // Nothing to do, or the node is stopping.
-            _ => return,
+        self.checked = Some(Instant::now());
+        let now_ms = group.core.agreed_time();
+        let find = move || {
+            let room = if is_short { room.min(view.history_size()?.bytes / 2) } else { room };
+            Ok((last_to_go(&view, now_ms)?, last_beyond(&view, room)?))
         };
+        let (by_limits, by_space) = match crate::world::spawn_blocking(find).await {
+            Ok(Ok(found)) => found,
+            Ok(Err(error)) => return group.core.note(&error),
+            // The node is stopping.
+            Err(_) => return,
+        };
+        let Some(through) = by_limits.max(by_space) else { return };
+        if by_space > by_limits && self.warned.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL) {
+            self.warned = Some(Instant::now());
+            tracing::warn!("a disk is short of space: dropping the oldest history, through revision {through}");
+        }
         if let Err(failure) =
             group.propose(&Actor::Trusted, Write::TrimHistory { through }, None, Instant::now() + TRIM_TIME).await
         {
@@ -43,20 +62,22 @@ impl Trimmer {
     }
 }
 
-/// The last revision to drop. If the disk is short of space, half of the history is dropped at a time. Without an agreed
-/// time, nothing is too old.
-fn last_to_go(view: &View, now_ms: Option<u64>, is_short: bool) -> Result<Option<u64>, StoreError> {
-    let Some(History { oldest, limits }) = view.history() else { return Ok(None) };
-    let size = view.history_size()?;
-    let most = limits.max_bytes - limits.max_bytes / SPARE_FRACTION;
-    let most = if is_short { most.min(size.bytes / 2) } else { most };
-    let until = now_ms.map(|now_ms| now_ms.saturating_sub(limits.keep_ms));
-    let too_old = match until.filter(|until| size.since_ms.is_some_and(|since| since < *until)) {
-        Some(until) => view.revision_at(until)?,
-        None => None,
-    };
-    let too_much = if size.bytes > most { view.revision_before_last(most)? } else { None };
-    Ok(too_old.max(too_much).filter(|through| *through > oldest))
+/// The last revision to drop by the limits. Without an agreed time, nothing is too old.
+fn last_to_go(view: &View, now_ms: Option<u64>) -> Result<Option<u64>, StoreError> {
+    let Some(History { limits, .. }) = view.history() else { return Ok(None) };
+    let mut too_old = None;
+    if let (Some(now_ms), Some(since_ms)) = (now_ms, view.history_size()?.since_ms) {
+        let until_ms = now_ms.saturating_sub(limits.keep_ms);
+        if !(until_ms..=now_ms).contains(&since_ms) {
+            too_old = view.revision_aged_by(until_ms, now_ms)?;
+        }
+    }
+    Ok(too_old.max(last_beyond(view, limits.max_bytes - limits.max_bytes / SPARE_FRACTION)?))
+}
+
+/// The last revision to drop so that at most `bytes` are left.
+fn last_beyond(view: &View, bytes: u64) -> Result<Option<u64>, StoreError> {
+    if view.history_size()?.bytes > bytes { view.revision_before_last(bytes) } else { Ok(None) }
 }
 
 #[cfg(test)]
@@ -76,17 +97,17 @@ mod tests {
             let columns = vec![crate::model::ColumnSpec::parse("v").unwrap()];
             apply(n * 1_000, Write::CreateTable { name: format!("t{n:03}"), columns });
         }
-        let go = |now_ms, is_short| last_to_go(&store.view(), Some(now_ms), is_short).unwrap();
+        let go = |now_ms| last_to_go(&store.view(), Some(now_ms)).unwrap();
         let week = HistoryLimits::default().keep_ms;
-        assert_eq!((go(100_000, false), go(week, false)), (None, None));
-        assert_eq!(go(week + 30_500, false), Some(30));
-        assert_eq!(last_to_go(&store.view(), None, false).unwrap(), None, "the clocks differ");
-        assert!((45..55).contains(&go(100_000, true).unwrap()));
+        assert_eq!((go(100_000), go(week)), (None, None));
+        assert_eq!(go(week + 30_500), Some(30));
+        assert_eq!(last_to_go(&store.view(), None).unwrap(), None, "the clocks differ");
         let bytes = store.view().history_size().unwrap().bytes;
+        assert!((45..55).contains(&last_beyond(&store.view(), bytes / 2).unwrap().unwrap()));
         apply(0, Write::LimitHistory(HistoryLimits { keep_ms: week, max_bytes: bytes / 4 }));
-        let through = go(100_000, false).unwrap();
+        let through = go(100_000).unwrap();
         assert!((75..80).contains(&through), "{through}");
         apply(0, Write::TrimHistory { through });
-        assert_eq!(go(100_000, false), None);
+        assert_eq!(go(100_000), None);
     }
 }

@@ -61,6 +61,17 @@ impl AnswerLimits {
         if self.taken.load(Ordering::Relaxed) < self.most { Ok(()) } else { Err(full()) }
     }
 
+    /// A function that reserves a growing number of bytes for a view of the past, until it is dropped. It fails if the
+    /// limit is reached while others hold a part of it.
+    pub(super) fn reserver(self: &Arc<Self>) -> impl Fn(usize) -> Result<(), Failure> + Send + Sync + use<> {
+        let taken = Taken { answers: self.clone(), bytes: AtomicUsize::new(0) };
+        move |bytes| {
+            // The rest is for the answer that is read from it.
+            taken.at_least(bytes.min(taken.answers.most / 4 * 3));
+            if bytes <= UNCOUNTED_BYTES { Ok(()) } else { taken.answers.check() }
+        }
+    }
+
     /// Reserves memory for an answer until it is dropped.
     ///
     /// # Errors

@@ -65,8 +65,25 @@ pub(super) fn json(status: u16, body: impl Into<Bytes>) -> Response {
 
 /// An answer in JSON from a type that always serializes.
 pub(super) fn encoded(status: u16, body: &impl serde::Serialize) -> Result<Response, Failure> {
+    encoded_with(status, body, &[])
+}
+
+/// A JSON object with the field `warnings`, if there are any.
+pub(super) fn with_warnings(mut object: Vec<u8>, warnings: &[String]) -> Vec<u8> {
+    if !warnings.is_empty() && object.pop() == Some(b'}') {
+        object.extend_from_slice(format!(",\"warnings\":{}}}", serde_json::Value::from(warnings)).as_bytes());
+    }
+    object
+}
+
+/// As `encoded`, with `warnings` if there are any.
+pub(super) fn encoded_with(
+    status: u16,
+    body: &impl serde::Serialize,
+    warnings: &[String],
+) -> Result<Response, Failure> {
     match serde_json::to_vec(body) {
-        Ok(body) => Ok(json(status, body)),
+        Ok(body) => Ok(json(status, with_warnings(body, warnings))),
         Err(error) => Err(Failure::internal(format!("the answer cannot be written: {error}"))),
     }
 }

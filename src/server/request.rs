@@ -17,6 +17,9 @@ use crate::protocol::{idempotency_key, key_text, sql_key};
 /// The header with a unique key for a write, which makes it safe to send again.
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
+/// The header with the first revision of the command that a write continues.
+pub(super) const DDB_COMMAND: HeaderName = HeaderName::from_static("ddb-command");
+
 /// The content types for files, including those of clients that do not set one.
 const LINE_TYPES: [&[u8]; 7] = [
     b"application/x-ndjson",
@@ -128,6 +131,19 @@ impl RequestContext {
     /// The deadline of a batch, in a request with several: each gets the whole timeout.
     pub(super) fn batch_deadline(&self) -> Instant {
         Instant::now() + self.params.timeout
+    }
+
+    /// The command that the request continues, if it names one.
+    ///
+    /// # Errors
+    /// `bad_request` if that is no revision.
+    pub(super) fn command(&self) -> Result<Option<u64>, Failure> {
+        let parse =
+            |value: &[u8]| std::str::from_utf8(value).ok()?.parse::<u64>().ok().filter(|revision| *revision > 0);
+        let value = single(&self.headers, &DDB_COMMAND)?;
+        value
+            .map(|value| parse(value).ok_or_else(|| bad(format!("header {DDB_COMMAND} is not a revision"))))
+            .transpose()
     }
 
     /// The write's idempotency key, if it has one.

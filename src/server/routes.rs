@@ -138,11 +138,12 @@ const IMPORT: &str = "/v1/tables/{table}/import";
 const IMPORT_PARAMS: &[&str] =
     &["format", "on_conflict", "id", "generate_ids", "map", "max_errors", "first_line", "dry_run", "replacement"];
 const CHANGES_PARAMS: &[&str] = &["filter", "columns", "since", "initial", "follow", "wait", "limit", "format"];
-const ALL_CHANGES_PARAMS: &[&str] = &["table", "since", "initial", "follow", "wait", "limit", "format"];
+const ALL_CHANGES_PARAMS: &[&str] =
+    &["table", "since", "initial", "follow", "wait", "limit", "format", "report_replaced"];
 const REPLACEMENT: &str = "/v1/tables/{table}/replacements/{replacement}";
 const TABLE: &str = "/v1/tables/{table}";
 const USER: &str = "/v1/users/{name}";
-const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run"];
+const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl"];
 
 const READ: Access = Access::Table(TableRight::Read);
 const INSERT: Access = Access::Table(TableRight::Insert);
@@ -196,7 +197,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     },
     get(Access::Login, Endpoint::ListTables, "/v1/tables", &["sizes"]),
     write(Access::Named, Endpoint::CreateTable, "POST", "/v1/tables", BodyKind::Json),
-    get(READ, Endpoint::DescribeTable, TABLE, &[]),
+    get(READ, Endpoint::DescribeTable, TABLE, &["at"]),
     write(SCHEMA, Endpoint::DropTable, "DELETE", TABLE, BodyKind::Nothing),
     write(SCHEMA, Endpoint::AlterTable, "PATCH", TABLE, BodyKind::Json),
     write(SCHEMA, Endpoint::CreateIndex, "POST", "/v1/tables/{table}/indexes", BodyKind::Json),

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::model::{Changed, RevisionChanges, Row, RowChange, RowKey, SchemaChange, Table, is_hidden};
+use crate::model::{Changed, RevisionChanges, Row, RowChange, RowKey, Table};
 
 use super::StoreError;
 use super::engine::change_log::{Chunk, ChunkScan};
 use super::engine::snapshot::Snapshot;
-use super::tables::change_record::{Logged, LoggedRow, Record, TableChange, take};
-use super::tables::keys;
+use super::past_schemas::Schemas;
+use super::tables::change_record::{Head, Logged, LoggedRow, Record, TableChange, take};
+use super::tables::recorder::max_record_bytes;
 use super::tables::records::{RowRecord, decode_table};
 use super::view::View;
 
@@ -47,54 +48,9 @@ impl View {
         Ok(LogSize { since_ms, bytes: self.snapshot().log.end() - first.min(self.snapshot().log.end()) })
     }
 
-    /// When a revision was written, in milliseconds since 1970; `None` if the history does not have it.
-    ///
-    /// # Errors
-    /// The store's file cannot be read, or is damaged.
-    pub fn time_of(&self, revision: u64) -> Result<Option<u64>, StoreError> {
-        let oldest = self.history().map_or(self.revision(), |history| history.oldest);
-        let Some(before) = revision.checked_sub(1).filter(|before| *before >= oldest) else { return Ok(None) };
-        let mut records = Records::new(self.snapshot(), before)?;
-        let found = records.next()?.map(|record| (record.head.revision, record.head.at_ms));
-        Ok(found.filter(|(found, _)| *found == revision).map(|(_, at_ms)| at_ms))
-    }
-
-    /// The last revision written up to the time `at_ms`; `None` if that is before the history.
-    ///
-    /// # Errors
-    /// The store's file cannot be read, or is damaged.
-    pub fn revision_at(&self, at_ms: u64) -> Result<Option<u64>, StoreError> {
-        let Some(history) = self.history() else { return Ok(None) };
-        let found = self.last_record(|time, _| time <= at_ms)?;
-        Ok(found.or((history.oldest == 0).then_some(0)))
-    }
-
-    /// The last revision whose records are followed by more than `bytes` bytes of history; `None` if there is none.
-    ///
-    /// # Errors
-    /// The store's file cannot be read, or is damaged.
-    pub fn revision_before_last(&self, bytes: u64) -> Result<Option<u64>, StoreError> {
-        let end = self.snapshot().log.end();
-        self.last_record(|_, place| end.saturating_sub(place) > bytes)
-    }
-
-    /// The revision of the last record for which `holds` returns true, given its time and its position in the log. It
-    /// must be true for all records up to one, and false for all later ones.
-    fn last_record(&self, holds: impl Fn(u64, u64) -> bool) -> Result<Option<u64>, StoreError> {
-        let oldest = self.history().map_or(0, |history| history.oldest);
-        // A binary search over revisions, because records are found by them.
-        let (mut low, mut high) = (oldest, self.revision());
-        let mut found = None;
-        while low < high {
-            let middle = low + (high - low) / 2;
-            let mut records = Records::new(self.snapshot(), middle)?;
-            let next = records.next()?.map(|record| (record.head.revision, record.head.at_ms));
-            match next.filter(|(_, at_ms)| holds(*at_ms, records.place)) {
-                Some((revision, _)) => (found, low) = (Some(revision), revision),
-                None => high = middle,
-            }
-        }
-        Ok(found)
+    /// The most bytes of one write that the history keeps; after a larger one it begins anew.
+    pub fn max_change_bytes(&self) -> u64 {
+        max_record_bytes(self.edition(), self.history().map(|history| history.limits).unwrap_or_default())
     }
 }
 
@@ -114,13 +70,28 @@ pub(super) struct Records {
 }
 
 impl Records {
-    pub(super) fn new(snapshot: &Arc<Snapshot>, after: u64) -> Result<Records, StoreError> {
+    pub(super) fn new(snapshot: &Snapshot, after: u64) -> Result<Records, StoreError> {
         let chunks = snapshot.log_since(after.saturating_add(1))?;
         let (file, end) = (snapshot.file().to_string(), snapshot.log.end());
         Ok(Records { chunks, after, file, rest: Bytes::new(), record: Bytes::new(), place: end, end })
     }
 
+    /// The position of the last record in the log.
+    pub(super) fn place(&self) -> u64 {
+        self.place
+    }
+
+    /// The next record, or the next part of one.
     pub(super) fn next(&mut self) -> Result<Option<Record<'_>>, StoreError> {
+        self.next_if(|_| true)
+    }
+
+    /// The next part of the same revision's record, if there is one.
+    pub(super) fn next_continuation(&mut self) -> Result<Option<Record<'_>>, StoreError> {
+        self.next_if(|head| head.is_continuation)
+    }
+
+    fn next_if(&mut self, is_taken: impl Fn(Head<'_>) -> bool) -> Result<Option<Record<'_>>, StoreError> {
         let length = loop {
             let mut rest = &*self.rest;
             let Some(record) = take(&self.file, &mut rest)? else {
@@ -130,6 +101,9 @@ impl Records {
             };
             let length = record.bytes.len();
             if record.head.revision > self.after {
+                if !is_taken(record.head) {
+                    return Ok(None);
+                }
                 break length;
             }
             drop(self.rest.split_to(length));
@@ -137,44 +111,6 @@ impl Records {
         self.place = self.end - self.rest.len() as u64;
         self.record = self.rest.split_to(length);
         take(&self.file, &mut &*self.record)
-    }
-}
-
-/// The schemas of tables, collected while the log is read.
-struct Schemas {
-    snapshot: Arc<Snapshot>,
-    known: BTreeMap<u32, Arc<Table>>,
-}
-
-impl Schemas {
-    fn new(snapshot: &Arc<Snapshot>) -> Schemas {
-        Schemas { snapshot: snapshot.clone(), known: BTreeMap::new() }
-    }
-
-    /// The schema of a table at a revision. Revisions must increase from call to call, and all changes of schemas be
-    /// passed on.
-    fn at(&mut self, id: u32, revision: u64) -> Result<Arc<Table>, StoreError> {
-        if let Some(table) = self.known.get(&id) {
-            return Ok(table.clone());
-        }
-        let table = schema_at(&self.snapshot, id, revision)?;
-        self.known.insert(id, table.clone());
-        Ok(table)
-    }
-}
-
-/// The schema of a table at a revision.
-pub(super) fn schema_at(snapshot: &Snapshot, id: u32, revision: u64) -> Result<Arc<Table>, StoreError> {
-    let now = snapshot.schemas.values().find(|table| table.id == id && !is_hidden(&table.name));
-    if let Some(now) = now.filter(|table| table.revision <= revision) {
-        return Ok(now.clone());
-    }
-    let end = keys::end(&keys::schema(id, u64::MAX)[..5]);
-    match snapshot.range(keys::schema(id, revision.saturating_add(1)), end)?.next() {
-        Some(pair) => Ok(Arc::new(decode_table(snapshot.file(), &pair?.1)?)),
-        None => now.cloned().ok_or_else(|| {
-            StoreError::damaged(snapshot.file(), format!("the history has rows of table {id}, and not its columns"))
-        }),
     }
 }
 
@@ -186,56 +122,70 @@ pub struct Changes {
 }
 
 impl Changes {
-    fn read(&mut self) -> Result<Option<RevisionChanges>, StoreError> {
+    /// The parts of the next revision's record. Of several, those with nothing but unwanted rows are left out.
+    fn next_parts(&mut self) -> Result<Vec<Bytes>, StoreError> {
         let Changes { records, schemas, wanted } = self;
-        let file = records.file.clone();
-        let Some(record) = records.next()? else { return Ok(None) };
-        let head = record.head;
+        let (file, mut parts) = (records.file.clone(), Vec::new());
+        let Some(revision) = records.next()?.map(|record| record.head.revision) else { return Ok(parts) };
+        parts.push(records.record.clone());
+        // A table that this revision creates has no earlier schema.
+        let mut is_wanted = |change: &Logged<'_>| match change {
+            Logged::Row(row) => schemas.at(row.table, revision - 1).map_or(true, |table| wanted(&table.name)),
+            Logged::Table { .. } => true,
+        };
+        while let Some(part) = records.next_continuation()? {
+            if part.changes(&file)?.iter().any(&mut is_wanted) {
+                parts.push(records.record.clone());
+            }
+        }
+        Ok(parts)
+    }
+
+    fn read(&mut self) -> Result<Option<RevisionChanges>, StoreError> {
+        let parts = self.next_parts()?;
+        let Changes { records, schemas, wanted } = self;
+        let (file, mut head, mut logged) = (records.file.as_str(), None, Vec::new());
+        for part in &parts {
+            let Some(record) = take(file, &mut &**part)? else { continue };
+            logged.extend(record.changes(file)?);
+            head = Some(record.head);
+        }
+        let Some(Head { revision, at_ms, command, by, .. }) = head else { return Ok(None) };
         let mut changes = Vec::new();
-        for change in in_feed_order(&file, &record)? {
+        for change in in_feed_order(file, revision, logged)? {
             match change {
                 Logged::Row(row) => {
                     // Changes of the schema within this revision follow in their turn.
-                    let table = schemas.at(row.table, head.revision - 1)?;
+                    let table = schemas.at(row.table, revision - 1)?;
                     // A row that only existed within the write is left out.
                     if wanted(&table.name) && (row.before.is_some() || row.after.is_some()) {
-                        changes.push(Changed::Row(row_change(&file, table, row)?));
+                        changes.push(Changed::Row(row_change(file, table, row)?));
                     }
                 }
                 Logged::Table { table: id, change, schema } => {
-                    let table = Arc::new(decode_table(&file, schema)?);
-                    schemas.known.insert(id, table.clone());
-                    let change = match change {
-                        TableChange::Created => SchemaChange::Created,
-                        TableChange::Altered => SchemaChange::Altered,
-                        TableChange::Dropped => SchemaChange::Dropped,
-                        TableChange::Replaced => SchemaChange::Replaced,
-                        TableChange::Kept => continue,
-                    };
-                    if wanted(&table.name) {
+                    if let Some((table, change)) = schemas.change(id, revision, change, schema)?
+                        && wanted(&table.name)
+                    {
                         changes.push(Changed::Schema(table, change));
                     }
                 }
             }
         }
-        let (revision, at_ms, command, by) = (head.revision, head.at_ms, head.command, head.by.to_string());
-        Ok(Some(RevisionChanges { revision, at_ms, command, by, changes }))
+        Ok(Some(RevisionChanges { revision, at_ms, command, by: by.into(), changes }))
     }
 }
 
-/// The changes of a record, each row at a place where the schema has all its columns. A record has a row once, at its
+/// The changes of a revision, each row at a place where the schema has all its columns. A record has a row once, at its
 /// first change and with its last values, which may be in a column that the transaction added in between.
-fn in_feed_order<'r>(file: &str, record: &Record<'r>) -> Result<Vec<Logged<'r>>, StoreError> {
-    let (mut changes, mut widened_at) = (Vec::new(), BTreeMap::new());
-    record.for_each(file, |change| {
-        if let Logged::Table { table, change: TableChange::Altered, schema } = change
-            && decode_table(file, schema)?.columns.iter().any(|column| column.since == record.head.revision)
+fn in_feed_order<'r>(file: &str, revision: u64, changes: Vec<Logged<'r>>) -> Result<Vec<Logged<'r>>, StoreError> {
+    let mut widened_at = BTreeMap::new();
+    for (position, change) in changes.iter().enumerate() {
+        if let Logged::Table { table, change: TableChange::Altered | TableChange::Kept, schema } = change
+            && decode_table(file, schema)?.columns.iter().any(|column| column.since == revision)
         {
-            widened_at.insert(table, changes.len());
+            widened_at.insert(*table, position);
         }
-        changes.push(change);
-        Ok(())
-    })?;
+    }
     if widened_at.is_empty() {
         return Ok(changes);
     }
@@ -249,7 +199,7 @@ fn in_feed_order<'r>(file: &str, record: &Record<'r>) -> Result<Vec<Logged<'r>>,
     Ok(numbered.into_iter().map(|(_, change)| change).collect())
 }
 
-fn row_change(file: &str, table: Arc<Table>, row: LoggedRow<'_>) -> Result<RowChange, StoreError> {
+pub(super) fn row_change(file: &str, table: Arc<Table>, row: LoggedRow<'_>) -> Result<RowChange, StoreError> {
     let key = RowKey(row.key.to_vec());
     let image = |record: Option<&[u8]>| -> Result<Option<Row>, StoreError> {
         let read = |record| RowRecord::read(file, &table, record).map(|row| row.into_row(&table, &key));

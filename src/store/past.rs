@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::model::{Code, Failure, Table, is_hidden};
+use crate::model::{Code, Failure, RowKey, Table, is_hidden};
 
 use super::StoreError;
-use super::changes::{Records, schema_at};
+use super::changes::Records;
 use super::engine::memtable::{Hashed, MemTable};
+use super::past_schemas::schema_at;
 use super::tables::catalog::read_count;
 use super::tables::change_record::{Logged, TableChange};
 use super::tables::keys;
@@ -24,28 +25,70 @@ struct Changed {
     is_there: bool,
 }
 
+/// The memory for a changed row besides its key and its record.
+const BYTES_PER_ROW: usize = 112;
+
+/// The rows that are read in a view of the past. All others are left as they are now, and must not be read.
+pub enum PastScope {
+    /// One row of a table.
+    Row(String, RowKey),
+    /// One table.
+    Table(String),
+    /// The tables whose names are among these words, in lower case. The others are there with their schemas.
+    Named(BTreeSet<String>),
+}
+
+impl PastScope {
+    fn has_schema(&self, table: &str) -> bool {
+        match self {
+            PastScope::Row(name, _) | PastScope::Table(name) => name == table,
+            PastScope::Named(_) => true,
+        }
+    }
+
+    fn has_rows(&self, table: &str) -> bool {
+        let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+        match self {
+            PastScope::Named(words) if table.bytes().all(is_word) => words.contains(&table.to_ascii_lowercase()),
+            _ => self.has_schema(table),
+        }
+    }
+
+    fn has_row(&self, key: &[u8]) -> bool {
+        !matches!(self, PastScope::Row(_, wanted) if wanted.0 != key)
+    }
+}
+
 impl View {
-    /// The tables whose names are `wanted` at a revision, without indexes. Tables that were dropped since are missing.
+    /// The tables at a revision, without indexes. Tables that were dropped since are missing. `reserve` is told how much
+    /// memory the view takes as it grows, and lives as long as the view.
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged. The inner failure: `compacted` if the history does not reach
-    /// back far enough, `too_large` if too much has changed since.
-    pub fn at(&self, revision: u64, wanted: impl Fn(&str) -> bool) -> Result<Result<View, Failure>, StoreError> {
-        let oldest = self.history().map_or(self.revision(), |history| history.oldest);
+    /// back far enough, `too_large` if too much has changed since; that of `reserve`.
+    pub fn at(
+        &self,
+        revision: u64,
+        scope: &PastScope,
+        reserve: impl Fn(usize) -> Result<(), Failure> + Send + Sync + 'static,
+    ) -> Result<Result<View, Failure>, StoreError> {
+        let oldest = self.oldest();
         if revision < oldest {
             let message = format!("the history begins after revision {oldest}, and revision {revision} is older");
             return Ok(Err(Failure::new(Code::Compacted, message).hint("a backup may have it: ddb restore --table")));
         }
         let snapshot = self.snapshot();
-        let tables = snapshot.schemas.values().filter(|table| !is_hidden(&table.name) && wanted(&table.name));
+        let tables = snapshot.schemas.values().filter(|table| !is_hidden(&table.name) && scope.has_schema(&table.name));
         let mut tables: BTreeMap<u32, Arc<Table>> = tables.map(|table| (table.id, table.clone())).collect();
+        let read: BTreeSet<u32> =
+            tables.values().filter(|table| scope.has_rows(&table.name)).map(|table| table.id).collect();
         let (mut rows, mut bytes) = (BTreeMap::<Vec<u8>, Changed>::new(), 0);
         let mut later = BTreeSet::new();
         let (mut records, file) = (Records::new(snapshot, revision)?, snapshot.file());
         while let Some(record) = records.next()? {
             record.for_each(file, |change| {
                 match change {
-                    Logged::Row(row) if tables.contains_key(&row.table) => {
+                    Logged::Row(row) if read.contains(&row.table) && scope.has_row(row.key) => {
                         let place = [keys::rows(row.table).as_slice(), row.key].concat();
                         let is_there = row.after.is_some();
                         match rows.get_mut(&place) {
@@ -68,9 +111,12 @@ impl View {
                 let message = format!("more than {MOST_BYTES} bytes of rows have changed since revision {revision}");
                 return Ok(Err(Failure::new(Code::TooLarge, message).hint("ask for a later moment")));
             }
+            if let Err(failure) = reserve(bytes + rows.len() * BYTES_PER_ROW) {
+                return Ok(Err(failure));
+            }
         }
         tables.retain(|id, _| !later.contains(id));
-        self.with(revision, &tables, rows).map(Ok)
+        self.with(revision, &tables, rows, Arc::new(reserve)).map(Ok)
     }
 
     /// The same view with only these tables, overlaid with the earlier state of these rows.
@@ -79,11 +125,12 @@ impl View {
         revision: u64,
         tables: &BTreeMap<u32, Arc<Table>>,
         rows: BTreeMap<Vec<u8>, Changed>,
+        reservation: Arc<dyn Send + Sync>,
     ) -> Result<View, StoreError> {
         let snapshot = self.snapshot();
         let past = snapshot.active.sibling();
         let hashed = |key: Vec<u8>, value| Hashed { hash: past.hash(&key), key, value };
-        let (mut schemas, mut changes) = (BTreeMap::new(), Vec::with_capacity(rows.len()));
+        let mut schemas = BTreeMap::new();
         let mut counts: BTreeMap<u32, u64> = BTreeMap::new();
         for id in tables.keys() {
             counts.insert(*id, read_count(snapshot, *id)?);
@@ -91,20 +138,21 @@ impl View {
             table.indexes.clear();
             schemas.insert(table.name.clone(), Arc::new(table));
         }
-        for (place, Changed { before, is_there }) in rows {
-            let count = keys::table_id(&place).and_then(|id| counts.get_mut(&id));
-            let Some(count) = count else { continue };
+        // Each row is freed once the memtable has its copy.
+        let changes = rows.into_iter().filter_map(|(place, Changed { before, is_there })| {
+            let count = counts.get_mut(&keys::table_id(&place)?)?;
             *count = (*count + u64::from(before.is_some())).saturating_sub(u64::from(is_there));
-            changes.push(hashed(place, before));
-        }
-        for (id, count) in counts {
-            changes.push(hashed(keys::count(id), Some(encode(snapshot.file(), &count)?)));
-        }
+            Some(hashed(place, before))
+        });
         past.insert(0, changes);
+        for (id, count) in counts {
+            past.insert(0, [hashed(keys::count(id), Some(encode(snapshot.file(), &count)?))]);
+        }
         let tip = Arc::new(CommitState { revision, ..CommitState::clone(&snapshot.tip) });
         let mut snapshot = super::engine::snapshot::Snapshot::clone(snapshot);
         (snapshot.past, snapshot.tip, snapshot.schemas) =
             (Some(Arc::<MemTable>::new(past)), tip, schemas.into_iter().collect());
+        snapshot._past_reservation = Some(reservation);
         Ok(View::new(Arc::new(snapshot)).read_like(self))
     }
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use crate::model::{Row, RowKey, Table};
 
 use super::StoreError;
-use super::changes::{Records, schema_at};
+use super::changes::Records;
+use super::past_schemas::schema_at;
 use super::tables::change_record::{Logged, LoggedRow};
 use super::tables::keys;
 use super::tables::records::{RowRecord, decode, row_revision};
@@ -27,6 +28,15 @@ pub struct Version {
     pub row: Option<Row>,
 }
 
+/// A position in the versions of a row, from which the next page is read without the newer ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VersionCursor {
+    /// The revision of the last version that was read.
+    pub revision: u64,
+    /// The row's last deletion before it, or 0; `None` if that is not known.
+    pub deleted: Option<u64>,
+}
+
 /// The versions of a row.
 pub struct Versions {
     view: View,
@@ -34,24 +44,38 @@ pub struct Versions {
     key: RowKey,
     /// The revision of the next version; `None` after the last one that is known.
     next: Option<u64>,
+    /// The row's last deletion before the versions that were read, or 0.
+    deleted: u64,
     /// Whether there may be older versions that are no longer available.
     pub is_cut: bool,
 }
 
 impl View {
-    /// The versions of a row before the revision `before`, newest first.
+    /// The versions of a row, newest first; with a cursor, those before its revision.
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged.
-    pub fn versions(&self, table: &Table, key: &RowKey, before: Option<u64>) -> Result<Versions, StoreError> {
+    pub fn versions(&self, table: &Table, key: &RowKey, cursor: Option<VersionCursor>) -> Result<Versions, StoreError> {
         let snapshot = self.snapshot();
         let file = snapshot.file();
         let now = snapshot.look(&keys::row(table.id, key), |record| row_revision(file, record))?;
         let tombstone = snapshot.look(&keys::tombstone(table.id, &key.0), |record| decode::<u64>(file, record))?;
-        let mut versions =
-            Versions { view: self.clone(), table: table.id, key: key.clone(), next: None, is_cut: false };
-        versions.go_to(now.max(tombstone));
-        while versions.next.is_some_and(|next| before.is_some_and(|before| next >= before)) {
+        let start = |revision, deleted| {
+            let mut versions =
+                Versions { view: self.clone(), table: table.id, key: key.clone(), next: None, deleted, is_cut: false };
+            versions.go_to(revision);
+            versions
+        };
+        if let Some(VersionCursor { revision, deleted }) = cursor
+            && let Some(deleted) = deleted.or(Some(tombstone.unwrap_or(0))).filter(|deleted| *deleted < revision)
+        {
+            let mut versions = start(Some(revision), deleted);
+            if versions.read()?.is_some() {
+                return Ok(versions);
+            }
+        }
+        let mut versions = start(now.max(tombstone), tombstone.unwrap_or(0));
+        while versions.next.zip(cursor).is_some_and(|(next, cursor)| next >= cursor.revision) {
             versions.read()?;
         }
         Ok(versions)
@@ -60,8 +84,7 @@ impl View {
 
 impl Versions {
     fn go_to(&mut self, revision: Option<u64>) {
-        let oldest = self.view.history().map_or(u64::MAX, |history| history.oldest);
-        let revision = revision.filter(|revision| *revision > 0);
+        let (oldest, revision) = (self.view.oldest(), revision.filter(|revision| *revision > 0));
         self.is_cut = revision.is_some_and(|revision| revision <= oldest);
         self.next = revision.filter(|revision| *revision > oldest);
     }
@@ -71,68 +94,33 @@ impl Versions {
         self.next.is_some()
     }
 
+    /// The row's last deletion before the versions that were read, or 0: for a `VersionCursor`.
+    pub fn last_deletion(&self) -> u64 {
+        self.deleted
+    }
+
     fn read(&mut self) -> Result<Option<Version>, StoreError> {
         let Some(revision) = self.next else { return Ok(None) };
         let snapshot = self.view.snapshot().clone();
-        let file = snapshot.file();
-        let table = schema_at(&snapshot, self.table, revision)?;
-        let mut records = Records::new(&snapshot, revision - 1)?;
-        let Some(record) = records.next()?.filter(|record| record.head.revision == revision) else {
-            return Ok(self.cut());
-        };
-        let (at_ms, by) = (record.head.at_ms, record.head.by.to_string());
-        let mut found: Option<(Option<u64>, Option<u64>, Option<Row>)> = None;
-        record.for_each(file, |change| {
-            if let Logged::Row(LoggedRow { table: id, key, before, after, tombstone, .. }) = change
-                && id == self.table
-                && key == self.key.0
-            {
-                let read = |record| RowRecord::read(file, &table, record).map(|row| row.into_row(&table, &self.key));
-                let before = before.map(|record| row_revision(file, record)).transpose()?;
-                found = Some((before, tombstone, after.map(read).transpose()?));
-            }
-            Ok(())
-        })?;
-        let Some((before, tombstone, row)) = found else { return Ok(self.cut()) };
-        let earlier = match (before, tombstone) {
-            (Some(before), _) => Some(before),
-            (None, Some(tombstone)) => Some(tombstone),
-            // The row was new or had been deleted before; deletions are recorded separately.
-            (None, None) => self.deleted_before(revision)?,
-        };
-        self.go_to(earlier);
-        Ok(Some(Version { revision, at_ms, by, table, had_before: before.is_some(), row }))
-    }
-
-    /// Ends the list at a restored row, whose revision did not write it: its earlier versions are unknown.
-    fn cut(&mut self) -> Option<Version> {
-        (self.next, self.is_cut) = (None, true);
-        None
-    }
-
-    /// The last revision before `revision` that deleted a row with this key.
-    fn deleted_before(&self, revision: u64) -> Result<Option<u64>, StoreError> {
-        let snapshot = self.view.snapshot();
-        let (file, oldest) = (snapshot.file(), self.view.history().map_or(u64::MAX, |history| history.oldest));
-        let mut tombstone =
-            snapshot.look(&keys::tombstone(self.table, &self.key.0), |record| decode::<u64>(file, record))?;
-        while let Some(at) = tombstone.filter(|at| *at >= revision && *at > oldest) {
-            let mut records = Records::new(snapshot, at - 1)?;
-            let mut before = None;
-            if let Some(record) = records.next()? {
-                record.for_each(file, |change| {
-                    if let Logged::Row(row) = change
-                        && row.table == self.table
-                        && row.key == self.key.0
-                    {
-                        before = row.tombstone;
-                    }
-                    Ok(())
-                })?;
-            }
-            tombstone = before;
+        let (file, mut records) = (snapshot.file(), Records::new(&snapshot, revision - 1)?);
+        while let Some(record) = records.next()?.filter(|record| record.head.revision == revision) {
+            let own = record.changes(file)?.into_iter().find_map(|change| match change {
+                Logged::Row(row) if row.table == self.table && row.key == self.key.0 => Some(row),
+                Logged::Row(_) | Logged::Table { .. } => None,
+            });
+            let Some(LoggedRow { before, after, tombstone, .. }) = own else { continue };
+            let table = schema_at(&snapshot, self.table, revision)?;
+            let read = |record| RowRecord::read(file, &table, record).map(|row| row.into_row(&table, &self.key));
+            let (row, before) = (after.map(read).transpose()?, before.map(|old| row_revision(file, old)).transpose()?);
+            // Each deletion names the one before it.
+            self.deleted = tombstone.unwrap_or(self.deleted);
+            self.go_to(before.or(Some(self.deleted)).filter(|earlier| *earlier < revision));
+            let (at_ms, by) = (record.head.at_ms, record.head.by.to_string());
+            return Ok(Some(Version { revision, at_ms, by, table, had_before: before.is_some(), row }));
         }
-        Ok(tombstone.filter(|at| *at < revision))
+        // The row was restored, and its revision did not write it: its earlier versions are unknown.
+        (self.next, self.is_cut) = (None, true);
+        Ok(None)
     }
 }
 

@@ -141,8 +141,18 @@ impl View {
     /// # Errors
     /// The store's file cannot be read, or is damaged.
     pub fn revision_under(&self, key: &str) -> Result<Option<u64>, StoreError> {
+        let stored = self.stored_answers([key.to_string()])?.pop();
+        Ok(stored.and_then(|(_, answer)| answer.ok()).map(|applied| applied.revision))
+    }
+
+    /// The digests and answers under these idempotency keys, up to the first key without one.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn stored_answers(&self, keys: impl IntoIterator<Item = String>) -> Result<Vec<(u128, Answer)>, StoreError> {
         let (catalog, mut known) = (Catalog::load(&self.snapshot)?, ExistingKeyCache::default());
-        idempotency::revision_under(&catalog, &Batch::new(&self.snapshot, &mut known, 0), key)
+        let batch = Batch::new(&self.snapshot, &mut known, 0);
+        keys.into_iter().map_while(|key| idempotency::stored(&catalog, &batch, &key).transpose()).collect()
     }
 
     /// The hidden table that an import fills, with its number of rows.

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep_until};
 use super::read_changes::{End, Piece, compacted};
 use super::rows::Rows;
 use super::selection::Selection;
-use super::shared::{Shared, read};
+use super::shared::{Shared, read, unreadable};
 use super::wake_watchers::{Feeds, Watcher};
 use crate::model::Failure;
 use crate::mutants::{Mutant, on};
@@ -72,7 +72,11 @@ impl Feed {
         if let Some(failure) = feeds.ending() {
             return Err((failure, None));
         }
-        let oldest = view.history().map_or(view.revision(), |history| history.oldest);
+        let mut oldest = view.oldest();
+        if let Start::After(after) = start {
+            let hidden = view.unreadable_through(after, |table| selection.has(table));
+            oldest = hidden.map_err(|error| (unreadable(error), None))?.unwrap_or(oldest);
+        }
         let start = match start {
             Start::After(after) if after < oldest && terms.heals => Start::Rows,
             Start::After(after) if after < oldest => {
@@ -210,18 +214,22 @@ impl Feed {
         [format!("id: {revision}\ndata: ").as_bytes(), &line, b"\n\n"].concat().into()
     }
 
+    /// Continues with the current rows, whose table may be another one.
+    fn begin_again(&mut self) -> Result<(), Failure> {
+        let (view, mut selection) = (self.watcher.feeds.group.local(), Selection::clone(&self.shared.selection));
+        if selection.anchor.is_some() {
+            selection.resolve(&view)?;
+        }
+        let rows = Rows::new(view, &selection)?;
+        (self.position, self.rows) = (rows.revision(), Some(rows));
+        self.shared = self.watcher.feeds.selections.share(selection);
+        Ok(())
+    }
+
     /// Ends the feed, or begins again with the rows; returns its last line.
     fn end(&mut self, end: End) -> Option<Bytes> {
         let (failure, oldest) = match end {
-            End::Compacted(..) if self.terms.heals => {
-                match Rows::new(self.watcher.feeds.group.local(), &self.shared.selection) {
-                    Ok(rows) => {
-                        (self.position, self.rows) = (rows.revision(), Some(rows));
-                        return None;
-                    }
-                    Err(failure) => (failure, None),
-                }
-            }
+            End::Compacted(..) if self.terms.heals => (self.begin_again().err()?, None),
             End::Compacted(failure, oldest) => (failure, Some(oldest)),
             End::Failed(failure) => (failure, None),
             End::Dropped => {

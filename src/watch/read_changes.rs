@@ -80,7 +80,7 @@ pub(super) fn encode_changes(
             match writer.write(&mut lines, view, &revision) {
                 Ok(written) => piece.count += u64::from(written),
                 Err(stop) => {
-                    piece.end = Some(ended(stop, revision.revision));
+                    piece.end = Some(ended(stop, revision.revision, selection));
                     break;
                 }
             }
@@ -96,12 +96,17 @@ pub(super) fn encode_changes(
     Ok(piece)
 }
 
-fn ended(stop: Stop, revision: u64) -> End {
+fn ended(stop: Stop, revision: u64, selection: &Selection) -> End {
     match stop {
         Stop::Failed(failure) => End::Failed(failure),
         Stop::Replaced(table) => {
             let message = format!("revision {revision} replaced all rows of table \"{table}\"");
-            let hint = "initial=true begins with the current rows";
+            let hint = match selection.is_single {
+                true => "initial=true begins with the current rows",
+                false => {
+                    "report_replaced=true reports such tables and continues; initial=true begins with the current rows"
+                }
+            };
             End::Compacted(Failure::new(Code::Compacted, message).hint(hint), revision)
         }
     }

@@ -66,7 +66,7 @@ impl Rows {
         open_rows(&mut out);
         let until = Instant::now() + SLICE;
         while let Some(table) = self.tables.front().cloned() {
-            let bound = selection.bind(&table, true)?;
+            let bound = selection.bind(&table)?;
             let is_whole = self.table(&bound, &mut out, &mut rows, until).map_err(unreadable)?;
             if !is_whole {
                 break;

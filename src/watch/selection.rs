@@ -1,9 +1,16 @@
 //! The selection of a feed: tables, rows and columns.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::{Changed, Condition, Failure, Filter, RevisionChanges, Row, RowChange, SchemaChange, Table};
-use crate::protocol::{ToldRow, Why, close_changes, open_changes, write_changed_row, write_changed_table};
+use super::shared::unreadable;
+use crate::model::{
+    Changed, Code, Condition, Failure, Filter, RevisionChanges, Row, RowChange, RowMigration, SchemaChange, Table,
+    Value,
+};
+use crate::protocol::{
+    ToldRow, Why, close_changes, open_changes, write_altered_table, write_changed_row, write_changed_table,
+};
 use crate::store::View;
 
 /// The selection of a feed, and its format.
@@ -19,16 +26,21 @@ pub struct Selection {
     pub columns: Vec<String>,
     /// Whether the lines are server-sent events.
     pub events: bool,
+    /// Whether a table that was restored or replaced is reported, instead of ending the feed.
+    pub reports_replaced: bool,
+    /// The schema in which the filters and columns were given; set by `resolve`.
+    pub anchor: Option<Arc<Table>>,
 }
 
 /// A selection applied to one version of a table's schema.
 pub(super) struct Bound {
     pub(super) table: Arc<Table>,
-    pub(super) conditions: Vec<Condition>,
+    /// `None` if the filters use a column that this schema does not have, so that no row passes.
+    conditions: Option<Vec<Condition>>,
     /// The positions of the columns to include; `None` means all.
     pub(super) shown: Option<Vec<usize>>,
-    /// Whether the filters use a column that this schema does not have, so that no row passes.
-    nothing_passes: bool,
+    /// If the conditions are bound to a later schema: that one, and the migration to it.
+    earlier: Option<(Arc<Table>, RowMigration)>,
 }
 
 impl Selection {
@@ -37,46 +49,90 @@ impl Selection {
         self.tables.is_empty() || self.tables.iter().any(|name| name == table)
     }
 
-    /// Checks a selection against the tables of `view`.
+    /// Checks a selection against the tables of `view`, whose columns its names mean from now on.
     ///
     /// # Errors
     /// `table_not_found`, `unknown_column`, and errors of the filters.
-    pub fn check(&self, view: &View) -> Result<(), Failure> {
+    pub fn resolve(&mut self, view: &View) -> Result<(), Failure> {
         for name in &self.tables {
             let table = view.table(name)?;
-            Condition::bind_all(&self.filters, &table)?;
-            self.columns.iter().try_for_each(|column| table.column(column).map(drop))?;
+            self.bind(&table).map_err(|failure| match Condition::bind_all_at(&self.filters, &table, 0) {
+                Ok(_) if Condition::bind_all(&self.filters, &table).is_err() => {
+                    let message = "feeds do not take relative times such as now or -10m";
+                    Failure::new(failure.code, message).hint("write a timestamp: 2026-03-01T09:30:00Z")
+                }
+                _ => failure,
+            })?;
+            self.anchor = Some(table).filter(|_| self.names().next().is_some());
         }
         Ok(())
     }
 
-    /// Applies the selection to a table. An earlier schema may lack columns.
-    pub(super) fn bind(&self, table: &Arc<Table>, is_current: bool) -> Result<Bound, Failure> {
-        let conditions = match Condition::bind_all(&self.filters, table) {
-            Ok(conditions) => Some(conditions),
-            Err(refusal) if is_current => return Err(refusal.into()),
-            Err(_) => None,
-        };
-        let mut shown = Vec::with_capacity(self.columns.len());
-        for column in &self.columns {
-            match table.column(column) {
-                Ok(place) => shown.push(place),
-                Err(refusal) if is_current => return Err(refusal.into()),
-                Err(_) => {}
-            }
-        }
+    /// The columns that it names.
+    fn names(&self) -> impl Iterator<Item = &String> {
+        self.filters.iter().map(|filter| &filter.column).chain(&self.columns)
+    }
+
+    /// Applies the selection to a table, by the names of its columns.
+    pub(super) fn bind(&self, table: &Arc<Table>) -> Result<Bound, Failure> {
+        let conditions = Some(Condition::bind_all(&self.filters, table)?);
+        let shown = self.columns.iter().map(|column| table.column(column)).collect::<Result<Vec<_>, _>>()?;
         Ok(Bound {
             table: table.clone(),
-            nothing_passes: conditions.is_none(),
-            conditions: conditions.unwrap_or_default(),
-            shown: (!self.columns.is_empty()).then_some(shown),
+            conditions,
+            shown: Some(shown).filter(|shown| !shown.is_empty()),
+            earlier: None,
         })
+    }
+
+    /// Applies the selection to any version of a table. Columns are followed by identity.
+    fn bind_version(&self, view: &View, table: &Arc<Table>) -> Result<Bound, Failure> {
+        let Some(anchor) = self.anchor.as_ref().filter(|anchor| anchor.columns != table.columns) else {
+            return self.bind(table);
+        };
+        if table.id != anchor.id {
+            return if table.id < anchor.id { Ok(self.bind_existing(table)) } else { self.bind(table) };
+        }
+        if table.revision > anchor.revision {
+            let (bound, migration) = (self.bind(table)?, view.migration(anchor, table).map_err(unreadable)?);
+            let source = |name: &String| migration.source(table.column(name).ok()?);
+            return match self.names().find(|name| source(name) != anchor.column(name).ok()) {
+                None => Ok(bound),
+                Some(name) => {
+                    let message = format!("the name \"{name}\" has gone to another column of table \"{}\"", table.name);
+                    Err(Failure::new(Code::UnknownColumn, message).hint("begin again: initial=true"))
+                }
+            };
+        }
+        let migration = view.migration(table, anchor).map_err(unreadable)?;
+        let source = |name: &String| migration.source(anchor.column(name).ok()?);
+        if self.names().any(|name| source(name).is_none() && table.column(name).is_ok()) {
+            // A new column has the name now. A reader that began before meant the old one.
+            return Ok(self.bind_existing(table));
+        }
+        let shown = (!self.columns.is_empty()).then(|| self.columns.iter().filter_map(source).collect());
+        Ok(Bound { table: table.clone(), shown, earlier: Some((anchor.clone(), migration)), ..self.bind(anchor)? })
+    }
+
+    /// As `bind`, for a table that may lack some of the columns.
+    fn bind_existing(&self, table: &Arc<Table>) -> Bound {
+        let existing = || self.columns.iter().filter_map(|column| table.column(column).ok()).collect();
+        let (conditions, shown) =
+            (Condition::bind_all(&self.filters, table).ok(), (!self.columns.is_empty()).then(existing));
+        Bound { table: table.clone(), conditions, shown, earlier: None }
     }
 }
 
 impl Bound {
     pub(super) fn passes(&self, row: &Row) -> bool {
-        !self.nothing_passes && Condition::all_pass(&self.conditions, row)
+        let Some(conditions) = &self.conditions else { return false };
+        let Some((later, migration)) = self.earlier.as_ref().filter(|_| !conditions.is_empty()) else {
+            return Condition::all_pass(conditions, row);
+        };
+        // A value that does not fit the later type was gone by then.
+        let value = |place| migration.value(later, place, &row.values).unwrap_or(Value::Null);
+        let values = (0..later.columns.len()).map(value).collect();
+        Condition::all_pass(conditions, &Row { id: row.id.clone(), values, revision: row.revision })
     }
 
     /// The change as reported by the feed; `None` if the selection excludes it.
@@ -120,9 +176,8 @@ impl<'s> Writer<'s> {
         let at = match known {
             Some(at) => at,
             None => {
-                let is_current = view.table(&table.name).is_ok_and(|now| now.revision == table.revision);
                 self.bound.retain(|bound| bound.table.id != table.id);
-                self.bound.push(self.selection.bind(table, is_current)?);
+                self.bound.push(self.selection.bind_version(view, table)?);
                 self.bound.len() - 1
             }
         };
@@ -143,7 +198,7 @@ impl<'s> Writer<'s> {
             Changed::Schema(table, SchemaChange::Replaced) => Some(table.name.clone()),
             _ => None,
         });
-        if let Some(table) = replaced {
+        if let Some(table) = replaced.filter(|_| !self.selection.reports_replaced) {
             return Err(Stop::Replaced(table));
         }
         let start = out.len();
@@ -151,14 +206,22 @@ impl<'s> Writer<'s> {
             out.extend_from_slice(format!("id: {}\ndata: ", revision.revision).as_bytes());
         }
         open_changes(out, revision);
-        let opened = out.len();
+        let (opened, mut schemas) = (out.len(), BTreeMap::new());
         for change in &revision.changes {
             let at = out.len();
             if at > opened {
                 out.push(b',');
             }
             match change {
-                Changed::Schema(table, change) => write_changed_table(out, table, *change),
+                Changed::Schema(table, SchemaChange::Altered) => {
+                    let before = schemas.insert(table.id, table).cloned();
+                    let before = before.map_or_else(|| view.schema_at(table.id, revision.revision - 1), Ok);
+                    write_altered_table(out, &*before.map_err(|error| Stop::Failed(unreadable(error)))?, table);
+                }
+                Changed::Schema(table, change) => {
+                    schemas.insert(table.id, table);
+                    write_changed_table(out, table, *change);
+                }
                 Changed::Row(row) => match self.bound(view, &row.table).map_err(Stop::Failed)?.reported(row) {
                     Some(told) => write_changed_row(out, &told),
                     None => out.truncate(at),

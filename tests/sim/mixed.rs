@@ -128,8 +128,7 @@ pub(crate) fn run(seed: u64) -> BTreeSet<&'static str> {
         scene.shared.snapshot_entries.set(1_000_000);
         scene.sim.set_max_message_latency(TICK * 2);
         scene.begin();
-        let options =
-            Options { is_exclusive: true, has_small_records, ..Options::shared(seed, "mixed", Release::Current) };
+        let options = Options { is_exclusive: true, ..Options::shared(seed, "mixed", Release::Current) };
         let (lived, disk) = run_phases(scene, options);
         if lived.is_ok() {
             check_tolerance(&mut scene.sim, &scene.shared, seed);

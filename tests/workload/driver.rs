@@ -28,14 +28,12 @@ pub(crate) struct Options {
     /// Whether it has the cluster to itself, with faults only between steps. Then it also restores all tables and trims
     /// the history, and nothing else may shorten that.
     pub(crate) is_exclusive: bool,
-    /// Whether change records have a limit that its writes exceed.
-    pub(crate) has_small_records: bool,
 }
 
 impl Options {
     /// Beside other clients and faults.
     pub(crate) fn shared(seed: u64, prefix: &'static str, release: Release) -> Options {
-        Options { seed, prefix, release, is_exclusive: false, has_small_records: false }
+        Options { seed, prefix, release, is_exclusive: false }
     }
 }
 

@@ -9,10 +9,9 @@ use rand::seq::IteratorRandom as _;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::exclusions::Exclusion;
-use super::table::{Rows, TableState, identity, list, require_equal, rows_of, text, unexpired};
+use super::table::{Cells, Rows, TableState, identity, list, require_equal, rows_of, text, unexpired};
 use super::transport::{PATIENCE, RETRY_PAUSE};
-use super::{Checked, Request, Response, Transport, Workload};
+use super::{Checked, Release, Request, Response, Transport, Workload};
 
 /// An acknowledged change of rows, which can be undone.
 #[derive(Clone)]
@@ -21,6 +20,7 @@ pub(super) struct Command {
     before: TableState,
     /// The rows that it wrote, with their revisions; `None` for deleted ones.
     written: Vec<(String, Option<u64>)>,
+    after: Rows,
 }
 
 impl Command {
@@ -29,7 +29,7 @@ impl Command {
         let ids: BTreeSet<&String> = before.rows.keys().chain(after.rows.keys()).collect();
         let ids = ids.into_iter().filter(|id| before.row_revisions.get(*id) != after.row_revisions.get(*id));
         let written: Vec<_> = ids.map(|id| (id.clone(), after.row_revisions.get(id).copied())).collect();
-        (!written.is_empty()).then_some(Command { revision, before, written })
+        (!written.is_empty()).then_some(Command { revision, before, written, after: after.rows.clone() })
     }
 }
 
@@ -38,7 +38,41 @@ fn is_retyped(before: &TableState, after: &TableState) -> bool {
     before.columns().iter().any(|a| after.columns().iter().any(|b| is_same(a, b) && a["type"] != b["type"]))
 }
 
-/// The rows of `from` after the records of a feed up to the revision of `to`.
+/// A row after an `alter` record with these columns.
+fn alter_row(cells: &Cells, columns: &[Value]) -> Cells {
+    let cell = |column: &Value| {
+        let old = || &cells[&text(column.get("renamed_from").unwrap_or(&column["name"]))];
+        let value = if column["added"] == true { &column["default"] } else { old() };
+        let number = || text(value).parse::<f64>().unwrap();
+        let value = match column["type"].as_str().filter(|_| column["converted_from"].is_string() && !value.is_null()) {
+            Some("int") => json!(number() as i64),
+            Some("float") => json!(number()),
+            Some(_) => json!(text(value)),
+            None => value.clone(),
+        };
+        (text(&column["name"]), value)
+    };
+    columns.iter().map(cell).collect()
+}
+
+/// The rows of a copy that begins with `from`, and knows nothing but the records of a feed up to `revision`.
+fn copy(from: &TableState, lines: &[Value], revision: u64) -> Checked<Rows> {
+    let mut rows = from.rows.clone();
+    let records = lines.iter().filter(|line| line["revision"].as_u64() <= Some(revision));
+    for change in records.flat_map(|line| list(&line["changes"])) {
+        if change["op"] == "alter" {
+            rows.values_mut().for_each(|cells| *cells = alter_row(cells, list(&change["columns"])));
+        } else if !change["row_id"].is_null() {
+            let id = text(&change["row_id"]);
+            let image = |name: &str| Rows::from_iter(change[name].as_object().map(|cells| (id.clone(), cells.clone())));
+            require_equal(&format!("L5, before {change}"), &Rows::from_iter(rows.remove_entry(&id)), &image("before"))?;
+            rows.extend(image("after"));
+        }
+    }
+    Ok(rows)
+}
+
+/// As `copy`, with the columns taken from `to`, as the `alter` records of release 0.2 lack defaults and renames.
 fn follow(from: &TableState, lines: &[Value], to: &TableState) -> Checked<Rows> {
     let mut rows = from.rows.clone();
     for line in lines.iter().filter(|line| line["revision"].as_u64() <= Some(to.revision)) {
@@ -62,18 +96,17 @@ impl<T: Transport> Workload<T> {
     /// The name belongs to another table from now on, or to none.
     pub(super) fn forget_table(&mut self) {
         self.slot().states.clear();
-        if Exclusion::UndoAfterNewTable.applies() {
+        if self.options.release < Release::Current {
             self.slot().commands.clear();
         }
     }
 
     /// Whether the history lacks the changes after `revision` for a good reason.
     async fn is_unavailable(&mut self, response: &Response, revision: u64) -> Checked<bool> {
-        let is_oversized = self.options.has_small_records && Exclusion::OversizedRecord.applies();
         match response.code() {
             "needs_upgrade" => Ok(true),
             // Full disks shorten it, and an upgrade begins it.
-            "compacted" if !self.options.is_exclusive || is_oversized => Ok(self.oldest_revision().await? > revision),
+            "compacted" if !self.options.is_exclusive => Ok(self.oldest_revision().await? > revision),
             _ => Ok(false),
         }
     }
@@ -107,11 +140,10 @@ impl<T: Transport> Workload<T> {
             return Ok(());
         }
         self.count("feed");
-        let rows = follow(&then, &lines, now)?;
-        if !Exclusion::IncompleteAlterRecord.applies() {
-            return require_equal(&law, &now.rows, &rows);
+        if self.options.release == Release::Current {
+            return require_equal(&law, &now.rows, &copy(&then, &lines, now.revision)?);
         }
-        require_equal(&law, &now.project(&now.rows), &now.project(&rows))
+        require_equal(&law, &now.project(&now.rows), &now.project(&follow(&then, &lines, now)?))
     }
 
     /// Undoes one of the last `depth` commands.
@@ -120,30 +152,33 @@ impl<T: Transport> Workload<T> {
         let Some(command) = slot.commands.iter().rev().take(depth).choose(&mut self.rng).cloned() else {
             return Ok(());
         };
+        let has_faults = self.options.release < Release::Current;
         let mut since = slot.states.iter().filter(|state| state.revision >= command.revision);
-        if now.has_expired_rows()
-            || since.any(|state| is_retyped(&command.before, state)) && Exclusion::UndoAfterRetype.applies()
-        {
+        if now.has_expired_rows() || has_faults && since.any(|state| is_retyped(&command.before, state)) {
             return Ok(());
         }
+        // The states of another table are forgotten.
+        let is_same_table = slot.states.first().is_some_and(|first| first.revision < command.revision);
         let is_last = slot.states.iter().rev().nth(1).is_some_and(|state| state.revision < command.revision);
         let request = Request::new("POST", "/v1/undo").json(json!({"revision": command.revision}));
         let Some(response) = self.send(request).await? else { return Ok(()) };
         let after = self.observe(response.revision()).await?.ok_or("L6: the table is gone")?;
-        if response.is_ok() {
-            let mut expected = now.rows.clone();
+        if response.is_ok() && is_same_table {
+            let (mut expected, current) = (now.project(&now.rows), now.project(&now.rows));
+            let (before, written) = (now.project(&command.before.rows), now.project(&command.after));
             for (id, revision) in &command.written {
-                if now.row_revisions.get(id) != revision.as_ref() {
+                let is_unchanged = now.row_revisions.get(id) == revision.as_ref();
+                if !is_unchanged && ![written.get(id), before.get(id)].contains(&current.get(id)) {
                     return Err(format!("L6: row {id} was reverted although it has changed since"));
                 }
                 expected.remove(id);
-                expected.extend(command.before.rows.get(id).map(|cells| (id.clone(), cells.clone())));
+                expected.extend(before.get(id).map(|cells| (id.clone(), cells.clone())));
             }
             self.count("undo");
             self.slot().commands.extend(Command::new(response.revision(), now.clone(), &after));
-            return require_equal("L6", &after.project(&expected), &after.project(&unexpired(&after.rows)));
+            return require_equal("L6", &unexpired(&expected), &after.project(&unexpired(&after.rows)));
         }
-        if response.code() == "unique_violation" && Exclusion::UndoOfUniqueValues.applies() {
+        if has_faults && response.code() == "unique_violation" {
             return Ok(());
         }
         if is_last && !self.is_unavailable(&response, command.before.revision).await? {

@@ -3,7 +3,8 @@
 //! A `Workload` owns a few small tables. Each step draws operations (`generator`), sends them under idempotency keys
 //! until they are answered (`transport`), and reads the table again through any node (`table`). So it knows the state
 //! after every step, whatever faults its caller causes meanwhile, and checks it against SQLite (`oracle`) and laws L2
-//! to L7 of docs/reliability.md (`driver`, `history`). Cases of known faults are left out by name (`exclusions`).
+//! to L7 of docs/reliability.md (`driver`, `history`). While a node of release 0.2 may
+//! answer, the cases of its faults are left out.
 //!
 //! Not here: L1 and L8, which need the log and the power to stop nodes (`sim/replay.rs`, `sim/mixed.rs`).
 
@@ -12,7 +13,6 @@
 
 mod background;
 mod driver;
-mod exclusions;
 mod generator;
 mod history;
 mod oracle;

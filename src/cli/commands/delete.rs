@@ -94,22 +94,27 @@ async fn each(table: &str, row_ids: &[String], if_exists: bool, context: &Contex
     let client = context.client()?;
     // After a failure no further deletes are started, but those in progress are awaited and reported.
     let stop = Cell::new(false);
-    let mut answers = stream::iter(row_ids)
-        .take_while(|_| std::future::ready(!stop.get()))
-        .map(|row_id| client.delete(table, row_id, crate::model::Precondition::Always))
-        .buffered(CONCURRENT_DELETES);
-    let (mut errors, mut deleted) = (Vec::new(), 0);
-    let mut ids = row_ids.iter();
-    while let (Some(answer), Some(row_id)) = (answers.next().await, ids.next()) {
-        match answer {
-            Ok(written) => {
-                deleted += 1;
-                context.done(&written::row("deleted", "from", &written))?;
-            }
-            Err(error) if is_absent(&error) && if_exists => {}
-            Err(error) => {
-                stop.set(stop.get() || !is_absent(&error));
-                errors.push(meant_by(row_id, error, |filter| format!("ddb delete {table} --where {filter}")));
+    let (mut errors, mut deleted, mut command, mut rest) = (Vec::new(), 0, None, row_ids);
+    while !rest.is_empty() && !stop.get() {
+        // The others continue the command of the first deletion, so they have to wait for its revision.
+        let (next, client) =
+            (rest.split_off(..if command.is_some() { rest.len() } else { 1 }), client.continuing(command));
+        let mut answers = stream::iter(next.unwrap_or_default())
+            .take_while(|_| std::future::ready(!stop.get()))
+            .map(async |row_id| (row_id, client.delete(table, row_id, crate::model::Precondition::Always).await))
+            .buffered(CONCURRENT_DELETES);
+        while let Some((row_id, answer)) = answers.next().await {
+            match answer {
+                Ok(written) => {
+                    deleted += 1;
+                    command.get_or_insert(written.revision);
+                    context.done(&written::row("deleted", "from", &written))?;
+                }
+                Err(error) if is_absent(&error) && if_exists => {}
+                Err(error) => {
+                    stop.set(stop.get() || !is_absent(&error));
+                    errors.push(meant_by(row_id, error, |filter| format!("ddb delete {table} --where {filter}")));
+                }
             }
         }
     }
@@ -127,7 +132,7 @@ fn is_absent(error: &ClientError) -> bool {
 
 /// Deletes the rows whose ids are on these lines, in transactions of the largest size.
 async fn named(table: &str, lines: impl BufRead, if_exists: bool, context: &Context) -> Result<(), CliError> {
-    let client = context.client_for(BATCH_TIME)?;
+    let mut client = context.client_for(BATCH_TIME)?;
     let (mut deleted, mut absent, mut transactions, mut revision) = (0_u64, 0_u64, 0_u64, 0);
     let mut lines = lines.lines();
     loop {
@@ -160,6 +165,9 @@ async fn named(table: &str, lines: impl BufRead, if_exists: bool, context: &Cont
         let gone = done.results.iter().filter(|result| result.effect == "deleted").count() as u64;
         deleted += gone;
         absent += done.results.len() as u64 - gone;
+        if transactions == 0 {
+            client = client.continuing(Some(done.revision));
+        }
         transactions += 1;
         revision = done.revision;
     }

@@ -13,7 +13,7 @@ use crate::cli::error::{CliError, unreadable};
 use crate::cli::print::{Layout, View, number, plural, text};
 use crate::cli::progress::Progress;
 use crate::client::Restore;
-use crate::model::{Failure, Restored};
+use crate::model::{BackupHeader, Failure, Restored};
 
 /// How long the node may accept no data, or not respond, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -49,6 +49,9 @@ pub(crate) struct Args {
     /// Replace existing tables by those of the backup
     #[arg(long)]
     replace: bool,
+    /// Turn expiry off in the restored tables, so that rows whose time has passed stay
+    #[arg(long)]
+    no_ttl: bool,
     /// Check everything and write nothing
     #[arg(long)]
     dry_run: bool,
@@ -58,18 +61,19 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { file, table, name, replace, dry_run, yes } = args;
+    let Args { file, table, name, replace, no_ttl, dry_run, yes } = args;
     // A pipe can be read only once.
-    if std::fs::metadata(&file).is_ok_and(|about| about.is_file()) {
-        check_header(&file, table.as_deref())?;
-    }
+    let is_file = std::fs::metadata(&file).is_ok_and(|about| about.is_file());
+    let header = is_file.then(|| check_header(&file, table.as_deref())).transpose()?;
     if replace && !dry_run {
         let whom = table.as_ref().map_or("all tables that the backup has".into(), |table| {
             format!("table {}", name.as_ref().unwrap_or(table))
         });
-        context.confirm(&format!("replace {whom} by what was backed up"), yes)?;
+        let is_whole = table.is_none() && header.as_ref().is_none_or(|header| !header.partial);
+        let history = if is_whole { ", and erase the history of all tables" } else { "" };
+        context.confirm(&format!("replace {whom} by what was backed up{history}"), yes)?;
     }
-    let restore = Restore { table, name, replace, dry_run };
+    let restore = Restore { table, name, replace, dry_run, no_ttl };
     let restored = send(&restore, &file, context).await?;
     context.done(&result_view(&restored, dry_run))?;
     if restored.users_left_out > 0 {
@@ -103,17 +107,18 @@ async fn send(restore: &Restore, file: &str, context: &Context) -> Result<Restor
 }
 
 /// Refuses a file that does not begin like a backup, or does not have `table`, before any of it is sent.
-fn check_header(file: &str, table: Option<&str>) -> Result<(), CliError> {
+fn check_header(file: &str, table: Option<&str>) -> Result<BackupHeader, CliError> {
     let failed = |error| unreadable(file, &error);
     let mut source = File::open(file).map_err(failed)?;
     let (mut reader, mut piece) = (Reader::default(), vec![0; 64 << 10]);
     loop {
         if let Some(header) = reader.header() {
-            return Ok(table.map_or(Ok(()), |table| header.check_table(table))?);
+            table.map_or(Ok(()), |table| header.check_table(table))?;
+            return Ok(header.clone());
         }
         let length = source.read(&mut piece).map_err(failed)?;
         if length == 0 {
-            return reader.finish().map(drop).map_err(|bad| Failure::from(bad).into());
+            return reader.finish().map_err(|bad| Failure::from(bad).into());
         }
         reader.take(&piece[..length]).map_err(Failure::from)?;
     }

@@ -216,7 +216,9 @@ impl<'a> Listing<'a> {
             // Without a row, the columns are known only from the table.
             let shape = match self.shape.take() {
                 Some(shape) => shape,
-                None => Shape::table(client.table(&search.table).await?.columns.into_iter().map(|column| column.name)),
+                None => {
+                    Shape::table(client.table_then(&search.table).await?.columns.into_iter().map(|column| column.name))
+                }
             };
             head = self.begin(&shape);
         }

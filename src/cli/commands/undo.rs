@@ -3,11 +3,13 @@
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, usage};
 use crate::cli::print::{Layout, View, number, plural};
-use crate::protocol::Undo;
+use crate::cli::progress::Progress;
+use crate::protocol::{Undo, UndoProgress, Undone};
 
 const EXAMPLES: &str = "\
 Rows get back the values that they had before the command. If one has changed
 since, nothing is done. An undo is an ordinary change and can itself be undone.
+One that was interrupted continues when it is run again.
 
 Examples:
   ddb history students                     shows the revisions
@@ -50,15 +52,26 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Some((from, to)) => (undo.from, undo.to) = (Some(number_of(from)?), Some(number_of(to)?)),
         None => undo.revision = Some(number_of(&args.revision)?),
     }
-    let client = context.client()?;
     if !args.dry_run && !args.yes {
-        let rows = client.undo(&undo).await?.rows;
+        let rows = send(&undo, context).await?.rows;
         context.confirm(&format!("revert {}", plural(rows, "row")), false)?;
     }
     undo.dry_run = args.dry_run;
-    let done = context.client()?.undo(&undo).await?;
+    let done = send(&undo, context).await?;
     let verb = if args.dry_run { "would revert" } else { "reverted" };
     let sentence = format!("{verb} {} (revision {})", plural(done.rows, "row"), done.revision);
     let row = vec![number(done.rows), number(done.transactions), number(done.revision)];
     context.done(&View::single(&["rows", "transactions", "revision"], row).layout(Layout::Sentence(sentence)))
+}
+
+/// Sends the request, with its progress on a terminal.
+async fn send(undo: &Undo, context: &Context) -> Result<Undone, CliError> {
+    let mut progress = Progress::new(context, None);
+    let show = |UndoProgress { reverted, total }| {
+        let text = total.filter(|_| !undo.dry_run).map(|total| format!("{reverted} of {total} rows reverted"));
+        progress.show(text.unwrap_or_else(|| "checking the rows".into()), reverted);
+    };
+    let done = context.client()?.undo_reporting(undo, show).await;
+    progress.end();
+    Ok(done?)
 }

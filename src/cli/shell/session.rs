@@ -122,7 +122,8 @@ impl Session {
             Ok(cli) => cli,
             Err(error) => return (report_usage_error(&error, &words, None), false),
         };
-        let context = Context::new(&cli.global).sharing(self.pool.clone(), self.lasting);
+        let mut context = Context::new(&cli.global).sharing(self.pool.clone(), self.lasting);
+        context.in_script = self.interrupts.is_none();
         let result = match cli.command {
             Command::Client(command) => self.wait(ask(command, &context)),
             Command::Shell(_) => Err(usage("this is the shell already", "leave it with \\q")),

@@ -52,7 +52,7 @@ type Refused = (Failure, Option<u64>);
 
 async fn begin(app: &App, ask: &RequestContext, events: bool) -> Result<Response, Refused> {
     let plain = |failure: Failure| (failure, None);
-    let selection = selection(ask, events).map_err(plain)?;
+    let mut selection = selection(ask, events).map_err(plain)?;
     let terms = terms(ask).map_err(plain)?;
     needs_history(app, ask).await.map_err(plain)?;
     let view = view(app, ask).await.map_err(plain)?;
@@ -60,7 +60,7 @@ async fn begin(app: &App, ask: &RequestContext, events: bool) -> Result<Response
         // All tables, and those that are created later.
         view.check(Need::Table(TableRight::Read, "%")).map_err(plain)?;
     }
-    selection.check(&view).map_err(plain)?;
+    selection.resolve(&view).map_err(plain)?;
     let revision = view.revision();
     let start = start(app, ask, &view, terms)?;
     let feed = Feed::new(&app.feeds, view, selection, start, terms)?;
@@ -115,7 +115,8 @@ fn selection(ask: &RequestContext, events: bool) -> Result<Selection, Failure> {
     if ask.params.get("columns").is_some() && columns.iter().any(String::is_empty) {
         return Err(bad("parameter \"columns\" must be a list of names, separated by commas"));
     }
-    Ok(Selection { tables, is_single, filters: ask.params.filters()?, columns, events })
+    let (filters, reports_replaced) = (ask.params.filters()?, ask.params.flag("report_replaced")?);
+    Ok(Selection { tables, is_single, filters, columns, events, reports_replaced, anchor: None })
 }
 
 fn terms(ask: &RequestContext) -> Result<Terms, Failure> {
@@ -144,10 +145,11 @@ fn start(app: &App, ask: &RequestContext, view: &View, terms: Terms) -> Result<S
     let Some(since) = since else {
         return Ok(if terms.heals { Start::Rows } else { Start::After(view.revision()) });
     };
+    let now_ms = app.group.leaders_time_ms();
     let after = match since {
         Moment::Revision(revision) => revision,
-        moment => match moment.time(app.group.leaders_time_ms()) {
-            Some(at_ms) => match view.revision_at(at_ms).map_err(|error| plain(unreadable(app, &error)))? {
+        moment => match moment.time(now_ms) {
+            Some(at_ms) => match view.revision_at(at_ms, now_ms).map_err(|error| plain(unreadable(app, &error)))? {
                 Some(revision) => revision,
                 None if terms.heals => return Ok(Start::Rows),
                 None => {

@@ -7,17 +7,22 @@ use warp::reply::Response;
 
 use super::read::{framed, view};
 use crate::model::{Changed, Code, Failure, RowKey, SECOND_EDITION, SchemaChange, Write, utc_ms};
-use crate::protocol::{Command, CommandList, HistoryInfo, Moment, parse_history_limits, span_text, write_version};
+use crate::protocol::{
+    Command, CommandList, HistoryInfo, Moment, parse_history_limits, parse_sql, span_text, write_version,
+};
 use crate::replication::ReadWant;
 use crate::server::app::App;
-use crate::server::query::time_slice::{blocking, unreadable};
+use crate::server::query::time_slice::{blocking, in_time, unreadable};
 use crate::server::reply::{at_revision, encoded, json};
 use crate::server::request::{RequestContext, bad};
-use crate::store::{StoreError, View};
+use crate::store::{PastScope, StoreError, VersionCursor, View};
 
 /// The default number of commands or versions.
 const DEFAULT_LIMIT: u64 = 100;
 const MAX_LIMIT: u64 = 1_000;
+
+/// A page of versions ends after this many bytes.
+const PAGE_BYTES: usize = 4 << 20;
 
 /// How many of the last bytes of the history are searched first; each further search covers four times as many.
 const FIRST_SEARCH_BYTES: u64 = 1 << 20;
@@ -43,13 +48,14 @@ pub(super) async fn needs_history(app: &App, ask: &RequestContext) -> Result<(),
 /// `bad_request` for a revision that does not exist yet; `compacted` for a time before the history.
 pub(super) fn revision_of(app: &App, view: &View, moment: &str) -> Result<u64, Failure> {
     let moment = Moment::parse(moment)?;
-    let Some(at_ms) = moment.time(app.group.leaders_time_ms()) else {
+    let now_ms = app.group.leaders_time_ms();
+    let Some(at_ms) = moment.time(now_ms) else {
         return match moment {
             Moment::Revision(revision) if revision <= view.revision() => Ok(revision),
             _ => Err(bad(format!("the last revision is {}: this one does not exist yet", view.revision()))),
         };
     };
-    let found = view.revision_at(at_ms).map_err(unreadable(&app.group))?;
+    let found = view.revision_at(at_ms, now_ms).map_err(unreadable(&app.group))?;
     found.ok_or_else(|| {
         let oldest = view.history().map_or(view.revision(), |history| history.oldest);
         Failure::new(Code::Compacted, "the history does not reach back to that time")
@@ -61,7 +67,7 @@ pub(super) fn revision_of(app: &App, view: &View, moment: &str) -> Result<u64, F
 ///
 /// # Errors
 /// `forbidden`.
-pub(super) fn check_readable(view: &View, table: &str) -> Result<(), Failure> {
+fn check_readable(view: &View, table: &str) -> Result<(), Failure> {
     match view.table(table) {
         Err(failure) if failure.code == Code::Forbidden => Err(failure),
         _ => Ok(()),
@@ -76,10 +82,8 @@ pub(super) async fn past(app: &App, ask: &RequestContext, view: View, moment: &s
     }
     let revision = revision_of(app, &view, moment)?;
     let (group, name) = (app.group.clone(), ask.table.clone());
-    let known = name.clone();
-    let past =
-        blocking(move || view.at(revision, |table| known.is_empty() || table == known).map_err(unreadable(&group))?)
-            .await?;
+    let (scope, reserve) = (past_scope(ask, &view)?, app.answers.reserver());
+    let past = blocking(move || view.at(revision, &scope, reserve).map_err(unreadable(&group))?).await?;
     if !name.is_empty() && past.table(&name).is_err() {
         let message = format!("table \"{name}\" does not exist as of revision {revision}");
         let hint =
@@ -87,6 +91,23 @@ pub(super) async fn past(app: &App, ask: &RequestContext, view: View, moment: &s
         return Err(Failure::new(Code::TableNotFound, message).hint(hint));
     }
     Ok(past)
+}
+
+/// The rows that a request may read.
+fn past_scope(ask: &RequestContext, view: &View) -> Result<PastScope, Failure> {
+    if ask.table.is_empty() {
+        let query = match ask.params.get("query") {
+            Some(query) => query.into(),
+            None => parse_sql(&ask.body)?.0.text,
+        };
+        let words = query.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        return Ok(PastScope::Named(words.map(str::to_ascii_lowercase).collect()));
+    }
+    let table = view.table(&ask.table).ok().filter(|_| !ask.row_id.is_empty());
+    Ok(match table.and_then(|table| RowKey::new(&table, &ask.row_id).ok()) {
+        Some(key) => PastScope::Row(ask.table.clone(), key),
+        None => PastScope::Table(ask.table.clone()),
+    })
 }
 
 /// `GET /v1/tables/{table}/history?since=&limit=&cursor=`.
@@ -97,7 +118,9 @@ pub(in crate::server) async fn commands(app: &App, ask: RequestContext) -> Resul
     let view = view(app, &ask).await?;
     let revision = view.revision();
     view.table(&ask.table)?;
-    let oldest = view.history().map_or(revision, |history| history.oldest);
+    let hidden = view.unreadable_through(0, |table| table == ask.table).map_err(unreadable(&app.group))?;
+    // The table that a revision restored has replaced the one that it dropped.
+    let oldest = hidden.map_or(view.oldest(), |dropped| dropped - 1);
     let since = ask.params.get("since").map(|since| revision_of(app, &view, since)).transpose()?;
     let (group, name) = (app.group.clone(), ask.table.clone());
     let from = since.unwrap_or(oldest).max(oldest);
@@ -123,7 +146,7 @@ fn last_commands(
     let mut look = FIRST_SEARCH_BYTES;
     loop {
         let start = view.revision_before_last(look)?.unwrap_or(from).max(from);
-        let mut found: BTreeMap<u64, Command> = BTreeMap::new();
+        let mut found: BTreeMap<(u64, Option<String>), Command> = BTreeMap::new();
         let name = table.to_string();
         for revision in view.changes(start, move |table| table == name)? {
             let revision = revision?;
@@ -133,9 +156,10 @@ fn last_commands(
                 continue;
             }
             let by = Some(revision.by).filter(|by| !by.is_empty());
+            let key = (revision.command, by.clone());
             let new =
                 || Command { revision: revision.command, time: utc_ms(revision.at_ms), by, op: String::new(), rows: 0 };
-            let command = found.entry(revision.command).or_insert_with(new);
+            let command = found.entry(key).or_insert_with(new);
             for change in &revision.changes {
                 let op = operation(change);
                 if command.op.is_empty() || op == "replace" {
@@ -171,21 +195,24 @@ fn operation(change: &Changed) -> &'static str {
 /// `GET /v1/tables/{table}/rows/{id}/history?since=&limit=&cursor=`.
 pub(in crate::server) async fn versions(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let limit = limit(&ask)?;
-    let before = ask.params.number("cursor")?;
+    let before = ask.params.get("cursor").map(version_cursor).transpose()?;
     needs_history(app, &ask).await?;
     let view = view(app, &ask).await?;
     let (revision, table) = (view.revision(), view.table(&ask.table)?);
     let key = RowKey::new(&table, &ask.row_id)?;
     let since = ask.params.get("since").map(|since| revision_of(app, &view, since)).transpose()?;
     let is_part = since.is_some() || before.is_some();
-    let group = app.group.clone();
+    let (group, deadline) = (app.group.clone(), ask.deadline);
+    app.answers.check()?;
     let body = blocking(move || {
         let mut out = b"{\"versions\":[".to_vec();
         let mut versions = view.versions(&table, &key, before).map_err(unreadable(&group))?;
         let (mut count, mut last, mut has_more) = (0, None, true);
         while count < limit
+            && out.len() < PAGE_BYTES
             && let Some(version) = versions.next().transpose().map_err(unreadable(&group))?
         {
+            in_time(deadline)?;
             if since.is_some_and(|since| version.revision <= since) {
                 has_more = false;
                 break;
@@ -201,8 +228,11 @@ pub(in crate::server) async fn versions(app: &App, ask: RequestContext) -> Resul
             write_version(&mut out, version.revision, &utc_ms(version.at_ms), op, &version.table, version.row.as_ref());
             (count, last) = (count + 1, Some(version.revision));
         }
-        let cursor =
-            last.filter(|_| has_more && versions.has_more()).map_or("null".into(), |last| format!("\"{last}\""));
+        let cursor = match (last.filter(|_| has_more && versions.has_more()), versions.last_deletion()) {
+            (None, _) => "null".into(),
+            (Some(last), 0) => format!("\"{last}\""),
+            (Some(last), deleted) => format!("\"{last}.{deleted}\""),
+        };
         let complete = !versions.is_cut;
         out.extend_from_slice(
             format!("],\"cursor\":{cursor},\"complete\":{complete},\"revision\":{revision}}}").as_bytes(),
@@ -214,7 +244,15 @@ pub(in crate::server) async fn versions(app: &App, ask: RequestContext) -> Resul
         let shown = ask.row_id.escape_debug();
         return Err(Failure::new(Code::RowNotFound, format!("the history has no version of row \"{shown}\"")));
     };
-    Ok(framed(&ask, json(200, body), revision))
+    Ok(framed(&ask, app.answers.json(body)?, revision))
+}
+
+/// Parses `REVISION`, or `REVISION.DELETION`.
+fn version_cursor(text: &str) -> Result<VersionCursor, Failure> {
+    let number = |text: &str| text.parse().map_err(|_| bad("parameter \"cursor\" is not one that a page ended with"));
+    let (revision, deleted) =
+        text.split_once('.').map_or((text, None), |(revision, deleted)| (revision, Some(deleted)));
+    Ok(VersionCursor { revision: number(revision)?, deleted: deleted.map(number).transpose()? })
 }
 
 /// `GET /v1/history?at=`.
@@ -230,7 +268,8 @@ pub(in crate::server) async fn info(app: &App, ask: RequestContext) -> Result<Re
         let oldest = view.history().map_or(view.revision(), |history| history.oldest);
         let size = view.history_size().map_err(unreadable(&group))?;
         let at_ms = view.time_of(revision).map_err(unreadable(&group))?;
-        Ok(HistoryInfo::new(limits, oldest, size.since_ms, size.bytes).at(revision, at_ms))
+        let identity = view.last_change_time(revision).map_err(unreadable(&group))?.map(utc_ms);
+        Ok(HistoryInfo { identity, ..HistoryInfo::new(limits, oldest, size.since_ms, size.bytes).at(revision, at_ms) })
     });
     Ok(framed(&ask, encoded(200, &info.await?)?, revision))
 }

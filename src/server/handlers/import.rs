@@ -6,26 +6,26 @@
 
 use std::pin::pin;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::Buf;
+use futures::Stream;
 use futures::future::{Either, select};
-use futures::{Stream, StreamExt as _};
 use hyper::header::CONTENT_TYPE;
-use tokio::time::timeout;
 use warp::reply::Response;
 
-use super::import_auto::{BROKEN, Cleaned};
+use super::import_auto::Cleaned;
+use super::import_lines::Lines;
 use super::read::dry_run_write;
 use super::replace_table;
 use crate::model::{
     Applied, Code, Counts, Effect, Failure, OnConflict, PutRow, SECOND_EDITION, Table, Thresholds, Write, WriteOutcome,
     excerpt,
 };
-use crate::protocol::{BadLine, Imported, LineFormat, RecordEnds, RowReader};
+use crate::protocol::{BadLine, Imported, LineFormat, RowReader};
 use crate::replication::ReadWant;
 use crate::server::app::App;
 use crate::server::reply;
 use crate::server::reply::{at_revision, encoded};
-use crate::server::request::RequestContext;
+use crate::server::request::{DDB_COMMAND, RequestContext};
 use crate::server::slow_log::Wait;
 
 /// The size of a batch, in rows and in bytes of lines.
@@ -35,9 +35,6 @@ const BATCH_BYTES: usize = 256 << 10;
 /// The same if bad lines may be left out: if the store refuses a batch, the rest of it is proposed again.
 const SMALL_ROWS: usize = 100;
 const SMALL_BYTES: usize = 32 << 10;
-
-/// How much of the body is read in advance while two batches are waiting.
-const READ_AHEAD_BYTES: usize = 512 << 10;
 
 /// The most bad lines that may be left out, and the most that an error names.
 const MAX_ERRORS: u64 = 1_000;
@@ -85,7 +82,8 @@ where
         counts,
         rejected: Vec::new(),
         revision,
-        command: None,
+        command: ask.command()?.filter(|_| continues),
+        continued_at: None,
         continues,
     };
     drop(view);
@@ -107,7 +105,9 @@ where
             *consumed = true;
             run.rejected.sort_by_key(|bad| bad.line);
             let answer = Imported { remarks, ..Imported::new(&ask.table, run.counts, run.rejected, run.revision) };
-            Ok(at_revision(encoded(200, &answer)?, run.revision))
+            let mut response = at_revision(encoded(200, &answer)?, run.revision);
+            response.headers_mut().extend(run.command.map(|command| (DDB_COMMAND, command.into())));
+            Ok(response)
         }
         Err(failure) => Ok(run.stopped(failure)),
     }
@@ -160,108 +160,6 @@ fn max_errors(ask: &RequestContext) -> Result<usize, Failure> {
         number @ 0..=MAX_ERRORS => Ok(number as usize),
         _ => Err(bad(format!("parameter \"max_errors\" is more than {MAX_ERRORS}"))),
     }
-}
-
-/// The lines of a body, as they arrive.
-struct Lines<'a, S> {
-    body: &'a mut S,
-    format: LineFormat,
-    ends: RecordEnds,
-    buffer: BytesMut,
-    /// How much of the buffer was searched for the end of a record.
-    searched: usize,
-    ended: bool,
-    /// Whether the body ended early.
-    broken: bool,
-    /// The line number of the next record.
-    line: u64,
-    /// The line number of the first row, if a CSV header was sent separately.
-    first_line: Option<u64>,
-    longest: usize,
-    patience: std::time::Duration,
-}
-
-impl<'a, S, B, E> Lines<'a, S>
-where
-    S: Stream<Item = Result<B, E>> + Unpin,
-    B: Buf,
-{
-    fn new(body: &'a mut S, format: LineFormat, app: &App, first_line: Option<u64>) -> Lines<'a, S> {
-        let (line, first_line) = match format {
-            LineFormat::Jsonl => (first_line.unwrap_or(1), None),
-            LineFormat::Csv => (1, first_line),
-        };
-        Lines {
-            body,
-            format,
-            ends: RecordEnds::new(format),
-            buffer: BytesMut::new(),
-            searched: 0,
-            ended: false,
-            broken: false,
-            line,
-            first_line,
-            longest: app.limits.body,
-            patience: app.limits.progress,
-        }
-    }
-
-    /// The next record and its line number.
-    async fn next(&mut self) -> Result<Option<(u64, Bytes)>, Failure> {
-        loop {
-            if let Some(more) = self.ends.next(&self.buffer[self.searched..]) {
-                let record = self.buffer.split_to(self.searched + more).freeze();
-                self.searched = 0;
-                return Ok(Some(self.count(record)));
-            }
-            self.searched = self.buffer.len();
-            if self.searched > self.longest {
-                let failure = Failure::new(Code::TooLarge, format!("it is longer than {} bytes", self.longest));
-                return Err(failure.at_line(self.line));
-            }
-            if self.ended {
-                let record = self.buffer.split().freeze();
-                self.searched = 0;
-                return Ok((!record.is_empty()).then(|| self.count(record)));
-            }
-            if self.broken {
-                return Err(bad(BROKEN.into()));
-            }
-            if timeout(self.patience, self.read()).await.is_err() {
-                return Err(Failure::new(Code::Timeout, "the body did not arrive in time"));
-            }
-        }
-    }
-
-    /// Reads the next piece of the body.
-    async fn read(&mut self) {
-        match self.body.next().await {
-            Some(Ok(piece)) => self.buffer.extend_from_slice(&take(piece)),
-            Some(Err(_)) => self.broken = true,
-            None => self.ended = true,
-        }
-    }
-
-    /// Reads in advance while no record is needed, as far as there is space: many small unread pieces would end an
-    /// HTTP/2 connection.
-    async fn read_on(&mut self) {
-        while !self.ended && !self.broken && self.buffer.len() < READ_AHEAD_BYTES {
-            self.read().await;
-        }
-    }
-
-    fn count(&mut self, record: Bytes) -> (u64, Bytes) {
-        let line = self.line;
-        self.line = match self.first_line.take() {
-            Some(first) => first,
-            None => line + record.iter().filter(|byte| **byte == b'\n').count() as u64,
-        };
-        (line, record)
-    }
-}
-
-fn take(mut piece: impl Buf) -> Bytes {
-    piece.copy_to_bytes(piece.remaining())
 }
 
 /// Splits a stream of lines into batches.
@@ -345,6 +243,8 @@ struct Run<'a> {
     /// The revision of the first batch, which identifies the whole command; `None` in editions without commands.
     command: Option<u64>,
     continues: bool,
+    /// The first line that is left, if the store has taken only a part of the current batch.
+    continued_at: Option<u64>,
 }
 
 impl Run<'_> {
@@ -379,24 +279,26 @@ impl Run<'_> {
             // One at a time, or a change of leader could reorder two of them.
             let mut applying = Box::pin(self.apply(write));
             let (applied, read) = match select(applying.as_mut(), Box::pin(source.next(table))).await {
-                Either::Left((counts, reading)) => (Some(counts), reading.await),
+                Either::Left((done, reading)) => (Some(done), reading.await),
                 Either::Right((read, _)) => (None, read),
             };
-            let counts = match applied {
-                Some(counts) => counts,
+            let done = match applied {
+                Some(done) => done,
                 None => match select(applying.as_mut(), pin!(source.lines.read_on())).await {
-                    Either::Left((counts, _)) => counts,
+                    Either::Left((done, _)) => done,
                     Either::Right(((), applying)) => applying.await,
                 },
             };
             drop(applying);
-            self.counts.add(counts.map_err(|failure| self.rest_out(failure, from))?);
+            done.map_err(|failure| self.rest_out(failure, from))?;
+            self.continued_at = None;
             next = read;
         }
     }
 
     /// Adds that the lines from `line` on were not imported; for a replacement, the table is unchanged.
     fn rest_out(&self, mut failure: Failure, line: u64) -> Failure {
+        let line = self.continued_at.unwrap_or(line);
         if self.into == self.ask.table {
             failure.message.push_str(&match failure.fate {
                 WriteOutcome::NotApplied => format!("; lines from {line} on were not imported"),
@@ -419,31 +321,34 @@ impl Run<'_> {
         }
     }
 
-    /// Applies a batch, without its bad lines if some may be left out.
-    async fn apply(&mut self, mut write: Write) -> Result<Counts, Failure> {
+    /// Applies a batch, without its bad lines if some may be left out. It takes several writes if it replaces large rows.
+    async fn apply(&mut self, mut write: Write) -> Result<(), Failure> {
         self.batches += 1;
         for attempt in 0.. {
-            let again = (self.rejected.len() < self.max_errors).then(|| write.clone());
-            let failure = match self.put(write, attempt).await {
+            let replaces = matches!(write, Write::PutRows { on_conflict: OnConflict::Replace, .. });
+            let again = (replaces || self.rejected.len() < self.max_errors).then(|| write.clone());
+            let (taken, bad) = match self.put(write, attempt).await {
                 Ok(Applied { revision, effect: Effect::Imported(counts) }) => {
                     if !self.dry {
                         self.command = self.command.or(Some(revision).filter(|_| self.continues));
                         self.revision = revision;
                     }
-                    return Ok(counts);
+                    self.counts.add(counts);
+                    (counts.rows() as usize, None)
                 }
-                Ok(Applied { effect, .. }) => Failure::internal(format!("an import was answered with {effect:?}")),
-                Err(failure) => replace_table::worded(failure, &self.into, &self.ask.table),
+                Ok(Applied { effect, .. }) => {
+                    return Err(Failure::internal(format!("an import was answered with {effect:?}")));
+                }
+                Err(failure) => (0, Some(self.leave_out(replace_table::worded(failure, &self.into, &self.ask.table))?)),
             };
-            let bad = self.leave_out(failure)?;
             let Some(Write::PutRows { table, columns, mut rows, on_conflict }) = again else { break };
-            rows.retain(|row| row.line != bad);
-            if rows.is_empty() {
-                break;
-            }
+            rows.drain(..taken.min(rows.len()));
+            rows.retain(|row| Some(row.line) != bad);
+            let Some(next) = rows.first() else { break };
+            self.continued_at = (taken > 0).then_some(next.line).or(self.continued_at);
             write = Write::PutRows { table, columns, rows, on_conflict };
         }
-        Ok(Counts::default())
+        Ok(())
     }
 
     async fn put(&mut self, write: Write, attempt: u32) -> Result<Applied, Failure> {

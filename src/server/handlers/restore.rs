@@ -8,6 +8,7 @@ use futures::{Stream, StreamExt as _};
 use tokio::time::{Instant, timeout};
 use warp::reply::Response;
 
+use super::warnings::already_expired;
 use crate::backup::{BadBackup, Held, Reader};
 use crate::model::{
     Actor, Applied, BackupHeader, Code, Effect, Failure, IdempotencyKey, Reason, Refusal, RestoreStep, Restored,
@@ -16,8 +17,8 @@ use crate::model::{
 use crate::protocol::idempotency_key;
 use crate::replication::{Group, ReadWant, Scratch};
 use crate::server::app::App;
-use crate::server::query::time_slice::blocking;
-use crate::server::reply::{at_revision, encoded};
+use crate::server::query::time_slice::{blocking, unreadable};
+use crate::server::reply::{at_revision, encoded_with};
 use crate::server::request::RequestContext;
 use crate::store::View;
 
@@ -34,6 +35,8 @@ struct Wanted {
     /// The only table to restore, and its new name.
     table: Option<(String, String)>,
     replace: bool,
+    /// Whether the restored tables have no expiry.
+    no_ttl: bool,
 }
 
 impl Wanted {
@@ -51,7 +54,7 @@ impl Wanted {
             return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
         }
         let table = table.map(|table| (table.to_string(), name.unwrap_or(table).to_string()));
-        Ok(Wanted { table, replace })
+        Ok(Wanted { table, replace, no_ttl: ask.params.flag("no_ttl")? })
     }
 
     /// Refuses a restore that conflicts with the current tables.
@@ -105,13 +108,25 @@ where
     let (file, header) = receive(app, body).await?;
     *consumed = true;
     let tables = wanted.tables(&header)?;
+    let mut warnings = Vec::new();
     let (revision, with_users) = if ask.params.flag("dry_run")? {
         let view = now(app, &ask).await?;
         wanted.check(&view)?;
         (view.revision(), wanted.table.is_none() && view.access().users.is_empty())
     } else {
         let key = key.map(|key| shown_under(&key, &wanted, &tables)).transpose()?;
-        put(app, &ask.by.actor, file, &header, &wanted, tables.len() as u64, key).await?
+        if let Some(key) = key.as_ref().filter(|_| header.partial) {
+            // Apply only requires an empty cluster for a backup of all tables.
+            let view = now(app, &ask).await?;
+            if view.revision_under(&key.key).map_err(unreadable(&app.group))?.is_none() {
+                wanted.check(&view)?;
+            }
+        }
+        let Shown { revision, with_users, expired } =
+            put(app, &ask.by.actor, file, &header, &wanted, tables.len() as u64, key).await?;
+        let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
+        warnings.extend((expired > 0).then(|| already_expired(expired, remedy)));
+        (revision, with_users)
     };
     let BackupHeader { cluster, revision: at, time, users, .. } = header;
     let (users, users_left_out) = match &wanted.table {
@@ -122,7 +137,7 @@ where
     let rows = tables.iter().map(|table| table.rows).sum();
     let from = RestoredFrom { cluster, revision: at, time };
     let restored = Restored { tables, rows, users, users_left_out, revision, from };
-    Ok(at_revision(encoded(200, &restored)?, revision))
+    Ok(at_revision(encoded_with(200, &restored, &warnings)?, revision))
 }
 
 /// The idempotency key of the final write, so that a repeated request takes effect once.
@@ -184,7 +199,16 @@ async fn now(app: &App, ask: &RequestContext) -> Result<View, Failure> {
     app.group.read(&ask.by, ReadWant::default(), ask.batch_deadline()).await
 }
 
-/// Restores the tables. Returns the revision at which they become visible, and whether the users came with them.
+/// The result of a restore.
+struct Shown {
+    /// The revision at which the tables became visible.
+    revision: u64,
+    with_users: bool,
+    /// The number of rows that had already expired.
+    expired: u64,
+}
+
+/// Restores the tables.
 async fn put(
     app: &App,
     actor: &Actor,
@@ -193,12 +217,13 @@ async fn put(
     wanted: &Wanted,
     tables: u64,
     key: Option<IdempotencyKey>,
-) -> Result<(u64, bool), Failure> {
-    let whole = wanted.table.is_none();
+) -> Result<Shown, Failure> {
+    // A backup of some tables leaves the history and the idempotency keys of the others alone.
+    let whole = wanted.table.is_none() && !header.partial;
     // Old revisions, known to clients of the previous cluster, must not match new rows.
-    let least = if whole { (header.revision + 1).max(app.group.now_ms() * 1_000) } else { 0 };
+    let least = if wanted.table.is_none() { (header.revision + 1).max(app.group.now_ms() * 1_000) } else { 0 };
     let (group, actor, restore) = (app.group.clone(), actor.clone(), crate::world::random_uuid());
-    let mut steps = Steps { group, actor, restore, number: 0, tidy: true };
+    let mut steps = Steps { group, actor, restore, number: 0, tidy: true, expired: 0 };
     let revision = steps.take(RestoreStep::Begin { least }).await?;
     let mut next = Source { file, at: 0, reader: Reader::default() }.next().await?;
     let mut users = None;
@@ -224,7 +249,10 @@ async fn put(
     let shown = app.group.propose(&steps.actor, show, Some(key), Instant::now() + STEP_TIME).await;
     steps.tidy |= shown.is_err();
     let Applied { revision, effect } = shown?;
-    Ok((revision, matches!(effect, Effect::Inserted(_))))
+    if whole {
+        tracing::warn!("all tables of a backup were restored: the history begins anew after revision {revision}");
+    }
+    Ok(Shown { revision, with_users: matches!(effect, Effect::Inserted(_)), expired: steps.expired })
 }
 
 /// The steps of a restore. Dropped before the last step, it removes the hidden tables.
@@ -235,6 +263,8 @@ struct Steps {
     restore: String,
     number: u64,
     tidy: bool,
+    /// The number of rows so far that have already expired.
+    expired: u64,
 }
 
 impl Steps {
@@ -254,10 +284,16 @@ impl Steps {
     /// Writes a part of the backup to a hidden table.
     async fn put(&mut self, part: Held, wanted: &Wanted, revision: u64) -> Result<(), Failure> {
         let name = part.table().and_then(|table| wanted.name(&table.name)).map(String::from);
-        match name.and_then(|name| part.step(&self.restore, &name, revision)) {
-            Some(step) => self.take(step).await.map(drop),
-            None => Ok(()),
+        let Some(name) = name else { return Ok(()) };
+        if let (Held::Rows(table, rows), false) = (&part, wanted.no_ttl) {
+            let now_ms = self.group.leaders_time_ms();
+            self.expired += rows.iter().filter(|(_, values)| table.is_expired(values, now_ms)).count() as u64;
         }
+        let Some(mut step) = part.step(&self.restore, &name, revision) else { return Ok(()) };
+        if let (RestoreStep::Finish { ttl, .. }, true) = (&mut step, wanted.no_ttl) {
+            *ttl = None;
+        }
+        self.take(step).await.map(drop)
     }
 }
 

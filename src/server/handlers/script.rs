@@ -131,6 +131,8 @@ async fn run(app: &App, ask: &RequestContext, query: &SqlQuery, all: Arc<Stateme
                     wait_until_built(app, ask, table, index).await?;
                 }
                 ask.trace.adds(0, results.iter().map(|result| result.rows.len() as u64).sum());
+                let changed = results.iter().filter_map(|result| result.changed).filter(|_| !dry).sum();
+                last.warnings.extend(super::warnings::history_lost(app, ask, revision, changed).await);
                 let actions = if dry { all.actions() } else { Vec::new() };
                 let body = encode_sql_answer(&results, &actions, &last.warnings, revision, shape);
                 last.memory.iter_mut().for_each(|memory| memory.shrink_to(body.len()));

@@ -6,6 +6,7 @@
 use warp::reply::Response;
 
 use super::read::dry_run_write;
+use super::warnings::history_lost;
 use crate::model::{Applied, Change, Code, Effect, Failure, MAX_OPERATIONS, Order, ReadRow, Write};
 use crate::protocol::encode_taken;
 use crate::replication::ReadWant;
@@ -13,7 +14,7 @@ use crate::server::app::App;
 use crate::server::query::access_path::bound;
 use crate::server::query::first_rows::first_rows;
 use crate::server::query::time_slice::in_time;
-use crate::server::reply::{at_revision, json};
+use crate::server::reply::{at_revision, json, with_warnings};
 use crate::server::request::{RequestContext, bad};
 use crate::server::slow_log::Wait;
 
@@ -45,7 +46,7 @@ pub(super) async fn take(app: &App, ask: &RequestContext, change: Change, limit:
         let conditions = bound(&filters, &table, app.group.leaders_time_ms())?;
         let found = first_rows(app, &view, &table, &conditions, order, most + SPARE_ROWS, ask.deadline).await?;
         if found.is_empty() && (dry || key.is_none()) {
-            return Ok(answer(&ask.table, &[], view.revision()));
+            return Ok(answer(&ask.table, &[], view.revision(), None));
         }
         let mut write = template.clone();
         if let Write::TakeRows { row_ids, .. } = &mut write {
@@ -58,7 +59,10 @@ pub(super) async fn take(app: &App, ask: &RequestContext, change: Change, limit:
             ask.trace.waits(Wait::Write, app.propose(ask, write, key.clone(), ask.deadline)).await
         };
         match done {
-            Ok(Applied { revision, effect: Effect::Taken(rows) }) => return Ok(answer(&ask.table, &rows, revision)),
+            Ok(Applied { revision, effect: Effect::Taken(rows) }) => {
+                let warning = if dry { None } else { history_lost(app, ask, revision, rows.len() as u64).await };
+                return Ok(answer(&ask.table, &rows, revision, warning));
+            }
             Ok(other) => return Err(Failure::internal(format!("the taking of rows was answered with {other:?}"))),
             // Other writes took all of them, but there may be more.
             Err(failure) if failure.code == Code::Conflict && in_time(ask.deadline).is_ok() => {}
@@ -67,6 +71,6 @@ pub(super) async fn take(app: &App, ask: &RequestContext, change: Change, limit:
     }
 }
 
-fn answer(table: &str, rows: &[ReadRow], revision: u64) -> Response {
-    at_revision(json(200, encode_taken(table, rows, revision)), revision)
+fn answer(table: &str, rows: &[ReadRow], revision: u64, warning: Option<String>) -> Response {
+    at_revision(json(200, with_warnings(encode_taken(table, rows, revision), warning.as_slice())), revision)
 }

@@ -1,213 +1,233 @@
-//! Undo: restores earlier rows in ordinary transactions.
+//! `POST /v1/undo`: proposes the transactions that the store has planned, and reports how far it has come.
+//!
+//! Each transaction has an idempotency key of its own. A repeated request counts those that took effect, and plans the
+//! rest anew, as does one whose tables change meanwhile.
 
-use std::collections::BTreeMap;
+use std::time::Duration;
 
+use bytes::Bytes;
+use futures::future::RemoteHandle;
+use futures::{FutureExt as _, stream};
+use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+use warp::Reply as _;
 use warp::reply::Response;
+use xxhash_rust::xxh3::xxh3_64;
 
-use super::history::{check_readable, needs_history};
-use super::read::dry_run_write;
-use crate::model::{
-    Applied, Cell, Changed, Check, Code, Failure, IdempotencyKey, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation,
-    PutMode, Row, RowKey, Table, Thresholds, Value, Write, WriteOutcome,
-};
-use crate::protocol::{Undo, Undone, idempotency_key};
-use crate::replication::ReadWant;
+use super::history::needs_history;
+use super::warnings::already_expired;
+use crate::model::{Applied, Code, Effect, Failure, IdempotencyKey, Reason, Refusal, Requester, Write, WriteOutcome};
+use crate::protocol::{Undo, UndoProgress, Undone, encode_failure, idempotency_key};
+use crate::replication::{Group, ReadWant};
 use crate::server::app::App;
 use crate::server::query::time_slice::{blocking, broken};
-use crate::server::reply::{at_revision, encoded, failure_with_rows};
-use crate::server::request::{RequestContext, bad};
-use crate::store::View;
+use crate::server::reply::{at_revision, encoded_with, failure_with_rows, with_warnings};
+use crate::server::request::RequestContext;
+use crate::store::{Reverts, UndoError, UndoPlan, UndoScope, View};
 
-/// A changed row: its state before, and the revision that wrote it last.
-struct Touched {
-    before: Option<(Row, std::sync::Arc<Table>)>,
-    is_there: bool,
-    last: u64,
-}
+/// The type of an answer with lines of progress.
+const LINES: &str = "application/x-ndjson";
+
+/// The time between two such lines. It is shorter than the time after which clients try another node.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How often a request plans at most.
+const MAX_PLANS: u32 = 5;
+
+/// The end of an undo: what it has done, and its warnings or the reason why it stopped.
+type Ending = (Undone, Result<Vec<String>, Failure>);
 
 /// `POST /v1/undo`.
 pub(in crate::server) async fn undo(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let undo = Undo::parse(&ask.body)?;
     needs_history(app, &ask).await?;
-    let view = app.group.read(&ask.by, ReadWant::default(), ask.deadline).await?;
-    let mut told = Undone { rows: 0, transactions: 0, revision: view.revision() };
-    let key = ask.key_text()?.unwrap_or_else(crate::world::random_uuid);
-    let (wanted, of, first) = (undo.clone(), view.clone(), format!("{key}#0"));
-    let pieces = blocking(move || plan(&of, &wanted, &first)).await?;
-    let mut command = None;
-    for (number, write) in pieces.into_iter().enumerate() {
-        let rows = if let Write::Transaction { operations, .. } = &write { operations.len() as u64 } else { 0 };
-        let done = if undo.dry_run {
-            dry_run_write(app, view.clone(), write).await
-        } else {
-            let IdempotencyKey { key, digest } = idempotency_key(key.as_bytes(), &write)?;
-            let key = Some(IdempotencyKey { key: format!("{key}#{number}"), digest });
-            let write = match command {
-                Some(command) => Write::Continue { command, write: Box::new(write) },
-                None => write,
-            };
-            app.propose(&ask, write, key, ask.batch_deadline()).await
-        };
-        match done {
-            Ok(Applied { revision, .. }) => {
-                command.get_or_insert(revision);
-                told.rows += rows;
-                told.transactions += 1;
-                if !undo.dry_run {
-                    told.revision = revision;
-                }
-            }
-            Err(mut failure) => {
-                if told.rows > 0 {
-                    failure.fate = WriteOutcome::Unknown;
-                    failure.message.push_str(&format!("; {} rows were reverted before", told.rows));
-                }
-                return Ok(failure_with_rows(&failure, told.rows));
-            }
-        }
+    let (progress, reported) = watch::channel(UndoProgress::default());
+    let run = Run {
+        group: app.group.clone(),
+        by: ask.by.clone(),
+        timeout: ask.params.timeout,
+        key: ask.key_text()?.unwrap_or_else(crate::world::random_uuid),
+        request_hash: xxh3_64(&serde_json::to_vec(&undo).unwrap_or_default()),
+        undo,
+        done: Undone { rows: 0, transactions: 0, revision: 0 },
+        command: None,
+        progress,
+    };
+    if ask.headers.get(ACCEPT).is_none_or(|kind| kind != LINES) {
+        return answer(run.complete().await);
     }
-    Ok(at_revision(encoded(200, &told)?, told.revision))
+    // Dropping the handle ends the task.
+    let (task, mut running) = run.complete().remote_handle();
+    tokio::spawn(task);
+    match timeout(PROGRESS_INTERVAL, &mut running).await {
+        Ok(ending) => answer(ending),
+        Err(_) => Ok(with_progress(running, reported)),
+    }
 }
 
-/// The transactions that revert the requested changes, newest first. A repeated request with the same key has the same
-/// ones: rows that it has already reverted are treated as if it had not.
-fn plan(view: &View, undo: &Undo, first_key: &str) -> Result<Vec<Write>, Failure> {
-    if let Some(table) = &undo.table {
-        view.table(table)?;
+fn answer((done, result): Ending) -> Result<Response, Failure> {
+    match result {
+        Ok(warnings) => Ok(at_revision(encoded_with(200, &done, &warnings)?, done.revision)),
+        Err(failure) if done.rows > 0 => Ok(failure_with_rows(&failure, done.rows)),
+        Err(failure) => Err(failure),
     }
-    let oldest = view.history().map_or(view.revision(), |history| history.oldest);
-    let first = undo.revision.or(undo.from).unwrap_or(0);
-    if first > view.revision() {
-        let message = format!("revision {first} does not exist yet: the last one is {}", view.revision());
-        return Err(Failure::new(Code::BadRequest, message));
+}
+
+/// Lines of progress, and then one with the answer or the error.
+fn with_progress(running: RemoteHandle<Ending>, reported: watch::Receiver<UndoProgress>) -> Response {
+    let lines = stream::unfold(Some((running, reported)), |state| async move {
+        let (mut running, reported) = state?;
+        let ended = timeout(PROGRESS_INTERVAL, &mut running).await;
+        let mut line = match &ended {
+            Ok((done, Ok(warnings))) => with_warnings(serde_json::to_vec(done).unwrap_or_default(), warnings),
+            Ok((_, Err(failure))) => encode_failure(failure, true),
+            Err(_) => serde_json::to_vec(&*reported.borrow()).unwrap_or_default(),
+        };
+        line.push(b'\n');
+        Some((Ok::<_, Failure>(Bytes::from(line)), ended.is_err().then_some((running, reported))))
+    });
+    let mut response = warp::reply::stream(lines).into_response();
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(LINES));
+    response
+}
+
+/// An undo in progress.
+struct Run {
+    group: Group,
+    by: Requester,
+    /// The timeout of each step.
+    timeout: Duration,
+    undo: Undo,
+    key: String,
+    request_hash: u64,
+    done: Undone,
+    /// The revision of its first transaction.
+    command: Option<u64>,
+    progress: watch::Sender<UndoProgress>,
+}
+
+impl Run {
+    async fn complete(mut self) -> Ending {
+        let mut result = self.attempt().await;
+        for _ in 1..MAX_PLANS {
+            match result {
+                Err(Stop::Outdated(_)) => result = self.attempt().await,
+                _ => break,
+            }
+        }
+        let result = result.map_err(|(Stop::Outdated(mut failure) | Stop::Failed(mut failure))| {
+            if self.done.rows > 0 {
+                let cause = failure.message.split("; nothing was ").next().unwrap_or_default();
+                failure.message = format!("{cause}; {} rows were reverted before", self.done.rows);
+                failure.hint.get_or_insert("run it again to continue".into());
+                failure.fate = WriteOutcome::Unknown;
+            }
+            failure
+        });
+        (self.done, result)
     }
-    if first <= oldest {
-        let message = format!("revision {first} is not in the history, which begins at revision {}", oldest + 1);
-        return Err(Failure::new(Code::Compacted, message));
-    }
-    let command = undo.revision.map(|revision| command_of(view, revision)).transpose()?;
-    let after = command.unwrap_or(first) - 1;
-    if after < oldest {
-        return Err(Failure::new(Code::Compacted, "the history no longer has all changes of that command"));
-    }
-    let own = match view.revision_under(first_key).map_err(broken)? {
-        Some(begun) => touched(view, &Undo::default(), Some(begun), begun - 1)?,
-        None => Rows::new(),
-    };
-    let touched = touched(view, undo, command, after)?;
-    let mut rows: Vec<_> = touched.into_iter().collect();
-    rows.sort_by_key(|(_, row)| std::cmp::Reverse(row.last));
-    let (mut writes, mut checks, mut operations, mut bytes) = (Vec::new(), Vec::new(), Vec::new(), 0);
-    for ((name, row_id), row) in rows {
-        let table = view.table(&name)?;
-        let now = view.row(&table, &RowKey::new(&table, &row_id)?).map_err(broken)?;
-        let is_same = now.map_or(!row.is_there, |now| row.is_there && now.revision == row.last);
-        if !is_same && !own.contains_key(&(name.clone(), row_id.clone())) {
-            if undo.on_conflict.as_deref() == Some("skip") {
+
+    /// Plans what is left, and writes it. Returns the warnings.
+    async fn attempt(&mut self) -> Result<Vec<String>, Stop> {
+        let view = self.group.read(&self.by, ReadWant::default(), Instant::now() + self.timeout).await?;
+        if !self.undo.dry_run && self.recall(&view)? {
+            return Ok(Vec::new());
+        }
+        let Undo { revision, from, to, table, by, on_conflict, dry_run } = self.undo.clone();
+        let skips_conflicts = on_conflict.as_deref() == Some("skip");
+        let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts };
+        let (now_ms, mut done) = (self.group.leaders_time_ms(), Undone { revision: view.revision(), ..self.done });
+        let plan = move || match view.plan_undo(&scope, now_ms) {
+            Err(UndoError::Refused(failure)) => Err(failure),
+            Err(UndoError::Store(error)) => Err(broken(error)),
+            Ok(plan) => Ok(plan),
+        };
+        let UndoPlan { rows, expired, reverts } = blocking(plan).await?;
+        let total = done.rows + rows;
+        self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
+        let mut next = next_write(reverts).await?;
+        while let Some((write, rows, reverts)) = next {
+            (done.rows, done.transactions) = (done.rows + rows, done.transactions + 1);
+            if dry_run {
+                next = next_write(reverts).await?;
                 continue;
             }
-            let message = format!("row \"{row_id}\" of table \"{name}\" has changed since; nothing was written");
-            return Err(
-                Failure::new(Code::ConditionFailed, message).hint("--on-conflict skip leaves such rows as they are")
-            );
+            // The next transaction is read while this one is written.
+            let (written, read) = futures::join!(self.propose(write, done.rows == total), next_write(reverts));
+            done.revision = written?;
+            (self.done, self.command) = (done, self.command.or(Some(done.revision)));
+            self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
+            next = read?;
         }
-        if row.before.is_none() && !row.is_there {
-            continue;
-        }
-        let size = row.before.as_ref().map_or(0, |(row, _)| row.values.iter().map(size).sum());
-        if operations.len() == MAX_OPERATIONS.min(Thresholds::current().batch_rows)
-            || bytes + size > MAX_TRANSACTION_BYTES / 2
-        {
-            let (checks, operations) = (std::mem::take(&mut checks), std::mem::take(&mut operations));
-            writes.push(Write::Transaction { checks, operations });
-            bytes = 0;
-        }
-        bytes += size;
-        checks.push(Check {
-            table: name.clone(),
-            row_id: row_id.clone(),
-            exists: Some(row.is_there),
-            revision: row.is_there.then_some(row.last),
-            filters: Vec::new(),
-        });
-        operations.push(match row.before {
-            None => Operation::Delete { table: name, row_id, if_exists: false },
-            Some((row, then)) => {
-                let cells = cells(&table, &then, row);
-                Operation::Put { table: name, row_id, cells, mode: PutMode::Replace }
+        self.done = done;
+        let warning = |(rows, table): (u64, String)| {
+            already_expired(rows, &format!("to keep them, undo after: ddb table alter {table} no-ttl"))
+        };
+        Ok(expired.map(warning).into_iter().collect())
+    }
+
+    /// The key of the transaction with this number. The last one has another, which shows that none is left.
+    fn key_of(&self, number: Option<u64>) -> String {
+        format!("{}#{}", self.key, number.map_or("last".into(), |number| number.to_string()))
+    }
+
+    /// Counts the transactions that took effect under the request's key. Returns whether those were all.
+    fn recall(&mut self, view: &View) -> Result<bool, Failure> {
+        let mut stored = view.stored_answers((0..).map(|number| self.key_of(Some(number)))).map_err(broken)?;
+        let last = view.stored_answers([self.key_of(None)]).map_err(broken)?;
+        let is_complete = !last.is_empty();
+        stored.extend(last);
+        (self.done.rows, self.done.transactions) = (0, 0);
+        for (digest, answer) in stored {
+            if (digest >> 64) as u64 != self.request_hash {
+                return Err(Refusal::from(Reason::KeyReused { key: self.key.clone() }).into());
             }
-        });
-    }
-    if !operations.is_empty() {
-        writes.push(Write::Transaction { checks, operations });
-    }
-    Ok(writes)
-}
-
-/// The approximate size of a value in bytes.
-fn size(value: &Value) -> usize {
-    match value {
-        Value::Text(text) | Value::Json(text) => 8 + text.len(),
-        _ => 8,
-    }
-}
-
-/// The earlier values, for the columns that exist now.
-fn cells(now: &Table, then: &Table, row: Row) -> Vec<(String, Cell)> {
-    let columns = then.columns.iter().zip(row.values);
-    let kept = columns.filter_map(|(column, value)| {
-        let own = now.columns.iter().find(|own| own.id == column.id && own.name != "id")?;
-        Some((own.name.clone(), Cell::Exact(value)))
-    });
-    kept.collect()
-}
-
-/// The first revision of the command that wrote `revision`.
-fn command_of(view: &View, revision: u64) -> Result<u64, Failure> {
-    let found = view.changes(revision - 1, |_| false).map_err(broken)?.next().transpose().map_err(broken)?;
-    match found.filter(|found| found.revision == revision) {
-        Some(found) => Ok(found.command),
-        None => Err(bad(format!("revision {revision} changed no rows, so there is nothing to revert"))),
-    }
-}
-
-type Rows = BTreeMap<(String, String), Touched>;
-
-/// The rows that the changes to revert have affected.
-fn touched(view: &View, undo: &Undo, command: Option<u64>, after: u64) -> Result<Rows, Failure> {
-    let table = undo.table.clone();
-    let wanted = move |name: &str| table.as_ref().is_none_or(|table| table == name);
-    let mut rows = Rows::new();
-    for revision in view.changes(after, wanted).map_err(broken)? {
-        let revision = revision.map_err(broken)?;
-        if undo.to.is_some_and(|to| revision.revision > to) {
-            break;
-        }
-        let is_own = command.is_none_or(|command| revision.command == command);
-        if !is_own || undo.by.as_ref().is_some_and(|by| *by != revision.by) {
-            continue;
-        }
-        for change in revision.changes {
-            let Changed::Row(row) = change else {
-                let message =
-                    format!("revision {} changed a table itself, which cannot be reverted", revision.revision);
-                return Err(bad(message).hint("a backup may have it: ddb restore --table"));
+            let Applied { revision, effect } = answer?;
+            let rows = match effect {
+                Effect::Changed { rows, .. } => rows,
+                Effect::Transacted(results) => results.len() as u64,
+                _ => 0,
             };
-            check_readable(view, &row.table.name).map_err(|_| {
-                let message = format!("revision {} changed a table that this login may not read", revision.revision);
-                Failure::new(Code::Forbidden, message)
-            })?;
-            let row_id = match &row.id {
-                Value::Int(id) => id.to_string(),
-                Value::Text(id) => id.clone(),
-                _ => continue,
-            };
-            let (before, is_there, last) = (row.before, row.after.is_some(), revision.revision);
-            let touched = rows.entry((row.table.name.clone(), row_id));
-            let touched =
-                touched.or_insert_with(|| Touched { before: before.map(|row_| (row_, row.table)), is_there, last });
-            (touched.is_there, touched.last) = (is_there, last);
+            self.done = Undone { rows: self.done.rows + rows, transactions: self.done.transactions + 1, revision };
+            self.command.get_or_insert(revision);
+        }
+        Ok(is_complete)
+    }
+
+    /// Proposes the next transaction, and returns its revision.
+    async fn propose(&self, write: Write, is_last: bool) -> Result<u64, Stop> {
+        // The digest tells another request from this one, and another plan's transaction from this one's.
+        let digest = u128::from(self.request_hash) << 64 | idempotency_key(b"-", &write)?.digest >> 64;
+        let key = IdempotencyKey { key: self.key_of((!is_last).then_some(self.done.transactions)), digest };
+        let write = match self.command {
+            Some(command) => Write::Continue { command, write: Box::new(write) },
+            None => write,
+        };
+        match self.group.propose(&self.by.actor, write, Some(key), Instant::now() + self.timeout).await {
+            Ok(applied) => Ok(applied.revision),
+            Err(failure) if matches!(failure.code, Code::Conflict | Code::IdempotencyKeyReused) => {
+                Err(Stop::Outdated(failure))
+            }
+            Err(failure) => Err(Stop::Failed(failure)),
         }
     }
-    Ok(rows)
+}
+
+/// Why an attempt stopped.
+enum Stop {
+    /// A schema has changed, or the same request is running elsewhere: a new plan may succeed.
+    Outdated(Failure),
+    Failed(Failure),
+}
+
+impl From<Failure> for Stop {
+    fn from(failure: Failure) -> Stop {
+        Stop::Failed(failure)
+    }
+}
+
+/// The next transaction, the number of its rows, and the rest.
+async fn next_write(mut reverts: Reverts) -> Result<Option<(Write, u64, Reverts)>, Failure> {
+    blocking(move || Ok(reverts.next_write().map_err(broken)?.map(|(write, rows)| (write, rows, reverts)))).await
 }

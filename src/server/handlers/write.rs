@@ -4,9 +4,10 @@ use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
 use super::read::dry_run_write;
+use super::warnings;
 use crate::model::{
     Alteration, Applied, Cell, Check, Code, Effect, Failure, Ids, Operation, Precondition, PutMode, RowKey,
-    THIRD_EDITION, Value, Write, check_name, check_row_id,
+    SECOND_EDITION, THIRD_EDITION, Value, Write, check_name, check_row_id,
 };
 use crate::protocol::{
     CreatedTable, Transacted, TypeChange, Written, parse_alter_table, parse_create_index, parse_row_body,
@@ -16,7 +17,7 @@ use crate::replication::ReadWant;
 use crate::server::app::App;
 use crate::server::etags::EntityTags;
 use crate::server::query::time_slice::unreadable;
-use crate::server::reply::{at_revision, encoded, json, tagged};
+use crate::server::reply::{at_revision, encoded_with, json, tagged, with_warnings};
 use crate::server::request::{RequestContext, bad};
 use crate::server::slow_log::Wait;
 
@@ -176,13 +177,16 @@ pub(in crate::server) async fn create_table(
 /// `PATCH /v1/tables/{table}`.
 pub(in crate::server) async fn alter_table(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let write = parse_alter_table(&ask.table, &ask.body)?;
+    let mut warnings = Vec::new();
     if let Write::AlterTable { changes, .. } = &write
         && changes.iter().any(|change| matches!(change, Alteration::Ttl { .. }))
-        && app.group.local().edition() < THIRD_EDITION
     {
-        refuse_lost_ttl(app, &ask, changes).await?;
+        if app.group.local().edition() < THIRD_EDITION {
+            refuse_lost_ttl(app, &ask, changes).await?;
+        }
+        warnings.extend(warnings::expires_at_once(app, &ask, changes).await?);
     }
-    schema(app, &ask, write, 200).await
+    schema_with_warnings(app, &ask, write, 200, &warnings).await
 }
 
 /// Refuses changes whose new expiry edition 2 would drop, because they also convert the values of a column.
@@ -221,15 +225,25 @@ pub(in crate::server) async fn truncate(app: &App, ask: RequestContext) -> Resul
 
 /// Changes a table's schema, and answers with the new one.
 async fn schema(app: &App, ask: &RequestContext, write: Write, status: u16) -> Result<Response, Failure> {
+    schema_with_warnings(app, ask, write, status, &[]).await
+}
+
+async fn schema_with_warnings(
+    app: &App,
+    ask: &RequestContext,
+    write: Write,
+    status: u16,
+    warnings: &[String],
+) -> Result<Response, Failure> {
     let Applied { revision, effect } = apply(app, ask, write).await?;
     match effect {
         Effect::Created(table) | Effect::Altered(table) => {
-            Ok(at_revision(encoded(status, &CreatedTable::new(&table, revision))?, revision))
+            Ok(at_revision(encoded_with(status, &CreatedTable::new(&table, revision), warnings)?, revision))
         }
         Effect::Altering(table) => {
             let type_change = Some(TypeChange::checking());
             let answer = CreatedTable { type_change, ..CreatedTable::new(&table, revision) };
-            Ok(at_revision(encoded(202, &answer)?, revision))
+            Ok(at_revision(encoded_with(202, &answer, warnings)?, revision))
         }
         other => Err(Failure::internal(format!("a change of a schema was answered with {other:?}"))),
     }
@@ -252,11 +266,14 @@ pub(in crate::server) async fn transaction(app: &App, ask: RequestContext) -> Re
         Write::Transaction { operations, .. } => operations.iter().map(place).collect(),
         other => return Err(Failure::internal(format!("a transaction was read as {other:?}"))),
     };
+    let dry = ask.params.flag("dry_run")?;
     let Applied { revision, effect } =
-        if ask.params.flag("dry_run")? { try_out(app, &ask, write).await? } else { apply(app, &ask, write).await? };
+        if dry { try_out(app, &ask, write).await? } else { apply(app, &ask, write).await? };
     match effect {
         Effect::Transacted(done) => {
-            Ok(at_revision(json(200, Transacted::new(places, done, revision).encode()), revision))
+            let warning = if dry { None } else { warnings::history_lost(app, &ask, revision, done.len() as u64).await };
+            let body = with_warnings(Transacted::new(places, done, revision).encode(), warning.as_slice());
+            Ok(at_revision(json(200, body), revision))
         }
         other => Err(Failure::internal(format!("a transaction was answered with {other:?}"))),
     }
@@ -273,6 +290,11 @@ async fn try_out(app: &App, ask: &RequestContext, write: Write) -> Result<Applie
 /// Proposes a write with the request's idempotency key and deadline.
 pub(super) async fn apply(app: &App, ask: &RequestContext, write: Write) -> Result<Applied, Failure> {
     let key = ask.key(&write)?;
+    let is_of_rows = matches!(write, Write::Put { .. } | Write::Delete { .. } | Write::Transaction { .. });
+    let write = match ask.command()?.filter(|_| is_of_rows && app.group.local().edition() >= SECOND_EDITION) {
+        Some(command) => Write::Continue { command, write: Box::new(write) },
+        None => write,
+    };
     ask.trace.waits(Wait::Write, app.propose(ask, write, key, ask.deadline)).await
 }
 

@@ -4,6 +4,7 @@
 //! no order, and do not take space from data that should stay in memory. The key of a chunk is its first revision. How
 //! records are divided into chunks is local: replicas have the same records in different chunks.
 
+use std::ops::Range;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
@@ -11,9 +12,11 @@ use bytes::Bytes;
 use super::base_scan::BaseScan;
 use super::database::{Pairs, ReadTransaction};
 use super::snapshot::Snapshot;
+use crate::model::Thresholds;
 use crate::store::error::StoreError;
 use crate::store::tables::change_record::take;
 use crate::store::tables::keys;
+use crate::store::tables::recorder::PART_BYTES;
 
 /// The most bytes of a chunk in the file, unless a single batch has more: with its key it fills 16 pages.
 const CHUNK_BYTES: usize = 65_000;
@@ -26,6 +29,8 @@ const HEAD: usize = size_of::<u64>();
 pub(crate) struct Chunk {
     /// The revision of its first record.
     pub(crate) first: u64,
+    /// Whether that is a later part of its revision's record.
+    is_continuation: bool,
     /// The size of all earlier records since the log began, in bytes.
     pub(crate) offset: u64,
     pub(crate) records: Bytes,
@@ -34,6 +39,16 @@ pub(crate) struct Chunk {
 impl Chunk {
     fn end(&self) -> u64 {
         self.offset + self.records.len() as u64
+    }
+
+    /// Its key in the file.
+    pub(crate) fn key(&self) -> Vec<u8> {
+        if self.is_continuation { keys::change_continuation(self.first, self.offset) } else { keys::change(self.first) }
+    }
+
+    /// Whether it begins no later than the record of `revision`.
+    fn begins_by(&self, revision: u64) -> bool {
+        (self.first, self.is_continuation) <= (revision, false)
     }
 
     /// Divides it between records. It may have all records of a batch, which can exceed a frame of a snapshot.
@@ -47,6 +62,7 @@ impl Chunk {
             if length > 0 && length + record.bytes.len() > CHUNK_BYTES {
                 let chunk = Chunk { records: self.records.split_to(length), ..self };
                 (self.first, self.offset, length) = (record.head.revision, chunk.end(), 0);
+                self.is_continuation = record.head.is_continuation;
                 chunks.push(chunk);
             }
             length += record.bytes.len();
@@ -64,7 +80,8 @@ impl Chunk {
     pub(crate) fn read(file: &str, key: &[u8], value: Vec<u8>) -> Result<Chunk, StoreError> {
         match (keys::change_revision(key), value.first_chunk::<HEAD>()) {
             (Some(first), Some(offset)) => {
-                Ok(Chunk { first, offset: u64::from_le_bytes(*offset), records: Bytes::from(value).slice(HEAD..) })
+                let (offset, is_continuation) = (u64::from_le_bytes(*offset), key != keys::change(first));
+                Ok(Chunk { first, is_continuation, offset, records: Bytes::from(value).slice(HEAD..) })
             }
             _ => Err(StoreError::damaged(file, "a chunk of the change log is invalid")),
         }
@@ -105,17 +122,25 @@ impl LogTail {
 
     /// Appends records that begin with the revision `first`.
     pub(crate) fn push(&self, first: u64, records: &[u8]) {
-        let chunk = Chunk { first, offset: self.end(), records: Bytes::copy_from_slice(records) };
-        self.chunks.write().unwrap_or_else(PoisonError::into_inner).push(chunk);
+        let chunk =
+            Chunk { first, is_continuation: false, offset: self.end(), records: Bytes::copy_from_slice(records) };
+        // Readers load whole chunks from the file.
+        let parts =
+            (records.len() > PART_BYTES.min(Thresholds::current().record_bytes)).then(|| chunk.clone().split(""));
+        let mut chunks = self.chunks.write().unwrap_or_else(PoisonError::into_inner);
+        match parts {
+            Some(Ok(parts)) => chunks.extend(parts),
+            _ => chunks.push(chunk),
+        }
     }
 
     /// The chunks that may contain records from `revision` to `last`, and whether no earlier chunk can contain
     /// `revision`.
-    fn since(&self, revision: u64, last: u64) -> (Vec<Chunk>, bool) {
+    fn since(self: &Arc<Self>, revision: u64, last: u64) -> (TailScan, bool) {
         self.look(|chunks| {
-            let from = chunks.partition_point(|chunk| chunk.first <= revision);
+            let from = chunks.partition_point(|chunk| chunk.begins_by(revision));
             let to = chunks.partition_point(|chunk| chunk.first <= last);
-            (chunks[from.saturating_sub(1).min(to)..to].to_vec(), from > 0)
+            (TailScan { tail: self.clone(), positions: from.saturating_sub(1).min(to)..to }, from > 0)
         })
     }
 
@@ -132,7 +157,7 @@ impl LogTail {
             let (joined, more) = rest.split_at(fit.count().max(1));
             let mut value = first.stored();
             joined[1..].iter().for_each(|chunk| value.extend_from_slice(&chunk.records));
-            pairs.put(&keys::change(first.first), &value)?;
+            pairs.put(&first.key(), &value)?;
             pause();
             rest = more;
         }
@@ -147,28 +172,40 @@ impl LogTail {
 impl Snapshot {
     /// The chunks of the change log, from the one that may contain `revision`.
     pub(crate) fn log_since(&self, revision: u64) -> Result<ChunkScan, StoreError> {
-        let (mut memory, mut whole) = self.log.since(revision, self.tip.revision);
-        if !whole && let Some(sealed) = &self.sealed_log {
-            let (mut before, is_whole) = sealed.since(revision, self.tip.revision);
-            before.append(&mut memory);
-            (memory, whole) = (before, is_whole);
+        let ((active, mut whole), mut sealed) = (self.log.since(revision, self.tip.revision), None);
+        if !whole && let Some(tail) = &self.sealed_log {
+            let (before, is_whole) = tail.since(revision, self.tip.revision);
+            (sealed, whole) = (Some(before), is_whole);
         }
         let on_disk = if whole { None } else { Some(self.log_on_disk(revision)?) };
-        Ok(ChunkScan { on_disk, memory: memory.into_iter(), file: self.file().into() })
+        Ok(ChunkScan { on_disk, sealed, active, file: self.file().into() })
     }
 
     fn log_on_disk(&self, revision: u64) -> Result<BaseScan, StoreError> {
         let first = [keys::CHANGE];
-        let mut before = self.base.walk(&first, &keys::change(revision.saturating_add(1)), true)?;
+        let mut before = self.base.walk(&first, &keys::changes_through(revision), true)?;
         let from = if before.advance()? { before.key().to_vec() } else { first.to_vec() };
         self.base.scan(&from, &keys::end(&first))
+    }
+}
+
+/// Some chunks of a tail, by their positions.
+struct TailScan {
+    tail: Arc<LogTail>,
+    positions: Range<usize>,
+}
+
+impl TailScan {
+    fn next(&mut self) -> Option<Chunk> {
+        self.positions.next().map(|at| self.tail.look(|chunks| chunks[at].clone()))
     }
 }
 
 /// An iterator over chunks of the change log, oldest first.
 pub(crate) struct ChunkScan {
     on_disk: Option<BaseScan>,
-    memory: std::vec::IntoIter<Chunk>,
+    sealed: Option<TailScan>,
+    active: TailScan,
     file: String,
 }
 
@@ -180,6 +217,6 @@ impl Iterator for ChunkScan {
             return Some(pair.and_then(|(key, value)| Chunk::read(&self.file, &key, value)));
         }
         self.on_disk = None;
-        self.memory.next().map(Ok)
+        self.sealed.as_mut().and_then(TailScan::next).or_else(|| self.active.next()).map(Ok)
     }
 }

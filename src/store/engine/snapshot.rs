@@ -27,6 +27,8 @@ pub(crate) struct Snapshot {
     pub(crate) sealed: Option<Arc<MemTable>>,
     /// In a view of the past, the earlier state of rows, which hides everything below.
     pub(crate) past: Option<Arc<MemTable>>,
+    /// What accounts for the memory of `past`, until it is dropped.
+    pub(crate) _past_reservation: Option<Arc<dyn Send + Sync>>,
     /// The records of the change log since the last checkpoint began.
     pub(crate) log: Arc<LogTail>,
     /// The records of the change log that a checkpoint is writing to the file.
@@ -58,8 +60,22 @@ impl Snapshot {
         let log = Arc::new(LogTail::of(&base)?);
         let (active, sealed, written) = Default::default();
         let access = Arc::new(access);
-        let (draft, past, sealed_log) = (None, None, None);
-        Ok(Snapshot { draft, active, past, sealed, log, sealed_log, written, base, seq, tip, schemas, access })
+        let (draft, past, _past_reservation, sealed_log) = (None, None, None, None);
+        Ok(Snapshot {
+            draft,
+            active,
+            past,
+            _past_reservation,
+            sealed,
+            log,
+            sealed_log,
+            written,
+            base,
+            seq,
+            tip,
+            schemas,
+            access,
+        })
     }
 
     /// The hash of a key.

@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use crate::model::{
-    Actor, Answer, Applied, Cell, ColumnSpec, Condition, Counts, Effect, Failure, Filter, OnConflict, Part,
-    Precondition, Principal, Proposal, PutMode, PutRow, Reason, Refusal, Retype, RowKey, SECOND_EDITION, THIRD_EDITION,
-    Table, Value, Write, is_hidden,
+    Actor, Answer, Applied, Cell, ColumnSpec, Condition, Counts, Effect, Failure, Filter, MAX_TRANSACTION_BYTES,
+    OnConflict, Part, Precondition, Principal, Proposal, PutMode, PutRow, Reason, Refusal, Retype, RowKey,
+    SECOND_EDITION, THIRD_EDITION, Table, Thresholds, Value, Write, is_hidden,
 };
 
 use super::batch::Batch;
@@ -68,6 +68,7 @@ pub(crate) fn apply(
     actor: &Actor,
     proposal: &Proposal,
 ) -> Result<Answer, StoreError> {
+    history::note_time(catalog, batch, proposal.at_ms)?;
     let now_ms = &mut catalog.counters.now_ms;
     // In edition 1 each node stamped its own writes, and the latest stamp was the current time.
     *now_ms = if catalog.edition < SECOND_EDITION { (*now_ms).max(proposal.at_ms) } else { proposal.at_ms };
@@ -117,7 +118,11 @@ pub(crate) fn apply_write(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &
         return Ok(outcome);
     }
     add_to_checksum(&mut catalog.checksum, &catalog.counters.revision.to_le_bytes());
-    if !catalog.log.end(&mut catalog.checksum) {
+    if command < revision && catalog.counters.revision == revision && catalog.edition >= THIRD_EDITION {
+        catalog.log.keep_if_empty();
+    }
+    let limits = catalog.history.map(|history| history.limits).unwrap_or_default();
+    if !catalog.log.end(&mut catalog.checksum, catalog.edition, limits) {
         history::begin_anew(catalog, batch, revision)?;
     }
     Ok(outcome)
@@ -159,6 +164,7 @@ fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: u32) -> Resul
         }
         if to >= THIRD_EDITION {
             catalog.checksum.get_or_insert(0);
+            history::begin_timeline(catalog, batch)?;
         }
     }
     Ok(Ok(Applied { revision: catalog.counters.revision, effect: Effect::Built }))
@@ -200,6 +206,7 @@ impl WriteExecutor<'_, '_> {
                 self.all_or_nothing(|step| step.put_rows(table, columns, rows, *on_conflict))
             }
             Write::Transaction { checks, operations } => self.transaction(checks, operations),
+            Write::Revert { schemas, checks, operations } => self.revert(schemas, checks, operations),
             Write::ChangeRows { table, row_ids, filters, change, last } => {
                 self.change_rows(table, row_ids, filters, change, *last)
             }
@@ -281,6 +288,7 @@ impl WriteExecutor<'_, '_> {
     }
 
     pub(crate) fn remove_table(&mut self, table: &Table) -> Result<(), StoreError> {
+        self.log_readers(table);
         self.log_table(Some(table), table, TableChange::Dropped)?;
         self.batch.delete(keys::table(&table.name));
         self.batch.delete(keys::count(table.id));
@@ -367,7 +375,12 @@ impl WriteExecutor<'_, '_> {
         let wanted = if way != OnConflict::Same && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
         let (file, logs) = (self.batch.file(), self.logs(&table));
         let unread = wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
+        let is_cut = way == OnConflict::Replace && self.catalog.edition >= THIRD_EDITION;
         for row in rows {
+            // The size of the old rows is not known before. The counts tell the import where to continue.
+            if is_cut && self.catalog.log.written() >= MAX_TRANSACTION_BYTES.min(Thresholds::current().record_bytes) {
+                break;
+            }
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
             let there = || (name.to_string(), row.row_id.clone());
             let key = RowKey::new(&table, &row.row_id).map_err(at_line)?;

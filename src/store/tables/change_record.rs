@@ -3,6 +3,9 @@
 //! A record is its length (four bytes, little-endian) and its body: revision, time, command, user, and the changes.
 //! Integers are encoded in groups of seven bits, lowest first; byte strings follow their length. Rows are the records
 //! of the tables, undecoded.
+//!
+//! Since edition 3, marks may precede the changes, and a large record is stored in parts: records of the same revision,
+//! of which all but the first are marked as continuations.
 
 use crate::store::error::StoreError;
 
@@ -21,8 +24,13 @@ const ALTERED: u8 = 17;
 const KEPT: u8 = 18;
 const DROPPED: u8 = 19;
 const REPLACED: u8 = 20;
-/// The first unknown kind.
-const UNKNOWN: u8 = 21;
+const READERS: u8 = 21;
+/// The first kind that is no change.
+const UNKNOWN: u8 = 22;
+
+/// The marks of a record, in this order.
+const CONTINUATION: u8 = 64;
+const UNDO: u8 = 65;
 
 /// The header of a record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,6 +42,10 @@ pub(crate) struct Head<'r> {
     pub(crate) command: u64,
     /// The user who wrote it; empty without logins.
     pub(crate) by: &'r str,
+    /// Whether it is a later part of its revision's record.
+    pub(crate) is_continuation: bool,
+    /// Whether an undo wrote it.
+    pub(crate) is_undo: bool,
 }
 
 /// A change of a row. `before` and `after` are the row's records in its table.
@@ -60,6 +72,8 @@ pub(crate) enum TableChange {
     Dropped,
     /// All its rows were replaced, and are not listed.
     Replaced,
+    /// It is being dropped. In place of a schema it has the users who may read it, one per line.
+    Readers,
 }
 
 /// A change in a record.
@@ -95,6 +109,8 @@ pub(crate) fn put_head(out: &mut Vec<u8>, head: Head<'_>) {
     // Most commands are a single write.
     put_number(out, head.revision - head.command.min(head.revision));
     put_bytes(out, head.by.as_bytes());
+    out.extend(head.is_continuation.then_some(CONTINUATION));
+    out.extend(head.is_undo.then_some(UNDO));
 }
 
 /// Completes the record that begins at `start`.
@@ -124,9 +140,17 @@ pub(crate) fn put_table(out: &mut Vec<u8>, table: u32, change: TableChange, sche
         TableChange::Kept => KEPT,
         TableChange::Dropped => DROPPED,
         TableChange::Replaced => REPLACED,
+        TableChange::Readers => READERS,
     });
     put_number(out, table.into());
     put_bytes(out, schema);
+}
+
+pub(crate) fn put_change(out: &mut Vec<u8>, change: Logged<'_>) {
+    match change {
+        Logged::Row(row) => put_row(out, row),
+        Logged::Table { table, change, schema } => put_table(out, table, change, schema),
+    }
 }
 
 /// A record whose changes are not decoded yet.
@@ -159,11 +183,23 @@ fn take_record<'r>(bytes: &mut &'r [u8]) -> Option<Record<'r>> {
     let command = revision.checked_sub(take_number(&mut body)?)?;
     let by = std::str::from_utf8(take_bytes(&mut body)?).ok()?;
     *bytes = rest;
-    let head = Head { revision, at_ms, command, by };
+    let mut take_mark = |mark: u8| body.strip_prefix(&[mark]).map(|rest| body = rest).is_some();
+    let head =
+        Head { revision, at_ms, command, by, is_continuation: take_mark(CONTINUATION), is_undo: take_mark(UNDO) };
     Some(Record { head, bytes: &whole[..whole.len() - rest.len()], changes: body })
 }
 
 impl<'r> Record<'r> {
+    /// Its changes, in order.
+    pub(crate) fn changes(&self, file: &str) -> Result<Vec<Logged<'r>>, StoreError> {
+        let mut changes = Vec::new();
+        self.for_each(file, |change| {
+            changes.push(change);
+            Ok(())
+        })?;
+        Ok(changes)
+    }
+
     /// Calls `each` for its changes, in order.
     pub(crate) fn for_each(
         &self,
@@ -188,6 +224,7 @@ fn take_change<'r>(bytes: &mut &'r [u8]) -> Option<Logged<'r>> {
         KEPT => TableChange::Kept,
         DROPPED => TableChange::Dropped,
         REPLACED => TableChange::Replaced,
+        READERS => TableChange::Readers,
         UNKNOWN.. => return None,
         kind => {
             let has = |flag: u8| kind & flag != 0;
@@ -235,18 +272,15 @@ mod tests {
             Logged::Table { table: 1, change: TableChange::Altered, schema: b"schema" },
         ];
         let heads = [
-            Head { revision: 9, at_ms: 1 << 41, command: 9, by: "" },
-            Head { revision: u64::MAX, at_ms: 0, command: 3, by: "sara" },
+            Head { revision: 9, at_ms: 1 << 41, command: 9, ..Head::default() },
+            Head { revision: u64::MAX, at_ms: 0, command: 3, by: "sara", is_continuation: true, is_undo: true },
         ];
         let mut log = Vec::new();
         for head in heads {
             let start = log.len();
             put_head(&mut log, head);
             for change in changes {
-                match change {
-                    Logged::Row(row) => put_row(&mut log, row),
-                    Logged::Table { table, change, schema } => put_table(&mut log, table, change, schema),
-                }
+                put_change(&mut log, change);
             }
             finish(&mut log, start);
         }

@@ -32,7 +32,7 @@ fn trim_history(pairs: &mut Pairs) -> Result<bool, StoreError> {
     let history = pairs.look(&keys::history(), |record| decode::<History>(file, record))?;
     let Some(History { oldest, .. }) = history else { return Ok(false) };
     // A chunk ends where the next one begins, so the last one may still be needed.
-    let chunks = pairs.first_keys(&[keys::CHANGE], &keys::change(oldest + 2), CHUNKS_PER_CHECKPOINT + 1)?;
+    let chunks = pairs.first_keys(&[keys::CHANGE], &keys::changes_through(oldest + 1), CHUNKS_PER_CHECKPOINT + 1)?;
     for chunk in chunks.iter().take(chunks.len().saturating_sub(1)) {
         for Related { key, deletion } in pairs.look(chunk, |value| related(file, chunk, value))?.unwrap_or_default() {
             // If the row was deleted again since, the tombstone belongs to that deletion.

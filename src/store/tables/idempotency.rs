@@ -47,11 +47,11 @@ pub(crate) fn recall(catalog: &Catalog, batch: &Batch<'_>, key: &IdempotencyKey)
     }))
 }
 
-/// The revision of the write that took effect under a key.
-pub(crate) fn revision_under(catalog: &Catalog, batch: &Batch<'_>, key: &str) -> Result<Option<u64>, StoreError> {
+/// The digest and the answer of the write under a key.
+pub(crate) fn stored(catalog: &Catalog, batch: &Batch<'_>, key: &str) -> Result<Option<(u128, Answer)>, StoreError> {
     let place = place(catalog, catalog.counters.next_answer, key);
     let known: Option<Remembered> = batch.look(&place, |record| decode(batch.file(), record))?;
-    Ok(known.and_then(|known| Answer::from(known.answer).ok()).map(|applied| applied.revision))
+    Ok(known.map(|known| (known.digest, known.answer.into())))
 }
 
 /// Stores the result of a write and removes some old ones. A retry gets the first answer.

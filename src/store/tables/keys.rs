@@ -76,6 +76,11 @@ pub(crate) fn history() -> Vec<u8> {
     vec![META, b'h']
 }
 
+/// What the history knows about its times; absent before edition 3.
+pub(crate) fn timeline() -> Vec<u8> {
+    vec![META, b't']
+}
+
 /// The running checksum of all writes; absent before edition 3.
 pub(crate) fn checksum() -> Vec<u8> {
     vec![META, b's']
@@ -179,9 +184,19 @@ pub(crate) fn change(revision: u64) -> Vec<u8> {
     joined(CHANGE, &revision.to_be_bytes(), &[])
 }
 
+/// The chunk at `offset` in the change log, which begins with a later part of that revision's record.
+pub(crate) fn change_continuation(revision: u64, offset: u64) -> Vec<u8> {
+    joined(CHANGE, &revision.to_be_bytes(), &offset.to_be_bytes())
+}
+
+/// The end of the keys of chunks that begin no later than the record of that revision.
+pub(crate) fn changes_through(revision: u64) -> Vec<u8> {
+    joined(CHANGE, &revision.to_be_bytes(), &[0])
+}
+
 /// The first revision of a chunk.
 pub(crate) fn change_revision(key: &[u8]) -> Option<u64> {
-    key.get(1..)?.try_into().ok().map(u64::from_be_bytes)
+    key.get(1..9)?.try_into().ok().map(u64::from_be_bytes)
 }
 
 /// The schema that a table had until `revision`.

@@ -4,12 +4,28 @@ use std::collections::BTreeMap;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::change_record::{Head, Logged, LoggedRow, TableChange, finish, put_head, put_row, put_table, take};
-use crate::model::Thresholds;
+use super::change_record::{
+    Head, Logged, LoggedRow, TableChange, finish, put_change, put_head, put_row, put_table, take,
+};
+use crate::model::{HistoryLimits, THIRD_EDITION, Thresholds};
 
-/// The size limit of a record, which has to fit into a frame of a snapshot. After a larger write the history starts
-/// over.
+/// The size limit of a record in edition 2, which has to fit into a frame of a snapshot. After a larger write the history
+/// starts over.
 const MAX_RECORD: usize = 12 << 20;
+
+/// Since edition 3, a record is divided into parts of about this size.
+pub(crate) const PART_BYTES: usize = 4 << 20;
+
+/// The size limit of all parts together, even if the history may be larger.
+const MAX_PARTS_BYTES: u64 = 2 << 30;
+
+/// The most bytes of one write that the history keeps.
+pub(crate) fn max_record_bytes(edition: u32, limits: HistoryLimits) -> u64 {
+    if edition < THIRD_EDITION {
+        return MAX_RECORD.min(Thresholds::current().record_bytes) as u64;
+    }
+    limits.max_bytes.min(MAX_PARTS_BYTES)
+}
 
 /// The records of a batch.
 #[derive(Default)]
@@ -34,6 +50,7 @@ struct Now {
     changes: usize,
     /// Whether deleted rows are recorded as expired.
     expires: bool,
+    is_undo: bool,
 }
 
 /// A position within a record, to return to.
@@ -43,7 +60,8 @@ pub(crate) struct Mark(usize);
 impl Recorder {
     /// Begins the record for the write of this revision; `command` is the first revision of its command.
     pub(crate) fn begin(&mut self, revision: u64, at_ms: u64, command: u64) {
-        self.now = Some(Now { revision, at_ms, command, by: String::new(), start: None, changes: 0, expires: false });
+        let by = String::new();
+        self.now = Some(Now { revision, at_ms, command, by, start: None, changes: 0, expires: false, is_undo: false });
     }
 
     /// Whether changes are recorded.
@@ -56,8 +74,8 @@ impl Recorder {
         let now = self.now.as_mut()?;
         if now.start.is_none() {
             now.start = Some(self.records.len());
-            let Now { revision, at_ms, command, by, .. } = &*now;
-            put_head(&mut self.records, Head { revision: *revision, at_ms: *at_ms, command: *command, by });
+            let Now { revision, at_ms, command, ref by, is_undo, .. } = *now;
+            put_head(&mut self.records, Head { revision, at_ms, command, by, is_continuation: false, is_undo });
         }
         Some(now)
     }
@@ -74,6 +92,18 @@ impl Recorder {
         if let Some(now) = &mut self.now {
             now.expires = true;
         }
+    }
+
+    /// Marks the write as a part of an undo.
+    pub(crate) fn mark_as_undo(&mut self) {
+        if let Some(now) = &mut self.now {
+            now.is_undo = true;
+        }
+    }
+
+    /// Records the write even if it changes nothing, so that its revision leads to its command.
+    pub(crate) fn keep_if_empty(&mut self) {
+        self.open();
     }
 
     /// Records a change of a row.
@@ -121,16 +151,25 @@ impl Recorder {
 
     /// Completes the current record and adds it to `checksum`; returns false if it is too long and was dropped.
     #[must_use]
-    pub(crate) fn end(&mut self, checksum: &mut Option<u64>) -> bool {
+    pub(crate) fn end(&mut self, checksum: &mut Option<u64>, edition: u32, limits: HistoryLimits) -> bool {
         let Some(Now { revision, start: Some(start), changes, .. }) = self.now.take() else { return true };
         finish(&mut self.records, start);
-        if changes > 1 {
+        // Beyond that size, its length field is wrong.
+        if changes > 1 && u32::try_from(self.records.len() - start).is_ok() {
             self.merge(start);
         }
         add_to_checksum(checksum, &self.records[start..]);
-        if self.records.len() - start > MAX_RECORD.min(Thresholds::current().record_bytes) {
+        let (bytes, part_bytes) = (self.records.len() - start, PART_BYTES.min(Thresholds::current().record_bytes));
+        if bytes as u64 > max_record_bytes(edition, limits) {
             self.records.truncate(start);
             return false;
+        }
+        if edition >= THIRD_EDITION
+            && bytes > part_bytes
+            && let Some(parts) = divided(&self.records[start..], part_bytes)
+        {
+            self.records.truncate(start);
+            self.records.extend_from_slice(&parts);
         }
         self.first.get_or_insert(revision);
         true
@@ -151,6 +190,7 @@ impl Recorder {
 
     pub(crate) fn clear(&mut self) {
         self.records.clear();
+        self.records.shrink_to(2 * PART_BYTES);
         self.first = None;
     }
 }
@@ -172,13 +212,7 @@ fn place<'r>(change: &Logged<'r>) -> Option<(u32, &'r [u8])> {
 fn merged(record: &[u8]) -> Option<Vec<u8>> {
     // The record was just written, so it can be decoded.
     let record = take("", &mut &*record).ok()??;
-    let mut changes = Vec::new();
-    record
-        .for_each("", |change| {
-            changes.push(change);
-            Ok(())
-        })
-        .ok()?;
+    let changes = record.changes("").ok()?;
     let mut places: Vec<_> = changes.iter().filter_map(place).collect();
     // Imports are mostly in order.
     if !places.is_sorted() {
@@ -203,12 +237,26 @@ fn merged(record: &[u8]) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(record.bytes.len());
     put_head(&mut out, record.head);
     for change in kept {
-        match change {
-            Logged::Row(row) => put_row(&mut out, row),
-            Logged::Table { table, change, schema } => put_table(&mut out, table, change, schema),
-        }
+        put_change(&mut out, change);
     }
     finish(&mut out, 0);
+    Some(out)
+}
+
+/// The record in parts, each of which ends with the change that makes it longer than `part_bytes`.
+fn divided(record: &[u8], part_bytes: usize) -> Option<Vec<u8>> {
+    let record = take("", &mut &*record).ok()??;
+    let (mut out, mut start) = (Vec::with_capacity(record.bytes.len() + 1_024), 0);
+    put_head(&mut out, record.head);
+    for change in record.changes("").ok()? {
+        if out.len() - start > part_bytes {
+            finish(&mut out, start);
+            start = out.len();
+            put_head(&mut out, Head { is_continuation: true, ..record.head });
+        }
+        put_change(&mut out, change);
+    }
+    finish(&mut out, start);
     Some(out)
 }
 
@@ -252,7 +300,7 @@ mod tests {
         change(&mut recorder, b"a", b"", b"1");
         change(&mut recorder, b"b", b"2", b"3");
         change(&mut recorder, b"b", b"3", b"");
-        assert!(recorder.end(&mut None));
+        assert!(recorder.end(&mut None, THIRD_EDITION, HistoryLimits::default()));
         let told = [(b"b".to_vec(), Some(b"1".to_vec()), None), (b"a".to_vec(), None, Some(b"1".to_vec()))];
         assert_eq!(rows(&recorder), told);
     }
@@ -269,7 +317,7 @@ mod tests {
         change(&mut recorder, b"a", b"1", b"2");
         recorder.go_back(mark);
         change(&mut recorder, b"b", b"1", b"2");
-        assert!(recorder.end(&mut None));
+        assert!(recorder.end(&mut None, THIRD_EDITION, HistoryLimits::default()));
         assert_eq!(rows(&recorder).len(), 1);
         assert_eq!(recorder.records().unwrap().0, 5);
     }

@@ -2,7 +2,7 @@
 
 use crate::model::{
     Change, Check, Condition, Effect, Filter, MAX_TRANSACTION_BYTES, Operation, OperationEffect, OperationResult, Part,
-    Precondition, PutMode, ReadRow, Reason, Refusal, Row, RowKey, Table,
+    Precondition, PutMode, ReadRow, Reason, Refusal, Row, RowKey, SchemaVersion, Table,
 };
 
 use super::apply::{ApplyError, WriteExecutor};
@@ -32,6 +32,24 @@ impl WriteExecutor<'_, '_> {
         };
         // A single operation makes all its checks before it changes anything.
         if operations.len() > 1 { self.all_or_nothing(all) } else { all(self) }
+    }
+
+    /// Applies a transaction of an undo.
+    pub(crate) fn revert(
+        &mut self,
+        schemas: &[SchemaVersion],
+        checks: &[Check],
+        operations: &[Operation],
+    ) -> Result<Effect, ApplyError> {
+        let is_current = |schema: &SchemaVersion| {
+            self.table(&schema.table).is_ok_and(|table| (table.id, table.revision) == (schema.id, schema.revision))
+        };
+        if !schemas.iter().all(is_current) {
+            return Err(Reason::ReadChanged {}.into());
+        }
+        self.catalog.log.mark_as_undo();
+        self.transaction(checks, operations)?;
+        Ok(Effect::Changed { rows: checks.len() as u64, through: None, last: true })
     }
 
     /// Changes the existing rows that pass, up to the limit of a batch.

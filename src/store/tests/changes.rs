@@ -152,11 +152,11 @@ fn a_time_names_the_last_revision_written_by_then() {
         .unwrap();
     store.apply(&[at(300, put("t", 1, &[]))], applied(2)).unwrap();
     let view = store.view();
-    let revision = |at_ms| view.revision_at(at_ms).unwrap();
+    let revision = |at_ms| view.revision_at(at_ms, 1_000).unwrap();
     assert_eq!([50, 100, 150, 200, 299, 300, 999].map(revision), [0, 1, 1, 3, 3, 4, 4].map(Some));
     store.apply(&[at(400, Write::TrimHistory { through: 2 })], applied(3)).unwrap();
     let view = store.view();
-    assert_eq!((view.revision_at(199).unwrap(), view.revision_at(200).unwrap()), (None, Some(3)));
+    assert_eq!((view.revision_at(199, 1_000).unwrap(), view.revision_at(200, 1_000).unwrap()), (None, Some(3)));
 }
 
 #[test]
@@ -227,4 +227,77 @@ fn a_snapshot_carries_a_batch_whose_records_exceed_a_frame() {
     assert_eq!(copy.view().digest().unwrap(), store.view().digest().unwrap());
     assert_eq!((told(&copy, 4).len(), told(&copy, 4)), (count - 3, told(&store, 4)));
     assert_eq!(copy.view().history_size().unwrap().bytes, store.view().history_size().unwrap().bytes);
+}
+
+const DAY_MS: u64 = 86_400_000;
+
+/// A store of the newest edition with a table, and one row written at each of these times.
+fn written_at(times: &[u64]) -> crate::store::Store {
+    let store = crate::store::Store::in_memory().unwrap();
+    let first =
+        [Write::RaiseEdition { to: crate::model::THIRD_EDITION }, create("t", &["v"])].map(|write| (times[0], write));
+    for (at_ms, write) in first.into_iter().chain(times[1..].iter().map(|at_ms| (*at_ms, put("t", 1, &[])))) {
+        store.apply(&[Proposal { write, key: None, at_ms }], applied(1)).unwrap();
+    }
+    store
+}
+
+#[test]
+fn wrong_times_do_not_affect_other_times_or_trimming() {
+    let day = |day: u64| day * DAY_MS;
+    for wrong in [day(70), day(500)] {
+        let times = [day(100), day(101), wrong, wrong + 1, wrong + 2, wrong + 3, day(102), day(103)];
+        let (view, now_ms) = (written_at(&times).view(), day(104));
+        let revision = |at_ms| view.revision_at(at_ms, now_ms).unwrap();
+        assert_eq!([day(97), day(100), day(102), now_ms].map(revision), [0, 1, 7, 8].map(Some), "{wrong}");
+        let aged = |until_ms| view.revision_aged_by(until_ms, now_ms).unwrap();
+        assert_eq!([day(97), day(100), day(102)].map(aged), [None, Some(1), Some(7)], "{wrong}");
+    }
+    // No write has had the right time since.
+    assert_eq!(written_at(&[day(100), day(101), day(70)]).view().revision_at(day(102), day(102)).unwrap(), Some(3));
+}
+
+#[test]
+fn every_time_since_the_beginning_of_the_history_has_a_revision() {
+    let store = written_at(&[DAY_MS, 2 * DAY_MS]);
+    for (at_ms, write) in [(9 * DAY_MS, Write::TrimHistory { through: 2 }), (20 * DAY_MS, put("t", 2, &[]))] {
+        store.apply(&[Proposal { write, key: None, at_ms }], applied(2)).unwrap();
+    }
+    let revision = |days| store.view().revision_at(days * DAY_MS, 21 * DAY_MS).unwrap();
+    assert_eq!([1, 2, 19, 20].map(revision), [None, Some(2), Some(2), Some(3)]);
+}
+
+#[test]
+fn a_record_in_parts_stays_whole_when_the_one_before_it_is_dropped() {
+    crate::model::Thresholds { record_bytes: 30_000, ..crate::model::Thresholds::NONE }.install();
+    let store = written_at(&[0]);
+    let cells = vec![("v".to_string(), crate::model::Cell::Text("x".repeat(20_000)))];
+    let put = |id: u64| crate::model::Operation::Put {
+        table: "t".into(),
+        row_id: id.to_string(),
+        cells: cells.clone(),
+        mode: crate::model::PutMode::Replace,
+    };
+    let large = || Write::Transaction { checks: Vec::new(), operations: (0..20).map(put).collect() };
+    for write in [large(), large(), Write::TrimHistory { through: 2 }] {
+        apply(&store, [write]);
+        store.checkpoint().unwrap();
+    }
+    store.checkpoint().unwrap();
+    let records: Vec<_> = store.view().changes(2, |_| true).unwrap().map(|it| it.unwrap().changes.len()).collect();
+    assert_eq!(records, [20]);
+}
+
+#[test]
+fn a_view_of_the_past_holds_only_what_is_read_and_accounts_for_it() {
+    use crate::model::{Code, Failure, RowKey};
+    use crate::store::PastScope;
+    let store = written_at(&[0]);
+    apply(&store, [create("small", &["v"])]);
+    apply(&store, (0..100).map(|id| put("t", id, &[])));
+    let (view, one_row) = (store.view(), RowKey(b"7".to_vec()));
+    let reserve = |bytes| if bytes > 1_000 { Err(Failure::new(Code::Overloaded, "")) } else { Ok(()) };
+    let named = |word: &str| PastScope::Named([word.to_string()].into());
+    let scopes = [named("small"), PastScope::Row("t".into(), one_row), named("t"), PastScope::Table("t".into())];
+    assert_eq!(scopes.map(|scope| view.at(2, &scope, reserve).unwrap().is_ok()), [true, true, false, false]);
 }

@@ -73,7 +73,7 @@ fn pairs(snapshot: &Snapshot, from: Vec<u8>, to: Vec<u8>) -> Result<Box<dyn Iter
                 Ok(chunks) => chunks.into_iter().map(Ok).collect(),
                 Err(error) => vec![Err(error)],
             });
-        return Ok(Box::new(chunks.map(|chunk| chunk.map(|chunk| (keys::change(chunk.first), chunk.stored())))));
+        return Ok(Box::new(chunks.map(|chunk| chunk.map(|chunk| (chunk.key(), chunk.stored())))));
     }
     let revision = move |key: &[u8], value: &[u8]| match space {
         Some(keys::SCHEMA) => Ok(keys::schema_end(key)),

@@ -178,7 +178,7 @@ impl Sending<'_> {
         let Source { text, read, told, .. } = source;
         let (context, mut all, mut rejected, mut revision) = (self.context, Counts::default(), Vec::new(), 0);
         let mut pieces = Pieces::new(text, reader);
-        let mut first = true;
+        let (mut first, mut client) = (true, self.client.clone());
         while let Some(piece) = self.next(&mut pieces, all.rows() > 0)? {
             let remarks = remarks(if first { &told } else { &[] }, pieces.remarks());
             for remark in remarks.iter().filter(|remark| remark.starts_with("read as: ") || !self.said.contains(remark))
@@ -194,10 +194,11 @@ impl Sending<'_> {
             let unit = piece.unit;
             // A given timeout applies to the whole; otherwise each piece has its own.
             let answer = match context.timeout {
-                Some(_) => self.client.import(&self.import, piece).await,
-                None => self.client.until(PIECE_TIME).import(&self.import, piece).await,
+                Some(_) => client.import(&self.import, piece).await,
+                None => client.until(PIECE_TIME).import(&self.import, piece).await,
             };
             let answer = answer.map_err(|error| stopped(error, all.rows() > 0 && !self.import.dry_run))?;
+            client = client.continuing(answer.command);
             let Imported { inserted, replaced, skipped, rejected: bad, .. } = answer;
             all.add(Counts { inserted, replaced, skipped });
             revision = answer.revision;

@@ -4,8 +4,9 @@ use crate::cli::commands::work;
 use crate::cli::commands::work::Work;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, usage};
-use crate::cli::print::{Layout, View, number, text};
-use crate::model::{Alteration, ColumnSpec};
+use crate::cli::print::{Layout, View, number, plural, text};
+use crate::client::Search;
+use crate::model::{Alteration, ColumnSpec, Filter, Op};
 use crate::protocol::{CreatedTable, TableInfo};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -36,10 +37,16 @@ pub(crate) struct Args {
     /// The changes: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl; there may be several
     #[arg(value_name = "CHANGE", required = true)]
     changes: Vec<String>,
+    /// Do not ask if rows would expire at once
+    #[arg(long)]
+    yes: bool,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let changes = parse(&args.changes)?;
+    if !args.yes && context.is_interactive() {
+        confirm_expiry(&args.table, &changes, context).await?;
+    }
     let mut altered = context.client()?.alter_table(&args.table, &changes).await?;
     if altered.type_change.is_some() {
         let still = format!("the rows of table {} are still being checked; its columns change if all fit", args.table);
@@ -51,6 +58,24 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let row = vec![text(&altered.table), text(words), number(altered.revision)];
     context
         .done(&View::single(&["table", "columns", "revision"], row).layout(Layout::Sentence(sentence)).json(&altered))
+}
+
+/// Asks before rows expire at once. Where nobody is asked, the node warns.
+async fn confirm_expiry(table: &str, changes: &[Alteration], context: &Context) -> Result<(), CliError> {
+    let Some(Alteration::Ttl { column: Some(column) }) =
+        changes.iter().rfind(|it| matches!(it, Alteration::Ttl { .. }))
+    else {
+        return Ok(());
+    };
+    let filters = Filter::new(column, Op::Le, "now").into_iter().collect();
+    let search = Search { table: table.into(), filters, count: true, ..Search::default() };
+    // Mistakes are reported by the change itself.
+    match context.client()?.search(&search).next().await {
+        Ok(Some(page)) if page.count > 0 => {
+            context.confirm(&format!("delete the {} whose {column} is in the past", plural(page.count, "row")), false)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The progress of checking all rows.

@@ -1,4 +1,7 @@
 //! The file that stores the position of a watch.
+//!
+//! It has only a revision, as scripts read and write it. `FILE.history` has the same revision and the identity of its
+//! history; it is ignored if it is missing or has another revision.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -17,6 +20,8 @@ pub(super) struct Cursor {
     kept: Option<u64>,
     /// The position of the watch.
     reached: Option<u64>,
+    /// The identity of the history up to that position, if it is known.
+    identity: Option<String>,
     written: Option<Instant>,
 }
 
@@ -33,7 +38,11 @@ impl Cursor {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
             Err(error) => return Err(unwritable(Path::new(path), &error)),
         };
-        let cursor = Cursor { path: path.into(), kept, reached: kept, written: None };
+        let mut cursor = Cursor { path: path.into(), kept, reached: kept, identity: None, written: None };
+        let history = std::fs::read_to_string(cursor.beside(".history")).unwrap_or_default();
+        let history = history.strip_suffix('\n').and_then(|line| line.split_once(' '));
+        cursor.identity =
+            history.filter(|(revision, _)| revision.parse().ok() == kept).map(|(_, identity)| identity.into());
         // Checks that the file can be written before anything else is done.
         cursor.temporary().map(drop)?;
         std::fs::remove_file(cursor.temporary_path()).map_err(|error| unwritable(&cursor.path, &error))?;
@@ -45,9 +54,17 @@ impl Cursor {
         self.kept
     }
 
+    /// The position, and the identity of its history, if both are known.
+    pub(super) fn position(&self) -> Option<(u64, String)> {
+        self.reached.zip(self.identity.clone())
+    }
+
     /// Records that everything up to a revision is done; with `now` it is written immediately.
-    pub(super) fn reach(&mut self, revision: u64, now: bool) -> Result<(), CliError> {
-        self.reached = Some(revision);
+    pub(super) fn reach(&mut self, revision: u64, identity: Option<String>, now: bool) -> Result<(), CliError> {
+        if identity != self.identity {
+            self.kept = None;
+        }
+        (self.reached, self.identity) = (Some(revision), identity);
         if now || self.written.is_none_or(|written| written.elapsed() >= WRITE_INTERVAL) { self.save() } else { Ok(()) }
     }
 
@@ -55,6 +72,11 @@ impl Cursor {
     pub(super) fn save(&mut self) -> Result<(), CliError> {
         let Some(reached) = self.reached.filter(|_| self.reached != self.kept) else { return Ok(()) };
         let failed = |error| unwritable(&self.path, &error);
+        let history = self.identity.as_ref().map(|identity| format!("{reached} {identity}\n"));
+        // The cursor works without it, but an outdated one must not stay.
+        if history.is_none_or(|line| std::fs::write(self.beside(".history"), line).is_err()) {
+            let _ = std::fs::remove_file(self.beside(".history"));
+        }
         let mut file = self.temporary()?;
         file.write_all(format!("{reached}\n").as_bytes()).and_then(|()| file.sync_all()).map_err(failed)?;
         std::fs::rename(self.temporary_path(), &self.path).map_err(failed)?;
@@ -63,8 +85,12 @@ impl Cursor {
     }
 
     fn temporary_path(&self) -> PathBuf {
+        self.beside(".new")
+    }
+
+    fn beside(&self, suffix: &str) -> PathBuf {
         let mut name = self.path.clone().into_os_string();
-        name.push(".new");
+        name.push(suffix);
         name.into()
     }
 

@@ -25,11 +25,13 @@ pub(crate) struct Follower<'c> {
     began: bool,
     /// The lost node, until another continues the feed.
     lost: Option<String>,
+    /// A revision that was read, and the identity of its history, which the next node must have too.
+    pub(super) known: Option<(u64, String)>,
 }
 
 impl<'c> Follower<'c> {
     pub(crate) fn new(context: &'c Context, watch: Watch) -> Follower<'c> {
-        Follower { context, watch, client: None, feed: None, began: false, lost: None }
+        Follower { context, watch, client: None, feed: None, began: false, lost: None, known: None }
     }
 
     /// The addresses of the nodes, as known now.
@@ -62,18 +64,28 @@ impl<'c> Follower<'c> {
                     sleep(PAUSE).await;
                 }
                 FeedLine::Failure(mut failure, _) => {
-                    failure.hint = failure.hint.map(|hint| hint.replace("initial=true", "--initial"));
+                    let with_options = |hint: String| {
+                        hint.replace("initial=true", "--initial").replace("report_replaced=true", "--report-replaced")
+                    };
+                    failure.hint = failure.hint.map(with_options);
                     return Err(refused(failure));
                 }
                 line => {
                     self.began = true;
                     if let FeedLine::Changes(record) = &line {
                         self.watch.since = Some(record.revision.to_string());
+                        self.known = record.time.clone().map(|time| (record.revision, time)).or(self.known.take());
                     }
                     return Ok(Some((raw, line)));
                 }
             }
         }
+    }
+
+    /// The identity of the history up to a revision; `None` if no node can tell.
+    pub(super) async fn identity(&self, revision: u64) -> Option<String> {
+        let client = self.client.as_ref()?;
+        client.until(client.timeout()).history(Some(&revision.to_string())).await.ok()?.identity
     }
 
     async fn connect(&mut self) -> Result<(), CliError> {
@@ -83,7 +95,19 @@ impl<'c> Follower<'c> {
             _ => self.context.lasting_client()?,
         };
         self.client = Some(client.clone());
-        match client.watch(&self.watch).await {
+        if let Some((revision, identity)) = self.known.clone()
+            && self.identity(revision).await.is_some_and(|found| found != identity)
+        {
+            if !self.watch.initial {
+                let message =
+                    format!("revision {revision} is from another history: the cluster was rebuilt or rolled back");
+                return Err(refused(
+                    Failure::new(Code::Compacted, message).hint("--initial begins with the current rows"),
+                ));
+            }
+            (self.watch.since, self.known) = (None, None);
+        }
+        match client.until(client.timeout()).watch(&self.watch).await {
             Ok(feed) => {
                 if let Some(lost) = self.lost.take() {
                     self.context.note(&format!("{lost}; continuing at {}", feed.endpoint()));

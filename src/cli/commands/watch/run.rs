@@ -49,6 +49,9 @@ pub(crate) struct Args {
     /// Start with the current rows; with --since or --cursor only if that history is gone
     #[arg(long)]
     initial: bool,
+    /// Report a table that was restored or replaced as a whole, and continue
+    #[arg(long, requires = "all", conflicts_with = "table")]
+    report_replaced: bool,
     /// Stop at the latest change instead of waiting for more
     #[arg(long)]
     no_follow: bool,
@@ -88,6 +91,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         since: kept.or(args.since.as_deref().map(moment)),
         initial: args.initial,
         ends: args.no_follow,
+        reports_replaced: args.report_replaced,
     };
     let exec = args.exec.as_deref().map(|command| {
         if cursor.is_none() && !args.no_follow {
@@ -97,6 +101,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Exec::new(command, args.whole, args.attempts, args.keep_going, context)
     });
     let mut follower = Follower::new(context, watch);
+    follower.known = cursor.as_ref().and_then(Cursor::position);
     let mut left = args.limit;
     // Programs rely on the number of words in a line.
     let format_time = if context.style.terminal { local } else { time_of_day };
@@ -119,12 +124,11 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             _ => {}
         }
         if let (Some(cursor), FeedLine::Changes(record)) = (&mut cursor, &line) {
-            cursor.reach(record.revision, exec.is_some() && is_told)?;
+            cursor.reach(record.revision, identity(record, &follower).await, exec.is_some() && is_told)?;
         }
         end_if_told();
-        if dropped {
-            let message = format!("table \"{}\" was dropped", args.table.unwrap_or_default());
-            return Err(CliError::Result { exit: exit::NOT_FOUND, message });
+        if let (true, FeedLine::Changes(record)) = (dropped, &line) {
+            return Err(was_dropped(args.table.unwrap_or_default(), record.revision, context).await);
         }
         if matches!(&line, FeedLine::Changes(_)) && is_told {
             left = left.map(|left| left - 1);
@@ -134,6 +138,27 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     }
     cursor.map_or(Ok(()), |mut cursor| cursor.save())
+}
+
+/// The identity of the history up to a line, which is the time of its last change.
+async fn identity(record: &RevisionLine, follower: &Follower<'_>) -> Option<String> {
+    match (&record.time, &follower.known) {
+        (Some(time), _) => Some(time.clone()),
+        (None, Some((revision, identity))) if *revision == record.revision => Some(identity.clone()),
+        (None, _) => follower.identity(record.revision).await,
+    }
+}
+
+/// The error that a revision dropped the table; it says where a new one of that name begins, if there is one.
+async fn was_dropped(table: String, revision: u64, context: &Context) -> CliError {
+    let mut message = format!("table \"{table}\" was dropped");
+    let watch = Watch { table: Some(table), since: Some(revision.to_string()), ends: true, ..Watch::default() };
+    if let Ok(Some((_, FeedLine::Changes(next)))) = Follower::new(context, watch).next().await
+        && !next.changes.is_empty()
+    {
+        message += &format!("; a new one begins at revision {}: --since {revision}", next.revision);
+    }
+    CliError::Result { exit: exit::NOT_FOUND, message }
 }
 
 fn drops(record: &RevisionLine) -> bool {

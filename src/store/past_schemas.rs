@@ -1,0 +1,164 @@
+//! The schemas that tables had at earlier revisions, and who may read the changes of tables that are gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::model::{Need, Principal, RowMigration, SchemaChange, Table, is_hidden};
+
+use super::StoreError;
+use super::changes::Records;
+use super::engine::snapshot::Snapshot;
+use super::tables::change_record::{Logged, TableChange};
+use super::tables::keys;
+use super::tables::records::decode_table;
+use super::view::View;
+
+/// The schemas of tables, collected while the log is read.
+pub(super) struct Schemas {
+    snapshot: Arc<Snapshot>,
+    known: BTreeMap<u32, Arc<Table>>,
+}
+
+impl Schemas {
+    pub(super) fn new(snapshot: &Arc<Snapshot>) -> Schemas {
+        Schemas { snapshot: snapshot.clone(), known: BTreeMap::new() }
+    }
+
+    /// The schema of a table at a revision. Revisions must increase from call to call, and all changes of schemas be
+    /// passed to `change`.
+    pub(super) fn at(&mut self, id: u32, revision: u64) -> Result<Arc<Table>, StoreError> {
+        if let Some(table) = self.known.get(&id) {
+            return Ok(table.clone());
+        }
+        let table = schema_at(&self.snapshot, id, revision)?;
+        self.known.insert(id, table.clone());
+        Ok(table)
+    }
+
+    /// Takes a change of a table from the record of `revision`. Returns it with the new schema, unless the columns are
+    /// the same.
+    pub(super) fn change(
+        &mut self,
+        id: u32,
+        revision: u64,
+        change: TableChange,
+        schema: &[u8],
+    ) -> Result<Option<(Arc<Table>, SchemaChange)>, StoreError> {
+        if change == TableChange::Readers {
+            return Ok(None);
+        }
+        let table = Arc::new(decode_table(self.snapshot.file(), schema)?);
+        let ids = |table: &Table| table.columns.iter().map(|column| column.id).collect::<Vec<_>>();
+        let change = match change {
+            TableChange::Created => Some(SchemaChange::Created),
+            TableChange::Altered => Some(SchemaChange::Altered),
+            TableChange::Dropped => Some(SchemaChange::Dropped),
+            TableChange::Replaced => Some(SchemaChange::Replaced),
+            // A column may have been dropped, and another added with its name and type.
+            TableChange::Kept if ids(&*self.at(id, revision - 1)?) != ids(&table) => Some(SchemaChange::Altered),
+            TableChange::Kept | TableChange::Readers => None,
+        };
+        self.known.insert(id, table.clone());
+        Ok(change.map(|change| (table, change)))
+    }
+}
+
+/// The stored schemas of a table that held until after `revision`, oldest first.
+fn schemas_after(
+    snapshot: &Snapshot,
+    id: u32,
+    revision: u64,
+) -> Result<impl Iterator<Item = Result<Table, StoreError>>, StoreError> {
+    let end = keys::end(&keys::schema(id, u64::MAX)[..5]);
+    let pairs = snapshot.range(keys::schema(id, revision.saturating_add(1)), end)?;
+    Ok(pairs.map(|pair| decode_table(snapshot.file(), &pair?.1)))
+}
+
+/// The schema of a table at a revision.
+pub(super) fn schema_at(snapshot: &Snapshot, id: u32, revision: u64) -> Result<Arc<Table>, StoreError> {
+    let now = snapshot.schemas.values().find(|table| table.id == id && !is_hidden(&table.name));
+    if let Some(now) = now.filter(|table| table.revision <= revision) {
+        return Ok(now.clone());
+    }
+    match schemas_after(snapshot, id, revision)?.next() {
+        Some(table) => Ok(Arc::new(table?)),
+        None => now.cloned().ok_or_else(|| {
+            StoreError::damaged(snapshot.file(), format!("the history has rows of table {id}, and not its columns"))
+        }),
+    }
+}
+
+impl View {
+    /// The schema that the table with this id had at a revision of the history.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn schema_at(&self, id: u32, revision: u64) -> Result<Arc<Table>, StoreError> {
+        schema_at(self.snapshot(), id, revision)
+    }
+
+    /// The migration of rows from one schema of a table to a later one.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn migration(&self, from: &Table, to: &Table) -> Result<RowMigration, StoreError> {
+        let mut between = Vec::new();
+        for schema in schemas_after(self.snapshot(), from.id, from.revision)? {
+            match schema? {
+                schema if schema.revision >= to.revision => break,
+                schema => between.push(schema),
+            }
+        }
+        Ok(RowMigration::through(from, between.iter().chain([to])))
+    }
+
+    /// The last revision after `after` that dropped a table whose name is `wanted`, and which this view's reader could
+    /// not read then. The reader's history begins there.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn unreadable_through(&self, after: u64, wanted: impl Fn(&str) -> bool) -> Result<Option<u64>, StoreError> {
+        let who = self.viewer.as_ref().and_then(|viewer| viewer.principal());
+        let Some(user) = who.as_ref().and_then(Principal::user).filter(|_| after < self.revision()) else {
+            return Ok(None);
+        };
+        if self.access().allows(&Principal::User(user.into()), Need::Admin) {
+            return Ok(None);
+        }
+        let snapshot = self.snapshot();
+        let existing: BTreeSet<u32> = snapshot.schemas.values().map(|table| table.id).collect();
+        let mut drops = BTreeMap::new();
+        for pair in snapshot.range(vec![keys::SCHEMA], keys::end(&[keys::SCHEMA]))? {
+            let (key, schema) = pair?;
+            if let (Some(id), Some(until)) = (keys::table_id(&key), keys::schema_end(&key))
+                && until > after.max(self.oldest())
+                && !existing.contains(&id)
+                && wanted(&decode_table(snapshot.file(), &schema)?.name)
+            {
+                drops.insert(id, until);
+            }
+        }
+        let mut through = None;
+        for (id, revision) in drops {
+            if !self.could_read(user, id, revision)? {
+                through = through.max(Some(revision));
+            }
+        }
+        Ok(through)
+    }
+
+    /// Whether `user` could read the table with this id when `revision` dropped it. Edition 2 did not record that.
+    fn could_read(&self, user: &str, id: u32, revision: u64) -> Result<bool, StoreError> {
+        let mut records = Records::new(self.snapshot(), revision - 1)?;
+        while let Some(record) = records.next()?.filter(|record| record.head.revision == revision) {
+            for change in record.changes(self.snapshot().file())? {
+                if let Logged::Table { table, change: TableChange::Readers, schema: readers } = change
+                    && table == id
+                {
+                    return Ok(readers.split(|byte| *byte == b'\n').any(|reader| reader == user.as_bytes()));
+                }
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,128 @@
+//! Checks all rows of an undo before any is written.
+
+use std::collections::BTreeSet;
+
+use super::reverts::{Judge, Revert, Verdict};
+use super::survey::Survey;
+use super::transactions::Reverts;
+use super::unique_order::{Claim, Ordered, UniqueValues, taken};
+use crate::model::{Code, Failure, MAX_TRANSACTION_BYTES};
+use crate::store::{StoreError, View};
+
+/// What to revert.
+#[derive(Clone, Debug)]
+pub struct UndoScope {
+    /// The first revision; without `to`, any revision of the command to revert.
+    pub from: u64,
+    /// The last revision.
+    pub to: Option<u64>,
+    /// Only changes of this table.
+    pub table: Option<String>,
+    /// Only changes by this user.
+    pub by: Option<String>,
+    /// Whether rows with a conflict are left as they are, instead of refusing the undo.
+    pub skips_conflicts: bool,
+}
+
+/// Why there is no plan.
+#[derive(Debug, thiserror::Error)]
+pub enum UndoError {
+    /// The changes cannot be reverted.
+    #[error(transparent)]
+    Refused(#[from] Failure),
+    /// The store's file cannot be read, or is damaged.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// An undo whose rows have all been checked.
+pub struct UndoPlan {
+    /// The number of rows to revert.
+    pub rows: u64,
+    /// How many of them will have expired, and the table of one.
+    pub expired: Option<(u64, String)>,
+    /// The transactions.
+    pub reverts: Reverts,
+}
+
+/// Counts the rows to revert.
+struct Tally {
+    now_ms: u64,
+    rows: u64,
+    expired: Option<(u64, String)>,
+}
+
+impl Tally {
+    fn is_expired(&self, revert: &Revert) -> bool {
+        revert.target.as_ref().is_some_and(|values| revert.table.is_expired(values, self.now_ms))
+    }
+
+    /// Adds a row; `expired_in` is its table if it has expired.
+    fn add(&mut self, expired_in: Option<String>) {
+        self.rows += 1;
+        if let Some(table) = expired_in {
+            self.expired.get_or_insert((0, table)).0 += 1;
+        }
+    }
+}
+
+impl View {
+    /// Plans an undo, at the time `now_ms`. Rows that an earlier undo has reverted are left out, so one that was
+    /// interrupted is continued.
+    ///
+    /// # Errors
+    /// The first conflict, or why the changes cannot be reverted at all.
+    pub fn plan_undo(&self, scope: &UndoScope, now_ms: u64) -> Result<UndoPlan, UndoError> {
+        let mut judge = Judge::new(self.clone(), Survey::new(self, scope)?)?;
+        let conflict = |failure: Failure| if scope.skips_conflicts { Ok(()) } else { Err(failure) };
+        let (mut unique, mut tally) = (UniqueValues::default(), Tally { now_ms, rows: 0, expired: None });
+        let (mut skipped, mut reverted_before, mut walk) = (BTreeSet::new(), None, judge.walk());
+        while let Some(verdicts) = judge.next(&mut walk)? {
+            for verdict in verdicts {
+                match verdict {
+                    Verdict::Conflict(failure) => conflict(failure)?,
+                    Verdict::Reverted(failure) => reverted_before = Some(failure),
+                    Verdict::Revert(revert) => {
+                        let (row, expired_in) =
+                            (revert.hash(), tally.is_expired(&revert).then(|| revert.table.name.clone()));
+                        match unique.claim(self, revert)? {
+                            Claim::Free => tally.add(expired_in),
+                            Claim::Waits => {}
+                            Claim::Conflict(failure) => {
+                                conflict(failure)?;
+                                skipped.insert(row);
+                            }
+                        }
+                    }
+                }
+            }
+        }
+        let mut walk = judge.walk();
+        while unique.has_waiters()
+            && let Some(verdicts) = judge.next(&mut walk)?
+        {
+            let reverts = verdicts.into_iter().filter_map(Verdict::into_revert);
+            reverts.filter(|revert| !skipped.contains(&revert.hash())).for_each(|revert| unique.release(&revert));
+        }
+        let Ordered { groups, conflicts } = unique.order();
+        conflicts.iter().try_for_each(|revert| conflict(taken(revert)))?;
+        groups.iter().try_for_each(|group| check_size(group))?;
+        for revert in groups.iter().flatten() {
+            tally.add(tally.is_expired(revert).then(|| revert.table.name.clone()));
+        }
+        reverted_before.filter(|_| tally.rows == 0).map_or(Ok(()), conflict)?;
+        skipped.extend(conflicts.iter().chain(groups.iter().flatten()).map(Revert::hash));
+        Ok(UndoPlan { rows: tally.rows, expired: tally.expired, reverts: Reverts::new(judge, skipped, groups) })
+    }
+}
+
+/// Refuses rows that have to be written together, and do not fit into one transaction.
+fn check_size(group: &[Revert]) -> Result<(), Failure> {
+    if group.iter().map(|revert| revert.sizes().1).sum::<usize>() <= MAX_TRANSACTION_BYTES {
+        return Ok(());
+    }
+    let (first, others) = (group[0].name(), group.len() - 1);
+    let message = format!("{first} exchanged unique values with {others} others, too large for one transaction");
+    Err(Failure::new(Code::TooLarge, format!("{message}; nothing was written"))
+        .hint("drop the unique index, undo, and add the index again"))
+}

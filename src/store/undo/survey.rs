@@ -1,0 +1,165 @@
+//! Finds the changes that an undo selects, and refuses those that cannot be reverted.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+use super::plan::{UndoError, UndoScope};
+use crate::model::{Code, Failure, MAX_OPERATIONS, Table, TableRight, Thresholds};
+use crate::store::changes::Records;
+use crate::store::past_schemas::Schemas;
+use crate::store::tables::change_record::{Head, Logged, LoggedRow};
+use crate::store::tables::keys;
+use crate::store::tables::records::{decode, row_revision};
+use crate::store::{StoreError, View};
+
+/// Identifies a row of any table in a fixed size.
+pub(super) type RowHash = u128;
+
+pub(super) fn row_hash(table: u32, key: &[u8]) -> RowHash {
+    xxh3_128_with_seed(key, table.into())
+}
+
+/// Which records are selected.
+pub(super) struct Selector {
+    /// They lie after `start`, up to `end`.
+    revisions: Range<u64>,
+    command: Option<u64>,
+    /// The users that a record must have, all of them.
+    users: Vec<String>,
+}
+
+impl Selector {
+    fn new(view: &View, scope: &UndoScope) -> Result<Selector, UndoError> {
+        let (first, oldest) = (scope.from, view.oldest());
+        if first > view.revision() {
+            let message = format!("revision {first} does not exist yet: the last one is {}", view.revision());
+            return Err(Failure::new(Code::BadRequest, message).into());
+        }
+        if first <= oldest {
+            let message = format!("revision {first} is not in the history, which begins at revision {}", oldest + 1);
+            return Err(Failure::new(Code::Compacted, message).into());
+        }
+        let mut users: Vec<String> = scope.by.iter().cloned().collect();
+        if let Some(to) = scope.to {
+            return Ok(Selector { revisions: first - 1..to, command: None, users });
+        }
+        let mut records = Records::new(view.snapshot(), first - 1)?;
+        // The first write of a command has no record if it changed nothing.
+        let head = records.next()?.map(|record| record.head).filter(|head| head.revision == first);
+        let command = head.map_or(first, |head| head.command);
+        // Clients name the command that they continue, and may not add to that of another user.
+        users.extend(head.map(|head| head.by.to_string()));
+        if command <= oldest {
+            return Err(Failure::new(Code::Compacted, "the history no longer has all changes of that command").into());
+        }
+        Ok(Selector { revisions: command - 1..view.revision(), command: Some(command), users })
+    }
+
+    pub(super) fn selects(&self, head: Head<'_>) -> bool {
+        self.command.is_none_or(|command| command == head.command) && self.users.iter().all(|user| user == head.by)
+    }
+}
+
+/// What an undo selects.
+pub(super) struct Survey {
+    pub(super) selector: Selector,
+    /// The tables with selected rows, by id, as they are now.
+    pub(super) tables: BTreeMap<u32, Arc<Table>>,
+    /// The revisions with selected rows, in ranges of some hundred rows: after `start`, up to `end`.
+    pub(super) segments: Vec<Range<u64>>,
+    /// The rows that may have more than one selected change.
+    pub(super) rewritten: BTreeSet<RowHash>,
+}
+
+impl Survey {
+    pub(super) fn new(view: &View, scope: &UndoScope) -> Result<Survey, UndoError> {
+        scope.table.iter().try_for_each(|table| view.table(table).map(drop))?;
+        let selector = Selector::new(view, scope)?;
+        let (snapshot, revisions) = (view.snapshot(), selector.revisions.clone());
+        let mut survey = Survey { selector, tables: BTreeMap::new(), segments: Vec::new(), rewritten: BTreeSet::new() };
+        let (mut records, mut schemas) = (Records::new(snapshot, revisions.start)?, Schemas::new(snapshot));
+        let wanted = |table: &Table| scope.table.as_ref().is_none_or(|name| *name == table.name);
+        let (mut with_deletions, mut segment_rows, mut has_changes) = (BTreeSet::new(), 0, false);
+        while let Some(record) = records.next()?.filter(|record| record.head.revision <= revisions.end) {
+            let (revision, is_selected) = (record.head.revision, survey.selector.selects(record.head));
+            for change in record.changes(snapshot.file())? {
+                has_changes |= is_selected;
+                let row = match change {
+                    Logged::Row(row) => row,
+                    Logged::Table { table, change, schema } => match schemas.change(table, revision, change, schema)? {
+                        Some((table, _)) if is_selected && wanted(&table) => {
+                            return Err(schema_changed(revision).into());
+                        }
+                        _ => continue,
+                    },
+                };
+                if is_selected
+                    && let table = schemas.at(row.table, revision - 1)?
+                    && wanted(&table)
+                {
+                    if !survey.tables.contains_key(&row.table) {
+                        survey.tables.insert(row.table, current_table(view, &table, revision)?);
+                    }
+                    survey.extend_segments(revision, &mut segment_rows);
+                    if was_written_after(view, &row, revisions.start, with_deletions.contains(&row.table))? {
+                        survey.rewritten.insert(row_hash(row.table, row.key));
+                    }
+                }
+                with_deletions.extend(row.tombstone.map(|_| row.table));
+            }
+        }
+        if !has_changes && scope.to.is_none() && scope.by.is_none() {
+            let message = format!("revision {} changed no rows, so there is nothing to revert", scope.from);
+            return Err(Failure::new(Code::BadRequest, message).into());
+        }
+        Ok(survey)
+    }
+
+    /// Counts a row of `revision`; `rows` is the number in the last segment.
+    fn extend_segments(&mut self, revision: u64, rows: &mut usize) {
+        let is_full = *rows >= (MAX_OPERATIONS / 4).min(Thresholds::current().batch_rows);
+        match self.segments.last_mut().filter(|last| last.end == revision || !is_full) {
+            Some(last) => (last.end, *rows) = (revision, *rows + 1),
+            None => {
+                self.segments.push(revision - 1..revision);
+                *rows = 1;
+            }
+        }
+    }
+}
+
+/// Whether the row may have been written after the revision `start`, and before this change.
+fn was_written_after(view: &View, row: &LoggedRow<'_>, start: u64, has_deletions: bool) -> Result<bool, StoreError> {
+    let (snapshot, file) = (view.snapshot(), view.snapshot().file());
+    let written = match row.before {
+        Some(before) => Some(row_revision(file, before)?),
+        None if has_deletions => snapshot.look(&keys::tombstone(row.table, row.key), |record| decode(file, record))?,
+        None => None,
+    };
+    Ok(written > Some(start))
+}
+
+fn schema_changed(revision: u64) -> Failure {
+    let message = format!("revision {revision} changed a table itself, which cannot be reverted");
+    Failure::new(Code::BadRequest, message).hint("a backup may have it: ddb restore --table")
+}
+
+/// The table that `revision` changed, if it still exists and the reader may write it.
+fn current_table(view: &View, then: &Table, revision: u64) -> Result<Arc<Table>, Failure> {
+    let now = match view.table(&then.name) {
+        Err(failure) if failure.code == Code::Forbidden => {
+            let message = format!("revision {revision} changed a table that this login may not read");
+            return Err(Failure::new(Code::Forbidden, message));
+        }
+        now => now.ok(),
+    };
+    if now.is_some_and(|now| now.id == then.id) {
+        return view.table_to(TableRight::Write, &then.name);
+    }
+    let name = &then.name;
+    let message = format!("table \"{name}\" was dropped or replaced after revision {revision}; nothing was written");
+    Err(Failure::new(Code::TableNotFound, message).hint("a backup may have it: ddb restore --table"))
+}

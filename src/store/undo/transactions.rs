@@ -1,0 +1,91 @@
+//! Divides the rows of an undo into transactions, which check that each row is still as the plan saw it.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::reverts::{Judge, Revert, Verdict, Walk};
+use super::survey::RowHash;
+use crate::model::{
+    Cell, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, PutMode, SchemaVersion, THIRD_EDITION, Thresholds,
+    Write,
+};
+use crate::store::StoreError;
+
+/// The transactions of an undo, which are read from the history one by one.
+pub struct Reverts {
+    judge: Judge,
+    walk: Walk,
+    /// The rows that the walk leaves out: conflicts, and those in `last`.
+    skipped: BTreeSet<RowHash>,
+    /// The groups that have been read; each goes into one transaction.
+    ready: VecDeque<Vec<Revert>>,
+    /// The groups that follow all others.
+    last: Vec<Vec<Revert>>,
+}
+
+impl Reverts {
+    pub(super) fn new(judge: Judge, skipped: BTreeSet<RowHash>, last: Vec<Vec<Revert>>) -> Reverts {
+        Reverts { walk: judge.walk(), judge, skipped, ready: VecDeque::new(), last }
+    }
+
+    fn peek(&mut self) -> Result<Option<&[Revert]>, StoreError> {
+        while self.ready.is_empty() {
+            let Some(verdicts) = self.judge.next(&mut self.walk)? else {
+                self.ready = std::mem::take(&mut self.last).into();
+                break;
+            };
+            let reverts = verdicts.into_iter().filter_map(Verdict::into_revert);
+            self.ready
+                .extend(reverts.filter(|revert| !self.skipped.contains(&revert.hash())).map(|revert| vec![revert]));
+        }
+        Ok(self.ready.front().map(Vec::as_slice))
+    }
+
+    /// The next transaction, and the number of its rows; `None` after the last one.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn next_write(&mut self) -> Result<Option<(Write, u64)>, StoreError> {
+        let (mut schemas, mut checks, mut operations) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let (mut old_bytes, mut new_bytes) = (0, 0);
+        while let Some(group) = self.peek()? {
+            for (old, new) in group.iter().map(Revert::sizes) {
+                (old_bytes, new_bytes) = (old_bytes + old, new_bytes + new);
+            }
+            let is_full = checks.len() + group.len() > MAX_OPERATIONS.min(Thresholds::current().batch_rows)
+                || new_bytes > MAX_TRANSACTION_BYTES / 2
+                || old_bytes + new_bytes > MAX_TRANSACTION_BYTES;
+            let Some(group) = self.ready.pop_front_if(|_| checks.is_empty() || !is_full) else { break };
+            if group.len() > 1 {
+                // All rows of a cycle give up their unique values first. The history shows one change for each.
+                operations.extend(group.iter().filter(|revert| revert.current.is_some()).map(delete));
+            }
+            for revert in group {
+                let (table, row_id) = (&revert.table, revert.key.text(&revert.table));
+                let schema = || SchemaVersion { table: table.name.clone(), id: table.id, revision: table.revision };
+                schemas.entry(table.id).or_insert_with(schema);
+                let revision = revert.current.as_ref().map(|row| row.revision);
+                let exists = Some(revision.is_some());
+                checks.push(Check { table: table.name.clone(), row_id, exists, revision, filters: Vec::new() });
+                operations.push(operation(revert));
+            }
+        }
+        let (rows, schemas) = (checks.len() as u64, schemas.into_values().collect());
+        Ok(match rows {
+            0 => None,
+            _ if self.judge.view.edition() < THIRD_EDITION => Some((Write::Transaction { checks, operations }, rows)),
+            _ => Some((Write::Revert { schemas, checks, operations }, rows)),
+        })
+    }
+}
+
+fn delete(revert: &Revert) -> Operation {
+    Operation::Delete { table: revert.table.name.clone(), row_id: revert.key.text(&revert.table), if_exists: false }
+}
+
+fn operation(mut revert: Revert) -> Operation {
+    let Some(values) = revert.target.take() else { return delete(&revert) };
+    let cells = revert.table.columns.iter().zip(values).filter(|(column, _)| column.name != "id");
+    let cells = cells.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
+    let (table, row_id) = (revert.table.name.clone(), revert.key.text(&revert.table));
+    Operation::Put { table, row_id, cells, mode: PutMode::Replace }
+}

@@ -1,0 +1,156 @@
+//! Checks unique values on the state after an undo, and orders the rows so that each write passes the same check.
+//!
+//! A row whose earlier value another row holds now *waits* for that row. It is a conflict unless the undo takes the value
+//! from that row. Rows that wait for each other in a cycle are written together.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::reverts::{Revert, SKIP};
+use super::survey::RowHash;
+use crate::model::{Code, Failure, Index, Refusal, Value};
+use crate::store::tables::keys;
+use crate::store::{StoreError, View};
+
+/// Identifies an entry of any unique index in a fixed size.
+type EntryHash = u128;
+
+/// A row that needs unique values which other rows hold.
+struct Waiter {
+    revert: Revert,
+    entries: Vec<EntryHash>,
+}
+
+/// The unique values that an undo moves.
+#[derive(Default)]
+pub(super) struct UniqueValues {
+    /// The entries that rows get.
+    claimed: BTreeSet<EntryHash>,
+    waiters: Vec<Waiter>,
+    /// The entries that are waited for, and the row that gives each up, if one does.
+    released_by: BTreeMap<EntryHash, Option<RowHash>>,
+}
+
+/// What `UniqueValues::claim` found.
+pub(super) enum Claim {
+    /// The row can be written at any time.
+    Free,
+    Waits,
+    Conflict(Failure),
+}
+
+/// The waiting rows, sorted out.
+pub(super) struct Ordered {
+    /// Those that can be written after all other rows, in this order; each group in one transaction.
+    pub(super) groups: Vec<Vec<Revert>>,
+    /// Those whose value stays taken.
+    pub(super) conflicts: Vec<Revert>,
+}
+
+/// The store's keys of the entries that a row gives up and gets, for each unique index in which they differ.
+type Moves = Vec<(Option<Vec<u8>>, Option<Vec<u8>>)>;
+
+fn moves(revert: &Revert) -> Result<Moves, Refusal> {
+    let Revert { table, key, current, target } = revert;
+    let entry = |index: &Index, values: Option<&Vec<Value>>| -> Result<_, Refusal> {
+        let entry = values.map(|values| index.entry(table, key, values)).transpose()?;
+        Ok(entry.filter(|entry| entry.is_unique).map(|entry| keys::entry(table.id, index.id, &entry.key)))
+    };
+    let mut moves = Vec::new();
+    for index in table.indexes.iter().filter(|index| !index.is_failed()) {
+        let (old, new) = (entry(index, current.as_ref().map(|row| &row.values))?, entry(index, target.as_ref())?);
+        moves.extend((old != new).then_some((old, new)));
+    }
+    Ok(moves)
+}
+
+/// The failure of a row whose unique value is taken.
+pub(super) fn taken(revert: &Revert) -> Failure {
+    let message = format!("{} had a unique value that another row has now; nothing was written", revert.name());
+    Failure::new(Code::UniqueViolation, message).hint(SKIP)
+}
+
+impl UniqueValues {
+    /// Claims the unique values of a row, and keeps the row if it has to wait.
+    pub(super) fn claim(&mut self, view: &View, revert: Revert) -> Result<Claim, StoreError> {
+        let entries: Vec<Vec<u8>> = match moves(&revert) {
+            Ok(moves) => moves.into_iter().filter_map(|(_, new)| new).collect(),
+            Err(refusal) => return Ok(Claim::Conflict(Failure::from(refusal).hint(SKIP))),
+        };
+        if entries.iter().any(|entry| self.claimed.contains(&xxh3_128(entry))) {
+            return Ok(Claim::Conflict(taken(&revert)));
+        }
+        let mut held = Vec::new();
+        for entry in entries {
+            self.claimed.insert(xxh3_128(&entry));
+            held.extend(view.snapshot().look(&entry, |_| Ok(xxh3_128(&entry)))?);
+        }
+        if held.is_empty() {
+            return Ok(Claim::Free);
+        }
+        self.released_by.extend(held.iter().map(|entry| (*entry, None)));
+        self.waiters.push(Waiter { revert, entries: held });
+        Ok(Claim::Waits)
+    }
+
+    pub(super) fn has_waiters(&self) -> bool {
+        !self.waiters.is_empty()
+    }
+
+    /// Notes which of the awaited values a row gives up. Call it for each row, after all claims.
+    pub(super) fn release(&mut self, revert: &Revert) {
+        for entry in moves(revert).into_iter().flatten().filter_map(|(old, _)| old) {
+            self.released_by.entry(xxh3_128(&entry)).and_modify(|row| *row = Some(revert.hash()));
+        }
+    }
+
+    /// Sorts the waiting rows topologically.
+    pub(super) fn order(self) -> Ordered {
+        let UniqueValues { waiters, released_by, .. } = self;
+        let positions: BTreeMap<RowHash, usize> =
+            (0..).zip(&waiters).map(|(at, own)| (own.revert.hash(), at)).collect();
+        // For each waiter: the waiters that it waits for, and those that wait for it.
+        let (mut awaits, mut awaited_by) = (vec![Vec::new(); waiters.len()], vec![Vec::new(); waiters.len()]);
+        let mut stuck = Vec::new();
+        for (at, waiter) in waiters.iter().enumerate() {
+            for entry in &waiter.entries {
+                let Some(holder) = released_by[entry] else {
+                    stuck.push(at);
+                    continue;
+                };
+                if let Some(&holder) = positions.get(&holder) {
+                    awaits[at].push(holder);
+                    awaited_by[holder].push(at);
+                }
+            }
+        }
+        let mut left: Vec<Option<Revert>> = waiters.into_iter().map(|waiter| Some(waiter.revert)).collect();
+        let conflicts = take_reachable(&mut left, stuck, &[&awaited_by]);
+        let mut pending: Vec<usize> = awaits.iter().map(Vec::len).collect();
+        let mut ready: Vec<usize> = (0..left.len()).filter(|at| pending[*at] == 0).collect();
+        let mut groups = Vec::new();
+        while let Some(at) = ready.pop() {
+            groups.extend(left[at].take().map(|revert| vec![revert]));
+            for &next in &awaited_by[at] {
+                pending[next] -= 1;
+                ready.extend((pending[next] == 0).then_some(next));
+            }
+        }
+        let cycles = (0..pending.len()).map(|at| take_reachable(&mut left, vec![at], &[&awaits, &awaited_by]));
+        groups.extend(cycles.filter(|group| !group.is_empty()));
+        Ordered { groups, conflicts }
+    }
+}
+
+/// Takes the rows at `positions`, and all that are left and can be reached from them along these edges.
+fn take_reachable(left: &mut [Option<Revert>], mut positions: Vec<usize>, edges: &[&[Vec<usize>]]) -> Vec<Revert> {
+    let mut taken = Vec::new();
+    while let Some(at) = positions.pop() {
+        if let Some(revert) = left[at].take() {
+            taken.push(revert);
+            positions.extend(edges.iter().flat_map(|edges| &edges[at]));
+        }
+    }
+    taken
+}
