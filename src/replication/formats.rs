@@ -29,9 +29,10 @@ use super::peer::wire::{FrameReader, ReadIndex, Refusal, Request, Response, enco
 use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
 use crate::disk::{Disk as _, RealDisk};
 use crate::model::{
-    Applied, Cell, Change, Choice, Code, ColumnSpec, ColumnType, Configured, Effect, Failure, Filter, IdempotencyKey,
-    Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Precondition, Proposal, ReadRow, Role, RowKey, Script,
-    ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
+    Applied, Cell, Change, Check, Choice, Code, ColumnSpec, ColumnType, Configured, Effect, Failure, Filter,
+    IdempotencyKey, Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Operation, Precondition, Proposal,
+    PutMode, ReadRow, Role, RowKey, SchemaVersion, Script, ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value,
+    Write,
 };
 use crate::store::Store;
 use crate::store::tests::goldens;
@@ -128,7 +129,7 @@ async fn writes_the_log_of_this_release() {
     let raise = Item::Write(Proposal { write: Write::RaiseEdition { to: NEWEST_EDITION }, key: None, at_ms: 0 });
     let mut payloads = vec![EntryPayload::Membership(members()), EntryPayload::Blank, batch(&[raise])];
     let (mut now_ms, mut names) = (1_764_547_200_000, Vec::new());
-    for (name, batches) in goldens::writes() {
+    for (name, batches) in goldens::writes().into_iter().chain([("history", history_writes())]) {
         if batches.iter().map(Vec::len).sum::<usize>() <= MOST_WRITES {
             names.push(name);
             payloads.extend(part(name, batches, &mut now_ms).iter().map(|items| batch(items)));
@@ -145,6 +146,24 @@ async fn writes_the_log_of_this_release() {
     let mut text = String::new();
     names.iter().zip(states).for_each(|(name, state)| writeln!(text, "{name}: {state}").unwrap());
     fs::write(dir.join("states.txt"), text).unwrap();
+}
+
+/// Writes that leave marks in the history: an undo, a clock that goes back, and a later part of a command.
+fn history_writes() -> Vec<Vec<Proposal>> {
+    let table = || "h".to_string();
+    let put = Operation::Put { table: table(), row_id: "1".into(), cells: Vec::new(), mode: PutMode::Replace };
+    let absent = Check { table: table(), row_id: "1".into(), exists: Some(false), revision: None, filters: Vec::new() };
+    let outdated = SchemaVersion { table: table(), id: u32::MAX, revision: 1 };
+    let revert = |schemas| Write::Revert { schemas, checks: vec![absent.clone()], operations: vec![put.clone()] };
+    let nothing = Write::Transaction { checks: Vec::new(), operations: Vec::new() };
+    let writes = [
+        (9_000, Write::CreateTable { name: table(), columns: vec![ColumnSpec::parse("v").unwrap()] }),
+        (9_000, revert(vec![outdated])),
+        (0, revert(Vec::new())),
+        (0, Write::Continue { command: 1, write: Box::new(nothing) }),
+        (9_000, Write::TrimHistory { through: 3 }),
+    ];
+    writes.map(|(at_ms, write)| vec![Proposal { write, key: None, at_ms }]).into()
 }
 
 fn members() -> openraft::Membership<u64, openraft::BasicNode> {

@@ -19,14 +19,8 @@ use super::view::View;
 /// The most bytes of rows changed since then that a view of the past may hold.
 const MOST_BYTES: usize = 128 << 20;
 
-/// A row that has changed since: its earlier state, and whether it exists now.
-struct Changed {
-    before: Option<Vec<u8>>,
-    is_there: bool,
-}
-
 /// The memory for a changed row besides its key and its record.
-const BYTES_PER_ROW: usize = 112;
+const BYTES_PER_ROW: usize = 64;
 
 /// The rows that are read in a view of the past. All others are left as they are now, and must not be read.
 pub enum PastScope {
@@ -80,28 +74,28 @@ impl View {
         let snapshot = self.snapshot();
         let tables = snapshot.schemas.values().filter(|table| !is_hidden(&table.name) && scope.has_schema(&table.name));
         let mut tables: BTreeMap<u32, Arc<Table>> = tables.map(|table| (table.id, table.clone())).collect();
-        let read: BTreeSet<u32> =
-            tables.values().filter(|table| scope.has_rows(&table.name)).map(|table| table.id).collect();
-        let (mut rows, mut bytes) = (BTreeMap::<Vec<u8>, Changed>::new(), 0);
-        let mut later = BTreeSet::new();
+        let read = tables.values().filter(|table| scope.has_rows(&table.name));
+        // How many rows each table has gained since.
+        let mut growth: BTreeMap<u32, i64> = read.map(|table| (table.id, 0)).collect();
+        let (past, mut rows, mut bytes) = (snapshot.active.sibling(), 0, 0);
         let (mut records, file) = (Records::new(snapshot, revision)?, snapshot.file());
         while let Some(record) = records.next()? {
             record.for_each(file, |change| {
                 match change {
-                    Logged::Row(row) if read.contains(&row.table) && scope.has_row(row.key) => {
-                        let place = [keys::rows(row.table).as_slice(), row.key].concat();
-                        let is_there = row.after.is_some();
-                        match rows.get_mut(&place) {
-                            Some(known) => known.is_there = is_there,
-                            None => {
-                                bytes += place.len() + row.before.map_or(0, <[u8]>::len);
-                                let before = row.before.map(<[u8]>::to_vec);
-                                rows.insert(place, Changed { before, is_there });
-                            }
+                    Logged::Row(row) if scope.has_row(row.key) => {
+                        let Some(growth) = growth.get_mut(&row.table) else { return Ok(()) };
+                        *growth += i64::from(row.after.is_some()) - i64::from(row.before.is_some());
+                        let key = [keys::rows(row.table).as_slice(), row.key].concat();
+                        let hash = past.hash(&key);
+                        // The first change has the row as it was.
+                        if past.look(hash, &key, 0, |_| ()).is_none() {
+                            (rows, bytes) = (rows + 1, bytes + key.len() + row.before.map_or(0, <[u8]>::len));
+                            past.insert(0, [Hashed { hash, key, value: row.before.map(<[u8]>::to_vec) }]);
                         }
                     }
                     Logged::Table { table, change: TableChange::Created | TableChange::Replaced, .. } => {
-                        later.insert(table);
+                        tables.remove(&table);
+                        growth.remove(&table);
                     }
                     _ => {}
                 }
@@ -111,47 +105,35 @@ impl View {
                 let message = format!("more than {MOST_BYTES} bytes of rows have changed since revision {revision}");
                 return Ok(Err(Failure::new(Code::TooLarge, message).hint("ask for a later moment")));
             }
-            if let Err(failure) = reserve(bytes + rows.len() * BYTES_PER_ROW) {
+            if let Err(failure) = reserve(bytes + rows * BYTES_PER_ROW) {
                 return Ok(Err(failure));
             }
         }
-        tables.retain(|id, _| !later.contains(id));
-        self.with(revision, &tables, rows, Arc::new(reserve)).map(Ok)
+        for (id, growth) in growth {
+            let (key, count) = (keys::count(id), read_count(snapshot, id)?.saturating_add_signed(-growth));
+            past.insert(0, [Hashed { hash: past.hash(&key), key, value: Some(encode(file, &count)?) }]);
+        }
+        self.with(revision, &tables, past, Arc::new(reserve)).map(Ok)
     }
 
-    /// The same view with only these tables, overlaid with the earlier state of these rows.
+    /// The same view with only these tables, overlaid with the earlier state of their rows.
     fn with(
         &self,
         revision: u64,
         tables: &BTreeMap<u32, Arc<Table>>,
-        rows: BTreeMap<Vec<u8>, Changed>,
+        past: MemTable,
         reservation: Arc<dyn Send + Sync>,
     ) -> Result<View, StoreError> {
-        let snapshot = self.snapshot();
-        let past = snapshot.active.sibling();
-        let hashed = |key: Vec<u8>, value| Hashed { hash: past.hash(&key), key, value };
-        let mut schemas = BTreeMap::new();
-        let mut counts: BTreeMap<u32, u64> = BTreeMap::new();
-        for id in tables.keys() {
-            counts.insert(*id, read_count(snapshot, *id)?);
-            let mut table = Table::clone(&*schema_at(snapshot, *id, revision)?);
+        let (snapshot, mut schemas) = (self.snapshot(), BTreeMap::new());
+        for (id, now) in tables {
+            let then = if now.revision <= revision { now.clone() } else { schema_at(snapshot, *id, revision)? };
+            let mut table = Table::clone(&then);
             table.indexes.clear();
             schemas.insert(table.name.clone(), Arc::new(table));
         }
-        // Each row is freed once the memtable has its copy.
-        let changes = rows.into_iter().filter_map(|(place, Changed { before, is_there })| {
-            let count = counts.get_mut(&keys::table_id(&place)?)?;
-            *count = (*count + u64::from(before.is_some())).saturating_sub(u64::from(is_there));
-            Some(hashed(place, before))
-        });
-        past.insert(0, changes);
-        for (id, count) in counts {
-            past.insert(0, [hashed(keys::count(id), Some(encode(snapshot.file(), &count)?))]);
-        }
         let tip = Arc::new(CommitState { revision, ..CommitState::clone(&snapshot.tip) });
         let mut snapshot = super::engine::snapshot::Snapshot::clone(snapshot);
-        (snapshot.past, snapshot.tip, snapshot.schemas) =
-            (Some(Arc::<MemTable>::new(past)), tip, schemas.into_iter().collect());
+        (snapshot.past, snapshot.tip, snapshot.schemas) = (Some(Arc::new(past)), tip, schemas.into_iter().collect());
         snapshot._past_reservation = Some(reservation);
         Ok(View::new(Arc::new(snapshot)).read_like(self))
     }

@@ -182,6 +182,7 @@ async fn a_long_undo_reports_progress_and_outlives_its_node() {
         }
     };
     assert_eq!(client.undo_reporting(&request, kill_once_begun).await.unwrap().rows, 40_000);
+    assert!(!cluster.is_running(3), "there was no progress to report");
     let commands = cluster.get(1, "/v1/tables/m/history").await.json["commands"].clone();
     assert_eq!((&commands[0]["op"], &commands[0]["rows"]), (&json!("delete"), &json!(40_000)));
 }

@@ -4,8 +4,11 @@ use proptest::prelude::*;
 
 use super::common::{applied, apply, create, delete, drop_table, on, plain, put};
 use crate::disk::SimDisk;
-use crate::model::{Alteration, Changed, Operation, Proposal, PutMode, SECOND_EDITION, Write};
-use crate::store::{RaftMetadata, Store};
+use crate::model::{
+    Alteration, Cell, Changed, Code, Failure, Operation, Proposal, PutMode, RowKey, SECOND_EDITION, THIRD_EDITION,
+    Thresholds, Write,
+};
+use crate::store::{PastScope, RaftMetadata, Store, UndoScope};
 
 fn begin() -> Write {
     Write::RaiseEdition { to: SECOND_EDITION }
@@ -232,10 +235,9 @@ fn a_snapshot_carries_a_batch_whose_records_exceed_a_frame() {
 const DAY_MS: u64 = 86_400_000;
 
 /// A store of the newest edition with a table, and one row written at each of these times.
-fn written_at(times: &[u64]) -> crate::store::Store {
-    let store = crate::store::Store::in_memory().unwrap();
-    let first =
-        [Write::RaiseEdition { to: crate::model::THIRD_EDITION }, create("t", &["v"])].map(|write| (times[0], write));
+fn written_at(times: &[u64]) -> Store {
+    let store = Store::in_memory().unwrap();
+    let first = [Write::RaiseEdition { to: THIRD_EDITION }, create("t", &["v"])].map(|write| (times[0], write));
     for (at_ms, write) in first.into_iter().chain(times[1..].iter().map(|at_ms| (*at_ms, put("t", 1, &[])))) {
         store.apply(&[Proposal { write, key: None, at_ms }], applied(1)).unwrap();
     }
@@ -269,14 +271,14 @@ fn every_time_since_the_beginning_of_the_history_has_a_revision() {
 
 #[test]
 fn a_record_in_parts_stays_whole_when_the_one_before_it_is_dropped() {
-    crate::model::Thresholds { record_bytes: 30_000, ..crate::model::Thresholds::NONE }.install();
+    Thresholds { record_bytes: 30_000, ..Thresholds::NONE }.install();
     let store = written_at(&[0]);
-    let cells = vec![("v".to_string(), crate::model::Cell::Text("x".repeat(20_000)))];
-    let put = |id: u64| crate::model::Operation::Put {
+    let cells = vec![("v".to_string(), Cell::Text("x".repeat(20_000)))];
+    let put = |id: u64| Operation::Put {
         table: "t".into(),
         row_id: id.to_string(),
         cells: cells.clone(),
-        mode: crate::model::PutMode::Replace,
+        mode: PutMode::Replace,
     };
     let large = || Write::Transaction { checks: Vec::new(), operations: (0..20).map(put).collect() };
     for write in [large(), large(), Write::TrimHistory { through: 2 }] {
@@ -290,8 +292,6 @@ fn a_record_in_parts_stays_whole_when_the_one_before_it_is_dropped() {
 
 #[test]
 fn a_view_of_the_past_holds_only_what_is_read_and_accounts_for_it() {
-    use crate::model::{Code, Failure, RowKey};
-    use crate::store::PastScope;
     let store = written_at(&[0]);
     apply(&store, [create("small", &["v"])]);
     apply(&store, (0..100).map(|id| put("t", id, &[])));
@@ -300,4 +300,15 @@ fn a_view_of_the_past_holds_only_what_is_read_and_accounts_for_it() {
     let named = |word: &str| PastScope::Named([word.to_string()].into());
     let scopes = [named("small"), PastScope::Row("t".into(), one_row), named("t"), PastScope::Table("t".into())];
     assert_eq!(scopes.map(|scope| view.at(2, &scope, reserve).unwrap().is_ok()), [true, true, false, false]);
+}
+
+#[test]
+fn an_undo_writes_nothing_into_a_table_that_changed_after_its_plan() {
+    let scope = UndoScope { from: 3, to: None, table: None, by: None, skips_conflicts: false };
+    let store = written_at(&[0, 0]);
+    apply(&store, [delete("t", 1)]);
+    let (write, _) = store.view().plan_undo(&scope, 0).unwrap().reverts.next_write().unwrap().unwrap();
+    apply(&store, [drop_table("t"), create("t", &["v"])]);
+    let answer = store.apply(&[Proposal { write, key: None, at_ms: 0 }], applied(9)).unwrap().remove(0);
+    assert_eq!(answer.unwrap_err().code, Code::Conflict);
 }
