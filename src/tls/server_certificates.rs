@@ -5,7 +5,9 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, SerialNumber};
+use rcgen::{
+    CertificateParams, DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, PKCS_ECDSA_P256_SHA256, SerialNumber,
+};
 use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
@@ -46,7 +48,8 @@ impl CertificateIssuer {
     /// # Errors
     /// The key cannot be used.
     pub fn new(keys: &ClusterKeys, addresses: Vec<String>) -> Result<CertificateIssuer, KeyError> {
-        let pair = KeyPair::generate().map_err(KeyError::new)?;
+        // Some proxies do not offer P-384, which would be the default.
+        let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(KeyError::new)?;
         let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(pair.serialize_der()));
         let signing = any_supported_type(&key).map_err(KeyError::new)?;
         Ok(CertificateIssuer { cluster: keys.first().clone(), pair, signing, addresses, made: Mutex::default() })
@@ -130,6 +133,13 @@ impl ResolvesServerCert for OwnCertificate {
 mod tests {
     use super::super::cluster_key::new_cluster_key;
     use super::*;
+
+    #[test]
+    fn certificates_use_the_curve_p_256() {
+        let keys = ClusterKeys::parse(new_cluster_key().unwrap().0.as_bytes()).unwrap();
+        let issuer = CertificateIssuer::new(&keys, Vec::new()).unwrap();
+        assert!(issuer.signing.choose_scheme(&[rustls::SignatureScheme::ECDSA_NISTP256_SHA256]).is_some());
+    }
 
     #[test]
     fn a_name_has_one_certificate_until_it_is_renewed() {
