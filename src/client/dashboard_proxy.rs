@@ -1,8 +1,8 @@
 //! Serves the dashboard of a cluster on a local port, and forwards its requests to the nodes.
 //!
 //! So the browser does not have to reach or trust the nodes. Everybody on this machine can read the static files of the
-//! page. All other requests require the key in the link. It follows `#`, so that it is not sent to servers or written
-//! to logs.
+//! page, which are fetched without the login. All other requests require the key in the link. It follows `#`, so that
+//! it is not sent to servers or written to logs.
 
 use std::convert::Infallible;
 use std::io;
@@ -23,11 +23,12 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{HeaderMap, Request, Response, StatusCode};
+use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
+use super::http::Http;
 use super::{Client, Endpoint};
 
 /// The largest body that is buffered, so that it can be sent to another node.
@@ -94,13 +95,14 @@ impl DashboardProxy {
     }
 
     async fn answer(&self, request: Request<Incoming>) -> Response<reqwest::Body> {
-        let path = request.uri().path();
-        let is_file = path == "/" || path.starts_with("/dashboard/");
         // Protects against DNS rebinding: the name of another site may resolve to this machine.
         if request.headers().get(HOST).is_none_or(|host| host.as_bytes() != self.address.to_string().as_bytes()) {
             return refusal(StatusCode::FORBIDDEN, "forbidden", "open the link that ddb dashboard printed");
         }
-        if !is_file && !self.has_key(request.headers()) {
+        if matches!(*request.method(), Method::GET | Method::HEAD) && is_file(request.uri().path()) {
+            return self.read(&self.client.http.clone().with(None), &request.into_parts().0).await;
+        }
+        if !self.has_key(request.headers()) {
             let message = "this link is no longer valid; open the latest link that ddb dashboard printed";
             return refusal(StatusCode::UNAUTHORIZED, "unauthenticated", message);
         }
@@ -118,7 +120,7 @@ impl DashboardProxy {
     async fn pass_on(&self, request: Request<Incoming>) -> Response<reqwest::Body> {
         let (head, body) = request.into_parts();
         if head.method.is_safe() {
-            return self.read(&head).await;
+            return self.read(&self.client.http, &head).await;
         }
         let length = head.headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
         let has_body = length != Some(0) && (length.is_some() || head.headers.contains_key(TRANSFER_ENCODING));
@@ -158,13 +160,13 @@ impl DashboardProxy {
 
     /// Sends a request that changes nothing to the node that answered last. If it is silent, it may be frozen: then the
     /// next one is asked as well, and the first answer counts.
-    async fn read(&self, head: &Parts) -> Response<reqwest::Body> {
+    async fn read(&self, http: &Http, head: &Parts) -> Response<reqwest::Body> {
         let endpoints = self.client.endpoints();
         let (nodes, first) = (endpoints.len(), self.client.first.load(Ordering::Relaxed));
         let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
         let ask = |index: usize| {
             let (endpoint, method) = (&endpoints[index], head.method.clone());
-            let request = self.client.http.request(method, format!("{}{path}", endpoint.base()), endpoint);
+            let request = http.request(method, format!("{}{path}", endpoint.base()), endpoint);
             let sent = request.headers(passed(&head.headers)).send();
             async move { (index, sent.await) }
         };
@@ -196,6 +198,15 @@ impl DashboardProxy {
     }
 }
 
+/// Whether a path is that of the page or of one of its files. Only plain names pass, as the URL parser resolves many
+/// spellings of `..` before the request is sent.
+fn is_file(path: &str) -> bool {
+    let is_word =
+        |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    let name = path.strip_prefix("/dashboard/").and_then(|name| name.split_once('.'));
+    path == "/" || name.is_some_and(|(stem, extension)| is_word(stem) && is_word(extension))
+}
+
 /// The headers to forward to a node. Those that begin with `sec-` are sent only by browsers.
 fn passed(headers: &HeaderMap) -> HeaderMap {
     let wanted = |name: &HeaderName| !OWN.contains(name) && !name.as_str().starts_with("sec-");
@@ -209,4 +220,33 @@ fn refusal(status: StatusCode, code: &str, message: &str) -> Response<reqwest::B
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+
+    use super::*;
+    use crate::client::Credential;
+    use crate::model::Level;
+
+    #[tokio::test]
+    async fn files_are_fetched_without_the_login() {
+        let node = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let endpoints = [Endpoint::parse(&node.local_addr().unwrap().to_string()).unwrap()];
+        let client = Client::new(&endpoints, Duration::from_secs(60), Level::Linearizable).unwrap();
+        let proxy = DashboardProxy::new(client.with_login(Credential::new("secret", None)), &endpoints).await.unwrap();
+        let (address, key) = (proxy.address, proxy.key.clone());
+        tokio::spawn(proxy.serve());
+        let mut connections = Vec::new();
+        for (path, has_login) in [("/", false), ("/dashboard/app.js", false), ("/v1/tables", true)] {
+            let mut browser = TcpStream::connect(address).await.unwrap();
+            let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {key}\r\n\r\n");
+            browser.write_all(request.as_bytes()).await.unwrap();
+            let (mut forwarded, mut head) = (BufReader::new(node.accept().await.unwrap().0), String::new());
+            while forwarded.read_line(&mut head).await.unwrap() > 2 {}
+            assert_eq!(head.contains("authorization"), has_login, "{head}");
+            connections.push((browser, forwarded));
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use crate::cli::context::Context;
@@ -54,8 +55,13 @@ fn open(link: &str) -> Option<Unfinished> {
         () if has("DISPLAY") || has("WAYLAND_DISPLAY") => "xdg-open",
         () => return None,
     };
-    let path = std::env::temp_dir().join(format!("ddb-dashboard-{}.html", std::process::id()));
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).ok()?;
+    let create = |directory: PathBuf| {
+        let path = directory.join(format!("ddb-dashboard-{}.html", std::process::id()));
+        Some((OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).ok()?, path))
+    };
+    // A browser in a snap, as on Ubuntu, sees neither the temporary directory nor hidden files.
+    let home = std::env::home_dir().filter(|_| program == "xdg-open");
+    let (mut file, path) = home.into_iter().chain([std::env::temp_dir()]).find_map(create)?;
     let file_goes = Unfinished::new(&path);
     write!(file, "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url={link}\"><title>ddb</title>").ok()?;
     let quiet = Stdio::null;
