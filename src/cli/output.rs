@@ -1,12 +1,25 @@
-//! Writing to stdout and stderr: a closed pipe is reported as such, and nothing panics.
+//! Writing to stdout and stderr: a closed pipe is reported as such, nothing panics, and no value controls a terminal.
 
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, ErrorKind, IsTerminal as _, Write};
+use std::sync::LazyLock;
 
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use tokio::sync::oneshot;
 
 use super::error::CliError;
+use super::print::escape_for_terminal;
+
+static STDOUT_IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
+static STDERR_IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stderr().is_terminal());
+
+fn write(out: &mut impl Write, is_terminal: bool, bytes: &[u8]) -> io::Result<()> {
+    if is_terminal {
+        out.write_all(escape_for_terminal(&String::from_utf8_lossy(bytes)).as_bytes())
+    } else {
+        out.write_all(bytes)
+    }
+}
 
 /// Writes a result to stdout.
 pub(crate) fn result(text: &str) -> Result<(), CliError> {
@@ -16,7 +29,7 @@ pub(crate) fn result(text: &str) -> Result<(), CliError> {
 /// `result` for bytes.
 pub(crate) fn result_bytes(bytes: &[u8]) -> Result<(), CliError> {
     let mut stdout = io::stdout().lock();
-    match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
+    match write(&mut stdout, *STDOUT_IS_TERMINAL, bytes).and_then(|()| stdout.flush()) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(CliError::ReaderGone),
         Err(error) => Err(CliError::Output(error)),
@@ -51,6 +64,6 @@ pub(crate) fn remark(text: &str) {
 pub(crate) fn remark_bytes(bytes: &[u8]) {
     // An empty write would still wait for the log thread.
     if !bytes.is_empty() {
-        let _ = io::stderr().lock().write_all(bytes);
+        let _ = write(&mut io::stderr().lock(), *STDERR_IS_TERMINAL, bytes);
     }
 }

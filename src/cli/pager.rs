@@ -52,7 +52,7 @@ impl Pages {
 
     fn feed(&mut self, text: &str) -> Result<(), CliError> {
         let Some(stdin) = self.running.as_mut().and_then(|child| child.stdin.as_mut()) else { return Ok(()) };
-        match stdin.write_all(text.as_bytes()) {
+        match stdin.write_all(super::print::escape_for_terminal(text).as_bytes()) {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => self.wait().and(Err(CliError::ReaderGone)),
             written => written.map_err(CliError::Output),
         }

@@ -45,7 +45,8 @@ pub use history::{
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{
-    LineFormat, RecordEnds, RowReader, check_object, write_csv_field, write_csv_head, write_csv_text, write_line,
+    EXCEL_MARK, LineFormat, RecordEnds, RowReader, check_object, excel_text, write_csv_field, write_csv_head,
+    write_csv_text, write_excel_head, write_excel_row, write_line,
 };
 pub use members::{Led, encode_request, parse_leader_request, parse_members_request};
 pub use moment::Moment;

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::error::{decode_failure, encode_failure};
 use super::json::{read_object, write_number, write_text, write_value};
-use super::lines::{LineFormat, write_csv_field, write_csv_text};
+use super::lines::{LineFormat, write_csv_field, write_csv_text, write_excel_head, write_excel_row};
 use super::row_json::{Columns, Exact};
 use crate::model::{Code, Failure, SqlColumn, SqlParams, SqlQuery, Value};
 
@@ -119,10 +119,12 @@ pub enum SqlShape {
     Lines,
     /// CSV, with a header.
     Csv,
+    /// CSV for spreadsheets.
+    Excel,
 }
 
 impl SqlShape {
-    /// Reads the parameter `format`: `json`, `jsonl` or `csv`.
+    /// Reads the parameter `format`: `json`, `jsonl`, `csv` or `excel`.
     ///
     /// # Errors
     /// `bad_request` for anything else.
@@ -131,8 +133,14 @@ impl SqlShape {
             "json" => Ok(SqlShape::Whole),
             text if text == LineFormat::Jsonl.as_str() => Ok(SqlShape::Lines),
             text if text == LineFormat::Csv.as_str() => Ok(SqlShape::Csv),
-            _ => Err(Failure::new(Code::BadRequest, "parameter \"format\" must be json, jsonl or csv")),
+            "excel" => Ok(SqlShape::Excel),
+            _ => Err(Failure::new(Code::BadRequest, "parameter \"format\" must be json, jsonl, csv or excel")),
         }
+    }
+
+    /// Whether it has nothing but the columns and rows of one result.
+    pub fn is_csv(self) -> bool {
+        matches!(self, SqlShape::Csv | SqlShape::Excel)
     }
 
     /// The content type of an answer.
@@ -140,12 +148,15 @@ impl SqlShape {
         match self {
             SqlShape::Whole | SqlShape::Part => "application/json",
             SqlShape::Lines => "application/x-ndjson",
-            SqlShape::Csv => "text/csv; charset=utf-8",
+            SqlShape::Csv | SqlShape::Excel => "text/csv; charset=utf-8",
         }
     }
 
     /// Appends the text before the rows.
     pub fn open(self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64) {
+        if self == SqlShape::Excel {
+            return write_excel_head(out, columns.iter().map(|column| column.name.as_str()));
+        }
         if self == SqlShape::Csv {
             return write_fields(out, columns.iter(), |out, column| write_csv_field(out, &column.name, b',', false));
         }
@@ -159,7 +170,7 @@ impl SqlShape {
         }
         match self {
             SqlShape::Whole | SqlShape::Part => out.extend_from_slice(b"],\"rows\":["),
-            SqlShape::Lines | SqlShape::Csv => {
+            SqlShape::Lines | SqlShape::Csv | SqlShape::Excel => {
                 out.extend_from_slice(b"],\"revision\":");
                 write_number(out, revision);
                 out.extend_from_slice(b"}\n");
@@ -169,6 +180,9 @@ impl SqlShape {
 
     /// Appends a row.
     pub fn row(self, out: &mut Vec<u8>, row: &[Value], first: bool) {
+        if self == SqlShape::Excel {
+            return write_excel_row(out, row);
+        }
         if self == SqlShape::Csv {
             return write_fields(out, row.iter(), write_field);
         }
@@ -183,7 +197,7 @@ impl SqlShape {
 
     /// Appends the part after the last row; `changed` is the number of changed rows.
     pub fn close(self, out: &mut Vec<u8>, count: u64, changed: Option<u64>, revision: u64, warnings: &[String]) {
-        if self == SqlShape::Csv {
+        if self.is_csv() {
             return;
         }
         out.extend_from_slice(if self == SqlShape::Lines { b"{\"count\":" } else { b"],\"count\":" });

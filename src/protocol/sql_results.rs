@@ -25,7 +25,7 @@ pub fn encode_sql_answer(
     let mut out = Vec::new();
     match (results, shape) {
         ([only], _) => write(&mut out, only, revision, shape),
-        ([], SqlShape::Csv) => {}
+        ([], SqlShape::Csv | SqlShape::Excel) => {}
         // Lines must end with a count to be complete.
         ([], SqlShape::Lines) => {
             write(&mut out, &SqlResult { changed: Some(0), ..SqlResult::default() }, revision, shape)
@@ -33,13 +33,13 @@ pub fn encode_sql_answer(
         (_, SqlShape::Lines) => results.iter().for_each(|result| write(&mut out, result, revision, shape)),
         _ => write_all(&mut out, results, revision),
     }
-    if !warnings.is_empty() && shape != SqlShape::Csv {
+    if !warnings.is_empty() && !shape.is_csv() {
         let end = out.split_off(out.trim_ascii_end().len() - 1);
         out.extend_from_slice(b",\"warnings\":");
         write_array(&mut out, &warnings.iter().cloned().map(Value::Text).collect::<Vec<_>>());
         out.extend(end);
     }
-    if !actions.is_empty() && shape != SqlShape::Csv {
+    if !actions.is_empty() && !shape.is_csv() {
         write_actions(&mut out, actions, shape);
     }
     out

@@ -22,6 +22,7 @@ mod demo;
 mod divergence;
 mod doctor;
 mod drain;
+mod escaping;
 mod expiry;
 mod files;
 mod formation;

@@ -4,10 +4,7 @@ use super::Style;
 use super::escape;
 use super::view::value_text;
 use crate::model::Value;
-use crate::protocol::write_csv_field;
-
-/// The byte-order mark by which spreadsheets recognize UTF-8.
-const MARK: &str = "\u{feff}";
+use crate::protocol::{EXCEL_MARK, excel_text, write_csv_field};
 
 /// The header of a CSV file.
 pub(super) fn csv_head(columns: &[String]) -> String {
@@ -33,7 +30,7 @@ pub(super) fn csv(out: &mut String, columns: &[String], rows: &[Vec<Value>], ter
 
 /// The header of a CSV file for spreadsheets.
 pub(super) fn excel_head(columns: &[String], style: Style) -> String {
-    let mut out = String::from(if style.terminal { "" } else { MARK });
+    let mut out = String::from(if style.terminal { "" } else { EXCEL_MARK });
     excel(&mut out, &[names(columns)], style);
     out
 }
@@ -41,20 +38,9 @@ pub(super) fn excel_head(columns: &[String], style: Style) -> String {
 /// Appends rows for spreadsheets: texts are not interpreted as formulas, and numbers have the local decimal separator.
 pub(super) fn excel(out: &mut String, rows: &[Vec<Value>], style: Style) {
     write(out, rows, if style.decimal_comma { b';' } else { b',' }, |_, value| {
-        let text = match value {
-            Value::Float(_) if style.decimal_comma => value_text(value).replace('.', ","),
-            Value::Text(text) if is_computed(text, style) => format!("'{text}"),
-            _ => value_text(value),
-        };
+        let text = excel_text(value, style.decimal_comma);
         (if style.terminal { escape(&text).into_owned() } else { text }, false)
     });
-}
-
-/// Whether a spreadsheet would interpret a text as a formula, or drop its sign. A negative number is safe.
-fn is_computed(text: &str, style: Style) -> bool {
-    let digit = |byte: u8| byte.is_ascii_digit() || byte == b'.' && !style.decimal_comma;
-    let is_number = text.len() > 1 && text.starts_with('-') && text.bytes().skip(1).all(digit);
-    text.starts_with(['=', '+', '-', '@', '\t', '\r']) && !is_number
 }
 
 /// Appends rows; `field` gives the text of each field, and whether it always needs quotes.

@@ -26,12 +26,20 @@ pub(crate) fn escape(text: &str) -> Cow<'_, str> {
 
 /// Escapes control characters that JSON allows in strings. They only occur there, so the values do not change.
 pub(super) fn escape_json(text: String) -> String {
-    if !text.contains(is_unsafe) {
-        return text;
-    }
+    if text.contains(is_unsafe) { escape_as_json(&text, is_unsafe) } else { text }
+}
+
+/// Escapes the characters that no format needs, but JSON may contain. The program's own output only uses control
+/// characters below the space, so this can be applied to all of it.
+pub(crate) fn escape_for_terminal(text: &str) -> Cow<'_, str> {
+    let is_foreign = |c: char| c > ' ' && is_unsafe(c);
+    if text.contains(is_foreign) { escape_as_json(text, is_foreign).into() } else { text.into() }
+}
+
+fn escape_as_json(text: &str, escapes: impl Fn(char) -> bool) -> String {
     let mut out = String::with_capacity(text.len() + 8);
     for c in text.chars() {
-        if is_unsafe(c) {
+        if escapes(c) {
             let _ = write!(out, "\\u{:04x}", u32::from(c));
         } else {
             out.push(c);

@@ -16,7 +16,7 @@ mod view;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use escape::escape;
+pub(crate) use escape::{escape, escape_for_terminal};
 pub(crate) use format::{Format, Style};
 pub(crate) use printer::Printer;
 pub(crate) use view::{Layout, View, bytes, number, plural, text, value_text};

@@ -4,9 +4,11 @@
 //! null, `""` is an empty text, and a `json` column contains JSON. A column of type `any` comes back from CSV as text.
 
 mod ends;
+mod excel;
 mod read;
 mod write;
 
 pub use ends::{LineFormat, RecordEnds};
+pub use excel::{EXCEL_MARK, excel_text, write_excel_head, write_excel_row};
 pub use read::{RowReader, check_object};
 pub use write::{write_csv_field, write_csv_head, write_csv_text, write_line};

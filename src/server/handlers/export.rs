@@ -10,7 +10,7 @@ use warp::reply::Response;
 
 use super::read::{framed, view};
 use crate::model::{Condition, Failure, Table};
-use crate::protocol::{LineFormat, write_csv_head, write_line};
+use crate::protocol::{LineFormat, write_csv_head, write_excel_head, write_excel_row, write_line};
 use crate::server::app::App;
 use crate::server::query::access_path::{AccessPath, bound};
 use crate::server::query::scan::Rows;
@@ -21,7 +21,12 @@ use crate::store::Examined;
 
 /// `GET /v1/tables/{table}/export?format=&filter=`.
 pub(in crate::server) async fn export(app: &App, ask: RequestContext) -> Result<Response, Failure> {
-    let format = ask.params.get("format").map_or(Ok(LineFormat::Jsonl), LineFormat::parse)?;
+    let is_excel = ask.params.get("format") == Some("excel");
+    let format = match ask.params.get("format") {
+        None => LineFormat::Jsonl,
+        Some(_) if is_excel => LineFormat::Csv,
+        Some(name) => LineFormat::parse(name).map_err(|failure| failure.hint("formats are jsonl, csv and excel"))?,
+    };
     let filters = ask.params.filters()?;
     app.answers.check()?;
     let view = view(app, &ask).await?;
@@ -32,10 +37,13 @@ pub(in crate::server) async fn export(app: &App, ask: RequestContext) -> Result<
     ask.trace.searches(&table, &filters, way.name(&table));
     let rows = Mutex::new(way.rows(&app.group, &view, &table, None, &conditions));
     let mut head = Vec::new();
-    if format == LineFormat::Csv {
+    if is_excel {
+        let row_id = table.id_column().is_none().then_some("row_id");
+        write_excel_head(&mut head, row_id.into_iter().chain(table.columns.iter().map(|column| column.name.as_str())));
+    } else if format == LineFormat::Csv {
         write_csv_head(&mut head, &table);
     }
-    let lines = Lines { rows, table, conditions, format, trace: ask.trace.clone(), done: false };
+    let lines = Lines { rows, table, conditions, format, is_excel, trace: ask.trace.clone(), done: false };
     // The first piece is made before the answer begins, so that an early error gets its own status.
     let (lines, first) = slice(lines, &app.answers.turns).await?;
     head.extend_from_slice(&first);
@@ -70,6 +78,8 @@ struct Lines {
     table: Arc<Table>,
     conditions: Vec<Condition>,
     format: LineFormat,
+    /// Whether the CSV is for spreadsheets.
+    is_excel: bool,
     trace: Arc<Trace>,
     done: bool,
 }
@@ -90,7 +100,12 @@ impl Lines {
             let Examined { rows, found } = next.map_err(broken)?;
             read += rows;
             if let Some((_, row)) = found.filter(|(_, row)| Condition::all_pass(&self.conditions, row)) {
-                write_line(&mut out, self.format, &self.table, &row);
+                if self.is_excel {
+                    let row_id = self.table.id_column().is_none().then_some(&row.id);
+                    write_excel_row(&mut out, row_id.into_iter().chain(&row.values));
+                } else {
+                    write_line(&mut out, self.format, &self.table, &row);
+                }
                 shown += 1;
             }
         }

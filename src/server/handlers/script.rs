@@ -110,7 +110,7 @@ pub(super) async fn write(app: &App, ask: &RequestContext, query: &SqlQuery, all
 
 async fn run(app: &App, ask: &RequestContext, query: &SqlQuery, all: Arc<Statements>) -> Result<Response, Failure> {
     let shape = ask.params.get("format").map_or(Ok(SqlShape::Whole), SqlShape::parse)?;
-    if shape == SqlShape::Csv && all.count() > 1 {
+    if shape.is_csv() && all.count() > 1 {
         return Err(bad("several statements are answered in JSON").hint("leave \"format\" out, or send them apart"));
     }
     let dry = ask.params.flag("dry_run")?;
