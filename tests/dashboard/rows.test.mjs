@@ -313,6 +313,43 @@ test('a query runs, and tells its plan and its mistakes', async () => {
   await page.getByRole('alert').getByText(/syntax error/).waitFor();
 });
 
+test('a file for Excel has no formulas, and CSV stays exact', async () => {
+  await cluster.send('POST', '/v1/tables', { name: 'sums', columns: ['id:int', 'x', 'n:int'] });
+  await cluster.send('PUT', `${rows('sums')}/1`, { data: { x: '=1+1', n: -1 } });
+  const saved = async (name) => {
+    const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name }).click()]);
+    return readFile(await download.path(), 'utf8');
+  };
+  const excel = "\ufeffid,x,n\n1,'=1+1,-1\n";
+  await page.goto(`${cluster.address(2)}/#/tables/sums`);
+  await page.getByText('Export', { exact: true }).click();
+  assert.equal(await saved('CSV for Excel'), excel);
+  await page.goto(`${cluster.address(2)}/#/sql`);
+  await page.getByRole('textbox', { name: 'Query' }).fill('SELECT * FROM sums');
+  await page.getByRole('button', { name: 'Run' }).click();
+  assert.equal(await saved('Save for Excel'), excel);
+  assert.equal(await saved('Save as CSV'), 'id,x,n\n1,=1+1,-1\n');
+});
+
+test('a logout clears the history of queries', async () => {
+  const user = { user: 'leaver', password: 'correct horse battery' };
+  await cluster.send('PUT', '/v1/users/leaver', { rights: ['read'], password: user.password });
+  await page.goto(`${cluster.address(2)}/#/sql`);
+  await page.getByRole('textbox', { name: 'Query' }).fill('SELECT 41 + 1');
+  await page.getByRole('button', { name: 'Run' }).click();
+  await page.getByRole('cell', { name: '42' }).waitFor();
+  const history = () => page.evaluate(() => localStorage.getItem('queries'));
+  assert.match(await history(), /41/);
+  await page.goto(`${cluster.address(2)}/#/access`);
+  await page.getByRole('button', { name: 'Log in' }).click();
+  await page.getByLabel('User').fill(user.user);
+  await page.getByLabel('Password').fill(user.password);
+  await page.getByLabel('Password').press('Enter');
+  await page.getByRole('button', { name: 'Log out' }).click();
+  await page.getByLabel('Password').waitFor();
+  assert.equal(await history(), null);
+});
+
 test('statements write once they may: many rows after a question, and all of it can be undone', async () => {
   await cluster.send('POST', '/v1/tables', { name: 'marks', columns: ['id:int', 'grade'] });
   for (const id of [1, 2, 3]) await cluster.send('PUT', `${rows('marks')}/${id}`, { data: { grade: 'C' } });

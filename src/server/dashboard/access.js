@@ -16,16 +16,15 @@ import { Local } from './values.js';
  * @typedef {{user: string | null, via: string, rights: string[]}} Whoami
  */
 
-/** Words between spaces, as the command line takes rights. @param {string} text */
-const words = (text) => text.split(/\s+/).filter(Boolean);
+const words = (text = '') => text.split(/\s+/).filter(Boolean);
 
 /** What logins do in each mode. @type {Record<string, string>} */
 const MODES = { off: 'Everybody may do everything. Nobody has to log in.', trial: 'Nobody is refused. Below stands who would be.', on: 'Everybody has to log in.' };
 
-/** Reads what is told without a quorum too. @template T @param {string} path @param {AbortSignal} signal @param {Array<[string, string]>} [query] @returns {Promise<T>} */
+/** Reads even without a quorum. @template T @param {string} path @param {AbortSignal} signal @param {[string, string][]} [query] @returns {Promise<T>} */
 const ask = async (path, signal, query) => JSON.parse((await read(path, { query, signal })).text);
 
-/** In the place of an empty list: why it is not known, or that there is nothing in it. @param {{of: {failure?: unknown, value?: unknown}}} props */
+/** Why a list is empty. @param {{of: {failure?: unknown, value?: unknown}}} props */
 const Empty = ({ of }) => (of.failure ? html`<${Failed} of=${of.failure} />` : of.value && html`<p class="soft">There are none yet.</p>`);
 
 export function AccessPage() {
@@ -36,6 +35,7 @@ export function AccessPage() {
   const users = useLoad(async (signal) => /** @type {User[]} */ ((await ask('/v1/users', signal)).users), []);
   const tokens = useLoad(async (signal) => /** @type {Token[]} */ ((await ask('/v1/tokens', signal, [['all', 'true']])).tokens), []);
   const leave = () => attempt(async () => {
+    localStorage.removeItem('queries');
     await send('POST', '/v1/logout');
     token.set('');
     locked.set(true);

@@ -4,7 +4,7 @@
 
 import { address, send, token } from './api.js';
 
-/** Saves a text under a name. @param {string} name @param {Blob} blob */
+/** @param {string} name @param {Blob} blob */
 export function save(name, blob) {
   const place = URL.createObjectURL(blob);
   follow(place, name);
@@ -20,7 +20,7 @@ function follow(href, name) {
 /**
  * Saves an answer of any size. Links cannot send a token; if there is one, the page streams the answer
  * into a file if the browser supports it.
- * @param {string} path @param {Array<[string, string]>} query @param {string} name
+ * @param {string} path @param {[string, string][]} query @param {string} name
  */
 export async function download(path, query, name) {
   if (!token.value) return follow(address(path, query), name);

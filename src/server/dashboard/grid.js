@@ -171,7 +171,7 @@ export function Grid({ table, search, sort }) {
 function Total({ table, filters, first, shown }) {
   const total = useLoad(async (signal) => {
     if (!filters.length) return null;
-    /** @type {Array<[string, string]>} */
+    /** @type {[string, string][]} */
     const query = [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['count', '1'], ['timeout', '3s']];
     return pageOf((await read(`${tablePath(table.name)}/rows`, { query, signal })).text).count;
   }, [table.name, JSON.stringify(filters)]);

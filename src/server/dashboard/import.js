@@ -29,7 +29,7 @@ import { distinct, plain } from './values.js';
 /** How many bytes of a file are read for the preview. */
 const BEGINNING = 65_536;
 
-/** How other kinds of files begin, which only the command line reads. @type {Array<[string, string]>} */
+/** How other kinds of files begin, which only the command line reads. @type {[string, string][]} */
 const OTHERS = [['PK', 'a workbook'], ['SQLite format 3', 'an SQLite file'], ['\u001f', 'packed'], ['(\ufffd/\ufffd', 'packed']];
 
 /** Fields of CSV, line by line. @param {string} text @param {string} separator */

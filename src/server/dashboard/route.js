@@ -6,7 +6,7 @@ import { html, useEffect, useLayoutEffect, useState } from './preact.js';
 
 /** @typedef {{path: string[], query: URLSearchParams}} Route */
 
-/** The link to a view. @param {string[]} path @param {Array<[string, string]>} [query] */
+/** The link to a view. @param {string[]} path @param {[string, string][]} [query] */
 export function link(path, query = []) {
   const given = query.filter(([, value]) => value !== '');
   const words = given.map(([name, value]) => `${name}=${encodeURIComponent(value).replace(/%(3D|2C|3A|20|2F)/g, readable)}`);
@@ -18,7 +18,7 @@ function readable(code) {
   return code === '%20' ? '+' : decodeURIComponent(code);
 }
 
-/** Goes to a view; `replace` leaves no step behind for the way back. @param {string[]} path @param {Array<[string, string]>} [query] @param {boolean} [replace] */
+/** Goes to a view; `replace` leaves no step behind for the way back. @param {string[]} path @param {[string, string][]} [query] @param {boolean} [replace] */
 export function go(path, query, replace = false) {
   if (replace) location.replace(link(path, query));
   else location.hash = link(path, query);

@@ -20,23 +20,22 @@ import { distinct, isNumber, plain, Value } from './values.js';
 
 /** The number of rows drawn at first; the rest follows on request. */
 const FIRST = 500;
-/** The number of queries in the history. */
-const REMEMBERED = 50;
+const MAX_HISTORY = 50;
 /** Longer statements do not get into the address. */
 const LINKED = 4_000;
 
-/** How a result has a moment, beside which the local time stands. */
+/** A timestamp, shown with the local time. */
 const MOMENT = /^"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z"$/;
 
 const KEYWORDS = 'SELECT FROM WHERE GROUP BY ORDER LIMIT JOIN LEFT ON AS AND OR NOT NULL IS IN LIKE BETWEEN DISTINCT HAVING UNION WITH COUNT SUM AVG MIN MAX CASE WHEN THEN ELSE END DESC'.split(' ');
 const WRITING = 'INSERT INTO VALUES UPDATE SET DELETE RETURNING CONFLICT CREATE TABLE INDEX UNIQUE ALTER ADD COLUMN DROP'.split(' ');
 
-/** The queries of before, the last one first. @returns {string[]} */
+/** The latest query first. @returns {string[]} */
 function remembered() {
   return JSON.parse(localStorage.getItem('queries') ?? '[]');
 }
 
-/** The same statements as commands. @param {string} text @param {boolean} writes */
+/** @param {string} text @param {boolean} writes */
 function commandsOf(text, writes) {
   const query = text || 'SELECT 1';
   return both(['sql', ...(writes ? ['--write'] : []), query], 'POST', '/v1/sql', { body: JSON.stringify(writes ? { query, write: true } : { query }) });
@@ -80,7 +79,7 @@ export function Sql({ query }) {
     const stop = new AbortController();
     work(stop);
     fail(null);
-    const next = [text, ...history.filter((old) => old !== text)].slice(0, REMEMBERED);
+    const next = [text, ...history.filter((old) => old !== text)].slice(0, MAX_HISTORY);
     keep(next);
     localStorage.setItem('queries', JSON.stringify(next));
     if (text.length < LINKED) go(['sql'], [['q', text]], true);
@@ -184,20 +183,21 @@ function Editor({ text, type, tables, words, run }) {
       : html`<span class="soft">${tables.slice(0, 6).map((table) => `${table.name}(${table.columns.map((column) => column.name).join(', ')})`).join('   ')}</span>`}</div>`;
 }
 
-/** The word before a place in a text. @param {string} text @param {number} at */
-function wordAt(text, at) {
+/** The word before a position. */
+function wordAt(text = '', at = 0) {
   return /\w*$/.exec(text.slice(0, at))?.[0] ?? '';
 }
 
-/** The rows as a text of CSV. @param {Result} result */
-export function csvOf({ columns, rows }) {
-  const field = (/** @type {string} */ text) => (/[",\r\n]/.test(text) || text === '' ? `"${text.replaceAll('"', '""')}"` : text);
-  const lines = rows.map((row) => row.map((raw) => (raw === 'null' ? '' : field(plain(raw)))).join());
-  return `${[columns.map((column) => field(column.name)).join(), ...lines].join('\n')}\n`;
+/** The rows as CSV; for `excel` no text is a formula. @param {Result} result */
+function csvOf({ columns, rows }, excel = false) {
+  const quoted = (text = '') => (/^$|[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
+  const field = (text = '') => quoted(excel && /^(?!-[\d.]+$)[-=+@\t\r]/.test(text) ? `'${text}` : text);
+  const lines = rows.map((row) => row.map((raw) => (raw[0] === '"' ? field(plain(raw)) : raw === 'null' ? '' : quoted(raw))).join());
+  return `${excel ? '\ufeff' : ''}${[columns.map((column) => field(column.name)).join(), ...lines].join('\n')}\n`;
 }
 
 /** The rows as an array of objects, digit by digit. @param {Result} result */
-export function jsonOf({ columns, rows }) {
+function jsonOf({ columns, rows }) {
   const names = distinct(columns.map((column) => column.name));
   const object = (/** @type {Raw[]} */ row) => `{${row.map((raw, at) => `${JSON.stringify(names[at])}:${raw}`).join()}}`;
   return `[${rows.map(object).join(',\n')}]\n`;
@@ -207,13 +207,13 @@ export function jsonOf({ columns, rows }) {
 function Rows({ result }) {
   const [shown, more] = useState(FIRST);
   const { columns, rows } = result;
+  const saver = (how = '', ending = '', text = jsonOf) => html`<button type="button" onClick=${() => save(`result.${ending}`, new Blob([text(result)]))}>Save ${how}</button>`;
   return html`<div class="scroll" tabindex="0" role="region" aria-label="Result"><table class="data snug">
       <thead><tr>${columns.map((column, at) => html`<th scope="col" key=${at} class=${isNumber(column.type) || /^[-\d]/.test(rows.find((row) => row[at] !== 'null')?.[at] ?? '') ? 'number' : ''}>${column.name}</th>`)}</tr></thead>
       <tbody>${rows.slice(0, shown).map((row, at) => html`<tr key=${at}>${row.map((raw, cell) => html`<td key=${cell} class=${/^[-\d]/.test(raw) ? 'number' : ''}><${Value} raw=${raw} type=${MOMENT.test(raw) ? 'timestamp' : ''} /></td>`)}</tr>`)}</tbody>
     </table></div>
     <footer class="pages">
       ${rows.length > shown && html`<button type="button" onClick=${() => more(rows.length)}>Show all ${count(rows.length)}</button>`}
-      <span class="right"><button type="button" onClick=${() => save('result.csv', new Blob([csvOf(result)], { type: 'text/csv' }))}>Save as CSV</button>
-      <button type="button" onClick=${() => save('result.json', new Blob([jsonOf(result)], { type: 'application/json' }))}>Save as JSON</button></span>
+      <span class="right">${saver('as CSV', 'csv', csvOf)} ${saver('for Excel', 'csv', () => csvOf(result, true))} ${saver('as JSON', 'json', jsonOf)}</span>
     </footer>`;
 }

@@ -21,7 +21,7 @@ import { hasId } from './values.js';
  * @typedef {import('./grid.js').Search} Search
  */
 
-/** The query of a search, as the API and the address have it. @param {Search} search @returns {Array<[string, string]>} */
+/** The query of a search, as the API and the address have it. @param {Search} search @returns {[string, string][]} */
 function queryOf({ filters, order, columns }) {
   return [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['order', order], ['columns', columns]];
 }
@@ -116,14 +116,13 @@ export function useDrop(inside, take) {
   });
 }
 
-/** The rows as a file, of those that pass the filters. @param {{table: string, filters: string[]}} props */
+/** @param {{table: string, filters: string[]}} props */
 function Export({ table, filters }) {
   const path = `${tablePath(table)}/export`;
-  /** @param {string} format @returns {Array<[string, string]>} */
-  const query = (format) => [['format', format], ...(cluster.value?.quorum === false ? [/** @type {[string, string]} */ (['level', 'stale'])] : []), ...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter]))];
+  const query = (format = '') => /** @type {[string, string][]} */ ([['format', format], ...(cluster.value?.quorum === false ? [['level', 'stale']] : []), ...filters.map((filter) => ['filter', filter])]);
+  const item = (label = '', format = '', ending = format) => html`<button type="button" class="plain" onClick=${() => attempt(() => download(path, query(format), `${table}.${ending}`))}>${label}</button>`;
   return html`<${Menu} label="Export">
-    <button type="button" class="plain" onClick=${() => attempt(() => download(path, query('csv'), `${table}.csv`))}>CSV</button>
-    <button type="button" class="plain" onClick=${() => attempt(() => download(path, query('jsonl'), `${table}.jsonl`))}>JSON Lines, every value exact</button>
+    ${item('CSV', 'csv')}${item('CSV for Excel', 'excel', 'csv')}${item('JSON Lines, every value exact', 'jsonl')}
     <hr />
     <${Copy} ddb=${`${ddb('export', table, ...filters, '-o', 'csv')} > ${table}.csv`} curl=${`${curl('GET', path, { query: query('csv') })} > ${table}.csv`} />
   </${Menu}>`;
@@ -146,7 +145,7 @@ function Columns({ table, chosen, set }) {
 /** Deletes all rows that pass, after it has said how many. @param {{table: Table, filters: string[], close: () => void}} props */
 function DeleteRows({ table, filters, close }) {
   const path = `${tablePath(table.name)}/rows`;
-  /** @type {Array<[string, string]>} */
+  /** @type {[string, string][]} */
   const query = filters.length ? filters.map((filter) => ['filter', filter]) : [['all', 'true']];
   const told = useLoad(() => write('DELETE', path, { query: [...query, ['dry_run', 'true']] }), []);
   const which = filters.length ? filters.flatMap((filter) => ['--where', filter]) : ['--all'];
