@@ -180,6 +180,14 @@ impl Context {
         logins::credential(self.token_file.as_deref(), endpoints)
     }
 
+    /// The variables that give another `ddb` the same certificates and token, in whatever directory it runs.
+    pub(crate) fn credential_variables(&self) -> impl Iterator<Item = (&'static str, PathBuf)> {
+        let absolute = |path: PathBuf| std::path::absolute(&path).ok().filter(|full| full.exists()).unwrap_or(path);
+        let (ca, config) = (self.ca.clone().map(PathBuf::from), self.config.clone());
+        let all = [("DDB_CA", ca), ("DDB_TOKEN_FILE", self.token_file.clone()), ("DDB_CONFIG", config)];
+        all.into_iter().filter_map(move |(name, path)| Some((name, absolute(path?))))
+    }
+
     /// Whether commands use a login that `ddb login` stored.
     pub(crate) fn has_stored_login(&self) -> bool {
         let given = self.token_file.is_some() || std::env::var_os("DDB_TOKEN").is_some_and(|token| !token.is_empty());

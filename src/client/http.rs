@@ -14,7 +14,7 @@ use crate::tls::ClientConfig;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest socket path that the system accepts.
-const LONGEST_SOCKET: usize = 107;
+const LONGEST_SOCKET: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
 /// A token, and the endpoints to which it may be sent.
 #[derive(Clone)]

@@ -13,7 +13,7 @@ use tokio::net::{UnixListener, UnixSocket};
 pub const LOCAL_SOCKET: &str = "ddb.sock";
 
 /// The longest socket path that the system accepts.
-const MAX_PATH: usize = 107;
+const MAX_PATH: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
 /// How many connections may wait to be accepted.
 const BACKLOG: u32 = 64;
@@ -36,6 +36,9 @@ fn listen(directory: &Path) -> io::Result<UnixListener> {
     let _ = rustix::fs::fchmod(&socket, Mode::RUSR | Mode::WUSR);
     if path.as_os_str().len() <= MAX_PATH {
         socket.bind(&path)?;
+    } else if !cfg!(target_os = "linux") {
+        let message = format!("{} has more than {MAX_PATH} bytes; choose a shorter data_dir", path.display());
+        return Err(io::Error::new(ErrorKind::InvalidInput, message));
     } else {
         let open = fs::File::open(directory)?;
         socket.bind(Path::new(&format!("/proc/self/fd/{}", open.as_raw_fd())).join(LOCAL_SOCKET))?;

@@ -140,6 +140,7 @@ impl<'c> Exec<'c> {
         };
         let mut command = Command::new("sh");
         command.arg("-c").arg(&self.command).stdin(Stdio::piped()).env("DDB_ENDPOINTS", endpoints);
+        command.envs(self.context.credential_variables());
         command.env("DDB_WATCH_REVISION", task.revision.to_string());
         for (name, value) in [("TIME", &task.time), ("OP", &task.op), ("TABLE", &task.table), ("ROW_ID", &task.row_id)]
         {
