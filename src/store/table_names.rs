@@ -4,7 +4,7 @@ use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
 use super::View;
-use crate::model::{Table, is_hidden};
+use crate::model::{Need, Table, TableRight, is_hidden};
 
 impl View {
     /// Whether a table has exactly this name, even if the reader may not see it.
@@ -14,13 +14,18 @@ impl View {
 
     /// The visible tables that have this name in any case, by name.
     pub fn tables_ignoring_case(&self, name: &str) -> Vec<Arc<Table>> {
+        self.permitted_ignoring_case(TableRight::Read, name)
+    }
+
+    /// The same for the tables on which the reader has this right.
+    pub fn permitted_ignoring_case(&self, right: TableRight, name: &str) -> Vec<Arc<Table>> {
         let schemas = &self.snapshot().schemas;
         let mut found = Vec::new();
         // Upper case sorts first. From each table, skip to the next spelling that sorts after it.
         let mut spelling = (name.is_ascii() && !is_hidden(name)).then(|| name.to_ascii_uppercase());
         while let Some(from) = spelling {
             let Some((key, table)) = schemas.range::<str, _>((Included(&*from), Unbounded)).next() else { break };
-            if key.eq_ignore_ascii_case(name) && self.may_see(key) {
+            if key.eq_ignore_ascii_case(name) && self.allows(Need::Table(right, key)) {
                 found.push(table.clone());
             }
             spelling = next_spelling(name.as_bytes(), key.as_bytes());

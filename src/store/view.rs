@@ -133,7 +133,7 @@ impl View {
         catalog.asks = self.viewer.as_ref().and_then(|viewer| viewer.principal());
         catalog.counters.now_ms = now_ms;
         let outcome = apply_write(&mut catalog, &mut Batch::new(&self.snapshot, &mut known, 0), write)?;
-        Ok(outcome.map_err(Failure::from))
+        Ok(outcome.map_err(|refusal| catalog.failure(&refusal)))
     }
 
     /// The revision of the write with this idempotency key, if it is still remembered.
@@ -150,7 +150,8 @@ impl View {
     /// # Errors
     /// The store's file cannot be read, or is damaged.
     pub fn stored_answers(&self, keys: impl IntoIterator<Item = String>) -> Result<Vec<(u128, Answer)>, StoreError> {
-        let (catalog, mut known) = (Catalog::load(&self.snapshot)?, ExistingKeyCache::default());
+        let (mut catalog, mut known) = (Catalog::load(&self.snapshot)?, ExistingKeyCache::default());
+        catalog.asks = self.viewer.as_ref().and_then(|viewer| viewer.principal());
         let batch = Batch::new(&self.snapshot, &mut known, 0);
         keys.into_iter().map_while(|key| idempotency::stored(&catalog, &batch, &key).transpose()).collect()
     }

@@ -57,9 +57,9 @@ impl Viewer {
         }
     }
 
-    /// Whether the reader may know that a table exists.
-    pub(super) fn may_see(&self, table: &str) -> bool {
-        self.trial.is_some() || self.who.as_ref().is_some_and(|who| self.access.may_see(who, table))
+    /// Whether the reader has a right, as everybody does during a trial. Nothing is recorded.
+    fn allows(&self, need: Need<'_>) -> bool {
+        self.trial.is_some() || self.who.as_ref().is_some_and(|who| self.access.allows(who, need))
     }
 
     /// The reader, if tables are hidden.
@@ -114,8 +114,13 @@ impl View {
         &self.snapshot().access
     }
 
-    pub(super) fn may_see(&self, table: &str) -> bool {
-        self.viewer.as_ref().is_none_or(|viewer| viewer.may_see(table))
+    /// Whether the reader may read a table of this name, and so know whether it exists.
+    pub fn may_see(&self, table: &str) -> bool {
+        self.allows(Need::Table(TableRight::Read, table))
+    }
+
+    pub(super) fn allows(&self, need: Need<'_>) -> bool {
+        self.viewer.as_ref().is_none_or(|viewer| viewer.allows(need))
     }
 }
 

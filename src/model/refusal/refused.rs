@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{Reason, Words};
-use crate::model::{ColumnType, Failure, NEWEST_EDITION, Part, SECOND_EDITION};
+use crate::model::{Code, ColumnType, Failure, NEWEST_EDITION, Part, SECOND_EDITION};
 
 /// A refused write, or a part of one. It becomes a `Failure` when it is answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +59,32 @@ impl Refusal {
             Some(part) => part.says(failure),
             None => failure,
         }
+    }
+}
+
+impl Refusal {
+    /// The answer for a sender who may only read some tables. It names no other rows or columns of the rest.
+    pub fn redacted(&self, may_read: impl Fn(&str) -> bool) -> Failure {
+        let failure = self.worded(NEWEST_EDITION);
+        match &*self.reason {
+            Reason::NotUnique { table, row_id, .. } if !may_read(table) => {
+                let why =
+                    format!("another row of table \"{table}\" has a unique value that row \"{row_id}\" would have");
+                Failure { message: failure.message.replacen(&self.why(NEWEST_EDITION), &why, 1), hint: None, ..failure }
+            }
+            Reason::UnknownColumn { table, .. } | Reason::UnknownColumnNear { table, .. } if !may_read(table) => {
+                failure.without_column_names()
+            }
+            _ => failure,
+        }
+    }
+}
+
+impl Failure {
+    /// The same error for a sender who may not read the table: without the hint that lists or suggests columns.
+    #[must_use]
+    pub fn without_column_names(self) -> Failure {
+        Failure { hint: self.hint.filter(|_| self.code != Code::UnknownColumn), ..self }
     }
 }
 

@@ -34,7 +34,7 @@ impl Run<'_> {
             Declared::Alter { table, change } => self.alter_table(table, change)?,
             Declared::DropTable { name, if_exists: true } if self.existing(name)?.is_none() => {}
             Declared::DropTable { name, .. } => {
-                let name = &self.named(name)?.name;
+                let name = &self.altered(name)?.name;
                 self.step(name, Write::DropTable { name: name.clone() })?;
             }
             Declared::DropIndex { name, if_exists } => {
@@ -75,7 +75,7 @@ impl Run<'_> {
 
     /// Adds a unique index over these columns, unless there is one.
     fn add_key(&mut self, name: &str, key: &[String]) -> Result<(), SqlError> {
-        let table = self.named(name)?;
+        let table = self.altered(name)?;
         if table.indexes.iter().any(|index| index.unique && table.index_columns(index) == key) {
             return Ok(());
         }
@@ -84,7 +84,7 @@ impl Run<'_> {
     }
 
     fn create_index(&mut self, table: &str, index: &IndexSpec, if_not_exists: bool) -> Result<(), SqlError> {
-        let (table, mut index) = (self.named(table)?, index.clone());
+        let (table, mut index) = (self.altered(table)?, index.clone());
         let same = table.indexes.iter().find(|own| index.name.as_ref().is_some_and(|name| alike(&own.name, name)));
         index.name = same.map(|own| own.name.clone()).or(index.name);
         for name in &mut index.columns {
@@ -105,7 +105,7 @@ impl Run<'_> {
     }
 
     fn alter_table(&mut self, name: &str, change: &Alteration) -> Result<(), SqlError> {
-        let table = self.named(name)?;
+        let table = self.altered(name)?;
         let (name, mut change, mut key) = (&table.name, spelled(&table, change)?, None);
         match &mut change {
             // Its index would get a name that is taken, as after a column was renamed.
@@ -129,7 +129,7 @@ impl Run<'_> {
         let adds = matches!(change, Alteration::Add(_));
         self.step(name, Write::AlterTable { name: name.clone(), changes: vec![change] })?;
         if adds && !on(Mutant::DefaultNotBackfilled) {
-            self.backfill_default(&*self.named(name)?)?;
+            self.backfill_default(&*self.altered(name)?)?;
         }
         key.map_or(Ok(()), |key| self.add_key(name, &key))
     }
@@ -163,10 +163,17 @@ impl Run<'_> {
     fn existing(&self, name: &str) -> Result<Option<Arc<Table>>, SqlError> {
         let view = self.draft.view();
         if view.has_table(name) || view.tables_ignoring_case(name).len() == 1 {
-            return self.named(name).map(Some);
+            return self.altered(name).map(Some);
         }
-        view.check(Need::Table(TableRight::Read, name))?;
+        if !view.may_see(name) {
+            view.check(Need::Table(TableRight::Schema, name))?;
+        }
         Ok(None)
+    }
+
+    /// The table with this name. A sender who may not see it is told the right that the statement needs.
+    fn altered(&self, name: &str) -> Result<Arc<Table>, SqlError> {
+        self.table(TableRight::Schema, name)
     }
 }
 

@@ -211,7 +211,12 @@ impl<'a> Run<'a> {
     /// The table of this name, in any case, if the sender has this right.
     pub(super) fn table(&self, right: TableRight, name: &str) -> Result<Arc<Table>, SqlError> {
         let view = self.draft.view();
-        let table = match &view.tables_ignoring_case(name)[..] {
+        let mut alike = view.tables_ignoring_case(name);
+        if alike.is_empty() {
+            // The right to insert does not include the right to see.
+            alike = view.permitted_ignoring_case(right, name);
+        }
+        let table = match &alike[..] {
             [only] if !view.has_table(name) => only.clone(),
             [only] => view.table_to(right, name).unwrap_or_else(|_| only.clone()),
             _ => view.table_to(right, name)?,
@@ -252,9 +257,14 @@ impl<'a> Run<'a> {
     /// As `write`, for writes that must all succeed.
     pub(super) fn write_all(&mut self, table: &Table, writes: Vec<Write>) -> Result<(), SqlError> {
         match self.write(table, writes)?.into_iter().find_map(Result::err) {
-            Some(refusal) => Err(Failure::from(refusal).into()),
+            Some(refusal) => Err(self.refused(&refusal)),
             None => Ok(()),
         }
+    }
+
+    /// The error for a refused write, as the sender may see it.
+    pub(super) fn refused(&self, refusal: &Refusal) -> SqlError {
+        refusal.redacted(|table| self.draft.view().may_see(table)).into()
     }
 
     /// As `write_all`, for any number of rows, whose writes are made as they are needed.

@@ -1,5 +1,7 @@
 //! INSERT: SQLite computes the rows, and the draft inserts them or reports the row that conflicts.
 
+use std::sync::Arc;
+
 use super::change::{delete, put};
 use super::clauses::{Insert, OnClash};
 use super::execute::{Run, id_of};
@@ -7,7 +9,7 @@ use super::new_values::{Layout, Rows, Targets, ValueQuery, given_id, places};
 use super::upsert::Upserts;
 use super::validate::Verdict;
 use crate::model::{
-    Cell, Column, Failure, Ids, Operation, PutMode, Reason, Refusal, SqlResult, Table, TableRight, Value, Write,
+    Cell, Column, Ids, Operation, PutMode, Reason, Refusal, SqlResult, Table, TableRight, Value, Write,
 };
 use crate::sql::error::{SqlError, bad};
 
@@ -16,7 +18,17 @@ impl Run<'_> {
         if own.dml.is_numbering() {
             return self.raise_ids(own);
         }
-        let (table, session) = (self.table(TableRight::Insert, &own.dml.table)?, self.session.clone());
+        let table = self.table(TableRight::Insert, &own.dml.table)?;
+        self.insert_into(table.clone(), own).map_err(|error| match error {
+            SqlError::Refused(failure) if !self.draft.view().may_see(&table.name) => {
+                failure.without_column_names().into()
+            }
+            error => error,
+        })
+    }
+
+    fn insert_into(&mut self, table: Arc<Table>, own: &Insert) -> Result<SqlResult, SqlError> {
+        let session = self.session.clone();
         let mut upserts = Upserts::new(&session, &table, own)?;
         let is_valid = match self.validate(&own.dml, &table)? {
             Verdict::Valid => true,
@@ -105,7 +117,7 @@ impl Run<'_> {
                     replaced.push(other);
                 }
                 (OnClash::Replace, _, Some(column)) if set_default(column, &mut write) => {}
-                _ => return Err(Failure::from(refusal).into()),
+                _ => return Err(self.refused(&refusal)),
             }
         }
     }

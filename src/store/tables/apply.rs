@@ -82,7 +82,7 @@ pub(crate) fn apply(
         catalog.asks = catalog.access.principal(actor);
     }
     let Some(key) = &proposal.key else {
-        return Ok(apply_write(catalog, batch, &proposal.write)?.map_err(Failure::from));
+        return Ok(apply_write(catalog, batch, &proposal.write)?.map_err(|refusal| catalog.failure(&refusal)));
     };
     if let Some(answer) = idempotency::recall(catalog, batch, key)? {
         return Ok(answer);

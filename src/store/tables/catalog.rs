@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::{AccessControl, History, Principal, RowKey, Table, hidden_parts, is_hidden};
+use crate::model::{AccessControl, Failure, History, Principal, Refusal, RowKey, Table, hidden_parts, is_hidden};
 
 use super::batch::Batch;
 use super::keys;
@@ -188,8 +188,16 @@ impl Catalog {
 
     /// The tables that the user of the write may see.
     pub(crate) fn seen(&self) -> impl Iterator<Item = &str> {
-        let may_see = |name: &&String| self.asks.as_ref().is_none_or(|who| self.access.may_see(who, name));
-        self.tables.keys().filter(may_see).map(String::as_str)
+        self.tables.keys().map(String::as_str).filter(|name| self.may_see(name))
+    }
+
+    fn may_see(&self, table: &str) -> bool {
+        self.asks.as_ref().is_none_or(|who| self.access.may_see(who, table))
+    }
+
+    /// A refusal as the user of the write may see it.
+    pub(crate) fn failure(&self, refusal: &Refusal) -> Failure {
+        refusal.redacted(|table| self.may_see(table))
     }
 
     /// Records the highest integer row id that a table has ever had.

@@ -5,8 +5,12 @@
 //!
 //! A restore of all tables invalidates all keys at once: older answers are stored separately from newer ones, and are
 //! removed gradually.
+//!
+//! From edition 3 on, each user has separate keys while logins are required. The first answer to a key is stored under
+//! the key alone, so that a retry finds it even if logins were turned on or off meanwhile. Other users' answers to the
+//! same key are stored under the user and the key.
 
-use crate::model::{Answer, IdempotencyKey, Reason, Refusal, SECOND_EDITION};
+use crate::model::{Answer, IdempotencyKey, Principal, Reason, Refusal, SECOND_EDITION, THIRD_EDITION};
 
 use super::apply::Outcome;
 use super::batch::Batch;
@@ -37,21 +41,48 @@ pub(crate) fn forget_all(catalog: &mut Catalog, batch: &mut Batch<'_>) -> Result
     Ok(())
 }
 
+/// The user whose keys count; `None` if keys are shared.
+fn owner(catalog: &Catalog) -> Option<&str> {
+    catalog.asks.as_ref().and_then(Principal::user).filter(|_| catalog.edition >= THIRD_EDITION)
+}
+
+fn look(catalog: &Catalog, batch: &Batch<'_>, key: &str) -> Result<Option<Remembered>, StoreError> {
+    batch.look(&place(catalog, catalog.counters.next_answer, key), |record| decode(batch.file(), record))
+}
+
+/// A key that another user had first. Neither names nor keys contain spaces.
+fn qualified(user: &str, key: &str) -> String {
+    format!("{user} {key}")
+}
+
+/// What is stored under a key for the user of the write, `Catalog::asks`.
+fn find(catalog: &Catalog, batch: &Batch<'_>, key: &str) -> Result<Option<Remembered>, StoreError> {
+    let Some(user) = owner(catalog) else { return look(catalog, batch, key) };
+    if let Some(own) = look(catalog, batch, &qualified(user, key))? {
+        return Ok(Some(own));
+    }
+    Ok(look(catalog, batch, key)?.filter(|first| !matches!(&first.answer, Kept::Owned(other, _) if other != user)))
+}
+
+fn answer(catalog: &Catalog, kept: Kept) -> Answer {
+    match kept {
+        Kept::Owned(_, kept) => answer(catalog, *kept),
+        Kept::Refused(refusal) => Err(catalog.failure(&refusal)),
+        kept => kept.into(),
+    }
+}
+
 /// The stored answer to an idempotency key; `None` for a new one.
 pub(crate) fn recall(catalog: &Catalog, batch: &Batch<'_>, key: &IdempotencyKey) -> Result<Option<Answer>, StoreError> {
-    let place = place(catalog, catalog.counters.next_answer, &key.key);
-    let known: Option<Remembered> = batch.look(&place, |record| decode(batch.file(), record))?;
-    Ok(known.map(|known| match known.digest == key.digest {
-        true => known.answer.into(),
+    Ok(find(catalog, batch, &key.key)?.map(|known| match known.digest == key.digest {
+        true => answer(catalog, known.answer),
         false => Err(Refusal::from(Reason::KeyReused { key: key.key.clone() }).into()),
     }))
 }
 
 /// The digest and the answer of the write under a key.
 pub(crate) fn stored(catalog: &Catalog, batch: &Batch<'_>, key: &str) -> Result<Option<(u128, Answer)>, StoreError> {
-    let place = place(catalog, catalog.counters.next_answer, key);
-    let known: Option<Remembered> = batch.look(&place, |record| decode(batch.file(), record))?;
-    Ok(known.map(|known| (known.digest, known.answer.into())))
+    Ok(find(catalog, batch, key)?.map(|known| (known.digest, answer(catalog, known.answer))))
 }
 
 /// Stores the result of a write and removes some old ones. A retry gets the first answer.
@@ -61,15 +92,21 @@ pub(crate) fn remember(
     key: &IdempotencyKey,
     outcome: Outcome,
 ) -> Result<Answer, StoreError> {
-    let answer = match outcome {
+    let mut kept = match outcome {
         Ok(applied) => Kept::Applied(applied),
         Err(refusal) if catalog.edition < SECOND_EDITION => Kept::Worded(refusal.worded(catalog.edition)),
         Err(refusal) => Kept::Refused(refusal),
     };
-    let record = Remembered { digest: key.digest, answer };
-    let arrival = Arrival { at_ms: catalog.counters.now_ms, key: key.key.clone() };
+    let mut arrival = Arrival { at_ms: catalog.counters.now_ms, key: key.key.clone() };
+    if let Some(user) = owner(catalog) {
+        kept = Kept::Owned(user.into(), Box::new(kept));
+        if look(catalog, batch, &key.key)?.is_some() {
+            arrival.key = qualified(user, &key.key);
+        }
+    }
+    let record = Remembered { digest: key.digest, answer: kept };
     let number = catalog.counters.next_answer;
-    batch.put(place(catalog, number, &key.key), encode(batch.file(), &record)?);
+    batch.put(place(catalog, number, &arrival.key), encode(batch.file(), &record)?);
     batch.put(keys::order(number), encode(batch.file(), &arrival)?);
     catalog.counters.next_answer += 1;
     for _ in 0..FORGET_AT_ONCE {
@@ -89,5 +126,5 @@ pub(crate) fn remember(
         batch.delete(order);
         catalog.counters.first_answer += 1;
     }
-    Ok(record.answer.into())
+    Ok(answer(catalog, record.answer))
 }

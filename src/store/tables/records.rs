@@ -90,6 +90,8 @@ pub(crate) enum Kept {
     Worded(Failure),
     /// A refusal as facts.
     Refused(Refusal),
+    /// One of the others, with the user whose idempotency key it is; from edition 3 on, while logins are required.
+    Owned(String, Box<Kept>),
 }
 
 impl From<Kept> for Answer {
@@ -98,6 +100,7 @@ impl From<Kept> for Answer {
             Kept::Applied(applied) => Ok(applied),
             Kept::Worded(failure) => Err(failure),
             Kept::Refused(refusal) => Err(refusal.into()),
+            Kept::Owned(_, kept) => (*kept).into(),
         }
     }
 }
