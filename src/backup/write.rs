@@ -47,7 +47,7 @@ impl Backup {
             edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { view.edition().min(needed) },
             level: about.stale.then(|| "stale".into()),
             tables: tables.iter().map(rows).collect(),
-            users: if whole { view.access().users.len() as u64 } else { 0 },
+            users: if whole { view.access().users.size() as u64 } else { 0 },
             partial: !whole,
         };
         let mut head = serde_json::to_vec(&header)?;

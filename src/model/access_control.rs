@@ -2,19 +2,25 @@
 //!
 //! It contains no passwords and no tokens, only their hashes. A token never has more rights than its user.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use serde::{Deserialize, Serialize};
 
-use super::{AccessStep, Need, Reason, Right, TableRight, Write};
+use super::access_format::{StoredAccessControl, StoredToken};
+use super::{AccessStep, Need, Reason, Right, THIRD_EDITION, TableRight, Write};
 
 /// The SHA-256 of a token.
 pub type TokenDigest = [u8; 32];
 
 /// The maximum depth when rights are granted as another user.
-const DEEPEST: usize = 16;
+pub(super) const DEEPEST: usize = 16;
+
+/// The warning for a cluster that requires logins, and accepts peers without the cluster key.
+pub const PEERS_OPEN: &str = "logins are required, but anyone who can reach a node can pose as a peer and do everything; \
+                              give all nodes a cluster key (docs/security.md), then run: ddb auth peers on";
 
 /// The stored form of a password: Argon2id.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +52,7 @@ pub struct User {
 
 /// A token, without its digest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredToken", into = "StoredToken")]
 pub struct Token {
     /// The owner.
     pub user: String,
@@ -57,6 +64,8 @@ pub struct Token {
     pub expires_ms: u64,
     /// Whether it belongs to a login, and ends when the password changes.
     pub login: bool,
+    /// The token of the same user that created it, and with which it is revoked; from edition 3 on.
+    pub parent: Option<TokenDigest>,
 }
 
 /// Whether logins are required.
@@ -140,18 +149,73 @@ impl Principal {
     }
 }
 
-/// Users, tokens and settings at one revision.
+/// Users, tokens and settings at one revision. Clones share their data, so a change costs little however many users
+/// there are. Only `set_user` and `set_token` may change the maps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredAccessControl", into = "StoredAccessControl")]
 pub struct AccessControl {
     /// The settings for the whole cluster.
     pub switch: AuthSwitch,
     /// By name.
-    pub users: BTreeMap<String, Arc<User>>,
+    pub users: RedBlackTreeMapSync<String, Arc<User>>,
     /// By digest.
-    pub tokens: BTreeMap<TokenDigest, Arc<Token>>,
+    pub tokens: RedBlackTreeMapSync<TokenDigest, Arc<Token>>,
+    /// The edition whose rules apply. The store sets it; it is not serialized.
+    pub edition: u32,
+    /// An index: each role with the users who have `as:` for it.
+    members: RedBlackTreeSetSync<(String, String)>,
+    /// An index: each user with the tokens that it owns, or that have `as:` for it.
+    named_by_tokens: RedBlackTreeSetSync<(String, TokenDigest)>,
+}
+
+/// The users that `as:` rights name.
+pub(super) fn roles(rights: &BTreeSet<Right>) -> impl Iterator<Item = &String> {
+    rights.iter().filter_map(|right| if let Right::As(role) = right { Some(role) } else { None })
 }
 
 impl AccessControl {
+    /// Adds, replaces or removes a user, without any checks.
+    pub fn set_user(&mut self, name: &str, user: Option<Arc<User>>) {
+        for role in self.users.get(name).into_iter().flat_map(|old| roles(&old.rights)) {
+            self.members.remove_mut(&(role.clone(), name.to_string()));
+        }
+        match user {
+            Some(user) => {
+                roles(&user.rights).for_each(|role| self.members.insert_mut((role.clone(), name.into())));
+                self.users.insert_mut(name.into(), user);
+            }
+            None => _ = self.users.remove_mut(name),
+        }
+    }
+
+    /// Adds, replaces or removes a token, without any checks.
+    pub fn set_token(&mut self, digest: TokenDigest, token: Option<Arc<Token>>) {
+        for name in self.tokens.get(&digest).into_iter().flat_map(|old| roles(&old.rights).chain([&old.user])) {
+            self.named_by_tokens.remove_mut(&(name.clone(), digest));
+        }
+        match token {
+            Some(token) => {
+                let names = roles(&token.rights).chain([&token.user]);
+                names.for_each(|name| self.named_by_tokens.insert_mut((name.clone(), digest)));
+                self.tokens.insert_mut(digest, token);
+            }
+            None => _ = self.tokens.remove_mut(&digest),
+        }
+    }
+
+    /// The users who have `as:` for a role.
+    pub(super) fn members_of(&self, role: &str) -> Vec<&String> {
+        let from = self.members.range((role.to_string(), String::new())..);
+        from.take_while(|(own, _)| own == role).map(|(_, member)| member).collect()
+    }
+
+    /// The tokens that a user owns or that have `as:` for it, by digest.
+    pub(super) fn tokens_naming(&self, user: &str) -> Vec<(TokenDigest, Arc<Token>)> {
+        let from = self.named_by_tokens.range((user.to_string(), TokenDigest::default())..);
+        let digests = from.take_while(|(own, _)| own == user).map(|(_, digest)| digest);
+        digests.filter_map(|digest| Some((*digest, self.tokens.get(digest)?.clone()))).collect()
+    }
+
     /// Whether logins are required.
     pub fn is_on(&self) -> bool {
         self.switch.mode == Some(AuthMode::On)
@@ -182,12 +246,18 @@ impl AccessControl {
             (_, Need::Own(_)) => self.allows(who, Need::Admin),
             (Principal::User(user), _) => self.user_may(user, need, 0),
             (Principal::Token(token), _) => {
-                self.user_may(&token.user, need, 0) && self.any_covers(&token.rights, need, 0)
+                // Before edition 3 the token's own `as:` counted, so a login lacked the end of the longest chain.
+                let depth = usize::from(self.edition < THIRD_EDITION);
+                let covers = |right: &Right| match right {
+                    Right::As(other) => self.user_may(other, need, depth),
+                    right => right.covers(need),
+                };
+                self.user_may(&token.user, need, 0) && token.rights.iter().any(covers)
             }
         }
     }
 
-    fn user_may(&self, user: &str, need: Need<'_>, depth: usize) -> bool {
+    pub(super) fn user_may(&self, user: &str, need: Need<'_>, depth: usize) -> bool {
         self.users.get(user).is_some_and(|user| self.any_covers(&user.rights, need, depth))
     }
 
@@ -277,6 +347,11 @@ impl AccessControl {
         })
     }
 
+    /// Whether an actor may read a table, as everybody may while logins are not required.
+    pub fn may_read(&self, actor: &Actor, table: &str) -> bool {
+        !self.is_on() || self.principal(actor).is_some_and(|who| self.may_see(&who, table))
+    }
+
     /// Whether a principal may know that a table exists.
     pub fn may_see(&self, who: &Principal, table: &str) -> bool {
         self.allows(who, Need::Table(TableRight::Read, table))
@@ -285,13 +360,15 @@ impl AccessControl {
 
 impl Reason {
     /// The error for an actor who cannot be identified.
-    fn unknown(actor: &Actor) -> Reason {
+    pub fn unknown(actor: &Actor) -> Reason {
         if *actor == Actor::Anonymous { Reason::LoginNeeded {} } else { Reason::LoginEnded {} }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -307,7 +384,7 @@ mod tests {
 
     fn put(access: &AccessControl, name: &str, words: &[&str]) -> Result<AccessControl, Reason> {
         let step = AccessStep::PutUser { name: name.into(), user: user(words), create: false };
-        access.after(&step).map(|(next, _)| next)
+        access.after(&step).map(|change| change.access)
     }
 
     /// The rights of a user, computed directly from the description in the manual.
@@ -347,7 +424,7 @@ mod tests {
             }
             for name in USERS {
                 let rights = Right::parse_all(&token).unwrap();
-                let own = Token { user: name.into(), name: "x".into(), rights, expires_ms: 1, login: false };
+                let own = Token { user: name.into(), name: "x".into(), rights, expires_ms: 1, login: false, parent: None };
                 for (right, table) in ["read", "insert", "write", "schema"].iter().flat_map(|r| TABLES.map(|t| (*r, t))) {
                     let kind = TableRight::NAMES.iter().find(|(name, _)| *name == right).unwrap().1;
                     let need = Need::Table(kind, table);
@@ -368,15 +445,15 @@ mod tests {
         };
         let access = put(&AccessControl::default(), "a", &["admin"]).unwrap();
         let on = AccessStep::Switch { mode: Some(AuthMode::On), peers: None };
-        let access = access.after(&on).unwrap().0;
+        let access = access.after(&on).unwrap().access;
         let gone = AccessStep::DropUser { name: "a".into() };
-        assert_eq!(code(access.after(&gone).map(|(next, _)| next)), Err("last_admin"));
+        assert_eq!(code(access.after(&gone).map(|change| change.access)), Err("last_admin"));
         assert_eq!(code(put(&access, "a", &["read"])), Err("last_admin"));
         let access = put(&access, "b", &["as:a"]).unwrap();
         assert_eq!(code(put(&access, "a", &["admin", "as:b"])), Err("bad_right"));
         assert_eq!(code(put(&access, "c", &["as:nobody"])), Err("user_not_found"));
         // Rights as another user end when that user is dropped.
-        let access = put(&access, "c", &["admin"]).unwrap().after(&gone).unwrap().0;
+        let access = put(&access, "c", &["admin"]).unwrap().after(&gone).unwrap().access;
         assert!(access.rights_of("b").is_empty());
     }
 
@@ -391,6 +468,7 @@ mod tests {
                 rights,
                 expires_ms: 1,
                 login: false,
+                parent: None,
             }))
         };
         assert!(!access.allows(&token(&["write"]), Need::Own("a")) && access.allows(&token(&["as:a"]), Need::Own("a")));

@@ -38,6 +38,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
         ],
         3 => &[
             "nodes compare a checksum of their writes every second",
+            "a token is revoked with the token that created it, and each user has separate idempotency keys",
             "a node whose data differs from that of a majority is quarantined",
             "one command can change both the type of a column and the expiry of rows",
             "--at shows the right columns before a transaction that altered a table several times",
@@ -63,6 +64,7 @@ impl Write {
             }
             Write::Continue { write, .. } => write.needs().max(SECOND_EDITION),
             Write::Restore(step) => step.needs(),
+            Write::Access(step) => step.needs(),
             Write::DropTable { .. }
             | Write::Put { .. }
             | Write::Delete { .. }
@@ -76,7 +78,6 @@ impl Write {
             | Write::SetMembers { .. }
             | Write::TrimHistory { .. }
             | Write::LimitHistory(_)
-            | Write::Access(_)
             | Write::Expire { .. }
             | Write::InsertNew { .. }
             | Write::TakeRows { .. }

@@ -5,7 +5,9 @@
 //!
 //! The layout on disk is in `store`, the JSON layout in `protocol`.
 
+mod access_change;
 mod access_control;
+mod access_format;
 mod access_step;
 mod address;
 mod alter;
@@ -50,10 +52,12 @@ pub mod value_from_text;
 mod write;
 mod write_result;
 
+pub use access_change::{AccessChange, MAX_TOKENS, MAX_USERS};
 pub use access_control::{
-    AccessControl, Actor, AuthMode, AuthSwitch, Lacks, PasswordHash, Principal, Requester, Token, TokenDigest, User,
+    AccessControl, Actor, AuthMode, AuthSwitch, Lacks, PEERS_OPEN, PasswordHash, Principal, Requester, Token,
+    TokenDigest, User,
 };
-pub use access_step::{AccessDone, AccessStep, MAX_TOKENS, MAX_USERS};
+pub use access_step::{AccessDone, AccessStep};
 pub use address::{parse_address, parse_site, without_scheme};
 pub use alter::Alteration;
 pub use backup::{BackupHeader, Restored, RestoredFrom, TableRows};

@@ -450,6 +450,17 @@ reasons! {
     OutOfRowIds { table: String }
         TooLarge "table \"{table}\" has the highest row id that there is" nothing written
         hint "give the row an id of its own";
+
+    // Users and tokens, from edition 3 on.
+
+    /// The digest of a new token is that of an existing one.
+    TokenSecretInUse {}
+        TokenExists "another token already has this secret" nothing created
+        hint "generate a new secret, or leave \"sha256\" out";
+    /// A chain of `as:` would be too long.
+    RolesTooDeep { user: String, most: u64 }
+        BadRight "user \"{user}\" would be in a chain of more than {most} \"as:\" rights" nothing changed
+        hint "grant a role from further down the chain";
 }
 
 #[cfg(test)]

@@ -153,6 +153,9 @@ pub struct CreatedToken {
     pub token: Option<String>,
     /// When it expires; null for never.
     pub expires: Option<String>,
+    /// What differs from the request.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Refused requests, or requests that would be refused after a trial.
@@ -184,6 +187,9 @@ pub struct AuthInfo {
     /// Who sent this node requests without TLS, although it supports TLS.
     #[serde(default)]
     pub plain: Vec<PlainInfo>,
+    /// After a change, what is still open.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Requests without TLS from one address.
@@ -207,7 +213,7 @@ impl UserInfo {
 impl TokenInfo {
     /// The public data of a token.
     pub fn new(token: &Token) -> TokenInfo {
-        let Token { user, name, rights, expires_ms, login } = token;
+        let Token { user, name, rights, expires_ms, login, .. } = token;
         let (name, user, rights) = (name.clone(), user.clone(), Right::words(rights));
         TokenInfo { name, user, rights, expires: moment(*expires_ms), login: *login }
     }

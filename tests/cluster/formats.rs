@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::harness::{Cluster, eventually};
 use serde_json::json;
 
-fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("a directory");
     for entry in fs::read_dir(from).expect("a directory").map(|entry| entry.expect("an entry")) {
         let to = to.join(entry.file_name());

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::harness::{Answer, Cluster, eventually};
 
 /// The password of the tests.
-const PASSWORD: &str = "correct horse battery";
+pub(crate) const PASSWORD: &str = "correct horse battery";
 
 /// A cluster with required logins and an admin, `sara`, who is logged in.
 pub(crate) async fn closed(size: u64) -> Cluster {
@@ -31,13 +31,13 @@ pub(crate) fn say(cluster: &Cluster, words: &str, code: i32) -> String {
 }
 
 /// A token with these rights, which belongs to a new user who has them.
-fn token(cluster: &Cluster, name: &str, rights: &str) -> String {
+pub(crate) fn token(cluster: &Cluster, name: &str, rights: &str) -> String {
     say(cluster, &format!("user create {name} {rights} --no-password"), 0);
     let made = say(cluster, &format!("token create {name} as:{name} --user {name} -q"), 0);
     made.lines().next().unwrap().to_string()
 }
 
-async fn ask(cluster: &Cluster, node: u64, token: &str, what: (&str, &str), body: Option<Value>) -> Answer {
+pub(crate) async fn ask(cluster: &Cluster, node: u64, token: &str, what: (&str, &str), body: Option<Value>) -> Answer {
     let bearer = format!("Bearer {token}");
     cluster.send(node, what.0, what.1, &[("authorization", &bearer)], body).await.unwrap()
 }
@@ -102,7 +102,7 @@ async fn a_running_cluster_is_closed_and_opened_again() {
 }
 
 /// The token of the login in the test's home directory.
-fn saved_token(cluster: &Cluster) -> String {
+pub(crate) fn saved_token(cluster: &Cluster) -> String {
     let text = std::fs::read_to_string(cluster.path().join("home/ddb/credentials")).unwrap();
     let saved: Value = serde_json::from_str(&text).unwrap();
     saved["logins"][0]["token"].as_str().unwrap().to_string()

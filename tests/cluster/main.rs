@@ -50,6 +50,7 @@ mod sql;
 mod sql_writes;
 mod start;
 mod tls;
+mod tokens;
 mod transactions;
 mod undo;
 mod watchers;

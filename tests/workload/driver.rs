@@ -191,6 +191,8 @@ impl<T: Transport> Workload<T> {
             self.slot().trace.push(format!("{request}\n      {response:.120}", response = response.to_string()));
             if response.is_ok() {
                 self.slot().acknowledged.push(request);
+            } else if response.status == 401 && request.headers.iter().any(|(name, _)| *name == "authorization") {
+                // A concurrent request creates or revokes its token.
             } else if !matches!(response.status, 400 | 404 | 409 | 410 | 412 | 422) || response.code() == "bad_json" {
                 return Err(format!("an unexpected answer: {response}"));
             }

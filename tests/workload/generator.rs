@@ -2,6 +2,8 @@
 //!
 //! Every table has the columns `k` (unique), `g`, `n` (not null) and `s`; those that come and go begin with `x`.
 
+use ddb::protocol::digest_text;
+use ddb::secrets::{digest_of, new_token};
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
@@ -46,7 +48,7 @@ pub(super) type Kind = (&'static str, Release, Scope, fn(&mut Generator<'_>) -> 
 pub(super) const GENERATED_IDS: Kind =
     ("SQL with generated ids", Release::Current, Scope::Rows, |g| g.sql_generated_ids());
 
-pub(super) const KINDS: [Kind; 26] = [
+pub(super) const KINDS: [Kind; 27] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -72,6 +74,7 @@ pub(super) const KINDS: [Kind; 26] = [
     ("SQL migration", Release::Current, Scope::Schema, |g| g.sql_migration()),
     ("SQL table rebuild", Release::Current, Scope::Schema, |g| g.sql_rebuild()),
     ("change type and expiry", Release::Current, Scope::Schema, |g| g.retype_and_change_ttl()),
+    ("token rotation", Release::Current, Scope::Cluster, |g| g.rotate_token()),
     GENERATED_IDS,
 ];
 
@@ -340,6 +343,24 @@ impl Generator<'_> {
             _ => Request::new("PUT", path).json(json!({"rights": [right]})),
         };
         operation(request, String::new())
+    }
+
+    /// A token creates another one, which revokes it.
+    fn rotate_token(&mut self) -> Operation {
+        let (user, secrets) = (format!("job{}", self.serial), [(); 2].map(|()| new_token(self.rng.random())));
+        let create = |name: &str, secret: &str| {
+            let (rights, sha256) = ([format!("as:{user}")], digest_text(&digest_of(secret)));
+            Request::new("POST", "/v1/tokens")
+                .json(json!({"name": name, "user": user, "rights": rights, "sha256": sha256}))
+        };
+        let by = |secret: &str, request: Request| request.header("authorization", format!("Bearer {secret}"));
+        let requests = vec![
+            Request::new("PUT", format!("/v1/users/{user}")).json(json!({"rights": []})),
+            create("old", &secrets[0]),
+            by(&secrets[0], create("new", &secrets[1])),
+            by(&secrets[1], Request::new("DELETE", "/v1/tokens/old")),
+        ];
+        Operation { requests, sql: String::new(), ttl: None }
     }
 
     /// A statement that changes the rows with this condition.

@@ -160,7 +160,9 @@ mod tests {
 
     fn access(password: &str) -> AccessControl {
         let user = User { password: Some(hash_password(password, [3; 16])), ..User::default() };
-        AccessControl { users: [("sara".to_string(), Arc::new(user))].into(), ..AccessControl::default() }
+        let mut access = AccessControl::default();
+        access.set_user("sara", Some(Arc::new(user)));
+        access
     }
 
     #[tokio::test]

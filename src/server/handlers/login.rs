@@ -55,7 +55,7 @@ async fn make(app: &App, ask: &RequestContext, body: &Login) -> Result<Response,
     let digest = digest_of(&token);
     let name = format!("login-{}", crate::protocol::digest_text(&digest).split_at(8).0);
     let (user, rights) = (body.user.clone(), [Right::As(body.user.clone())].into());
-    let kept = Token { user: user.clone(), name, rights, expires_ms, login: true };
+    let kept = Token { user: user.clone(), name, rights, expires_ms, login: true, parent: None };
     let write = Write::Access(AccessStep::PutToken { digest, token: kept, now_ms });
     let applied = match app.group.propose(&actor, write, None, ask.deadline).await {
         Err(failure) if failure.code == Code::NoLeader && failure.fate == WriteOutcome::NotApplied => {
@@ -131,6 +131,7 @@ fn state(app: &App, access: &AccessControl) -> AuthInfo {
         admins: access.admins().map(String::from).collect(),
         refusals: app.gate.refusals.all().into_iter().map(refusal).collect(),
         plain: app.gate.plain.all().into_iter().map(plain).collect(),
+        warnings: Vec::new(),
     }
 }
 

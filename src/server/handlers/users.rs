@@ -1,12 +1,14 @@
 //! The requests for users and their tokens.
 
+use std::sync::Arc;
+
 use hyper::header::{HeaderValue, IF_NONE_MATCH};
 use warp::reply::Response;
 
 use super::write::apply;
 use crate::model::{
-    AccessControl, AccessStep, Applied, Code, Effect, Failure, Need, PasswordHash, Principal, Reason, Refusal, Right,
-    Token, User, Write, check_account,
+    AccessControl, AccessStep, Actor, Applied, AuthMode, Code, Effect, Failure, Need, PasswordHash, Principal, Reason,
+    Refusal, Requester, Right, THIRD_EDITION, Token, TokenDigest, User, Write, check_account,
 };
 use crate::protocol::{
     CreatedToken, TokenBody, TokenInfo, TokenList, UserBody, UserInfo, UserList, check_password, moment, parse_digest,
@@ -79,6 +81,9 @@ pub(in crate::server) async fn patch(app: &App, ask: RequestContext) -> Result<R
         return Err(bad("PATCH accepts \"grant\" and \"revoke\"; use PUT for all \"rights\""));
     }
     let (grant, revoke) = (Right::parse_all(&body.grant)?, Right::parse_all(&body.revoke)?);
+    if body.password.is_some() {
+        check_may_set_password(app, &ask).await?;
+    }
     let password = hashed(&ask, body.password).await?;
     if grant.is_empty() && revoke.is_empty() && password.is_none() {
         return Err(bad("nothing to change: give \"grant\", \"revoke\" or \"password\""));
@@ -87,13 +92,55 @@ pub(in crate::server) async fn patch(app: &App, ask: RequestContext) -> Result<R
     change(app, &ask, AccessStep::ChangeUser { name, grant, revoke, password }).await
 }
 
+/// The access control as the quorum confirms it.
+async fn current(app: &App, ask: &RequestContext) -> Result<Arc<AccessControl>, Failure> {
+    Ok(app.group.read(&Requester::trusted(), ReadWant::default(), ask.deadline).await?.access().clone())
+}
+
+/// The sender's token, if it is neither a login nor an admin's. Such a token must not create credentials that outlive it.
+async fn limited_token(app: &App, ask: &RequestContext) -> Result<Option<(TokenDigest, Arc<Token>)>, Failure> {
+    let Actor::Token(digest) = ask.by.actor else { return Ok(None) };
+    let access = current(app, ask).await?;
+    let is_limited = |token: &&Arc<Token>| !token.login && access.check(&ask.by.actor, Need::Admin).is_err();
+    Ok(access.tokens.get(&digest).filter(is_limited).map(|token| (digest, token.clone())))
+}
+
+async fn check_may_set_password(app: &App, ask: &RequestContext) -> Result<(), Failure> {
+    if app.group.auth_mode() == AuthMode::Off {
+        return Ok(());
+    }
+    let Some((_, token)) = limited_token(app, ask).await? else { return Ok(()) };
+    app.gate.check(&ask.by, Some(Need::Admin)).await.map_err(|failure| match failure.code {
+        Code::Forbidden => {
+            let message = format!("only a login or an admin can set a password; token \"{}\" lacks admin", token.name);
+            Failure::new(Code::Forbidden, message).hint(format!("ddb login {}, or ask an admin", ask.table))
+        }
+        _ => failure,
+    })
+}
+
+/// Refuses what edition 3 refuses, and edition 2 would apply.
+async fn refuse_before_third_edition(app: &App, ask: &RequestContext, step: &AccessStep) -> Result<(), Failure> {
+    if app.group.local().edition() >= THIRD_EDITION {
+        return Ok(());
+    }
+    app.gate.check_write(&ask.by, &Write::Access(step.clone())).await?;
+    let mut access = AccessControl::clone(&*current(app, ask).await?);
+    access.edition = THIRD_EDITION;
+    match access.after(step) {
+        Err(reason @ (Reason::TokenSecretInUse {} | Reason::RolesTooDeep { .. })) => Err(Refusal::from(reason).into()),
+        // Other refusals are left to apply, which knows the idempotency key.
+        _ => Ok(()),
+    }
+}
+
 /// Changes a user, and answers with the new state.
 async fn change(app: &App, ask: &RequestContext, step: AccessStep) -> Result<Response, Failure> {
+    refuse_before_third_edition(app, ask, &step).await?;
     let Applied { revision, effect } = apply(app, ask, Write::Access(step)).await?;
     let status = if matches!(effect, Effect::Inserted(_)) { 201 } else { 200 };
     let want = ReadWant { min_revision: Some(revision), ..ask.params.want };
-    let view =
-        app.group.read(&crate::model::Requester::trusted(), want, ask.deadline).await.map_err(Failure::unknown)?;
+    let view = app.group.read(&Requester::trusted(), want, ask.deadline).await.map_err(Failure::unknown)?;
     Ok(at_revision(encoded(status, &user_info(view.access(), &ask.table)?)?, revision))
 }
 
@@ -149,12 +196,23 @@ pub(in crate::server) async fn create_token(app: &App, ask: RequestContext) -> R
     if rights.is_empty() {
         return Err(bad("a token needs at least one right").hint(format!("as:{user} means all rights of {user}")));
     }
-    let kept = Token { user, name: body.name.clone(), rights, expires_ms, login: false };
-    let write = |token, now_ms| Write::Access(AccessStep::PutToken { digest, token, now_ms });
+    let mut kept = Token { user, name: body.name.clone(), rights, expires_ms: 0, login: false, parent: None };
     // A repeated request with the same key is the same write, at any time.
-    let key = ask.key(&write(Token { expires_ms: 0, ..kept.clone() }, 0))?;
-    let Applied { revision, .. } = app.propose(&ask, write(kept, now_ms), key, ask.deadline).await?;
-    let told = CreatedToken { name: body.name, token, expires: moment(expires_ms) };
+    let key = ask.key(&Write::Access(AccessStep::PutToken { digest, token: kept.clone(), now_ms: 0 }))?;
+    kept.expires_ms = expires_ms;
+    let mut warnings = Vec::new();
+    if let Some((parent_digest, parent)) = limited_token(app, &ask).await? {
+        kept.parent = Some(parent_digest).filter(|_| app.group.local().edition() >= THIRD_EDITION);
+        if let Some(end) = moment(parent.expires_ms).filter(|_| parent.expires_ms < expires_ms) {
+            kept.expires_ms = parent.expires_ms;
+            let (name, parent) = (&body.name, &parent.name);
+            warnings.push(format!("token \"{name}\" expires at {end}, with token \"{parent}\" that created it"));
+        }
+    }
+    let told = CreatedToken { name: body.name, token, expires: moment(kept.expires_ms), warnings };
+    let step = AccessStep::PutToken { digest, token: kept, now_ms };
+    refuse_before_third_edition(app, &ask, &step).await?;
+    let Applied { revision, .. } = app.propose(&ask, Write::Access(step), key, ask.deadline).await?;
     Ok(at_revision(encoded(201, &told)?, revision))
 }
 
@@ -166,7 +224,14 @@ pub(in crate::server) async fn revoke_token(app: &App, ask: RequestContext) -> R
         Failure::new(Code::BadRequest, "you are not logged in, so a user name is required for the token")
             .hint("--user NAME")
     })?;
-    let step = AccessStep::RevokeToken { user, name: ask.table.clone() };
-    let Applied { revision, .. } = apply(app, &ask, Write::Access(step)).await?;
+    let mut step = AccessStep::RevokeToken { user: user.clone(), name: ask.table.clone() };
+    // A repeated request is the same write in every edition.
+    let key = ask.key(&Write::Access(step.clone()))?;
+    if let Actor::Token(sender) = ask.by.actor
+        && current(app, &ask).await?.edition >= THIRD_EDITION
+    {
+        step = AccessStep::RevokeTokenBy { user, name: ask.table.clone(), sender };
+    }
+    let Applied { revision, .. } = app.propose(&ask, Write::Access(step), key, ask.deadline).await?;
     Ok(at_revision(encoded(200, &serde_json::json!({ "name": ask.table, "revision": revision }))?, revision))
 }

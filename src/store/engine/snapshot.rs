@@ -56,7 +56,8 @@ impl Snapshot {
             Ok((table.name.clone(), Arc::new(table)))
         });
         let (schemas, tip) = (tables.collect::<Result<_, StoreError>>()?, Arc::new(base.tip().clone()));
-        let access = users::load(base.file(), base.scan(&[keys::USER], &keys::end(&[keys::TOKEN]))?)?;
+        let mut access = users::load(base.file(), base.scan(&[keys::USER], &keys::end(&[keys::TOKEN]))?)?;
+        access.edition = tip.edition;
         let log = Arc::new(LogTail::of(&base)?);
         let (active, sealed, written) = Default::default();
         let access = Arc::new(access);

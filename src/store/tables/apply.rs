@@ -158,6 +158,7 @@ fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Resul
 fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: u32) -> Result<Outcome, StoreError> {
     if to > catalog.edition {
         catalog.edition = to;
+        Arc::make_mut(&mut catalog.access).edition = to;
         batch.put(keys::edition(), encode(batch.file(), &to)?);
         if to >= SECOND_EDITION && catalog.history.is_none() {
             history::begin_anew(catalog, batch, catalog.counters.revision)?;

@@ -1,9 +1,8 @@
 //! Users, tokens and login settings in the keyspace, and their changes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::{AccessControl, AccessDone, AccessStep, Applied, Effect, Ids, TokenDigest};
+use crate::model::{AccessChange, AccessControl, AccessDone, AccessStep, Applied, Effect, Ids, TokenDigest};
 
 use super::apply::Outcome;
 use super::batch::Batch;
@@ -25,11 +24,11 @@ pub(crate) fn load(
             Some((&keys::USER, [])) => access.switch = decode(file, &record)?,
             Some((&keys::USER, name)) => {
                 let name = String::from_utf8(name.to_vec()).map_err(|_| bad())?;
-                access.users.insert(name, Arc::new(decode(file, &record)?));
+                access.set_user(&name, Some(Arc::new(decode(file, &record)?)));
             }
             Some((&keys::TOKEN, digest)) => {
                 let digest = TokenDigest::try_from(digest).map_err(|_| bad())?;
-                access.tokens.insert(digest, Arc::new(decode(file, &record)?));
+                access.set_token(digest, Some(Arc::new(decode(file, &record)?)));
             }
             _ => return Err(bad()),
         }
@@ -39,11 +38,11 @@ pub(crate) fn load(
 
 /// Applies a step, which gets its own revision.
 pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &AccessStep) -> Result<Outcome, StoreError> {
-    let (next, done) = match catalog.access.after(step) {
-        Ok(after) => after,
+    let AccessChange { access, done, users, tokens } = match catalog.access.after(step) {
+        Ok(change) => change,
         Err(reason) => return Ok(Err(reason.into())),
     };
-    replace(catalog, batch, next)?;
+    replace(catalog, batch, access, users.iter(), tokens.iter())?;
     catalog.counters.revision += 1;
     let effect = match done {
         AccessDone::Created => Effect::Inserted(Ids::Text),
@@ -63,26 +62,34 @@ pub(crate) fn restore(
         return Ok(false);
     }
     let mut next = restored.clone();
+    next.edition = catalog.edition;
     // Whether peers need the cluster key depends on this cluster's machines. And logins that are already required stay
     // so: nothing that is closed is opened by a backup.
     next.switch.peers = catalog.access.switch.peers;
     if catalog.access.is_on() {
         next.switch.mode = catalog.access.switch.mode;
     }
-    replace(catalog, batch, next)?;
+    replace(catalog, batch, next, restored.users.keys(), restored.tokens.keys())?;
     Ok(true)
 }
 
-fn replace(catalog: &mut Catalog, batch: &mut Batch<'_>, next: AccessControl) -> Result<(), StoreError> {
-    let (before, file) = (catalog.access.clone(), batch.file());
-    if next.switch != before.switch {
+/// Stores the next state, which differs at most in these users and tokens.
+fn replace<'k>(
+    catalog: &mut Catalog,
+    batch: &mut Batch<'_>,
+    next: AccessControl,
+    users: impl Iterator<Item = &'k String>,
+    tokens: impl Iterator<Item = &'k TokenDigest>,
+) -> Result<(), StoreError> {
+    let file = batch.file();
+    if next.switch != catalog.access.switch {
         batch.put(keys::auth_switch(), encode(file, &next.switch)?);
     }
-    for (key, record) in changed(&before.users, &next.users) {
-        put(batch, keys::user(key), record.map(|user| encode(file, user)).transpose()?);
+    for name in users {
+        put(batch, keys::user(name), next.users.get(name).map(|user| encode(file, user)).transpose()?);
     }
-    for (key, record) in changed(&before.tokens, &next.tokens) {
-        put(batch, keys::token(key), record.map(|token| encode(file, token)).transpose()?);
+    for digest in tokens {
+        put(batch, keys::token(digest), next.tokens.get(digest).map(|token| encode(file, token)).transpose()?);
     }
     catalog.access = Arc::new(next);
     Ok(())
@@ -93,14 +100,4 @@ fn put(batch: &mut Batch<'_>, key: Vec<u8>, record: Option<Vec<u8>>) {
         Some(record) => batch.put(key, record),
         None => batch.delete(key),
     }
-}
-
-/// The differences between two maps, with the new values.
-fn changed<'a, K: Ord, V: PartialEq>(
-    before: &'a BTreeMap<K, Arc<V>>,
-    now: &'a BTreeMap<K, Arc<V>>,
-) -> impl Iterator<Item = (&'a K, Option<&'a V>)> {
-    let is_same = |key: &K, value: &Arc<V>| before.get(key).is_some_and(|old| Arc::ptr_eq(old, value) || old == value);
-    let put = now.iter().filter(move |(key, value)| !is_same(key, value)).map(|(key, value)| (key, Some(&**value)));
-    put.chain(before.keys().filter(|key| !now.contains_key(key)).map(|key| (key, None)))
 }

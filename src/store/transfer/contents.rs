@@ -195,7 +195,7 @@ impl Contents {
         let users = std::mem::take(&mut self.users);
         if !users.is_empty() {
             let access = users::load(BACKUP, users.into_iter().map(Ok))?;
-            self.user_count = access.users.len() as u64;
+            self.user_count = access.users.size() as u64;
             held.push(Held::Users(Arc::new(access)));
         }
         Ok(held)
