@@ -341,12 +341,12 @@ async fn a_token_and_a_password_end_as_they_should() {
         assert_eq!(basic("wrong").await, (401, None));
     }
     assert_eq!(basic("wrong").await, (429, Some("1".into())));
-    // A correct password is accepted again, without delay.
-    assert_eq!(basic(PASSWORD).await, (200, None));
+    // The delay also holds for the right password, but not for tokens.
+    assert_eq!(basic(PASSWORD).await.0, 429);
     let login = saved_token(&cluster);
     std::fs::write(cluster.path().join("other"), "another long password").unwrap();
     say(&cluster, "user password --password-file other", 0);
-    assert_eq!(basic(PASSWORD).await.0, 429);
+    assert_ne!(basic(PASSWORD).await.0, 200);
     ask(&cluster, 1, &login, ("GET", "/v1/status"), None).await.expect(401);
 }
 

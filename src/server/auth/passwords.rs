@@ -11,7 +11,7 @@ use ring::hmac;
 use tokio::sync::{Mutex as Turn, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use crate::model::{AccessControl, Actor, Code, Failure, PasswordHash};
+use crate::model::{AccessControl, Actor, Code, Failure, PasswordHash, check_account};
 use crate::secrets::{dummy_hash, hmac_key, is_password, tag};
 use crate::world::{Origin, random_bytes, spawn_blocking};
 
@@ -25,11 +25,16 @@ const REMEMBERED: usize = 10_000;
 /// The most checked passwords that are accepted again without hashing.
 const KNOWN: usize = 4_096;
 
+type Turns<K> = Mutex<BTreeMap<K, Arc<Turn<()>>>>;
+
 /// The password checks of one node.
 pub(crate) struct Passwords {
     hashing: Semaphore,
-    /// Each address has one turn at a time, no matter how many requests it sends.
-    turns: Mutex<BTreeMap<Origin, Arc<Turn<()>>>>,
+    /// Each address has one turn to hash at a time, no matter how many requests it sends.
+    turns: Turns<Origin>,
+    /// The attempts for a user from an address are judged one after the other. Otherwise any number of concurrent
+    /// guesses could be compared with `known` before the first one was counted.
+    attempts: Turns<(String, Origin)>,
     wrong: Mutex<BTreeMap<(String, Origin), Wrong>>,
     /// Tags of user, password and password hash, which become invalid when the password changes.
     known: Mutex<BTreeSet<[u8; 32]>>,
@@ -56,6 +61,7 @@ impl Passwords {
         Passwords {
             hashing: Semaphore::new(most),
             turns: Mutex::default(),
+            attempts: Mutex::default(),
             wrong: Mutex::default(),
             known: Mutex::default(),
             key: hmac_key(random_bytes()),
@@ -73,6 +79,13 @@ impl Passwords {
         from: Origin,
         deadline: Instant,
     ) -> Result<Actor, Failure> {
+        let wrong = || Failure::new(Code::Unauthenticated, "wrong user or password");
+        // No user has such a name, and it may be too long to remember.
+        check_account("user", user).map_err(|_| wrong())?;
+        let late = |_| Failure::new(Code::Timeout, "too many passwords are waiting to be checked");
+        let attempt = turn(&self.attempts, (user.to_string(), from))?;
+        let _attempt = timeout_at(deadline, attempt.lock()).await.map_err(late)?;
+        self.check_delay(user, from)?;
         let stored = access.users.get(user).and_then(|user| user.password.clone());
         let actor = |stored: &PasswordHash| Actor::Password { user: user.into(), salt: stored.salt };
         let own = |stored: &PasswordHash| tag(&self.key, &[user.as_bytes(), password.as_bytes(), &stored.hash]);
@@ -82,12 +95,8 @@ impl Passwords {
         {
             return Ok(actor(stored));
         }
-        self.check_delay(user, from)?;
-        let turn = self.turn(from)?;
-        let late = |_| Failure::new(Code::Timeout, "too many passwords are waiting to be checked");
+        let turn = turn(&self.turns, from)?;
         let _turn = timeout_at(deadline, turn.lock()).await.map_err(late)?;
-        // In the meantime there may have been wrong passwords from the same address.
-        self.check_delay(user, from)?;
         let _place = timeout_at(deadline, self.hashing.acquire()).await.map_err(late)?;
         let (known, given) = (stored.clone().unwrap_or_else(dummy_hash), password.to_string());
         let is_right = spawn_blocking(move || is_password(&given, &known)).await;
@@ -104,7 +113,7 @@ impl Passwords {
             }
             _ => {
                 self.note_wrong(user, from);
-                Err(Failure::new(Code::Unauthenticated, "wrong user or password"))
+                Err(wrong())
             }
         }
     }
@@ -135,17 +144,17 @@ impl Passwords {
         let times = if wrong.last.elapsed() > FORGIVEN { 0 } else { wrong.times };
         *wrong = Wrong { times: times.saturating_add(1), last: now };
     }
+}
 
-    fn turn(&self, from: Origin) -> Result<Arc<Turn<()>>, Failure> {
-        let mut turns = lock(&self.turns);
+fn turn<K: Ord>(turns: &Turns<K>, key: K) -> Result<Arc<Turn<()>>, Failure> {
+    let mut turns = lock(turns);
+    if turns.len() >= REMEMBERED {
+        turns.retain(|_, turn| Arc::strong_count(turn) > 1);
         if turns.len() >= REMEMBERED {
-            turns.retain(|_, turn| Arc::strong_count(turn) > 1);
-            if turns.len() >= REMEMBERED {
-                return Err(Failure::new(Code::Overloaded, "too many passwords are waiting to be checked"));
-            }
+            return Err(Failure::new(Code::Overloaded, "too many passwords are waiting to be checked"));
         }
-        Ok(turns.entry(from).or_default().clone())
     }
+    Ok(turns.entry(key).or_default().clone())
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
@@ -165,7 +174,7 @@ mod tests {
         access
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn wrong_passwords_delay_one_user_from_one_address() {
         let (passwords, access) = (Passwords::new(), access("correct horse"));
         let [here, there] = ["10.0.0.1", "10.0.0.2"].map(|address| Origin::Address(address.parse().unwrap()));
@@ -179,8 +188,29 @@ mod tests {
         assert_eq!(prove("sara", "correct horse", here).await, Err(Code::TooManyTries));
         assert_eq!(prove("nobody", "wrong", here).await, Err(Code::Unauthenticated));
         assert!(prove("sara", "correct horse", there).await.is_ok());
-        // A checked password is accepted again, from any address.
+        // The delay also holds for a password that needs no hash any more.
+        assert_eq!(prove("sara", "correct horse", here).await, Err(Code::TooManyTries));
+        tokio::time::advance(Duration::from_secs(1)).await;
         assert!(prove("sara", "correct horse", here).await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn concurrent_guesses_are_counted_before_a_known_password_is_accepted() {
+        let (passwords, access) = (Passwords::new(), access("correct horse"));
+        let deadline = Instant::now() + Duration::from_secs(600);
+        let prove = |password| passwords.prove(&access, ("sara", password), Origin::Unknown, deadline);
+        prove("correct horse").await.unwrap();
+        let guesses = ["a", "b", "c", "d", "e", "f", "correct horse"];
+        let last = futures::future::join_all(guesses.map(prove)).await.pop().unwrap();
+        assert_eq!(last.map_err(|failure| failure.code), Err(Code::TooManyTries));
+    }
+
+    #[tokio::test]
+    async fn an_invalid_name_is_refused_and_not_remembered() {
+        let (passwords, name) = (Passwords::new(), "x".repeat(65));
+        let proof = passwords.prove(&access("correct horse"), (&name, "x"), Origin::Unknown, Instant::now()).await;
+        assert_eq!(proof.map_err(|failure| failure.code), Err(Code::Unauthenticated));
+        assert!(lock(&passwords.wrong).is_empty() && lock(&passwords.attempts).is_empty());
     }
 
     #[test]
