@@ -255,6 +255,9 @@ pub struct ClusterStatus {
     /// Whether everyone who can reach the answering node can do everything, and other machines can reach it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub open: bool,
+    /// Whether it is `open` although logins are required, because peers need no cluster key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub open_to_peers: bool,
     /// The nodes that have not shown the cluster key to the answering node, while nodes without it are accepted; `None`
     /// if that node has no key, or all nodes must have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -130,6 +130,7 @@ impl Group {
             alarms,
             history: history(&core.store.view()),
             open: false,
+            open_to_peers: false,
             keyless: None,
             moving,
         }

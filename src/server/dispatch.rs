@@ -4,7 +4,7 @@ use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use futures::{FutureExt as _, Stream, future};
 use hyper::header::{ACCEPT_ENCODING, AUTHORIZATION, CONNECTION, HOST, HeaderValue};
 use hyper::upgrade::OnUpgrade;
@@ -14,7 +14,9 @@ use warp::reply::Response;
 
 use super::app::App;
 use super::auth::audit::{Answered, Audit};
-use super::auth::revoked::until_revoked;
+use super::auth::credentials::{Credentials, Sender, authorization};
+use super::auth::details::{self, Details};
+use super::auth::revoked::{ReadsTables, until_revoked};
 use super::body;
 use super::body::Received;
 use super::connection::caller::{origin, shown};
@@ -28,7 +30,7 @@ use super::request::{RequestContext, check_headers, host, is_encoded};
 use super::routes::{BodyKind, Endpoint, Found, Route, find};
 use super::slow_log::{Trace, Wait};
 use super::{Limits, assets, openapi, reply};
-use crate::model::{AuthMode, Code, Failure, PutMode, Requester, check_name, check_row_id, excerpt};
+use crate::model::{Actor, AuthMode, Code, Failure, PutMode, check_name, check_row_id, excerpt};
 use crate::protocol::{
     decode_segment, parse_create_table, parse_create_table_v0, parse_delete, parse_insert, parse_update,
 };
@@ -45,6 +47,16 @@ pub(super) struct Request<S> {
     pub(super) body: S,
 }
 
+/// What has become known about a request while it was handled.
+#[derive(Default)]
+struct Progress {
+    sender: Sender,
+    /// Whether the body was read completely.
+    consumed: bool,
+    /// The body, unless the handler reads it.
+    body: Bytes,
+}
+
 impl App {
     /// Answers any request.
     pub(super) async fn answer<S, B, E>(self: Arc<App>, mut request: Request<S>) -> Response
@@ -56,22 +68,23 @@ impl App {
         let began = Instant::now();
         let (method, path) = (request.method.as_str(), request.path.as_str());
         let reads = matches!(request.method, Method::GET | Method::HEAD | Method::OPTIONS);
-        let (mut consumed, mut by) = (false, Requester::default());
+        let mut progress = Progress::default();
         let pages = self.live.pages();
         let site = pages.site(&request.headers);
         let (route, mut response) = match find(method, path) {
             Found::Route(route, names) => {
                 let (names, trace) = (named(route, names), Trace::begin(&self.live.slow, route, began));
-                let answer =
-                    catch_panic(self.handle(route, names, &mut request, &trace, (&mut consumed, &mut by))).await;
-                let answer = match answer {
-                    Ok(answer) if self.group.auth_mode() == AuthMode::On => {
-                        until_revoked(answer, &self.group, &by, || table_in(request.path.as_str(), route))
-                    }
+                let answer = match catch_panic(self.handle(route, names, &mut request, &trace, &mut progress)).await {
                     Ok(answer) => answer,
-                    Err(failure) => self.refused(&App::worded(failure, &request), route.is_write()),
+                    Err(mut failure) => {
+                        if let Some(table) = table_in(request.path.as_str(), route) {
+                            failure = self.gate.redact(&progress.sender.by, &table, failure);
+                        }
+                        self.refused(&App::worded(failure, &request), route.is_write())
+                    }
                 };
-                self.tell(route, &request, &by, &answer);
+                self.tell(route, &request, &progress, &answer);
+                let answer = until_revoked(answer, &self, route, &progress.sender, || tables_in(&request, route));
                 trace.answered(answer.status().as_u16(), || table_in(request.path.as_str(), route));
                 (Some(route), answer)
             }
@@ -82,7 +95,7 @@ impl App {
             Found::Allow(allow) => (None, reply::method_not_allowed(method, path, &allow, !reads)),
             Found::Nothing => (None, reply::failure(&no_such_path(path), !reads)),
         };
-        if !consumed && body::expected(&request.headers) {
+        if !progress.consumed && body::expected(&request.headers) {
             body::linger(request.body);
         }
         if response.status() == StatusCode::UNSUPPORTED_MEDIA_TYPE && is_encoded(&request.headers) {
@@ -102,15 +115,14 @@ impl App {
         response
     }
 
-    /// Reads and handles a request for `route`. Sets `consumed` once the body was read completely, and `by` to the
-    /// sender.
+    /// Reads and handles a request for `route`.
     async fn handle<S, B, E>(
         &self,
         route: &'static Route,
         names: Result<[String; 2], Failure>,
         request: &mut Request<S>,
         trace: &Arc<Trace>,
-        (consumed, by): (&mut bool, &mut Requester),
+        Progress { sender, consumed, body }: &mut Progress,
     ) -> Result<Response, Failure>
     where
         S: Stream<Item = Result<B, E>> + Unpin,
@@ -122,10 +134,7 @@ impl App {
         if route.endpoint != Endpoint::Peer {
             self.check_tls(&request.headers)?;
         }
-        match self.gate.known(route, &request.headers) {
-            Some(known) => *by = known,
-            None => Box::pin(self.gate.admit(route, &request.headers, by)).await?,
-        }
+        self.identify(route, &request.headers, sender).await?;
         let [table, row_id] = names?;
         let mut began = trace.began();
         let params = Params::parse(&request.query, route.params)?;
@@ -136,7 +145,11 @@ impl App {
                 let limits = Limits { body: route.body_limit().unwrap_or(self.limits.body), ..self.limits };
                 let receive = body::receive(&mut request.body, &request.headers, &limits, &self.large);
                 let received = trace.waits(Wait::Body, receive).await?;
-                *consumed = true;
+                (*consumed, *body) = (true, received.bytes.clone());
+                if route.need().is_some() && self.group.auth_mode() == AuthMode::On {
+                    // The right may have been revoked while the body was on its way.
+                    Box::pin(self.gate.check(&sender.by, route.need())).await?;
+                }
                 // Bodies have their own timeouts; the request's timeout begins once the body has arrived.
                 began = Instant::now();
                 received
@@ -146,7 +159,7 @@ impl App {
         let headers = std::mem::take(&mut request.headers);
         let upgrade = request.upgrade.take();
         let ask = RequestContext {
-            by: by.clone(),
+            by: sender.by.clone(),
             table,
             row_id,
             params,
@@ -161,6 +174,20 @@ impl App {
             BodyKind::Backup => Box::pin(restore::restore(self, ask, &mut request.body, consumed)).await,
             _ => self.route(route.endpoint, ask).await,
         }
+    }
+
+    /// Admits or refuses the sender of a request, who is recorded in both cases.
+    async fn identify(&self, route: &Route, headers: &HeaderMap, sender: &mut Sender) -> Result<(), Failure> {
+        sender.authorization = authorization(headers).cloned();
+        let mut admitted = Ok(());
+        match self.gate.known(route, headers) {
+            Some(known) => sender.by = known,
+            None => admitted = Box::pin(self.gate.admit(route, headers, &mut sender.by)).await,
+        }
+        if let Actor::Token(digest) = &sender.by.actor {
+            sender.token = self.group.access().tokens.get(digest).cloned();
+        }
+        admitted
     }
 
     /// Notes a client that could use TLS and does not, and refuses it if this node requires TLS.
@@ -198,20 +225,37 @@ impl App {
     }
 
     /// Counts a refusal, and writes to the audit log.
-    fn tell<S>(&self, route: &Route, request: &Request<S>, by: &Requester, answer: &Response) {
+    fn tell<S>(&self, route: &Route, request: &Request<S>, progress: &Progress, answer: &Response) {
+        let Progress { sender, body, .. } = progress;
         let (level, status) = (self.live.audit(), answer.status().as_u16());
+        let is_delayed = status == 429
+            && sender.by.actor == Actor::Anonymous
+            && self.group.auth_mode() == AuthMode::On
+            && matches!(sender.claimed(), Credentials::Password(..));
         // Only the handler of SQL knows what a statement did.
         let due = answer.extensions().get().copied().unwrap_or_else(|| Audit::of(route, status));
-        // Most requests are not logged.
-        if level <= Audit::Changes && by.trial.is_none() && status < 400 && due > level {
+        // A login has a line of its own.
+        let is_due = level >= if is_delayed { Audit::Changes } else { due } && route.endpoint != Endpoint::Login;
+        // Most requests are not logged. A node that waits to join tries again all the time, and is no user.
+        if (!is_due && sender.by.trial.is_none() && status < 400) || route.endpoint == Endpoint::Peer {
             return;
         }
+        let details = match (answer.extensions().get(), answer.extensions().get()) {
+            _ if !is_due => Vec::new(),
+            (Some(Details(details)), _) => details.clone(),
+            (_, Some(ReadsTables(tables))) => tables.iter().map(|table| format!("table {table}")).collect(),
+            _ => details::of_request(route, &request.query, body, sender.user()),
+        };
+        let details = &details::shortened(&details, status);
         let revision = answer.headers().get(reply::DDB_REVISION).and_then(|value| value.to_str().ok()?.parse().ok());
         let lacks = answer.extensions().get::<reply::Lacks>().map(|reply::Lacks(right)| right.as_str());
         let (method, path) = (request.method.as_str(), request.path.as_str());
         let (node, now_ms, from) = (self.group.id(), self.group.now_ms(), origin());
-        let told = Answered { node, now_ms, from, method, path, status, lacks, revision, due };
-        self.gate.answered(level, route, by, &told);
+        let told = Answered { node, now_ms, from, method, path, details, status, lacks, revision };
+        self.gate.count_refusals(sender, &told);
+        if is_due {
+            self.gate.audit(sender, &told);
+        }
     }
 
     /// Refuses requests that a web page may not make.
@@ -333,6 +377,13 @@ fn table_in(path: &str, route: &Route) -> Option<String> {
         Found::Route(_, [table, _]) if route.has_table() => decode_segment(table).ok(),
         _ => None,
     }
+}
+
+/// The tables in the path and the query of a request for `route`.
+fn tables_in<S>(request: &Request<S>, route: &Route) -> Vec<String> {
+    let params = Params::parse(&request.query, route.params).ok();
+    let in_query = params.iter().flat_map(|params| params.all("table")).map(String::from);
+    table_in(request.path.as_str(), route).into_iter().chain(in_query).collect()
 }
 
 /// Converts a handler's panic into an error, so that only this request fails.

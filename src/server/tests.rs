@@ -22,6 +22,7 @@ use crate::model::Configured;
 use crate::replication::Group;
 
 mod readers;
+mod rights;
 
 struct Server {
     address: SocketAddr,

@@ -185,7 +185,10 @@ impl TlsFiles {
                 told = true;
                 tracing::info!("nobody can log in yet: ddb --local user create YOUR-NAME admin");
             }
-            if !is_closed && !is_loopback && look.is_multiple_of(CHECKS_PER_REMINDER) {
+            let reminds = !is_loopback && look.is_multiple_of(CHECKS_PER_REMINDER);
+            if reminds && is_closed && !group.peers_need_key() {
+                tracing::warn!("{}", crate::model::PEERS_OPEN);
+            } else if reminds && !is_closed {
                 tracing::warn!(
                     "anyone who can reach this node can do everything; docs/security.md explains how to turn logins on"
                 );

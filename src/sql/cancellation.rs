@@ -1,7 +1,8 @@
 //! The end of a query: by its timeout, or because its client has gone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::scans::{Scan, Scans};
@@ -16,6 +17,8 @@ pub struct QueryCancellation {
     closed: AtomicBool,
     /// What the query has read, which is also of interest if it is ended.
     pub(super) scans: Scans,
+    /// The tables that the query uses, even if it has not read them yet.
+    pub(super) tables: Mutex<BTreeSet<String>>,
 }
 
 /// Why a query was ended.
@@ -30,13 +33,18 @@ pub(super) enum Ended {
 impl QueryCancellation {
     /// A query may run for this long, from now on.
     pub fn new(time: Duration) -> QueryCancellation {
-        let (waited, closed, scans) = Default::default();
-        QueryCancellation { began: Instant::now(), time, waited, closed, scans }
+        let (waited, closed, scans, tables) = Default::default();
+        QueryCancellation { began: Instant::now(), time, waited, closed, scans, tables }
     }
 
     /// What the query has read so far, by table.
     pub fn scans(&self) -> BTreeMap<String, Scan> {
         self.scans.all()
+    }
+
+    /// The tables that the query uses; complete once it was prepared.
+    pub fn tables(&self) -> Vec<String> {
+        self.tables.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
     }
 
     /// Ends the query because its client has gone.

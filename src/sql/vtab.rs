@@ -117,6 +117,7 @@ unsafe impl VTab<'_> for Tab {
             if let Some(why) = &source.clash {
                 return Err(Error::ModuleError(why.clone()));
             }
+            source.gate.tables.lock().unwrap_or_else(PoisonError::into_inner).insert(table.name.clone());
             if let Some(reads) = &source.notes.reads {
                 reads.named(table);
             }

@@ -9,7 +9,9 @@ mod raw;
 #[path = "../harness/terminal.rs"]
 mod terminal;
 
+mod access;
 mod airports;
+mod audit;
 mod backup;
 mod bench;
 mod care;

@@ -141,7 +141,9 @@ fn title(status: &ClusterStatus) -> String {
     for problem in &listed {
         title += &format!("\n  - {}", escape(problem));
     }
-    if status.open {
+    if status.open_to_peers {
+        title += &format!("\n{}", crate::model::PEERS_OPEN);
+    } else if status.open {
         title +=
             "\nanyone who can reach these nodes can do everything; docs/security.md explains how to turn logins on";
     }
@@ -260,6 +262,7 @@ mod tests {
             alarms: Vec::new(),
             history: None,
             open: false,
+            open_to_peers: false,
             keyless: None,
             moving: Vec::new(),
         }

@@ -9,26 +9,26 @@ use hyper::header::AUTHORIZATION;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::audit::{Answered, Audit};
-use super::credentials::Credentials;
+use super::audit::{Answered, via};
+use super::credentials::{Credentials, Sender};
 use super::local_logins::LocalLogins;
 use super::passwords::Passwords;
 use super::tally::Tally;
 use crate::model::{
-    AccessControl, Actor, AuthMode, Code, Failure, Lacks, Need, Principal, Reason, Refusal, Requester, Right, Token,
-    TokenDigest, Write, utc,
+    AccessControl, Actor, AuthMode, Code, Failure, Lacks, Need, Reason, Refusal, Requester, Right, Token, TokenDigest,
+    Write, utc,
 };
 use crate::replication::{Group, ReadWant};
 use crate::secrets::{digest_of, is_mistyped};
 use crate::server::connection::caller::origin;
-use crate::server::routes::{Access, Endpoint, Route};
+use crate::server::routes::{Access, Route};
 use crate::world::Origin;
 
 /// How many requests may ask the quorum about unknown tokens at the same time.
 const ASKING: usize = 4;
 
 /// The timeout for the quorum to confirm a refusal.
-const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Admits requests.
 pub(crate) struct Gate {
@@ -127,7 +127,7 @@ impl Gate {
     }
 
     /// The sender with this token, or that it has expired; `None` for an unknown token.
-    fn known_token(&self, access: &AccessControl, digest: TokenDigest) -> Option<Result<Actor, Failure>> {
+    pub(super) fn known_token(&self, access: &AccessControl, digest: TokenDigest) -> Option<Result<Actor, Failure>> {
         let token = access.tokens.get(&digest)?;
         Some(check_end(token, self.group.majority_time_ms()).map(|()| Actor::Token(digest)))
     }
@@ -250,32 +250,37 @@ impl Gate {
         Err(Refusal::from(reason).into())
     }
 
-    /// Records refused requests, and writes the line of the audit log for an answer.
-    pub(crate) fn answered(&self, level: Audit, route: &Route, by: &Requester, answered: &Answered<'_>) {
-        let is_refused = matches!(answered.status, 401 | 403);
-        let due = level >= answered.due && level > Audit::Off && route.endpoint != Endpoint::Login;
-        // A node that waits to join tries again all the time, and is no user.
-        if route.endpoint == Endpoint::Peer || (!is_refused && !due && by.trial.is_none()) {
-            return;
+    /// Records a refused request, or the rights that it lacked during a trial.
+    pub(crate) fn count_refusals(&self, sender: &Sender, answered: &Answered<'_>) {
+        let note = |lacks| self.refusals.note((sender.user().map(String::from), answered.from, lacks), answered.now_ms);
+        let trial = sender.by.trial.iter();
+        trial.flat_map(|all| all.lock().unwrap_or_else(PoisonError::into_inner).clone()).for_each(note);
+        if matches!(answered.status, 401 | 403) && self.group.access().is_on() {
+            note(answered.lacks.unwrap_or("login").to_string());
         }
-        let access = self.group.access();
-        let who = access.principal(&by.actor);
-        let user = who.as_ref().and_then(Principal::user);
-        for lacks in by.trial.iter().flat_map(|all| all.lock().unwrap_or_else(PoisonError::into_inner).clone()) {
-            self.refusals.note((user.map(String::from), answered.from, lacks), answered.now_ms);
+    }
+
+    /// Writes the line of the audit log. If the credentials were refused, it names the user that they claimed.
+    pub(crate) fn audit(&self, sender: &Sender, answered: &Answered<'_>) {
+        let is_unproved = sender.by.actor == Actor::Anonymous && matches!(answered.status, 401 | 429);
+        match sender.claimed() {
+            Credentials::Password(user, _) if is_unproved => answered.log(Some(&user), "password"),
+            Credentials::Token(token) if is_unproved => {
+                let access = self.group.access();
+                answered.log(access.tokens.get(&digest_of(token)).map(|expired| expired.user.as_str()), "token");
+            }
+            _ => answered.log(sender.user(), via(&sender.by.actor)),
         }
-        if is_refused && access.is_on() {
-            let lacks = answered.lacks.unwrap_or("login").to_string();
-            self.refusals.note((user.map(String::from), answered.from, lacks), answered.now_ms);
-        }
-        if due {
-            answered.log(&access, &by.actor, None);
-        }
+    }
+
+    /// An error about a table, without the names of its columns if the sender may not read it.
+    pub(crate) fn redact(&self, by: &Requester, table: &str, failure: Failure) -> Failure {
+        if self.group.access().may_read(&by.actor, table) { failure } else { failure.without_column_names() }
     }
 }
 
 /// The missing right in a reason.
-fn lacked(reason: &Reason) -> String {
+pub(super) fn lacked(reason: &Reason) -> String {
     match reason {
         Reason::UserLacks { right, .. } | Reason::TokenLacks { right, .. } => right.clone(),
         _ => "login".into(),

@@ -34,6 +34,13 @@ impl<K: Ord + Clone> Tally<K> {
         *count = Count { times: count.times + 1, last_ms: now_ms };
     }
 
+    /// Counts a request that is still under way, unless there is a count for its key.
+    pub(crate) fn note_once(&self, key: K, now_ms: u64) {
+        if !self.0.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&key) {
+            self.note(key, now_ms);
+        }
+    }
+
     /// Forgets everything.
     pub(crate) fn clear(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();

@@ -15,9 +15,10 @@ use crate::server::{assets, http_metrics, reply};
 /// `GET /v1/status`.
 pub(in crate::server) async fn status(app: &App) -> Result<Response, Failure> {
     let group = &app.group;
-    let open = !app.live.is_loopback() && group.auth_mode() != AuthMode::On;
+    let needs_login = group.auth_mode() == AuthMode::On;
+    let open = !(app.live.is_loopback() || needs_login && group.peers_need_key());
     let keyless = (group.config().cluster_key.is_some() && !group.peers_need_key()).then(|| group.without_key());
-    reply::encoded(200, &ClusterStatus { open, keyless, ..group.status().await })
+    reply::encoded(200, &ClusterStatus { open, open_to_peers: open && needs_login, keyless, ..group.status().await })
 }
 
 /// `POST /v1/verify`.

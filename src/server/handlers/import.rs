@@ -109,7 +109,7 @@ where
             response.headers_mut().extend(run.command.map(|command| (DDB_COMMAND, command.into())));
             Ok(response)
         }
-        Err(failure) => Ok(run.stopped(failure)),
+        Err(failure) => Ok(run.stopped(app.gate.redact(&ask.by, &ask.table, failure))),
     }
 }
 

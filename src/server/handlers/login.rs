@@ -4,8 +4,8 @@ use warp::reply::Response;
 
 use super::write::apply;
 use crate::model::{
-    AccessControl, AccessStep, Actor, AuthMode, Code, Failure, Need, Principal, Requester, Right, Token, Write,
-    WriteOutcome,
+    AccessControl, AccessStep, Actor, AuthMode, Code, Failure, Need, PEERS_OPEN, Principal, Requester, Right, Token,
+    Write, WriteOutcome,
 };
 use crate::protocol::{
     AuthBody, AuthInfo, LoggedIn, Login, PlainInfo, RefusalInfo, Whoami, login_end, mode_name, moment, parse_mode,
@@ -37,12 +37,12 @@ pub(in crate::server) async fn login(app: &App, ask: RequestContext) -> Result<R
             from: origin(),
             method: "POST",
             path: "/v1/login",
+            details: &[],
             status,
             lacks: None,
             revision: None,
-            due: Audit::Changes,
         };
-        told.log(&app.group.access(), &Actor::Anonymous, Some(&body.user));
+        told.log(Some(&body.user), via(&Actor::Anonymous));
     }
     made
 }
@@ -162,7 +162,9 @@ pub(in crate::server) async fn set_auth(app: &App, ask: RequestContext) -> Resul
     }
     let want = ReadWant { min_revision: Some(applied.revision), ..ask.params.want };
     let view = app.group.read(&Requester::trusted(), want, ask.deadline).await.map_err(Failure::unknown)?;
-    Ok(at_revision(encoded(200, &state(app, view.access()))?, applied.revision))
+    let access = view.access();
+    let warnings = (access.is_on() && !access.switch.peers).then(|| PEERS_OPEN.into()).into_iter().collect();
+    Ok(at_revision(encoded(200, &AuthInfo { warnings, ..state(app, access) })?, applied.revision))
 }
 
 /// Refuses to turn logins on if the sender could not turn them off again.

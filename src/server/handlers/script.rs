@@ -18,6 +18,7 @@ use crate::protocol::{IndexInfo, SqlShape, encode_sql_answer};
 use crate::replication::ReadWant;
 use crate::server::app::App;
 use crate::server::auth::audit::Audit;
+use crate::server::auth::details::Details;
 use crate::server::query::time_slice::{in_time, unreadable};
 use crate::server::reply;
 use crate::server::reply::{at_revision, bytes};
@@ -104,8 +105,13 @@ impl AsRef<[u8]> for Body {
 
 /// `POST /v1/sql` with `"write":true`; an error includes the outcome of the write.
 pub(super) async fn write(app: &App, ask: &RequestContext, query: &SqlQuery, all: Statements) -> Response {
-    let done = run(app, ask, query, Arc::new(all)).await;
-    done.unwrap_or_else(|failure| reply::failure(&failure, true))
+    let all = Arc::new(all);
+    let mut answer = run(app, ask, query, all.clone()).await.unwrap_or_else(|failure| reply::failure(&failure, true));
+    let is_logged = app.live.audit() > Audit::Changes || all.declare() || answer.status().is_client_error();
+    if is_logged {
+        answer.extensions_mut().insert(Details::of_sql(all.actions()));
+    }
+    answer
 }
 
 async fn run(app: &App, ask: &RequestContext, query: &SqlQuery, all: Arc<Statements>) -> Result<Response, Failure> {

@@ -16,6 +16,7 @@ use crate::model::{Code, Failure, SqlColumn, SqlParams, SqlQuery, Value};
 use crate::protocol::{SqlShape, parse_sql, parse_sql_params};
 use crate::replication::Group;
 use crate::server::app::App;
+use crate::server::auth::revoked::ReadsTables;
 use crate::server::query::time_slice::{PIECE, broken};
 use crate::server::reply;
 use crate::server::reply::bytes;
@@ -76,7 +77,8 @@ async fn read(app: &App, ask: RequestContext, query: Arc<SqlQuery>) -> Result<Re
     let mut answer = Answer { received, gate };
     let first = timeout_at(ask.deadline, answer.received.recv()).await;
     let kind = shape.content_type();
-    let response = match first {
+    let tables = ReadsTables(answer.gate.tables());
+    let mut response = match first {
         Err(_) => return Err(late(&answer.gate)),
         Ok(None) => return Err(Failure::internal("the query failed because of an internal error")),
         Ok(Some(Piece::Failed(failure))) => return Err(failure),
@@ -87,6 +89,7 @@ async fn read(app: &App, ask: RequestContext, query: Arc<SqlQuery>) -> Result<Re
             response
         }
     };
+    response.extensions_mut().insert(tables);
     Ok(framed(&ask, response, revision))
 }
 

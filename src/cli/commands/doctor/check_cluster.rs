@@ -148,7 +148,15 @@ fn logins(answered: &[&Asked]) -> Finding {
         return Finding::skip(name, "no node tells how the cluster is");
     }
     match told.find(|status| status.open) {
-        None => Finding::pass(name, "the nodes require logins, or only their own machine can reach them"),
+        None => Finding::pass(
+            name,
+            "the nodes require logins and the cluster key, or only their own machine can reach them",
+        ),
+        Some(status) if status.open_to_peers => Finding::warn(
+            name,
+            format!("logins are required, but anyone who can reach node {} can pose as a peer", status.node),
+            "give all nodes a cluster key (docs/security.md), then run: ddb auth peers on",
+        ),
         Some(status) => Finding::warn(
             name,
             format!("anyone who can reach node {} can do everything", status.node),
