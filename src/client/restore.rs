@@ -40,6 +40,8 @@ pub struct Restore {
     pub dry_run: bool,
     /// Whether the restored tables have no expiry.
     pub no_ttl: bool,
+    /// Whether the backup's users and tokens are added to those that the cluster has.
+    pub users: bool,
 }
 
 impl Client {
@@ -66,8 +68,8 @@ impl Client {
         if restore.replace {
             request = request.param("replace", "true").param("yes", "true");
         }
-        if restore.no_ttl {
-            request = request.param("no_ttl", "true");
+        for (name, _) in [("no_ttl", restore.no_ttl), ("users", restore.users)].iter().filter(|(_, is_set)| *is_set) {
+            request = request.param(name, "true");
         }
         // Without a file, the request finds a node that can do it, and is refused for the same reasons: a refusal may be
         // lost while a file is being sent. If there are none, the node misses the file.

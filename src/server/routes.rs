@@ -143,7 +143,7 @@ const ALL_CHANGES_PARAMS: &[&str] =
 const REPLACEMENT: &str = "/v1/tables/{table}/replacements/{replacement}";
 const TABLE: &str = "/v1/tables/{table}";
 const USER: &str = "/v1/users/{name}";
-const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl"];
+const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl", "users"];
 
 const READ: Access = Access::Table(TableRight::Read);
 const INSERT: Access = Access::Table(TableRight::Insert);

@@ -32,6 +32,9 @@ pub(super) struct Stamp {
     pub(super) at_ms: u64,
 }
 
+/// The last record of a run up to a time, and the time of the run's next record.
+type RunAt = (Option<Stamp>, Option<u64>);
+
 /// The first record after `run.start`, up to `run.end`, and its position in the log.
 fn first_record(snapshot: &Snapshot, run: Range<u64>) -> Result<Option<(Stamp, u64)>, StoreError> {
     let mut records = Records::new(snapshot, run.start)?;
@@ -69,8 +72,8 @@ impl View {
         Ok(snapshot.look(&keys::timeline(), |record| decode(snapshot.file(), record))?.unwrap_or_default())
     }
 
-    /// For each run: its last record up to the time `at_ms`, and the time of its next record.
-    fn runs_at(&self, timeline: &Timeline, at_ms: u64) -> Result<Vec<(Option<Stamp>, Option<u64>)>, StoreError> {
+    /// Where the time `at_ms` falls in each run.
+    fn runs_at(&self, timeline: &Timeline, at_ms: u64) -> Result<Vec<RunAt>, StoreError> {
         let (mut start, mut runs) = (self.oldest(), Vec::new());
         for end in timeline.breaks.iter().copied().chain([self.revision()]) {
             let last = last_record(self.snapshot(), start..end, |time, _| time <= at_ms)?;

@@ -24,7 +24,8 @@ async fn fill_docs(cluster: &Cluster) {
 /// The number of changes in each record of a feed.
 async fn record_sizes(cluster: &Cluster, node: u64, since: u64) -> Vec<usize> {
     let feed = cluster.get(node, &format!("/v1/changes?follow=false&since={since}")).await.expect(200).text;
-    let size = |line: &str| serde_json::from_str::<Value>(line).unwrap()["changes"].as_array().unwrap().len();
+    let size =
+        |line: &str| serde_json::from_str::<Value>(line).expect("JSON")["changes"].as_array().expect("a record").len();
     feed.lines().map(size).filter(|size| *size > 0).collect()
 }
 

@@ -389,3 +389,17 @@ async fn whoami_refuses_a_dropped_user_at_every_node() {
     cluster.send(1, "DELETE", "/v1/users/temp", &headers, None).await.unwrap().expect(200);
     cluster.send(3, "GET", "/v1/whoami", &headers, None).await.unwrap().expect(401);
 }
+
+#[tokio::test]
+async fn a_restore_adds_the_users_of_a_backup_on_request() {
+    let (old, new) = (closed(1).await, closed(1).await);
+    say(&old, "table create t id v", 0);
+    let (token, file) = (token(&old, "app", "read:t"), new.path().join("b.ddb"));
+    say(&old, &format!("backup {}", file.display()), 0);
+    let said = say(&new, "-q restore b.ddb", 0);
+    assert!(said.contains("2 users and their tokens are left out; --users adds them"), "{said}");
+    ask(&new, 1, &token, ("GET", "/v1/tables/t"), None).await.expect(401);
+    assert!(say(&new, "restore b.ddb --replace --yes --users", 0).contains("revoked since the backup"));
+    ask(&new, 1, &token, ("GET", "/v1/tables/t"), None).await.expect(200);
+    assert!(say(&new, "whoami", 0).contains("sara"));
+}

@@ -9,7 +9,7 @@ use crate::harness::{Cluster, eventually};
 /// Runs SQL, and returns its revision.
 pub(crate) async fn sql(cluster: &Cluster, query: &str) -> u64 {
     let answer = cluster.post(1, "/v1/sql?timeout=19s", json!({"query": query, "write": true})).await.expect(200);
-    answer.json["revision"].as_u64().unwrap()
+    answer.json["revision"].as_u64().expect("a revision")
 }
 
 /// Runs a command, and returns the revision in its last line.

@@ -215,7 +215,7 @@ impl<T: Transport> Workload<T> {
     /// Replaces all tables by their backup, which ends the history and all idempotency keys.
     pub(super) async fn restore_all(&mut self) -> Checked {
         let file = self.back_up("").await?;
-        self.send(restore(file, "")).await?.filter(Response::is_ok).ok_or("L4: the backup was refused")?;
+        self.send(restore(file, "&users=true")).await?.filter(Response::is_ok).ok_or("L4: the backup was refused")?;
         self.count("full restore");
         self.slots.iter_mut().for_each(|slot| slot.acknowledged.clear());
         self.restart_history("L4").await

@@ -52,6 +52,9 @@ pub(crate) struct Args {
     /// Turn expiry off in the restored tables, so that rows whose time has passed stay
     #[arg(long)]
     no_ttl: bool,
+    /// Add the backup's users and tokens to those of the cluster; tokens revoked since are valid again
+    #[arg(long, conflicts_with = "table")]
+    users: bool,
     /// Check everything and write nothing
     #[arg(long)]
     dry_run: bool,
@@ -61,7 +64,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { file, table, name, replace, no_ttl, dry_run, yes } = args;
+    let Args { file, table, name, replace, no_ttl, users, dry_run, yes } = args;
     // A pipe can be read only once.
     let is_file = std::fs::metadata(&file).is_ok_and(|about| about.is_file());
     let header = is_file.then(|| check_header(&file, table.as_deref())).transpose()?;
@@ -73,12 +76,32 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         let history = if is_whole { ", and erase the history of all tables" } else { "" };
         context.confirm(&format!("replace {whom} by what was backed up{history}"), yes)?;
     }
-    let restore = Restore { table, name, replace, dry_run, no_ttl };
+    let in_backup = header.filter(|_| table.is_none() && !users && !dry_run).map_or(0, |header| header.users);
+    if in_backup > 0 {
+        announce_left_out(in_backup, yes, context).await?;
+    }
+    let restore = Restore { table, name, replace, dry_run, no_ttl, users };
     let restored = send(&restore, &file, context).await?;
     context.done(&result_view(&restored, dry_run))?;
     if restored.users_left_out > 0 {
         let (users, verb) = (plural(restored.users_left_out, "user"), if dry_run { "would leave" } else { "left" });
         context.note(&format!("{verb} out {users} and their tokens: the cluster has users already"));
+    }
+    Ok(())
+}
+
+/// Asks or warns if the backup's users will be left out.
+async fn announce_left_out(users: u64, yes: bool, context: &Context) -> Result<(), CliError> {
+    // Errors are reported by the restore itself.
+    if !context.client()?.users().await.is_ok_and(|known| !known.users.is_empty()) {
+        return Ok(());
+    }
+    let users = plural(users, "user");
+    context.warn(&format!(
+        "the cluster has users already, so the backup's {users} and their tokens are left out; --users adds them"
+    ));
+    if context.is_interactive() {
+        context.confirm("restore the tables without them", yes)?;
     }
     Ok(())
 }

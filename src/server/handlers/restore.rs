@@ -11,8 +11,8 @@ use warp::reply::Response;
 use super::warnings::already_expired;
 use crate::backup::{BadBackup, Held, Reader};
 use crate::model::{
-    Actor, Applied, BackupHeader, Code, Effect, Failure, IdempotencyKey, Reason, Refusal, RestoreStep, Restored,
-    RestoredFrom, SECOND_EDITION, TableRows, Write, check_name,
+    AccessStep, Actor, Applied, BackupHeader, Code, Effect, Failure, IdempotencyKey, Reason, Refusal, RestoreStep,
+    Restored, RestoredFrom, SECOND_EDITION, THIRD_EDITION, TableRows, Write, check_name,
 };
 use crate::protocol::idempotency_key;
 use crate::replication::{Group, ReadWant, Scratch};
@@ -37,6 +37,8 @@ struct Wanted {
     replace: bool,
     /// Whether the restored tables have no expiry.
     no_ttl: bool,
+    /// Whether the backup's users are added to those of the cluster.
+    users: bool,
 }
 
 impl Wanted {
@@ -54,7 +56,11 @@ impl Wanted {
             return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
         }
         let table = table.map(|table| (table.to_string(), name.unwrap_or(table).to_string()));
-        Ok(Wanted { table, replace, no_ttl: ask.params.flag("no_ttl")? })
+        let (no_ttl, users) = (ask.params.flag("no_ttl")?, ask.params.flag("users")?);
+        if users && table.is_some() {
+            return Err(Failure::new(Code::BadRequest, "parameters \"users\" and \"table\" cannot be used together"));
+        }
+        Ok(Wanted { table, replace, no_ttl, users })
     }
 
     /// Refuses a restore that conflicts with the current tables.
@@ -99,7 +105,7 @@ where
     let _place = app.large_body()?;
     let wanted = Wanted::read(&ask)?;
     let key = ask.key_text()?;
-    app.group.await_edition(SECOND_EDITION, ask.batch_deadline()).await?;
+    app.group.await_edition(if wanted.users { THIRD_EDITION } else { SECOND_EDITION }, ask.batch_deadline()).await?;
     if key.is_none() {
         // This avoids sending a whole file that will be refused. With an idempotency key, the tables may exist because
         // of an earlier attempt, whose answer is returned later.
@@ -112,7 +118,7 @@ where
     let (revision, with_users) = if ask.params.flag("dry_run")? {
         let view = now(app, &ask).await?;
         wanted.check(&view)?;
-        (view.revision(), wanted.table.is_none() && view.access().users.is_empty())
+        (view.revision(), wanted.users || wanted.table.is_none() && view.access().users.is_empty())
     } else {
         let key = key.map(|key| shown_under(&key, &wanted, &tables)).transpose()?;
         if let Some(key) = key.as_ref().filter(|_| header.partial) {
@@ -134,6 +140,9 @@ where
         None => (0, users),
         Some(_) => (0, 0),
     };
+    if wanted.users && users > 0 {
+        warnings.push(format!("tokens that were revoked since the backup of {time} are valid again"));
+    }
     let rows = tables.iter().map(|table| table.rows).sum();
     let from = RestoredFrom { cluster, revision: at, time };
     let restored = Restored { tables, rows, users, users_left_out, revision, from };
@@ -239,6 +248,7 @@ async fn put(
         next = reading.await.map_err(|error| Failure::internal(format!("the restore broke off: {error}")))??;
     }
     let (restore, replace) = (steps.restore.clone(), wanted.replace);
+    let merge = users.clone().filter(|_| wanted.users).map(|access| Write::Access(AccessStep::Merge(access)));
     let show = Write::Restore(match users {
         Some(access) => RestoreStep::ShowAll { restore, tables, replace, access },
         None => RestoreStep::Show { restore, tables, whole, replace },
@@ -246,13 +256,23 @@ async fn put(
     // If the key was used before, the tables exist already, and these are removed.
     steps.tidy = key.is_some();
     let key = key.unwrap_or_else(|| steps.key());
+    let merge_key = IdempotencyKey { key: format!("{}#users", key.key), digest: key.digest };
     let shown = app.group.propose(&steps.actor, show, Some(key), Instant::now() + STEP_TIME).await;
     steps.tidy |= shown.is_err();
     let Applied { revision, effect } = shown?;
     if whole {
         tracing::warn!("all tables of a backup were restored: the history begins anew after revision {revision}");
     }
-    Ok(Shown { revision, with_users: matches!(effect, Effect::Inserted(_)), expired: steps.expired })
+    let mut with_users = matches!(effect, Effect::Inserted(_));
+    if let Some(merge) = merge.filter(|_| !with_users) {
+        let merged = app.group.propose(&steps.actor, merge, Some(merge_key), Instant::now() + STEP_TIME).await;
+        merged.map_err(|failure| {
+            let message = format!("the tables were restored, but not the users: {}", failure.message);
+            Failure { message, ..failure }.unknown()
+        })?;
+        with_users = true;
+    }
+    Ok(Shown { revision, with_users, expired: steps.expired })
 }
 
 /// The steps of a restore. Dropped before the last step, it removes the hidden tables.

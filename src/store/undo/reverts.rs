@@ -1,6 +1,7 @@
 //! Reads the selected changes, and decides for each row what an undo does to it.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -167,10 +168,10 @@ impl Judge {
             for change in record.changes(snapshot.file())? {
                 let Logged::Row(row) = change else { continue };
                 let Some(table) = self.survey.tables.get(&row.table).cloned() else { continue };
-                if !schemas.contains_key(&row.table) {
-                    schemas.insert(row.table, self.migration(&table, revision)?);
-                }
-                let (then, migration) = &schemas[&row.table];
+                let (then, migration) = match schemas.entry(row.table) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(new) => new.insert(self.migration(&table, revision)?),
+                };
                 let images = row_change(snapshot.file(), then.clone(), row)?;
                 let found = images.before.as_ref().map(|row| row.revision);
                 let migrate = |row: Option<Row>| row.map(|row| migration.values(&table, &row.values)).transpose();

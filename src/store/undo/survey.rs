@@ -1,5 +1,6 @@
 //! Finds the changes that an undo selects, and refuses those that cannot be reverted.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -100,8 +101,8 @@ impl Survey {
                     && let table = schemas.at(row.table, revision - 1)?
                     && wanted(&table)
                 {
-                    if !survey.tables.contains_key(&row.table) {
-                        survey.tables.insert(row.table, current_table(view, &table, revision)?);
+                    if let Entry::Vacant(new) = survey.tables.entry(row.table) {
+                        new.insert(current_table(view, &table, revision)?);
                     }
                     survey.extend_segments(revision, &mut segment_rows);
                     if was_written_after(view, &row, revisions.start, with_deletions.contains(&row.table))? {
