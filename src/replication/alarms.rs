@@ -172,7 +172,10 @@ impl GroupState {
         // A node without data does not know the voters, and those that refuse it are not down.
         let intolerant = no_tolerance(&(silent | &impaired), &self.voting_nodes()).filter(|_| self.has_data());
         causes.extend(intolerant.map(|cause| match cause.node {
-            node if impaired.contains(&node) => Cause { hint: format!("repair node {node}"), ..cause },
+            node if impaired.contains(&node) => {
+                let hint = format!("repair node {node}, as its own alarm says");
+                Cause { message: cause.message.replacen(" answer:", " count:", 1), hint, ..cause }
+            }
             _ => cause,
         }));
         causes

@@ -39,8 +39,15 @@ pub(super) struct Bound {
     conditions: Option<Vec<Condition>>,
     /// The positions of the columns to include; `None` means all.
     pub(super) shown: Option<Vec<usize>>,
-    /// If the conditions are bound to a later schema: that one, and the migration to it.
-    earlier: Option<(Arc<Table>, RowMigration)>,
+    earlier: Option<Earlier>,
+}
+
+/// How the rows of an earlier schema are tested by conditions that are bound to a later one.
+struct Earlier {
+    later: Arc<Table>,
+    migration: RowMigration,
+    /// The positions of the filters' columns in the later schema.
+    filtered: Vec<usize>,
 }
 
 impl Selection {
@@ -106,12 +113,14 @@ impl Selection {
         }
         let migration = view.migration(table, anchor).map_err(unreadable)?;
         let source = |name: &String| migration.source(anchor.column(name).ok()?);
-        if self.names().any(|name| source(name).is_none() && table.column(name).is_ok()) {
-            // A new column has the name now. A reader that began before meant the old one.
+        if self.names().any(|name| table.column(name).is_ok_and(|place| source(name) != Some(place))) {
+            // Another column has the name now. A reader that began before meant the old one.
             return Ok(self.bind_existing(table));
         }
         let shown = (!self.columns.is_empty()).then(|| self.columns.iter().filter_map(source).collect());
-        Ok(Bound { table: table.clone(), shown, earlier: Some((anchor.clone(), migration)), ..self.bind(anchor)? })
+        let filtered = self.filters.iter().filter_map(|filter| anchor.column(&filter.column).ok()).collect();
+        let earlier = Some(Earlier { later: anchor.clone(), migration, filtered });
+        Ok(Bound { table: table.clone(), shown, earlier, ..self.bind(anchor)? })
     }
 
     /// As `bind`, for a table that may lack some of the columns.
@@ -126,12 +135,16 @@ impl Selection {
 impl Bound {
     pub(super) fn passes(&self, row: &Row) -> bool {
         let Some(conditions) = &self.conditions else { return false };
-        let Some((later, migration)) = self.earlier.as_ref().filter(|_| !conditions.is_empty()) else {
+        let Some(Earlier { later, migration, filtered }) = self.earlier.as_ref().filter(|_| !conditions.is_empty())
+        else {
             return Condition::all_pass(conditions, row);
         };
-        // A value that does not fit the later type was gone by then.
-        let value = |place| migration.value(later, place, &row.values).unwrap_or(Value::Null);
-        let values = (0..later.columns.len()).map(value).collect();
+        let mut values = vec![Value::Null; later.columns.len()];
+        for &place in filtered {
+            // A value that does not fit the later type passes no filter.
+            let Ok(value) = migration.value(later, place, &row.values) else { return false };
+            values[place] = value;
+        }
         Condition::all_pass(conditions, &Row { id: row.id.clone(), values, revision: row.revision })
     }
 

@@ -98,6 +98,8 @@ async fn restoring_a_backup_of_one_table_keeps_the_history_and_the_keys_of_other
 
     cluster.type_in("update n 1 c=7", 0);
     assert!(cluster.type_in("watch --all --no-follow --cursor all.at", 5).contains("--report-replaced"));
+    let input = cluster.type_in("watch --all --no-follow --since 1 --report-replaced --exec cat", 0);
+    assert!(input.contains(r#""op":"replace","table":"s","row_id":null"#), "{input}");
     let changes = cluster.type_in("watch --all --no-follow --cursor all.at --report-replaced", 0);
     assert!(changes.contains("  replace  ") && changes.contains("c: 1 → 7"), "{changes}");
 }
@@ -110,7 +112,7 @@ async fn feeds_follow_columns_through_renames_and_say_how_a_table_changed() {
     cluster.type_in("table alter o rename state to status rename note to state add z:int:default=7", 0);
     let watch = |words: &str, code| cluster.type_in(&format!("watch o {words} --since {since} --no-follow"), code);
     assert!(watch("status=paid", 0).contains("insert  1"));
-    assert!(!watch("state=paid", 0).contains("insert  1"));
+    assert!(watch("state=paid", 0).contains("insert  1"), "a reader from before the rename meant the old column");
     assert!(watch("--columns status", 0).contains("insert  1  state=paid\n"));
     assert!(watch("until.gt=now", 8).contains("feeds do not take relative times"));
     let alter: Value = serde_json::from_str(watch("-o jsonl", 0).lines().last().unwrap()).unwrap();
@@ -191,4 +193,14 @@ async fn a_dropped_table_is_only_shown_to_those_who_could_read_it() {
     assert!(!say(&cluster, "history t --token-file late", 0).contains("inserted"));
     let since = seen.trim_end().rsplit(' ').next().unwrap();
     assert!(say(&cluster, &format!("watch t --since {since} --no-follow --token-file late"), 0).contains("create"));
+}
+
+#[tokio::test]
+async fn an_old_value_that_does_not_fit_todays_type_passes_no_filter() {
+    let cluster = Cluster::start(1).await;
+    for command in ["table create m id x:text", "insert m 1 x=abc", "update m 1 x=5", "table alter m type x int"] {
+        cluster.type_in(command, 0);
+    }
+    let watch = |filter: &str| cluster.type_in(&format!("watch m {filter} --since 1 --no-follow"), 0);
+    assert!(!watch("x.null=true").contains("abc") && watch("x.gt=4").contains("3  insert  1"));
 }

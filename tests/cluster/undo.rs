@@ -91,6 +91,10 @@ async fn a_command_of_several_requests_is_undone_as_one() {
     let commands = cluster.get(1, "/v1/tables/m/history").await.json["commands"].clone();
     let sizes: Vec<&Value> = commands.as_array().unwrap().iter().map(|command| &command["rows"]).collect();
     assert_eq!(sizes, [3, 2_500, 3_000, 0]);
+    let first = &commands[0]["revision"];
+    let part = undo(&cluster, format!("{first}..{first} --dry-run"), 0);
+    assert!(part.contains(&format!("only a part of a command; {first}..{named} has all of it")), "{part}");
+    assert!(!undo(&cluster, format!("{first}..{named} --dry-run"), 0).contains("warning"));
     assert!(undo(&cluster, named, 0).contains("reverted 3 rows"));
     assert!(undo(&cluster, &commands[1]["revision"], 0).contains("reverted 2500 rows"));
     assert!(undo(&cluster, imported, 0).contains("reverted 3000 rows"));
@@ -111,7 +115,8 @@ async fn a_change_between_selected_ones_is_a_conflict() {
         cluster.send(1, "PUT", &path, &[("ddb-command", &command)], Some(row)).await.unwrap();
     }
     assert!(undo(&cluster, first, 5).contains("has changed between the selected changes"));
-    assert!(undo(&cluster, format!("{first} --on-conflict skip"), 0).contains("reverted 1 row "));
+    let skipped = undo(&cluster, format!("{first} --on-conflict skip"), 0);
+    assert!(skipped.contains("reverted 1 row ") && skipped.contains("2 rows have a conflict"), "{skipped}");
     assert_eq!(rows(&cluster, "t"), "id,price,address 1,1,new 2,10,old 3,1,new");
 }
 

@@ -62,6 +62,12 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         if !pages.has_more() && !complete {
             context.note("older versions are no longer available");
         }
+        let names = found.iter().filter_map(|version| Some(version.data.as_ref()?.iter().map(|(name, _)| name)));
+        if names.clone().zip(names.skip(1)).any(|(newer, older)| !newer.eq(older)) {
+            context.note(
+                "the columns have changed between these versions; each has its values under the names of its time",
+            );
+        }
         context.show(&versions(found, context.format == Format::Table))?;
     } else {
         let mut found = Vec::new();

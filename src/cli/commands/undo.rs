@@ -1,9 +1,12 @@
 //! `ddb undo`: reverts a whole command, or the writes in a range of revisions.
 
+use std::cell::Cell;
+
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, usage};
 use crate::cli::print::{Layout, View, number, plural};
 use crate::cli::progress::Progress;
+use crate::cli::signals::Signals;
 use crate::protocol::{Undo, UndoProgress, Undone};
 
 const EXAMPLES: &str = "\
@@ -64,14 +67,30 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     context.done(&View::single(&["rows", "transactions", "revision"], row).layout(Layout::Sentence(sentence)))
 }
 
-/// Sends the request, with its progress on a terminal.
+/// Sends the request, with its progress on a terminal. If a signal ends it, it says how far it came.
 async fn send(undo: &Undo, context: &Context) -> Result<Undone, CliError> {
-    let mut progress = Progress::new(context, None);
+    let (client, mut progress) = (context.client()?, Progress::new(context, None));
+    let last = Cell::new(0);
     let show = |UndoProgress { reverted, total }| {
+        last.set(reverted);
         let text = total.filter(|_| !undo.dry_run).map(|total| format!("{reverted} of {total} rows reverted"));
         progress.show(text.unwrap_or_else(|| "checking the rows".into()), reverted);
     };
-    let done = context.client()?.undo_reporting(undo, show).await;
+    // A shell handles signals itself, and a question may follow a dry run.
+    let signals = (!undo.dry_run && !context.is_in_shell()).then(Signals::listen).and_then(Result::ok);
+    let interrupted = async {
+        match signals {
+            Some(mut signals) => signals.next().await,
+            None => std::future::pending().await,
+        }
+    };
+    let done = tokio::select! {
+        done = client.undo_reporting(undo, show) => done.map_err(CliError::from),
+        exit = interrupted => {
+            let message = format!("interrupted after at least {}; run it again to continue", plural(last.get(), "row"));
+            Err(CliError::Result { exit, message })
+        }
+    };
     progress.end();
-    Ok(done?)
+    done
 }

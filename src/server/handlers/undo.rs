@@ -143,7 +143,7 @@ impl Run {
             Err(UndoError::Store(error)) => Err(broken(error)),
             Ok(plan) => Ok(plan),
         };
-        let UndoPlan { rows, expired, reverts } = blocking(plan).await?;
+        let UndoPlan { rows, expired, conflicts, cut, reverts } = blocking(plan).await?;
         let total = done.rows + rows;
         self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
         let mut next = next_write(reverts).await?;
@@ -164,7 +164,12 @@ impl Run {
         let warning = |(rows, table): (u64, String)| {
             already_expired(rows, &format!("to keep them, undo after: ddb table alter {table} no-ttl"))
         };
-        Ok(expired.map(warning).into_iter().collect())
+        let skipped = match conflicts {
+            0 => None,
+            1 => Some("1 row has a conflict, and is left as it is".to_string()),
+            rows => Some(format!("{rows} rows have a conflict, and are left as they are")),
+        };
+        Ok([cut, skipped, expired.map(warning)].into_iter().flatten().collect())
     }
 
     /// The key of the transaction with this number. The last one has another, which shows that none is left.

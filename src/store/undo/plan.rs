@@ -41,6 +41,10 @@ pub struct UndoPlan {
     pub rows: u64,
     /// How many of them will have expired, and the table of one.
     pub expired: Option<(u64, String)>,
+    /// The number of rows that are left as they are because of a conflict.
+    pub conflicts: u64,
+    /// If the range has only a part of some command: advice on one that has them whole.
+    pub cut: Option<String>,
     /// The transactions.
     pub reverts: Reverts,
 }
@@ -73,8 +77,15 @@ impl View {
     /// # Errors
     /// The first conflict, or why the changes cannot be reverted at all.
     pub fn plan_undo(&self, scope: &UndoScope, now_ms: u64) -> Result<UndoPlan, UndoError> {
-        let mut judge = Judge::new(self.clone(), Survey::new(self, scope)?)?;
-        let conflict = |failure: Failure| if scope.skips_conflicts { Ok(()) } else { Err(failure) };
+        let survey = Survey::new(self, scope)?;
+        let cut = survey
+            .whole_range
+            .map(|(from, to)| format!("the range has only a part of a command; {from}..{to} has all of it"));
+        let (mut judge, mut left_out) = (Judge::new(self.clone(), survey)?, 0);
+        let mut conflict = |failure: Failure| {
+            left_out += 1;
+            if scope.skips_conflicts { Ok(()) } else { Err(cut.iter().fold(failure, Failure::hint)) }
+        };
         let (mut unique, mut tally) = (UniqueValues::default(), Tally { now_ms, rows: 0, expired: None });
         let (mut skipped, mut reverted_before, mut walk) = (BTreeSet::new(), None, judge.walk());
         while let Some(verdicts) = judge.next(&mut walk)? {
@@ -110,9 +121,15 @@ impl View {
         for revert in groups.iter().flatten() {
             tally.add(tally.is_expired(revert).then(|| revert.table.name.clone()));
         }
-        reverted_before.filter(|_| tally.rows == 0).map_or(Ok(()), conflict)?;
+        reverted_before.filter(|_| tally.rows == 0 && !scope.skips_conflicts).map_or(Ok(()), Err)?;
         skipped.extend(conflicts.iter().chain(groups.iter().flatten()).map(Revert::hash));
-        Ok(UndoPlan { rows: tally.rows, expired: tally.expired, reverts: Reverts::new(judge, skipped, groups) })
+        Ok(UndoPlan {
+            rows: tally.rows,
+            expired: tally.expired,
+            conflicts: left_out,
+            cut,
+            reverts: Reverts::new(judge, skipped, groups),
+        })
     }
 }
 

@@ -73,6 +73,8 @@ pub(super) struct Survey {
     pub(super) segments: Vec<Range<u64>>,
     /// The rows that may have more than one selected change.
     pub(super) rewritten: BTreeSet<RowHash>,
+    /// If a range has only a part of some command: the first and the last revision of one that has them whole.
+    pub(super) whole_range: Option<(u64, u64)>,
 }
 
 impl Survey {
@@ -80,7 +82,13 @@ impl Survey {
         scope.table.iter().try_for_each(|table| view.table(table).map(drop))?;
         let selector = Selector::new(view, scope)?;
         let (snapshot, revisions) = (view.snapshot(), selector.revisions.clone());
-        let mut survey = Survey { selector, tables: BTreeMap::new(), segments: Vec::new(), rewritten: BTreeSet::new() };
+        let mut survey = Survey {
+            selector,
+            tables: BTreeMap::new(),
+            segments: Vec::new(),
+            rewritten: BTreeSet::new(),
+            whole_range: None,
+        };
         let (mut records, mut schemas) = (Records::new(snapshot, revisions.start)?, Schemas::new(snapshot));
         let wanted = |table: &Table| scope.table.as_ref().is_none_or(|name| *name == table.name);
         let (mut with_deletions, mut segment_rows, mut has_changes) = (BTreeSet::new(), 0, false);
@@ -112,11 +120,33 @@ impl Survey {
                 with_deletions.extend(row.tombstone.map(|_| row.table));
             }
         }
+        if scope.to.is_some() {
+            survey.whole_range = survey.whole_range(view)?;
+        }
         if !has_changes && scope.to.is_none() && scope.by.is_none() {
             let message = format!("revision {} changed no rows, so there is nothing to revert", scope.from);
             return Err(Failure::new(Code::BadRequest, message).into());
         }
         Ok(survey)
+    }
+
+    /// The range around the selected one that has all rows of its commands, unless that is the same.
+    fn whole_range(&self, view: &View) -> Result<Option<(u64, u64)>, StoreError> {
+        let Range { start, end } = self.selector.revisions;
+        let (mut records, mut range) = (Records::new(view.snapshot(), start)?, (start + 1, end));
+        while let Some(record) = records.next()? {
+            let Head { revision, command, .. } = record.head;
+            let is_cut = if revision <= end { command <= start } else { (range.0..=end).contains(&command) };
+            let is_selected =
+                |change: &Logged<'_>| matches!(change, Logged::Row(row) if self.tables.contains_key(&row.table));
+            if is_cut
+                && self.selector.selects(record.head)
+                && record.changes(view.snapshot().file())?.iter().any(is_selected)
+            {
+                range = (range.0.min(command), range.1.max(revision));
+            }
+        }
+        Ok(Some(range).filter(|range| *range != (start + 1, end)))
     }
 
     /// Counts a row of `revision`; `rows` is the number in the last segment.
@@ -145,7 +175,8 @@ fn was_written_after(view: &View, row: &LoggedRow<'_>, start: u64, has_deletions
 
 fn schema_changed(revision: u64) -> Failure {
     let message = format!("revision {revision} changed a table itself, which cannot be reverted");
-    Failure::new(Code::BadRequest, message).hint("a backup may have it: ddb restore --table")
+    let hint = "--table NAME reverts the rows of another table; a backup may have this one: ddb restore --table";
+    Failure::new(Code::BadRequest, message).hint(hint)
 }
 
 /// The table that `revision` changed, if it still exists and the reader may write it.

@@ -93,7 +93,10 @@ impl<'c> Exec<'c> {
         let mut tasks = Vec::new();
         for raw in record.changes.iter().chain(&record.rows) {
             let change: Change<'_> = serde_json::from_str(raw.get()).map_err(strange)?;
-            let Some(id) = change.row_id else { continue };
+            // A replacement changes all rows, and only comes if it was asked for.
+            let Some(id) = change.row_id.or((change.op.as_deref() == Some("replace")).then_some(RawValue::NULL)) else {
+                continue;
+            };
             let (op, revision) = (change.op.unwrap_or_else(|| "row".into()), change.revision.unwrap_or(revision));
             let told = |image: Option<&RawValue>| image.map_or("null", RawValue::get).to_string();
             let quoted = serde_json::Value::from(time.as_str());

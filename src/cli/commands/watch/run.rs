@@ -76,11 +76,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    // Only -o counts here: DDB_OUTPUT sets how tables are shown.
-    let format = if context.format_given { context.format } else { Format::Table };
-    if !matches!(format, Format::Table | Format::Json | Format::Jsonl) {
-        return Err(usage("watch can only write text or JSON Lines", "use -o jsonl, or omit -o"));
-    }
+    let format = format(context)?;
     let filters = filters(&args.filters, context)?.iter().map(ToString::to_string).collect();
     let mut cursor = args.cursor.as_deref().map(Cursor::open).transpose()?;
     let kept = cursor.as_ref().and_then(Cursor::revision).map(|revision| revision.to_string());
@@ -100,6 +96,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
         Exec::new(command, args.whole, args.attempts, args.keep_going, context)
     });
+    let mut has_position = watch.since.is_some();
     let mut follower = Follower::new(context, watch);
     follower.known = cursor.as_ref().and_then(Cursor::position);
     let mut left = args.limit;
@@ -117,6 +114,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             FeedLine::Changes(record) => (!record.changes.is_empty(), args.table.is_some() && drops(record)),
             _ => (true, false),
         };
+        if has_position && exec.is_some() && matches!(line, FeedLine::Rows(_, true)) {
+            context.warn("beginning again with the current rows; rows that are gone meanwhile are not reported");
+        }
+        has_position |= matches!(line, FeedLine::Changes(_));
         match &exec {
             Some(exec) if is_told => exec.run(&raw, &line, &follower.endpoints().join(",")).await?,
             None if is_told && format == Format::Table => output::result(&show::lines(&line, args.all, format_time))?,
@@ -138,6 +139,14 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     }
     cursor.map_or(Ok(()), |mut cursor| cursor.save())
+}
+
+fn format(context: &Context) -> Result<Format, CliError> {
+    // Only -o counts here: DDB_OUTPUT sets how tables are shown.
+    match if context.format_given { context.format } else { Format::Table } {
+        format @ (Format::Table | Format::Json | Format::Jsonl) => Ok(format),
+        _ => Err(usage("watch can only write text or JSON Lines", "use -o jsonl, or omit -o")),
+    }
 }
 
 /// The identity of the history up to a line, which is the time of its last change.
