@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use sqlite3_parser::dialect::TokenType::{
-    TK_CAST, TK_DOT, TK_GROUP, TK_ID, TK_IN, TK_JOIN, TK_LIMIT, TK_LP, TK_RP, TK_SELECT, TK_VALUES,
+    TK_CAST, TK_DISTINCT, TK_DOT, TK_GROUP, TK_ID, TK_IN, TK_JOIN, TK_LIMIT, TK_LP, TK_RP, TK_SELECT, TK_VALUES,
 };
 
 use super::lexer::Tokens;
@@ -20,6 +20,9 @@ pub(super) struct PlanHints {
     pub(super) groups_without_limit: bool,
     /// Whether a constant may come from a `CAST`, and so have an affinity, unlike a literal.
     pub(super) casts_constants: bool,
+    /// Whether a subquery may have `DISTINCT`. If a plan takes some columns of `(a, b) IN (SELECT DISTINCT …)`, SQLite
+    /// drops the others from the subquery, so that its `LIMIT` counts other rows.
+    pub(super) has_distinct: bool,
     /// The lower-case columns in `(a, b) IN (SELECT …)`, and whether others may be there under another name.
     row_value_columns: HashSet<String>,
     has_unknown_row_value: bool,
@@ -43,6 +46,7 @@ impl PlanHints {
         };
         let mut hints = PlanHints {
             has_join: has(TK_JOIN),
+            has_distinct: has(TK_DISTINCT),
             groups_without_limit: has(TK_GROUP) && !has(TK_LIMIT),
             casts_constants: all(TK_CAST).any(|at| tokens.kind(at + 1) == TK_LP && !is_variable(at + 2)),
             ..PlanHints::default()

@@ -163,7 +163,7 @@ impl Tab {
                     Some(ValueRef::Integer(_) | ValueRef::Real(_)) if is_number || !hints.casts_constants => {
                         sign = Sign::Literal;
                     }
-                    None if !is_number && hints.is_in_row_value(place.name(table)) => continue,
+                    None if (!is_number || hints.has_distinct) && hints.is_in_row_value(place.name(table)) => continue,
                     _ => {}
                 }
             }

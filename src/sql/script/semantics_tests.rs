@@ -202,6 +202,25 @@ fn access_paths_find_all_rows() {
     assert!(tables.line("EXPLAIN QUERY PLAN SELECT CAST(x AS INT) FROM w WHERE id = 1").ends_with("row id =="));
 }
 
+#[test]
+fn a_row_value_is_compared_with_all_columns_of_a_distinct_subquery() {
+    for index in ["", "CREATE INDEX by_a ON s (a)"] {
+        let tables = tables(&format!(
+            "CREATE TABLE s (id INT PRIMARY KEY, a INT, b TEXT); {index};
+             INSERT INTO s VALUES (0, 7, NULL), (1, 10, 'b'), (2, 7, 'a'), (3, 10, 'a'), (4, 10, 'b'), (5, 1, 'b')"
+        ));
+        for (condition, expected) in [
+            ("(b, a) IN (SELECT DISTINCT b, a FROM s ORDER BY 1 DESC, 2 LIMIT 3, -1)", "3"),
+            ("(b, a) IN (SELECT DISTINCT b, a FROM s LIMIT 3, 1)", "3"),
+            ("(a + 0, id) IN (SELECT DISTINCT a, 3 FROM s LIMIT 1, 1)", "3"),
+            ("(b, a) IN (SELECT b, a FROM s GROUP BY 1, 2 LIMIT 2, 1)", "3"),
+            ("(b, a) IN (SELECT b, a FROM s INTERSECT SELECT 'a', 10)", "3"),
+        ] {
+            assert_eq!(tables.line(&format!("SELECT id FROM s WHERE {condition}")), expected, "{condition}; {index}");
+        }
+    }
+}
+
 /// A table with one timestamp among many nulls, so that an index is worth using.
 fn events(at: &str, index: &str) -> Tables {
     tables(&format!(
