@@ -274,18 +274,30 @@ impl AccessChange {
         }
     }
 
+    /// Adds the missing users and tokens of a backup. An existing user with more rights than in the backup may be
+    /// somebody else of that name: it gets no tokens, and nothing is added with `as:` for it.
     fn merge(&mut self, backup: &AccessControl) -> Result<AccessDone, Reason> {
-        for (name, user) in backup.users.iter() {
-            if !self.access.users.contains_key(name) {
-                self.add_user(name, user)?;
-            }
+        let before = self.access.clone();
+        let has_more_rights = |name: &&String| {
+            let then = backup.rights_of(name);
+            !then.contains(&Right::Admin) && !before.rights_of(name).is_subset(&then)
+        };
+        let namesakes: BTreeSet<&String> = before.users.keys().filter(has_more_rights).collect();
+        let limited = |rights: &BTreeSet<Right>| {
+            let is_safe = |right: &&Right| !matches!(right, Right::As(role) if namesakes.contains(role));
+            rights.iter().filter(is_safe).cloned().collect()
+        };
+        for (name, user) in backup.users.iter().filter(|(name, _)| !before.users.contains_key(*name)) {
+            self.add_user(name, &User { password: user.password.clone(), rights: limited(&user.rights) })?;
         }
         let name = |token: &Arc<Token>| (token.user.clone(), token.name.clone());
-        let mut names: BTreeSet<_> = self.access.tokens.values().map(name).collect();
+        let mut names: BTreeSet<_> = before.tokens.values().map(name).collect();
         for (digest, token) in backup.tokens.iter() {
+            // A login ends with a change of the password, and an existing user may have another one.
+            let is_outdated = namesakes.contains(&token.user) || token.login && before.users.contains_key(&token.user);
             let has_owner = self.access.users.contains_key(&token.user);
-            if has_owner && !self.access.tokens.contains_key(digest) && names.insert(name(token)) {
-                self.set_token(*digest, Some(Token::clone(token)));
+            if has_owner && !is_outdated && !before.tokens.contains_key(digest) && names.insert(name(token)) {
+                self.set_token(*digest, Some(Token { rights: limited(&token.rights), ..Token::clone(token) }));
             }
         }
         Ok(AccessDone::Changed)

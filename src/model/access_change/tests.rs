@@ -118,6 +118,20 @@ fn a_new_user_shares_and_skips_all_others() {
 }
 
 #[test]
+fn a_merge_gives_nobody_the_further_rights_of_a_namesake() {
+    let login = Token { login: true, ..token("same", 4, "as:same") };
+    let tokens = [token("ops", 1, "as:ops"), token("b", 2, "as:ops"), token("same", 3, "as:same"), login];
+    let users = [user("ops", &["read"]), user("same", &["read"]), user("b", &["as:ops", "as:same"])];
+    let tokens = (1..).zip(tokens).map(|(secret, token)| put(secret, token, 0));
+    let backup = state(THIRD_EDITION, users.into_iter().chain(tokens));
+    let access = state(THIRD_EDITION, [user("ops", &["admin"]), user("same", &["read"])]);
+    let merged = access.after(&AccessStep::Merge(Arc::new(backup))).unwrap().access;
+    assert_eq!(Right::words(&merged.users["b"].rights), ["as:same"]);
+    assert_eq!(names(&merged), "t2 t3");
+    assert!(merged.tokens[&digest(2)].rights.is_empty());
+}
+
+#[test]
 fn a_merge_adds_what_is_missing_and_changes_nothing_else() {
     let on = AccessStep::Switch { mode: Some(AuthMode::On), peers: Some(true) };
     let tokens = [("a", 1, 1), ("b", 2, 2), ("a", 3, 3), ("b", 4, 4)];
