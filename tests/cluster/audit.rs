@@ -66,3 +66,14 @@ async fn a_line_names_the_objects_of_its_request() {
     }
     assert!(!cluster.log(1).contains("a value"));
 }
+
+#[tokio::test]
+async fn replacing_a_table_is_logged_by_default() {
+    let cluster = closed(1).await;
+    std::fs::write(cluster.path().join("t.csv"), "id\n1\n").unwrap();
+    say(&cluster, "table create t id", 0);
+    say(&cluster, "import t t.csv --replace-table --yes", 0);
+    let is_replacement = |line: &str| line.contains(r#""did":"POST /v1/tables/t/replacement"#);
+    eventually("the audit log has the replacement", async || cluster.log(1).lines().any(is_replacement).then_some(()))
+        .await;
+}

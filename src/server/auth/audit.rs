@@ -47,7 +47,7 @@ impl Audit {
             return Audit::Changes;
         }
         let is_schema = matches!(route.access, Access::Table(crate::model::TableRight::Schema))
-            || matches!(route.endpoint, Endpoint::CreateTable | Endpoint::CreateTableV0);
+            || matches!(route.endpoint, Endpoint::CreateTable | Endpoint::CreateTableV0 | Endpoint::EndReplacement);
         match (route.method, is_schema || matches!(route.access, Access::Admin | Access::Login)) {
             ("GET", _) => Audit::All,
             (_, true) => Audit::Changes,
