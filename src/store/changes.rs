@@ -36,6 +36,18 @@ impl View {
         Ok(Changes { records, schemas: Schemas::new(self.snapshot()), wanted: Box::new(wanted) })
     }
 
+    /// The user who wrote a revision, which is empty without logins; `None` if the history has no record of it.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn author_of(&self, revision: u64) -> Result<Option<String>, StoreError> {
+        if self.history().is_none_or(|history| revision <= history.oldest) || revision > self.revision() {
+            return Ok(None);
+        }
+        let mut records = Records::new(self.snapshot(), revision - 1)?;
+        Ok(records.next()?.filter(|record| record.head.revision == revision).map(|record| record.head.by.into()))
+    }
+
     /// The extent of the history.
     ///
     /// # Errors

@@ -10,7 +10,7 @@ use super::changes::Records;
 use super::engine::snapshot::Snapshot;
 use super::tables::change_record::{Logged, TableChange};
 use super::tables::keys;
-use super::tables::records::decode_table;
+use super::tables::records::{decode, decode_table};
 use super::view::View;
 
 /// The schemas of tables, collected while the log is read.
@@ -138,9 +138,11 @@ impl View {
                 drops.insert(id, until);
             }
         }
+        // Readers are recorded by name, which an earlier user may have had.
+        let created = snapshot.look(&keys::user_created(user), |record| decode::<u64>(snapshot.file(), record))?;
         let mut through = None;
         for (id, revision) in drops {
-            if !self.could_read(user, id, revision)? {
+            if created > Some(revision) || !self.could_read(user, id, revision)? {
                 through = through.max(Some(revision));
             }
         }

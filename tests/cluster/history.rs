@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::harness::{Cluster, eventually};
-use crate::logins::{closed, say};
+use crate::logins::{ask, closed, saved_token, say};
 use crate::undo::{fill, run, sql};
 
 const LONG: &str = "n, hex(zeroblob(10000))";
@@ -37,9 +37,16 @@ async fn large_writes_are_recorded_and_reach_a_node_by_its_snapshot() {
     fill_docs(&cluster).await;
     let deleted = sql(&cluster, "DELETE FROM docs WHERE id > 0").await;
     assert!(cluster.type_in(&format!("undo {deleted} --yes --timeout 19s"), 0).contains("reverted 700 rows"));
-    for n in 0..40 {
-        sql(&cluster, &format!("UPDATE docs SET body = body WHERE id = {}", n + 1)).await;
-    }
+    let mut writes = 0;
+    eventually("the leader's log has only later writes", async || {
+        sql(&cluster, "UPDATE docs SET body = body WHERE id = 1").await;
+        writes += 1;
+        let metrics = cluster.get(1, "/metrics").await.expect(200).text;
+        let entries = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_entries ")?.parse::<u64>().ok());
+        // The figure lags behind the writes.
+        entries.filter(|entries| entries + 40 < writes)
+    })
+    .await;
     cluster.spawn(3);
     cluster.says(3, "installed a snapshot").await;
     for node in [1, 3] {
@@ -193,6 +200,27 @@ async fn a_dropped_table_is_only_shown_to_those_who_could_read_it() {
     assert!(!say(&cluster, "history t --token-file late", 0).contains("inserted"));
     let since = seen.trim_end().rsplit(' ').next().unwrap();
     assert!(say(&cluster, &format!("watch t --since {since} --no-follow --token-file late"), 0).contains("create"));
+    // A later user of the same name is somebody else.
+    say(&cluster, "user drop early --yes", 0);
+    token("early");
+    assert!(!watch("early", 5).contains("secret"));
+}
+
+#[tokio::test]
+async fn a_write_does_not_join_the_command_of_another_user() {
+    let cluster = closed(1).await;
+    say(&cluster, "table create t id", 0);
+    say(&cluster, "user create omar write --no-password", 0);
+    let omar = say(&cluster, "token create ci write --user omar -q", 0);
+    let mut command = None;
+    for (id, token) in [saved_token(&cluster).as_str(), omar.lines().next().unwrap()].into_iter().enumerate() {
+        let request = cluster.http.put(cluster.url(1, &format!("/v1/tables/t/rows/{id}"))).bearer_auth(token);
+        let request = command.into_iter().fold(request, |request, first: u64| request.header("ddb-command", first));
+        let answer = request.body(r#"{"data": {}}"#).send().await.unwrap().text().await.unwrap();
+        command = serde_json::from_str::<Value>(&answer).unwrap()["revision"].as_u64();
+    }
+    let listed = ask(&cluster, 1, &saved_token(&cluster), ("GET", "/v1/tables/t/history"), None).await.json;
+    assert_eq!((listed["commands"][0]["revision"].as_u64(), &listed["commands"][0]["by"]), (command, &json!("omar")));
 }
 
 #[tokio::test]

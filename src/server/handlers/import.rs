@@ -16,6 +16,7 @@ use super::import_auto::Cleaned;
 use super::import_lines::Lines;
 use super::read::dry_run_write;
 use super::replace_table;
+use super::write::continued_command;
 use crate::model::{
     Applied, Code, Counts, Effect, Failure, OnConflict, PutRow, SECOND_EDITION, Table, Thresholds, Write, WriteOutcome,
     excerpt,
@@ -82,7 +83,7 @@ where
         counts,
         rejected: Vec::new(),
         revision,
-        command: ask.command()?.filter(|_| continues),
+        command: continued_command(app, &ask)?,
         continued_at: None,
         continues,
     };

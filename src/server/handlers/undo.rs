@@ -69,7 +69,7 @@ pub(in crate::server) async fn undo(app: &App, ask: RequestContext) -> Result<Re
 fn answer((done, result): Ending) -> Result<Response, Failure> {
     match result {
         Ok(warnings) => Ok(at_revision(encoded_with(200, &done, &warnings)?, done.revision)),
-        Err(failure) if done.rows > 0 => Ok(failure_with_rows(&failure, done.rows)),
+        Err(failure) if done.rows > 0 || failure.code != Code::Compacted => Ok(failure_with_rows(&failure, done.rows)),
         Err(failure) => Err(failure),
     }
 }

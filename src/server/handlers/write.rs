@@ -6,7 +6,7 @@ use warp::reply::Response;
 use super::read::dry_run_write;
 use super::warnings;
 use crate::model::{
-    Alteration, Applied, Cell, Check, Code, Effect, Failure, Ids, Operation, Precondition, PutMode, RowKey,
+    Alteration, Applied, Cell, Check, Code, Effect, Failure, Ids, Operation, Precondition, Principal, PutMode, RowKey,
     SECOND_EDITION, THIRD_EDITION, Value, Write, check_name, check_row_id,
 };
 use crate::protocol::{
@@ -291,11 +291,24 @@ async fn try_out(app: &App, ask: &RequestContext, write: Write) -> Result<Applie
 pub(super) async fn apply(app: &App, ask: &RequestContext, write: Write) -> Result<Applied, Failure> {
     let key = ask.key(&write)?;
     let is_of_rows = matches!(write, Write::Put { .. } | Write::Delete { .. } | Write::Transaction { .. });
-    let write = match ask.command()?.filter(|_| is_of_rows && app.group.local().edition() >= SECOND_EDITION) {
+    let write = match continued_command(app, ask)?.filter(|_| is_of_rows) {
         Some(command) => Write::Continue { command, write: Box::new(write) },
         None => write,
     };
     ask.trace.waits(Wait::Write, app.propose(ask, write, key, ask.deadline)).await
+}
+
+/// The command that a request continues. One of another user is ignored, so that the history names the right revision.
+pub(super) fn continued_command(app: &App, ask: &RequestContext) -> Result<Option<u64>, Failure> {
+    let Some(command) = ask.command()? else { return Ok(None) };
+    let view = app.group.local();
+    let who = view.access().principal(&ask.by.actor);
+    let is_foreign = view.access().is_on()
+        && view
+            .author_of(command)
+            .map_err(unreadable(&app.group))?
+            .is_some_and(|author| author != who.as_ref().and_then(Principal::user).unwrap_or_default());
+    Ok(Some(command).filter(|_| view.edition() >= SECOND_EDITION && !is_foreign))
 }
 
 /// The answer to a write of a row; the id has the type of the table's ids.

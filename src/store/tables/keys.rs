@@ -33,6 +33,8 @@ pub(crate) const SCHEMA: u8 = 13;
 pub(crate) const TOMBSTONE: u8 = 14;
 /// Table id → the highest deleted row id, if row ids are integers.
 pub(crate) const DELETED_ID: u8 = 15;
+/// User name → the revision that created the user; absent for users from before edition 3.
+pub(crate) const USER_CREATED: u8 = 16;
 /// After all key spaces.
 pub(crate) const END: u8 = 17;
 
@@ -221,6 +223,10 @@ pub(crate) fn auth_switch() -> Vec<u8> {
 
 pub(crate) fn user(name: &str) -> Vec<u8> {
     joined(USER, name.as_bytes(), &[])
+}
+
+pub(crate) fn user_created(name: &str) -> Vec<u8> {
+    joined(USER_CREATED, name.as_bytes(), &[])
 }
 
 pub(crate) fn token(digest: &TokenDigest) -> Vec<u8> {

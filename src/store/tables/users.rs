@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::model::{AccessChange, AccessControl, AccessDone, AccessStep, Applied, Effect, Ids, TokenDigest};
+use crate::model::{
+    AccessChange, AccessControl, AccessDone, AccessStep, Applied, Effect, Ids, THIRD_EDITION, TokenDigest,
+};
 
 use super::apply::Outcome;
 use super::batch::Batch;
@@ -87,6 +89,11 @@ fn replace<'k>(
     }
     for name in users {
         put(batch, keys::user(name), next.users.get(name).map(|user| encode(file, user)).transpose()?);
+        let exists = next.users.contains_key(name);
+        if catalog.edition >= THIRD_EDITION && exists != catalog.access.users.contains_key(name) {
+            let created = exists.then(|| encode(file, &(catalog.counters.revision + 1))).transpose()?;
+            put(batch, keys::user_created(name), created);
+        }
     }
     for digest in tokens {
         put(batch, keys::token(digest), next.tokens.get(digest).map(|token| encode(file, token)).transpose()?);
