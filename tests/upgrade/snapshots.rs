@@ -21,9 +21,10 @@ async fn installs_a_snapshot(cluster: &mut Cluster, id: u64, program: &Path, ref
     let earlier = installed(cluster);
     stop(cluster, id);
     refusals.ask(cluster, 1).await;
-    let mut written = 0;
-    while log_entries(cluster).await >= written {
-        for _ in 0..10 {
+    let (mut written, mut entries) = (0, log_entries(cluster).await);
+    loop {
+        let written_before = written;
+        for _ in 0..7 {
             let row = json!({"data": {"name": "x", "points": written}});
             let path = format!("/v1/tables/people/rows/{}", 100 + written % 50);
             let answer = cluster.request(1, "PUT", &path, Some(row)).await;
@@ -31,6 +32,11 @@ async fn installs_a_snapshot(cluster: &mut Cluster, id: u64, program: &Path, ref
             written += 1;
         }
         assert!(written < 5_000, "the log is not compacted");
+        // The figure lags behind the writes. One that has changed includes those before it was last read.
+        let previous = std::mem::replace(&mut entries, log_entries(cluster).await);
+        if entries != previous && entries + 7 < written_before {
+            break;
+        }
     }
     start(cluster, id, program);
     eventually("it gets a snapshot", async || (installed(cluster) > earlier).then_some(())).await;
