@@ -35,7 +35,7 @@ pub(in crate::server) async fn end(app: &App, ask: RequestContext) -> Result<Res
     let (restore, table) = (restore(&ask)?, ask.table.clone());
     let view = app.group.read(&ask.by, ReadWant::default(), ask.deadline).await?;
     let old = view.rows(&*view.table(&table)?).map_err(unreadable(&app.group))?;
-    if old > 0 && !ask.params.flag("yes")? {
+    if !ask.params.flag("yes")? && old > 0 {
         let message = format!("table \"{table}\" has {old} rows, which would be replaced; nothing was changed");
         return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
     }
