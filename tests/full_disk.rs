@@ -102,7 +102,6 @@ async fn one_node(cluster: &Cluster, full: u64, rows: &mut Vec<u64>) {
     Sandbox::empty(cluster, full).expect("room");
 }
 
-/// During writes: acknowledged writes are kept, others are refused, and all rows can be read.
 /// One row is replaced until its history would be larger than a disk.
 async fn history_makes_room(cluster: &Cluster) {
     for version in 0..150 {
@@ -113,13 +112,15 @@ async fn history_makes_room(cluster: &Cluster) {
     cluster.says(1, "dropping the oldest history").await;
 }
 
+/// During writes: acknowledged writes are kept, others are refused, and all rows can be read.
 async fn all_nodes(cluster: &Cluster, rows: &mut Vec<u64>) {
-    for id in cluster.ids() {
-        // Less than the 32 of 256 MiB that a node reserves, as on a disk that fills up slowly.
-        Sandbox::fill(cluster, id, 24 << 20).expect("a full disk");
-    }
     let mut row = rows.len() as u64;
     eventually("all refuse", async || {
+        // In every round, because a node with a full disk frees space by purging its log and its history.
+        for id in cluster.ids() {
+            // Less than the 32 of 256 MiB that a node reserves, as on a disk that fills up slowly.
+            Sandbox::fill(cluster, id, 24 << 20).expect("a full disk");
+        }
         let mut full = 0;
         for node in cluster.ids() {
             let answer = put(cluster, node, row).await;

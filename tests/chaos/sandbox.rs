@@ -159,12 +159,17 @@ impl Sandbox {
         Ok(())
     }
 
-    /// Fills a node's disk except for `left` bytes; `empty` undoes it.
+    /// Fills a node's disk except for `left` bytes; `empty` undoes it. A further call takes what was freed since.
     pub(crate) fn fill(cluster: &Cluster, id: u64, left: u64) -> Result<(), String> {
         let data = cluster.data(id);
         let space = rustix::fs::statvfs(&data).map_err(|e| e.to_string())?;
         let size = (space.f_bavail * space.f_frsize).saturating_sub(left);
-        run(&format!("fallocate -l {size} {}/filler", data.display())).map(|_| ())
+        let filler = data.join("filler");
+        let offset = fs::metadata(&filler).map_or(0, |file| file.len());
+        if size == 0 {
+            return Ok(());
+        }
+        run(&format!("fallocate -o {offset} -l {size} {}", filler.display())).map(|_| ())
     }
 
     /// Frees the space, and waits until it is available.
