@@ -6,7 +6,7 @@
 
 use super::compare::{Literal, Number, SortKey};
 use super::condition::Predicate;
-use super::index::{NULL, NUMBER, TEXT, begin_text};
+use super::schema::index::{NULL, NUMBER, TEXT, begin_text};
 use super::{ColumnType, Condition, IndexState, KeyRange, Order, RowKey, SortPosition, Table, Walk};
 
 /// The most index ranges that one search reads.

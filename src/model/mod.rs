@@ -10,21 +10,16 @@ mod access_control;
 mod access_format;
 mod access_step;
 mod address;
-mod alter;
 mod backup;
 mod cluster;
-mod column;
-mod column_type;
 mod compare;
 mod condition;
-mod convert_type;
 mod did_you_mean;
 mod edition;
 mod failure;
 mod file_text;
 mod filter;
 mod history;
-mod index;
 mod index_plan;
 mod json;
 mod member;
@@ -35,7 +30,6 @@ mod refusal;
 mod reload;
 mod required_rights;
 mod restore;
-mod retype;
 mod right;
 mod row;
 mod row_id_plan;
@@ -59,14 +53,11 @@ pub use access_control::{
 };
 pub use access_step::{AccessDone, AccessStep};
 pub use address::{parse_address, parse_site, without_scheme};
-pub use alter::Alteration;
 pub use backup::{BackupHeader, Restored, RestoredFrom, TableRows};
 pub use cluster::{
     Alarm, ClusterStatus, Configured, Contact, FILES_LOST, HistoryStatus, Impairment, Leader, NodeDigest, NodeStatus,
     NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
 };
-pub use column::{Column, ColumnSpec};
-pub use column_type::ColumnType;
 pub use compare::compare_numbers;
 pub use condition::Condition;
 pub use did_you_mean::{nearest, suggestion};
@@ -75,7 +66,6 @@ pub use failure::{Code, Failure, WriteOutcome};
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op};
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
-pub use index::{Entry, Index, IndexSpec, IndexState, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES};
 pub use index_plan::IndexPlan;
 pub use member::{
     AddedNode, EndedChange, JoiningNode, LeaderRequest, Member, MemberChange, Members, MembersAnswer, MembersRequest,
@@ -87,12 +77,14 @@ pub use part::Part;
 pub use refusal::{Names, Reason, Refusal};
 pub use reload::{ConfigChange, Reloaded};
 pub use restore::{RestoreStep, Restoring, hidden_name, hidden_parts, is_hidden, replaced_table, replacement};
-pub use retype::{Awaited, Retype, Unfit};
 pub use right::{Need, Right, TableRight, check_account};
 pub use row::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
 pub use row_id_plan::{KeyRange, RowIdPlan};
 pub use row_migration::{MigrationError, RowMigration};
-pub use schema::{MAX_COLUMNS, Table};
+pub use schema::{
+    Alteration, Awaited, Column, ColumnSpec, ColumnType, Entry, Index, IndexSpec, IndexState, MAX_COLUMNS,
+    MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, Retype, Table, Unfit,
+};
 pub use script::{
     Choice, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, Script, ScriptAnswer, Seen, SeenPart, SqlAction, SqlResult,
 };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 use super::compare::SortKey;
-use super::index::NULL;
+use super::schema::index::NULL;
 use super::{Code, ColumnType, Failure, Row, RowKey, Table, Value};
 
 /// The most columns to order by.

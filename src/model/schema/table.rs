@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{
+use crate::model::{
     Cell, Column, ColumnSpec, ColumnType, Ids, Index, IndexSpec, Reason, Refusal, Retype, Value, check_name, excerpt,
     instant, nearest,
 };
@@ -22,14 +22,14 @@ pub struct Table {
     /// Its secondary indexes, the oldest first.
     pub indexes: Vec<Index>,
     /// The id of the next column.
-    pub(super) next_column: u32,
+    pub(in crate::model) next_column: u32,
     /// The id of the next index.
-    pub(super) next_index: u32,
+    pub(in crate::model) next_index: u32,
     /// The revision of the last change to the schema.
     pub revision: u64,
     /// The separately stored part of the schema, for the store only.
     #[serde(skip)]
-    pub(super) retype: Retype,
+    pub(in crate::model) retype: Retype,
     /// The id of the column with the expiry time of rows. The store keeps it separately, too.
     #[serde(skip)]
     pub ttl: Option<u32>,
@@ -72,7 +72,12 @@ impl Table {
     }
 
     /// Adds a checked column, and the index that enforces `unique`; in an empty table that is ready at once.
-    pub(super) fn put_column(&mut self, spec: &ColumnSpec, revision: u64, empty: bool) -> Result<(), Refusal> {
+    pub(in crate::model) fn put_column(
+        &mut self,
+        spec: &ColumnSpec,
+        revision: u64,
+        empty: bool,
+    ) -> Result<(), Refusal> {
         self.columns.push(Column::new(self.next_column, spec, revision));
         self.next_column += 1;
         // The row id is always unique.
@@ -202,7 +207,7 @@ impl Table {
 }
 
 /// Checks the declaration of a column called `id` or `row_id`.
-pub(super) fn check_id_column(spec: &ColumnSpec) -> Result<(), Refusal> {
+pub(in crate::model) fn check_id_column(spec: &ColumnSpec) -> Result<(), Refusal> {
     if spec.name == "row_id" {
         return Err(Reason::ColumnRowId {}.into());
     }

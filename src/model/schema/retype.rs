@@ -6,15 +6,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::value::Misfit;
-use super::{Column, ColumnType, Index, IndexState, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Value};
+use crate::model::value::Misfit;
+use crate::model::{
+    Column, ColumnType, Index, IndexState, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Value,
+};
 
 /// How often a column can change its type while its table has rows: the oldest values are read through all changes.
 const MOST_CHANGES: usize = 100;
 
 /// A change of type that stored values went through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Conversion {
+pub(in crate::model) struct Conversion {
     /// The column id under which rows store the values.
     was: u32,
     /// The column id after the change.
@@ -68,7 +70,7 @@ pub struct Unfit {
 
 impl Table {
     /// Changes a column's type; `empty` says that the table has no rows.
-    pub(super) fn retype_column(&mut self, name: &str, kind: ColumnType, empty: bool) -> Result<(), Refusal> {
+    pub(in crate::model) fn retype_column(&mut self, name: &str, kind: ColumnType, empty: bool) -> Result<(), Refusal> {
         let place = self.column(name)?;
         let old = self.columns[place].clone();
         if old.kind == kind {
@@ -117,13 +119,13 @@ impl Table {
     }
 
     /// The id that column `id` had before its last change of type, with the types before and after.
-    pub(super) fn converted_from(&self, id: u32) -> Option<(u32, (ColumnType, ColumnType))> {
+    pub(in crate::model) fn converted_from(&self, id: u32) -> Option<(u32, (ColumnType, ColumnType))> {
         let conversion = self.retype.conversions.iter().find(|own| own.is == id)?;
         Some((conversion.was, (conversion.from, conversion.to)))
     }
 
     /// Forgets the changes of type of column `id`, which is dropped.
-    pub(super) fn forget_history(&mut self, id: u32) {
+    pub(in crate::model) fn forget_history(&mut self, id: u32) {
         let mut places = self.history(id);
         places.sort_unstable();
         for at in places.into_iter().rev() {
@@ -132,19 +134,19 @@ impl Table {
     }
 
     /// Whether the recorded changes of type satisfy the invariants that reading relies on.
-    pub(super) fn history_is_sound(&self) -> bool {
+    pub(in crate::model) fn history_is_sound(&self) -> bool {
         let conversions = &self.retype.conversions;
         conversions.is_sorted_by(|a, b| a.was < b.was)
             && conversions.iter().all(|own| own.was < own.is && own.is < self.next_column)
     }
 
     /// Forgets all changes of type, when the table has no rows.
-    pub(super) fn forget_values(&mut self) {
+    pub(in crate::model) fn forget_values(&mut self) {
         self.retype.conversions.clear();
     }
 
     /// Whether column `id` changed its type while there were rows.
-    pub(super) fn was_retyped(&self, id: u32) -> bool {
+    pub(in crate::model) fn was_retyped(&self, id: u32) -> bool {
         self.retype.conversions.iter().any(|own| own.is == id)
     }
 

@@ -6,8 +6,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::compare::{Number, SortKey};
-use super::{Column, ColumnType, Reason, Refusal, RowKey, Table, Value, check_name, excerpt, nearest};
+use crate::model::compare::{Number, SortKey};
+use crate::model::{Column, ColumnType, Reason, Refusal, RowKey, Table, Value, check_name, excerpt, nearest};
 
 /// The most columns of an index.
 pub const MAX_INDEX_COLUMNS: usize = 8;
@@ -18,9 +18,9 @@ pub const MAX_INDEXED_BYTES: usize = SortKey::TEXT;
 
 const BOOL: u8 = 0x10;
 const INSTANT: u8 = 0x20;
-pub(super) const NUMBER: u8 = 0x30;
-pub(super) const TEXT: u8 = 0x40;
-pub(super) const NULL: u8 = 0xfe;
+pub(in crate::model) const NUMBER: u8 = 0x30;
+pub(in crate::model) const TEXT: u8 = 0x40;
+pub(in crate::model) const NULL: u8 = 0xfe;
 
 /// An index as declared in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,7 +187,7 @@ impl Table {
 
 impl SortKey {
     /// Appends bytes that sort as the value does.
-    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+    pub(in crate::model) fn encode(&self, out: &mut Vec<u8>) {
         match self {
             SortKey::Bool(truth) => out.extend_from_slice(&[BOOL, u8::from(*truth)]),
             SortKey::Instant(nanos) => {
@@ -204,7 +204,7 @@ impl SortKey {
 }
 
 /// Appends the bytes of a text without its terminator: the prefix of all texts that begin with it.
-pub(super) fn begin_text(text: &[u8], out: &mut Vec<u8>) {
+pub(in crate::model) fn begin_text(text: &[u8], out: &mut Vec<u8>) {
     out.push(TEXT);
     for byte in text {
         out.push(*byte);
@@ -258,7 +258,7 @@ mod tests {
         #[test]
         fn bytes_sort_as_values_do(a in value(), b in value(), kind in 0..6_usize) {
             let kind = ColumnType::NAMES[kind].1;
-            let (Ok(a), Ok(b)) = (super::super::Cell::Exact(a).fit(kind), super::super::Cell::Exact(b).fit(kind)) else {
+            let (Ok(a), Ok(b)) = (crate::model::Cell::Exact(a).fit(kind), crate::model::Cell::Exact(b).fit(kind)) else {
                 return Ok(());
             };
             // Nulls come last.

@@ -7,7 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FIRST_EDITION, SECOND_EDITION};
+use crate::model::{FIRST_EDITION, SECOND_EDITION};
 
 /// Each entry is the type, its name, and a description.
 macro_rules! column_types {
@@ -94,7 +94,7 @@ impl ColumnType {
     }
 
     /// The first edition that has it.
-    pub(super) fn edition(self) -> u32 {
+    pub(in crate::model) fn edition(self) -> u32 {
         match self {
             ColumnType::Any
             | ColumnType::Text
@@ -108,7 +108,7 @@ impl ColumnType {
     }
 
     /// Whether the filters `.prefix` and `.contains` work on it.
-    pub(super) fn is_searched_as_text(self) -> bool {
+    pub(in crate::model) fn is_searched_as_text(self) -> bool {
         match self {
             ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Timestamp | ColumnType::Date => true,
             ColumnType::Int | ColumnType::Float | ColumnType::Bool => false,

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::schema::check_id_column;
-use super::{
+use super::table::check_id_column;
+use crate::model::{
     Code, Column, ColumnSpec, ColumnType, FIRST_EDITION, Failure, IndexSpec, MAX_COLUMNS, Reason, Refusal,
     SECOND_EDITION, Table, Value, check_name, excerpt,
 };
@@ -59,7 +59,7 @@ impl Alteration {
     }
 
     /// The first edition that can apply it.
-    pub(super) fn needs(&self) -> u32 {
+    pub(in crate::model) fn needs(&self) -> u32 {
         match self {
             Alteration::Add(spec) => spec.kind.edition(),
             Alteration::Rename { .. } | Alteration::Drop { .. } => FIRST_EDITION,

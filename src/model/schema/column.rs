@@ -4,9 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::compare::shown;
-use super::value::Misfit;
-use super::{Cell, Code, ColumnType, Failure, Value, check_name, excerpt};
+use crate::model::compare::shown;
+use crate::model::value::Misfit;
+use crate::model::{Cell, Code, ColumnType, Failure, Value, check_name, excerpt};
 
 /// A column as declared in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,7 +129,7 @@ pub struct Column {
 
 impl Column {
     /// A column added at revision `since`.
-    pub(super) fn new(id: u32, spec: &ColumnSpec, since: u64) -> Column {
+    pub(in crate::model) fn new(id: u32, spec: &ColumnSpec, since: u64) -> Column {
         let ColumnSpec { name, kind, not_null, default, .. } = spec.clone();
         Column { id, name, kind, not_null, default, since }
     }
