@@ -12,7 +12,7 @@ use super::error::ClientError;
 use super::methods::read;
 use super::request::Request;
 use crate::ingest::{Reader, explain, worded};
-use crate::model::{Code, ColumnType, Failure, OnConflict};
+use crate::model::{Code, ColumnType, Detail, Failure, OnConflict};
 use crate::protocol::{Imported, LineFormat, table_path};
 
 /// The approximate size of a piece.
@@ -95,11 +95,17 @@ impl Client {
                 let mut failure = worded(failure, &piece.refused, piece.unit);
                 // For a workbook, whose values were converted, the hint does not apply.
                 if failure.code == Code::TypeMismatch && piece.format == LineFormat::Jsonl && piece.unit != "row" {
-                    let is = |kind: &&ColumnType| failure.message.contains(&format!(", which is {}", kind.as_str()));
-                    let time = [ColumnType::Timestamp, ColumnType::Date].iter().find(is);
-                    let hint = time.map(|kind| format!("JSON is read strictly, and the column holds {}", kind.about()));
-                    let other = if failure.message.contains("text \"") { QUOTED } else { ROUNDED };
-                    failure.hint.get_or_insert(hint.unwrap_or_else(|| other.into()));
+                    let hint = match failure.detail() {
+                        Some(Detail::TypeMismatch {
+                            column_type: time @ (ColumnType::Timestamp | ColumnType::Date),
+                            ..
+                        }) => {
+                            format!("JSON is read strictly, and the column holds {}", time.about())
+                        }
+                        Some(Detail::TypeMismatch { text: Some(_), .. }) => QUOTED.into(),
+                        _ => ROUNDED.into(),
+                    };
+                    failure.hint.get_or_insert(hint);
                 }
                 Err(ClientError::Failed { failure, write, tried })
             }

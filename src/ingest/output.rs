@@ -83,24 +83,14 @@ pub fn explain(bad: &mut BadLine, refused: &[(u64, Failure)]) {
 
 /// Replaces a node's message about a clean line by the reader's; `unit` is the name of a row in messages.
 pub fn worded(mut failure: Failure, refused: &[(u64, Failure)], unit: &str) -> Failure {
-    if let Some((line, reason)) = failure.line()
+    if let Some((line, _)) = failure.line()
         && let Some((_, own)) = refused.iter().find(|(number, _)| *number == line)
     {
-        let rest = ["; lines from ", "; it is unknown whether lines "].iter().find_map(|rest| reason.rfind(rest));
-        let rest = rest.map_or("", |at| &reason[at..]);
-        failure = Failure {
-            code: own.code,
-            message: format!("line {line}: {}{rest}", own.message),
-            hint: own.hint.clone().or(failure.hint),
-            ..failure
-        };
+        failure = failure.with_cause(&format!("line {line}: {}", own.message));
+        (failure.code, failure.detail) = (own.code, own.detail.clone());
+        failure.hint = own.hint.clone().or(failure.hint);
     }
-    if unit != "line" {
-        let message = failure.message.strip_prefix("line ").map(|rest| format!("{unit} {rest}"));
-        let message = message.unwrap_or_else(|| failure.message.clone());
-        failure.message = message.replace("; lines from ", &format!("; {unit}s from "));
-    }
-    failure
+    failure.with_unit(unit)
 }
 
 #[cfg(test)]

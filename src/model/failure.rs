@@ -1,10 +1,19 @@
 //! Error codes, and the error type that nodes and clients share.
 //!
-//! A write that is refused when applied gives a `Refusal`, which becomes a `Failure` in the answer.
+//! A write that is refused when applied gives a `Refusal`, which becomes a `Failure` in the answer. Code acts on the
+//! fields of a failure (`detail`), never on its message. Only `message` knows how a message is put together, and only
+//! `stored` finds fields in one, where nothing else was kept or sent.
 
 use serde::{Deserialize, Serialize};
 
 use super::Part;
+
+mod detail;
+mod message;
+mod stored;
+
+pub use detail::{Detail, Position, SqlErrorKind};
+use stored::StoredFailure;
 
 macro_rules! codes {
     ($($(#[$doc:meta])* $name:ident = $text:literal,)*) => {
@@ -147,8 +156,9 @@ pub enum WriteOutcome {
 }
 
 /// An error as clients see it: code, message, hint, and the outcome of the write.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
+#[serde(from = "StoredFailure", into = "StoredFailure")]
 pub struct Failure {
     /// The code, for programs.
     pub code: Code,
@@ -160,6 +170,18 @@ pub struct Failure {
     pub fate: WriteOutcome,
     /// Whether the same request may succeed if it is sent again.
     pub retryable: bool,
+    /// The facts that the code does not tell.
+    pub detail: Option<Box<Detail>>,
+    /// The place in the request that it concerns.
+    pub position: Option<Box<Position>>,
+}
+
+/// Failures are equal if a client sees the same. A stored one has fewer details than it had at first.
+impl PartialEq for Failure {
+    fn eq(&self, other: &Failure) -> bool {
+        (self.code, &self.message, &self.hint) == (other.code, &other.message, &other.hint)
+            && (self.fate, self.retryable) == (other.fate, other.retryable)
+    }
 }
 
 /// The beginning of the message about a path that a node does not know.
@@ -172,17 +194,18 @@ impl Failure {
             code,
             Code::Overloaded | Code::NoLeader | Code::Timeout | Code::DiskFull | Code::ShuttingDown | Code::Conflict
         );
-        Failure { code, message: message.into(), hint: None, fate: WriteOutcome::NotApplied, retryable }
+        let (message, fate) = (message.into(), WriteOutcome::NotApplied);
+        Failure { code, message, hint: None, fate, retryable, detail: None, position: None }
     }
 
     /// A node has no route for the path. Clients recognize the message, so it stays as release 0.1 has it.
     pub fn unknown_path(path: &str) -> Failure {
-        Failure::new(Code::NotFound, format!("{UNKNOWN_PATH}{path}"))
+        Failure::new(Code::NotFound, format!("{UNKNOWN_PATH}{path}")).with_detail(Detail::UnknownPath)
     }
 
     /// Whether the node has no such route: it runs another release than the client.
     pub fn is_unknown_path(&self) -> bool {
-        self.code == Code::NotFound && self.message.starts_with(UNKNOWN_PATH)
+        self.detail() == Some(&Detail::UnknownPath)
     }
 
     /// Adds a hint.
@@ -190,6 +213,23 @@ impl Failure {
     pub fn hint(mut self, hint: impl Into<String>) -> Failure {
         self.hint = Some(hint.into());
         self
+    }
+
+    /// Adds the facts that the code does not tell.
+    #[must_use]
+    pub fn with_detail(mut self, detail: Detail) -> Failure {
+        self.detail = Some(Box::new(detail));
+        self
+    }
+
+    /// The facts that the code does not tell.
+    pub fn detail(&self) -> Option<&Detail> {
+        self.detail.as_deref()
+    }
+
+    /// The place in the request that it concerns; its fields are `None` where that is not known.
+    pub fn position(&self) -> Position {
+        self.position.as_deref().copied().unwrap_or_default()
     }
 
     /// Marks the outcome of the write as unknown.
@@ -207,7 +247,7 @@ impl Failure {
 
     /// The line of an import that it concerns, and the message without it.
     pub fn line(&self) -> Option<(u64, &str)> {
-        match Part::of_message(&self.message)? {
+        match self.part()? {
             (Part::Line(line), reason) => Some((line, reason)),
             _ => None,
         }

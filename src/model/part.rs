@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Code, Failure};
+use super::{Code, Failure, Position};
 
 /// A part of an import, a transaction or SQL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,11 +38,11 @@ impl Part {
             failure.code = Code::BadLine;
         }
         failure.message = format!("{self}: {}", failure.message);
+        failure.position = Some(Box::new(Position { part: Some(self), ..failure.position() }));
         failure
     }
 
-    /// Splits a message made by `says` into the part and the rest. Clients need this, and nodes that forwarded a write
-    /// to the leader: they only have the message.
+    /// Splits a message made by `says` into the part and the rest. A `Failure` has the part as a field.
     pub fn of_message(message: &str) -> Option<(Part, &str)> {
         let (head, said) = message.split_once(": ")?;
         if let Some(line) = head.strip_prefix("line ") {

@@ -148,6 +148,11 @@ impl Misfit {
         }
         Misfit(value)
     }
+
+    /// The beginning of the value, if it is a text.
+    pub(super) fn text(&self) -> Option<&str> {
+        if let Value::Text(text) = &self.0 { Some(text) } else { None }
+    }
 }
 
 impl fmt::Display for Misfit {

@@ -23,11 +23,9 @@ struct Inner {
 
 /// The body for a failure; it includes `outcome` if the request was a write.
 pub fn encode_failure(failure: &Failure, write: bool) -> Vec<u8> {
-    // Some writes read first.
-    let unread = failure.message.strip_suffix("nothing was read").filter(|_| write);
     let error = Inner {
         code: failure.code.as_str().into(),
-        message: unread.map_or_else(|| failure.message.clone(), |why| format!("{why}nothing was written")),
+        message: if write { failure.message_for_write() } else { failure.message.clone() },
         hint: failure.hint.clone(),
         outcome: write.then_some(failure.fate),
         retryable: failure.retryable,
@@ -43,11 +41,10 @@ pub fn encode_failure(failure: &Failure, write: bool) -> Vec<u8> {
 pub fn decode_failure(body: &[u8]) -> Option<Failure> {
     let Body { error } = serde_json::from_slice(body).ok()?;
     Some(Failure {
-        code: Code::parse(&error.code).unwrap_or(Code::Internal),
-        message: error.message,
         hint: error.hint,
         fate: error.outcome.unwrap_or(WriteOutcome::NotApplied),
         retryable: error.retryable,
+        ..Failure::from_message(Code::parse(&error.code).unwrap_or(Code::Internal), error.message)
     })
 }
 

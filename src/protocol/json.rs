@@ -6,40 +6,48 @@ use crate::model::{Code, Failure, Value};
 
 /// Parses `body`, which must be a JSON object, as a `T`.
 pub(super) fn read_object<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Failure> {
+    parse_object(body).map_err(|error| bad_json(&error))
+}
+
+/// As `read_object`; the error is the parser's message.
+pub(super) fn parse_object<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, String> {
     let text = match std::str::from_utf8(body) {
         Ok(text) => text,
         Err(error) => {
             let good = &body[..error.valid_up_to()];
             let line = good.iter().filter(|byte| **byte == b'\n').count() + 1;
             let column = good.iter().rev().take_while(|byte| **byte != b'\n').count() + 1;
-            return Err(bad_json(&format!("this is not UTF-8 at line {line} column {column}")));
+            return Err(format!("this is not UTF-8 at line {line} column {column}"));
         }
     };
     match text.trim_start_matches([' ', '\t', '\r', '\n']).chars().next() {
         // Checked here because a derived deserializer would accept an array for an object.
-        Some('{') => serde_json::from_str(text).map_err(|error| bad_json(&error.to_string())),
-        None => Err(bad_json("it is empty; an object was expected at line 1 column 1")),
-        Some(_) => Err(bad_json("an object was expected at line 1 column 1")),
+        Some('{') => serde_json::from_str(text).map_err(|error| error.to_string()),
+        None => Err("it is empty; an object was expected at line 1 column 1".into()),
+        Some(_) => Err("an object was expected at line 1 column 1".into()),
     }
 }
 
 /// As `read_object`, for one line of a file: the error gives the position in the line.
 pub(super) fn read_line<'a, T: Deserialize<'a>>(line: &'a [u8]) -> Result<T, Failure> {
-    read_object(line).map_err(|failure| Failure {
-        message: failure.message.replace("the body is", "it is").replace(" at line 1 column", " at column"),
-        ..failure
+    parse_object(line).map_err(|error| {
+        let error = shortened(&error).replace(" at line 1 column", " at column");
+        Failure::new(Code::BadJson, format!("it is not the expected JSON: {error}"))
     })
 }
 
-/// `bad_json` with a parser's message, shortened but with its position.
+/// `bad_json` with a parser's message.
 pub(super) fn bad_json(said: &str) -> Failure {
-    let (what, place) = said
-        .rsplit_once(" at line ")
-        .map_or((said, String::new()), |(what, place)| (what, format!(" at line {place}")));
+    Failure::new(Code::BadJson, format!("the body is not the expected JSON: {}", shortened(said)))
+}
+
+/// A parser's message, shortened but with its position.
+fn shortened(error: &str) -> String {
+    let what = without_place(error);
     let dots = if what.chars().nth(200).is_some() { "…" } else { "" };
     let shown = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
     let short: String = what.chars().take(200).map(shown).collect();
-    Failure::new(Code::BadJson, format!("the body is not the expected JSON: {short}{dots}{place}"))
+    format!("{short}{dots}{}", &error[what.len()..])
 }
 
 /// A parser's message about part of the body, without the position, which is relative to that part.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::json::read_object;
+use super::json::{bad_json, parse_object, without_place};
 use crate::model::{AuthMode, Code, Failure, Right, Token, TokenDigest, User, excerpt, instant, utc};
 
 /// The default lifetime of a login and of a token.
@@ -224,13 +224,12 @@ impl TokenInfo {
 /// # Errors
 /// `bad_json`.
 pub fn parse_secret<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Failure> {
-    read_object(body).map_err(|failure| {
-        let place = failure.message.rsplit_once(" at line ").map_or(String::new(), |(_, at)| format!(" at line {at}"));
-        let said = ["unknown field", "missing field", "duplicate field"];
-        match said.iter().any(|said| failure.message.contains(said)) {
-            true => failure,
-            false => Failure::new(Code::BadJson, format!("the body is not the expected JSON{place}")),
+    parse_object(body).map_err(|error| {
+        if ["unknown field", "missing field", "duplicate field"].iter().any(|start| error.starts_with(start)) {
+            return bad_json(&error);
         }
+        let position = &error[without_place(&error).len()..];
+        Failure::new(Code::BadJson, format!("the body is not the expected JSON{position}"))
     })
 }
 

@@ -29,10 +29,10 @@ use super::peer::wire::{FrameReader, ReadIndex, Refusal, Request, Response, enco
 use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
 use crate::disk::{Disk as _, RealDisk};
 use crate::model::{
-    Applied, Cell, Change, Check, Choice, Code, ColumnSpec, ColumnType, Configured, Effect, Failure, Filter,
-    IdempotencyKey, Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Operation, Precondition, Proposal,
-    PutMode, ReadRow, Role, RowKey, SchemaVersion, Script, ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value,
-    Write,
+    Applied, Cell, Change, Check, Choice, Code, ColumnSpec, ColumnType, Configured, Detail, Effect, Failure, Filter,
+    IdempotencyKey, Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Operation, Part, Precondition, Proposal,
+    PutMode, ReadRow, Reason, Role, RowKey, SchemaVersion, Script, ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult,
+    Value, Write,
 };
 use crate::store::Store;
 use crate::store::tests::goldens;
@@ -262,6 +262,22 @@ fn later_responses() -> Vec<Response> {
     ]
 }
 
+fn refused_forward() -> Response {
+    let reason = Reason::RowExists { table: "t".into(), row_id: "1".into() };
+    let refused = crate::model::Refusal::from(reason).of(Part::Operation(2));
+    Response::Forward(Ok(Answers(vec![Ok(Applied { revision: 12, effect: Effect::Dropped }), Err(refused.into())])))
+}
+
+#[test]
+fn a_forwarded_write_gets_the_facts_of_its_refusal_since_protocol_5() {
+    assert!(matches!(refused_forward().for_protocol(4), Response::Forward(_)));
+    let bytes = postcard::to_allocvec(&refused_forward().for_protocol(5)).unwrap();
+    let Ok(Response::ForwardDetailed(mut answers)) = postcard::from_bytes(&bytes) else { panic!("no details") };
+    let failure = Failure::from(answers.remove(1).unwrap_err());
+    assert!(matches!(failure.detail(), Some(Detail::Refusal(Reason::RowExists { .. }))));
+    assert_eq!(failure.position().part, Some(Part::Operation(2)));
+}
+
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}"))
 }
@@ -289,7 +305,11 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
         (
             "protocol-5.txt",
             vec![Request::Checksum(300)],
-            vec![Response::Checksum(None), Response::Checksum(Some((299, u64::MAX)))],
+            vec![
+                Response::Checksum(None),
+                Response::Checksum(Some((299, u64::MAX))),
+                refused_forward().for_protocol(5),
+            ],
         ),
     ] {
         let frames: String = requests.iter().map(line).chain(responses.iter().map(line)).collect();

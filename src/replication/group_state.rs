@@ -220,6 +220,9 @@ impl GroupState {
         };
         match answer {
             Ok(Response::Forward(answers)) => answers,
+            Ok(Response::ForwardDetailed(answers)) => {
+                Ok(Answers(answers.into_iter().map(|answer| answer.map_err(Into::into)).collect()))
+            }
             Ok(other) => Err(Refusal::Unknown(format!("an unexpected answer: {other:?}"))),
             Err(super::peer::client::CallError::NotSent(_)) => Err(Refusal::NotLeader(None)),
             Err(super::peer::client::CallError::Lost(why)) => Err(Refusal::Unknown(why)),

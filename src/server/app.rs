@@ -17,7 +17,9 @@ use super::load_history::Load;
 use super::query::table_turns::TableTurns;
 use super::request::RequestContext;
 use super::{Limits, body};
-use crate::model::{Answer, AuthMode, Code, Failure, IdempotencyKey, SECOND_EDITION, Write, relative_time};
+use crate::model::{
+    Answer, AuthMode, Code, ColumnType, Detail, Failure, IdempotencyKey, SECOND_EDITION, Write, relative_time,
+};
 use crate::replication::Group;
 use crate::watch::Feeds;
 
@@ -119,9 +121,9 @@ impl App {
     /// In edition 1, `now` and `+30m` are refused like any text that is no timestamp, and replicas store that refusal.
     /// Clients learn that they need an upgrade.
     async fn unless_relative(&self, failure: Failure) -> Failure {
-        let value = failure.message.split('"').nth(1).unwrap_or_default();
-        let is_relative = relative_time(value, self.group.now_ms()).is_some();
-        if is_relative && failure.message.contains(", which is timestamp") {
+        if let Some(Detail::TypeMismatch { column_type: ColumnType::Timestamp, text: Some(text) }) = failure.detail()
+            && relative_time(text, self.group.now_ms()).is_some()
+        {
             return self.group.upgrade().await.needed(SECOND_EDITION);
         }
         failure

@@ -7,7 +7,7 @@ use hyper::StatusCode;
 use hyper::header::{ALLOW, CONNECTION, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use warp::reply::Response;
 
-use crate::model::{Code, Failure, Level, excerpt};
+use crate::model::{Code, Detail, Failure, Level, excerpt};
 use crate::protocol::encode_failure;
 
 /// The revision of an answer.
@@ -142,16 +142,14 @@ pub(super) struct Lacks(pub(super) String);
 pub(super) fn failure(failure: &Failure, write: bool) -> Response {
     let status = status(failure.code);
     let mut response = json(status, encode_failure(failure, write));
-    if status == 403
-        && let Some((_, right)) = failure.message.rsplit_once(" lacks ")
-    {
+    if let Some(Detail::MissingRight { right }) = failure.detail() {
         response.extensions_mut().insert(Lacks(right.into()));
     }
     if status == 401 {
         response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }
-    if failure.code == Code::TooManyTries {
-        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(seconds_in(&failure.message)));
+    if let Some(Detail::RetryAfter { seconds }) = failure.detail() {
+        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(*seconds));
     } else if matches!(status, 429 | 503) {
         response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
     }
@@ -159,11 +157,6 @@ pub(super) fn failure(failure: &Failure, write: bool) -> Response {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     response
-}
-
-/// The seconds to wait, from the message that refuses another password.
-fn seconds_in(message: &str) -> u64 {
-    message.rsplit(' ').nth(1).and_then(|number| number.parse().ok()).unwrap_or(1)
 }
 
 /// The answer for a method that the path does not support.

@@ -8,7 +8,7 @@ use super::authorizer;
 use super::authorizer::{Denied, SCHEMA};
 use super::cancellation::{Ended, QueryCancellation};
 use super::notes::Notes;
-use crate::model::{Code, Failure, Table, suggestion};
+use crate::model::{Code, Detail, Failure, Position, SqlErrorKind, Table, suggestion};
 use crate::store::{StoreError, View};
 
 /// Why a query has no complete answer.
@@ -34,7 +34,7 @@ pub(super) struct ErrorContext<'a> {
 
 impl ErrorContext<'_> {
     /// Converts an error of SQLite.
-    pub(super) fn told(&self, error: &Error) -> SqlError {
+    pub(super) fn map_error(&self, error: &Error) -> SqlError {
         if let Some(error) = self.notes.error.lock().unwrap_or_else(PoisonError::into_inner).take() {
             return error.into();
         }
@@ -48,10 +48,7 @@ impl ErrorContext<'_> {
             _ => {}
         }
         let (said, exact) = said(error);
-        let place = match self.place {
-            Some((line, column)) => format!(" in the statement at line {line} column {column}"),
-            None => exact,
-        };
+        let location = self.place.map(Location::Statement).or(exact);
         if let Some(table) = said.strip_prefix("table ").and_then(|rest| rest.strip_suffix(" may not be modified")) {
             return only_reading(&format!("change table \"{table}\"")).into();
         }
@@ -63,20 +60,20 @@ impl ErrorContext<'_> {
             // The store knows the tables; a table that exists was used as the name of a schema.
             return match self.view.table(name.strip_prefix("main.").unwrap_or(name)) {
                 Err(failure) => failure.into(),
-                Ok(_) => bad(&said, &place).into(),
+                Ok(_) => located(bad(&said), location).into(),
             };
         }
         if let Some(name) = said.strip_prefix("no such column: ") {
-            return self.no_such_column(name, &said, &place).into();
+            return self.no_such_column(name, &said, location).into();
         }
         if let Some(name) = said.strip_prefix("near \"").and_then(|rest| rest.strip_suffix("\": syntax error"))
             && self.is_reserved(name)
         {
-            return bad(&said, &place)
+            return located(bad(&said), location)
                 .hint(format!("a name that is also an SQL keyword needs double quotes: \"{name}\""))
                 .into();
         }
-        bad(&said, &place).into()
+        located(bad(&said), location).into()
     }
 
     /// Whether a table or column has this name, and SQL requires quotes for it.
@@ -88,8 +85,8 @@ impl ErrorContext<'_> {
         tables.iter().any(|(table, _)| known(table)) && authorizer::open().is_ok_and(refused)
     }
 
-    fn no_such_column(&self, name: &str, said: &str, place: &str) -> Failure {
-        let failure = Failure::new(Code::UnknownColumn, format!("{}{place}", shown(said)));
+    fn no_such_column(&self, name: &str, said: &str, location: Option<Location>) -> Failure {
+        let failure = located(Failure::new(Code::UnknownColumn, shown(said)), location);
         let columns = self.notes.columns.lock().unwrap_or_else(PoisonError::into_inner);
         let last = name.rsplit('.').next().unwrap_or(name);
         if ["rowid", "_rowid_", "oid"].iter().any(|own| own.eq_ignore_ascii_case(last)) {
@@ -104,20 +101,20 @@ impl ErrorContext<'_> {
 }
 
 /// SQLite's message, and the position in the query.
-pub(super) fn said(error: &Error) -> (String, String) {
+pub(super) fn said(error: &Error) -> (String, Option<Location>) {
     match error {
         Error::SqlInputError { msg, sql, offset, .. } => {
             let before = usize::try_from(*offset).ok().and_then(|offset| sql.get(..offset));
             let place = before.map(|before| {
                 let line = before.matches('\n').count() + 1;
                 let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-                format!(" at line {line} column {column}")
+                Location::Token((line, column))
             });
-            (msg.clone(), place.unwrap_or_default())
+            (msg.clone(), place)
         }
-        Error::SqliteFailure(_, Some(message)) => (message.clone(), String::new()),
-        Error::MultipleStatement => ("there is more than one statement".into(), String::new()),
-        other => (other.to_string(), String::new()),
+        Error::SqliteFailure(_, Some(message)) => (message.clone(), None),
+        Error::MultipleStatement => ("there is more than one statement".into(), None),
+        other => (other.to_string(), None),
     }
 }
 
@@ -127,18 +124,88 @@ fn shown(text: &str) -> String {
     text.chars().take(300).map(plain).collect()
 }
 
-/// `bad_sql` for an error in the query.
-pub(super) fn bad(said: &str, place: &str) -> Failure {
-    Failure::new(Code::BadSql, format!("the query cannot be run: {}{place}", shown(said)))
+/// The beginning of the message about an invalid statement.
+const CANNOT_RUN: &str = "the query cannot be run: ";
+
+/// The kinds of SQLite's messages, by their beginnings. It has only one code for all of them.
+const KINDS: [(&str, SqlErrorKind); 7] = [
+    ("near ", SqlErrorKind::Syntax),
+    ("incomplete input", SqlErrorKind::Syntax),
+    ("unrecognized token", SqlErrorKind::Syntax),
+    ("no such function", SqlErrorKind::UndefinedFunction),
+    ("wrong number of arguments to function", SqlErrorKind::UndefinedFunction),
+    ("ambiguous column name", SqlErrorKind::AmbiguousColumn),
+    ("integer overflow", SqlErrorKind::NumericOverflow),
+];
+
+pub(super) fn bad_sql(kind: SqlErrorKind, message: String) -> Failure {
+    Failure::new(Code::BadSql, message).with_detail(Detail::Sql(kind))
+}
+
+/// `bad_sql` for an error in the query, of the kind that SQLite's message tells.
+pub(super) fn bad(said: &str) -> Failure {
+    invalid(
+        KINDS.iter().find(|(start, _)| said.starts_with(start)).map_or(SqlErrorKind::Other, |(_, kind)| *kind),
+        said,
+    )
+}
+
+/// `bad_sql` for an error in the query, whose kind is known.
+pub(super) fn invalid(kind: SqlErrorKind, reason: &str) -> Failure {
+    bad_sql(kind, format!("{CANNOT_RUN}{}", shown(reason)))
+}
+
+/// What is wrong with a statement, for a warning about a mistake that has had no effect.
+pub(super) fn mistake(failure: &Failure) -> &str {
+    failure.cause().trim_start_matches(CANNOT_RUN)
+}
+
+/// Where an error is in the text of a request.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Location {
+    /// The line and column of the token.
+    Token((usize, usize)),
+    /// Only its line.
+    Line(usize),
+    /// The line and column at which its statement begins.
+    Statement((usize, usize)),
+}
+
+/// Adds the location to an error, unless it has one.
+pub(super) fn located(failure: Failure, location: impl Into<Option<Location>>) -> Failure {
+    match location.into() {
+        Some(Location::Token((line, column))) => {
+            at(failure, line, Some(column), &format!("at line {line} column {column}"))
+        }
+        Some(Location::Line(line)) => at(failure, line, None, &format!("at line {line}")),
+        Some(Location::Statement((line, column))) => {
+            at(failure, line, Some(column), &format!("in the statement at line {line} column {column}"))
+        }
+        None => failure,
+    }
+}
+
+/// Adds the line on which one of several statements begins to its error, unless that has a location.
+pub(super) fn at_statement(failure: Failure, (line, _): (usize, usize)) -> Failure {
+    at(failure, line, None, &format!("(line {line})"))
+}
+
+fn at(mut failure: Failure, line: usize, column: Option<usize>, text: &str) -> Failure {
+    if failure.position().line.is_some() {
+        return failure;
+    }
+    failure.position = Some(Box::new(Position { line: Some(line), column, ..failure.position() }));
+    let cause = format!("{} {text}", failure.cause());
+    failure.with_cause(&cause)
 }
 
 fn only_reading(what: &str) -> Failure {
     if what.starts_with(SCHEMA) || what.starts_with("run the PRAGMA") {
-        return Failure::new(Code::BadSql, format!("the query would {}", shown(what)))
+        return bad_sql(SqlErrorKind::Unsupported, format!("the query would {}", shown(what)))
             .hint("ddb table list shows the tables, and ddb table show NAME the columns of one");
     }
     let message = format!("SQL only reads, and the query would {}; nothing was changed", shown(what));
-    Failure::new(Code::BadSql, message).hint("to write: ddb sql --write '…', or \"write\": true over HTTP")
+    bad_sql(SqlErrorKind::ReadOnly, message).hint("to write: ddb sql --write '…', or \"write\": true over HTTP")
 }
 
 /// The error of a query that was ended from outside.

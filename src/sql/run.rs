@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use super::cancellation::QueryCancellation;
-use super::error::{SqlError, bad, ended};
+use super::error::{SqlError, ended, invalid};
 use super::functions::has_slow_pattern;
 use super::lexer::Tokens;
 use super::memory::Budget;
@@ -14,7 +14,7 @@ use super::notes::Notes;
 use super::session::{Query, Session};
 use super::watchdog::supervise;
 use super::{shortcut, value, words};
-use crate::model::{Failure, SqlColumn, SqlParams, SqlQuery, Value, suggestion};
+use crate::model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
 use crate::store::View;
 
 /// Receives an answer. Each method returns whether to continue.
@@ -161,7 +161,10 @@ fn bind(statement: &mut Query<'_>, params: &SqlParams) -> Result<(), SqlError> {
         SqlParams::Listed(values) => {
             if values.len() != wanted {
                 let given = values.len();
-                let failure = bad(&format!("it has {wanted} parameters, and {given} values were given"), "");
+                let failure = invalid(
+                    SqlErrorKind::ParameterMismatch,
+                    &format!("it has {wanted} parameters, and {given} values were given"),
+                );
                 return Err(failure
                     .hint("over HTTP they stand in \"params\"; for ddb sql write :name, and --param name=VALUE")
                     .into());
@@ -176,7 +179,8 @@ fn bind(statement: &mut Query<'_>, params: &SqlParams) -> Result<(), SqlError> {
             let values: HashMap<&str, &Value> = values.iter().map(|(name, value)| (name.as_str(), value)).collect();
             if let Some((at, name)) = (1..).zip(names).find(|(_, name)| !values.contains_key(name.as_str())) {
                 let shown = if name.is_empty() { format!("number {at}") } else { format!("\"{name}\"") };
-                let failure = bad(&format!("no value was given for its parameter {shown}"), "");
+                let failure =
+                    invalid(SqlErrorKind::ParameterMismatch, &format!("no value was given for its parameter {shown}"));
                 let name = if name.is_empty() { "name" } else { name };
                 return Err(failure.hint(format!("write :{name} in the query, and --param {name}=VALUE")).into());
             }
@@ -186,7 +190,7 @@ fn bind(statement: &mut Query<'_>, params: &SqlParams) -> Result<(), SqlError> {
 }
 
 fn no_such_parameter(name: &str, known: &[String]) -> Failure {
-    let failure = bad(&format!("it has no parameter \":{name}\""), "");
+    let failure = invalid(SqlErrorKind::ParameterMismatch, &format!("it has no parameter \":{name}\""));
     match suggestion(name, known.iter().map(String::as_str)) {
         Some(hint) => failure.hint(hint),
         None => failure,

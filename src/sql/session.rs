@@ -64,7 +64,7 @@ impl Session {
             moment::add(&connection, notes.clone())?;
             authorizer::close_in(&mut connection, cancellation.clone()).map(|denied| (connection, denied))
         };
-        let (connection, denied) = open().map_err(|error| context.told(&error))?;
+        let (connection, denied) = open().map_err(|error| context.map_error(&error))?;
         Ok(Session {
             connection,
             denied,
@@ -89,7 +89,7 @@ impl Session {
     /// Converts an error of SQLite.
     pub(super) fn map_error(&self, error: &Error) -> SqlError {
         let Session { cancellation, denied, notes, position, .. } = self;
-        ErrorContext { view: &self.view(), gate: cancellation, denied, notes, place: position.get() }.told(error)
+        ErrorContext { view: &self.view(), gate: cancellation, denied, notes, place: position.get() }.map_error(error)
     }
 
     /// Fails if the request has ended.
@@ -131,7 +131,7 @@ impl Session {
         }
         let mut columns = columns(&statement);
         if columns.is_empty() {
-            return Err(bad("there is no SELECT in it", "").into());
+            return Err(bad("there is no SELECT in it").into());
         }
         if is_adapted {
             columns.iter_mut().for_each(|column| column.name = column.name.replace(COLLATE, ""));

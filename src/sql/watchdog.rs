@@ -73,7 +73,7 @@ impl Watch {
         if !heap_has_room(bytes) {
             self.failure = Some(self.budget.pool_exhausted());
         } else if self.stack_start.abs_diff(stack_position()) > MAX_DEPTH_BYTES {
-            self.failure = Some(bad("it is nested too deeply", "").hint("split it into several statements"));
+            self.failure = Some(bad("it is nested too deeply").hint("split it into several statements"));
         } else if self.unchecked_bytes >= BYTES_PER_CHECK {
             self.unchecked_bytes = 0;
             self.failure = self.cancellation.ended().map(|_| ended(&self.cancellation));

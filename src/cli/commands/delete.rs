@@ -193,10 +193,7 @@ fn beside(mut error: ClientError, deleted: u64) -> ClientError {
     if deleted > 0
         && let ClientError::Failed { failure, .. } = &mut error
     {
-        if let Some(at) = failure.message.rfind("; nothing was ") {
-            failure.message.truncate(at);
-        }
-        failure.message.push_str(&format!("; deleted {}", plural(deleted, "other row")));
+        *failure = failure.clone().with_consequence(&format!("deleted {}", plural(deleted, "other row")));
     }
     error
 }

@@ -5,7 +5,7 @@ use crate::cli::error::{CliError, usage};
 use crate::cli::print::{Layout, View, plural, text};
 use crate::cli::text_file;
 use crate::client::ClientError;
-use crate::model::{Code, Part, Value, check_transaction};
+use crate::model::{Part, Value, check_transaction};
 use crate::protocol::{Outcome, Step, Transacted, parse_transaction_line};
 
 const EXAMPLES: &str = "\
@@ -68,7 +68,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 /// Adds the line in the file to the error of a part of the transaction.
 fn by_line(mut error: ClientError, checks: &[u64], operations: &[u64]) -> ClientError {
     if let ClientError::Failed { failure, .. } = &mut error
-        && let Some((part, said)) = Part::of_message(&failure.message)
+        && let Some((part, _)) = failure.part()
     {
         let line = match part {
             Part::Condition(index) => checks.get(index),
@@ -76,12 +76,7 @@ fn by_line(mut error: ClientError, checks: &[u64], operations: &[u64]) -> Client
             Part::Line(_) | Part::Statement(_) => None,
         };
         if let Some(line) = line {
-            let message = format!("line {line}: {said}");
-            // The request was refused because of the file's contents.
-            if matches!(failure.code, Code::BadJson | Code::BadName | Code::BadRequest) {
-                failure.code = Code::BadLine;
-            }
-            failure.message = message;
+            *failure = failure.clone().without_part().at_line(*line);
         }
     }
     error

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{Reason, Words};
-use crate::model::{Code, ColumnType, Failure, NEWEST_EDITION, Part, SECOND_EDITION};
+use crate::model::{Code, ColumnType, Detail, Failure, NEWEST_EDITION, Part, SECOND_EDITION};
 
 /// A refused write, or a part of one. It becomes a `Failure` when it is answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +54,8 @@ impl Refusal {
             },
             _ => None,
         };
-        let failure = Failure { hint: hint.or(spelled), ..Failure::new(code, message) };
+        let failure =
+            Failure { hint: hint.or(spelled), ..Failure::new(code, message) }.with_detail(Detail::from(&*self.reason));
         match self.part {
             Some(part) => part.says(failure),
             None => failure,
@@ -70,7 +71,8 @@ impl Refusal {
             Reason::NotUnique { table, row_id, .. } if !may_read(table) => {
                 let why =
                     format!("another row of table \"{table}\" has a unique value that row \"{row_id}\" would have");
-                Failure { message: failure.message.replacen(&self.why(NEWEST_EDITION), &why, 1), hint: None, ..failure }
+                let cause = self.part.map_or(why.clone(), |part| format!("{part}: {why}"));
+                Failure { hint: None, detail: None, ..failure.with_cause(&cause) }
             }
             Reason::UnknownColumn { table, .. } | Reason::UnknownColumnNear { table, .. } if !may_read(table) => {
                 failure.without_column_names()
@@ -84,7 +86,7 @@ impl Failure {
     /// The same error for a sender who may not read the table: without the hint that lists or suggests columns.
     #[must_use]
     pub fn without_column_names(self) -> Failure {
-        Failure { hint: self.hint.filter(|_| self.code != Code::UnknownColumn), ..self }
+        if self.code == Code::UnknownColumn { Failure { hint: None, detail: None, ..self } } else { self }
     }
 }
 

@@ -114,7 +114,7 @@ async fn read_requests<R: AsyncRead + Unpin>(
         let reads = matches!(request, Request::ReadIndex);
         let (core, local, answers) = (core.clone(), local.clone(), answers.clone());
         let mut answer = Box::pin(async move {
-            let response = core.clone().answer(peer, request, &local).await;
+            let response = core.clone().answer(peer, request, &local).await.for_protocol(knows.protocol);
             if reads {
                 // Its read waits until it has applied everything that is committed here.
                 core.network.flush_commit_index(peer);

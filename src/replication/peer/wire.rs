@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::model::{Failure, NodeDigest, NodeStatus};
+use crate::model::{Applied, Failure, NodeDigest, NodeStatus};
 use crate::replication::encoding;
 use crate::replication::members::join::Invitation;
 use crate::replication::types::{Answers, Batch, Entry, TypeConfig, Vote, entry_size};
@@ -106,6 +106,47 @@ pub(crate) enum Response {
     Ordered(Result<String, Failure>),
     /// To `Checksum`: the log index and its checksum; `None` if that is not kept.
     Checksum(Option<(u64, u64)>),
+    /// To `Forward`, if a write was refused. Since protocol 5.
+    ForwardDetailed(Vec<Result<Applied, DetailedFailure>>),
+}
+
+impl Response {
+    /// The same answer for a peer that knows `protocol`, with as many details as it can read.
+    pub(crate) fn for_protocol(self, protocol: u32) -> Response {
+        match self {
+            Response::Forward(Ok(Answers(answers))) if protocol >= 5 && answers.iter().any(Result::is_err) => {
+                Response::ForwardDetailed(answers.into_iter().map(|answer| answer.map_err(Into::into)).collect())
+            }
+            other => other,
+        }
+    }
+}
+
+/// An error with all its fields, among them the facts of a refusal.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct DetailedFailure {
+    failure: Failure,
+    /// The JSON of its detail and position, to which later releases may add variants.
+    fields: String,
+}
+
+impl From<Failure> for DetailedFailure {
+    fn from(failure: Failure) -> DetailedFailure {
+        DetailedFailure {
+            fields: serde_json::to_string(&(&failure.detail, &failure.position)).unwrap_or_default(),
+            failure,
+        }
+    }
+}
+
+impl From<DetailedFailure> for Failure {
+    fn from(DetailedFailure { failure, fields }: DetailedFailure) -> Failure {
+        match serde_json::from_str(&fields) {
+            Ok((detail, position)) => Failure { detail, position, ..failure },
+            // A later release has sent a detail that this one does not know.
+            Err(_) => failure,
+        }
+    }
 }
 
 /// What a linearizable read must have applied.

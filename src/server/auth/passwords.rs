@@ -11,7 +11,7 @@ use ring::hmac;
 use tokio::sync::{Mutex as Turn, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use crate::model::{AccessControl, Actor, Code, Failure, PasswordHash, check_account};
+use crate::model::{AccessControl, Actor, Code, Detail, Failure, PasswordHash, check_account};
 use crate::secrets::{dummy_hash, hmac_key, is_password, tag};
 use crate::world::{Origin, random_bytes, spawn_blocking};
 
@@ -125,9 +125,9 @@ impl Passwords {
         if left.is_zero() {
             return Ok(());
         }
-        let seconds = left.as_secs_f64().ceil();
+        let seconds = left.as_secs_f64().ceil() as u64;
         let message = format!("too many wrong passwords for this user from this address; wait {seconds} s");
-        Err(Failure::new(Code::TooManyTries, message))
+        Err(Failure::new(Code::TooManyTries, message).with_detail(Detail::RetryAfter { seconds }))
     }
 
     fn note_wrong(&self, user: &str, from: Origin) {

@@ -113,7 +113,7 @@ async fn check_may_set_password(app: &App, ask: &RequestContext) -> Result<(), F
     app.gate.check(&ask.by, Some(Need::Admin)).await.map_err(|failure| match failure.code {
         Code::Forbidden => {
             let message = format!("only a login or an admin can set a password; token \"{}\" lacks admin", token.name);
-            Failure::new(Code::Forbidden, message).hint(format!("ddb login {}, or ask an admin", ask.table))
+            Failure { message, ..failure }.hint(format!("ddb login {}, or ask an admin", ask.table))
         }
         _ => failure,
     })

@@ -215,7 +215,7 @@ fn check_single_row(mut rows: Query<'_>) -> Result<(), SqlError> {
 }
 
 fn no_id() -> Failure {
-    bad("a row id cannot be null", "")
+    bad("a row id cannot be null")
 }
 
 pub(super) fn put(table: &Table, row_id: String, cells: Vec<(String, Cell)>, mode: PutMode) -> Write {

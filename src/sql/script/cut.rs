@@ -103,7 +103,7 @@ impl Cutter<'_> {
     }
 
     fn syntax_error(&self, at: usize) -> Failure {
-        bad(&format!("near \"{}\": syntax error", self.tokens.text(at)), "")
+        bad(&format!("near \"{}\": syntax error", self.tokens.text(at)))
     }
 
     fn name(&mut self) -> Result<String, Failure> {
@@ -233,7 +233,7 @@ impl Cutter<'_> {
             } else if tokens.items(row.clone()).count() == columns.len() {
                 values.extend(tokens.items(row).map(|item| format!("({})", tokens.span(item))));
             } else {
-                return Err(bad(&format!("{} columns are set to another number of values", columns.len()), ""));
+                return Err(bad(&format!("{} columns are set to another number of values", columns.len())));
             }
             set.widths.resize(values.len(), 1);
             set.columns.extend(columns);
@@ -285,5 +285,5 @@ impl Cutter<'_> {
 }
 
 fn check_length(items: usize) -> Result<(), Failure> {
-    if items > MAX_ITEMS { Err(bad("it has too many columns or clauses", "")) } else { Ok(()) }
+    if items > MAX_ITEMS { Err(bad("it has too many columns or clauses")) } else { Ok(()) }
 }

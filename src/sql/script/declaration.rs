@@ -9,7 +9,8 @@ use super::clauses::Statement;
 use super::refused::refused;
 use super::table;
 use crate::model::Failure;
-use crate::sql::error::bad;
+use crate::model::SqlErrorKind::Syntax;
+use crate::sql::error::{Location, invalid, located};
 use crate::sql::lexer::{Tokens, unquote};
 
 /// The name of the constraint that replaces `GENERATED … AS IDENTITY`, which SQLite's grammar does not have.
@@ -42,7 +43,7 @@ pub(super) fn parse(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Res
         let said = error.to_string();
         // Its column is that of the rewritten text.
         let offset = if let Error::ParserError(_, Some(place)) = &error { place.line - 1 } else { 0 };
-        bad(said.split(" at line: ").next().unwrap_or(&said), &format!(" at line {}", line + offset))
+        located(invalid(Syntax, said.split(" at line: ").next().unwrap_or(&said)), Location::Line(line + offset))
     })?;
     match command {
         Some(Cmd::Stmt(Stmt::Begin(..))) => Ok(Statement::Begin),

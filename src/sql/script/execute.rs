@@ -10,14 +10,14 @@ use super::indexes::IndexOwners;
 use super::last_write::LastWrite;
 use super::new_ids::NewIds;
 use super::row_value;
-use super::statements::{Statements, at_line};
+use super::statements::Statements;
 use super::steps::Steps;
 use super::take_next::Taken;
 use crate::model::{
     ColumnType, Effect, Failure, Filter, Part, Refusal, RowKey, Script, SqlResult, Table, TableRight, Value, Write,
 };
 use crate::sql::cancellation::QueryCancellation;
-use crate::sql::error::SqlError;
+use crate::sql::error::{SqlError, at_statement, mistake};
 use crate::sql::memory::Reservation;
 use crate::sql::notes::Notes;
 use crate::sql::read_sqlite_file::quoted;
@@ -91,7 +91,7 @@ impl Statements {
                 run.session.position.set(Some(*place));
                 results.push(run.statement(statement).map_err(|error| match error {
                     SqlError::Refused(failure) if self.all.len() > 1 => {
-                        Part::Statement(index).says(at_line(failure, *place)).into()
+                        Part::Statement(index).says(at_statement(failure, *place)).into()
                     }
                     error => error,
                 })?);
@@ -199,9 +199,8 @@ impl<'a> Run<'a> {
     }
 
     /// Warns about a mistake that has had no effect yet.
-    pub(super) fn warn_about(&self, consequence: &str, mistake: &Failure) {
-        let reason = mistake.message.trim_start_matches("the query cannot be run: ");
-        self.notes.warn(format!("{consequence}: {}", reason.split("; nothing was ").next().unwrap_or(reason)));
+    pub(super) fn warn_about(&self, consequence: &str, failure: &Failure) {
+        self.notes.warn(format!("{consequence}: {}", mistake(failure)));
     }
 
     pub(super) fn named(&self, name: &str) -> Result<Arc<Table>, SqlError> {

@@ -74,9 +74,9 @@ impl Run<'_> {
         }
         if given != places.len() {
             let said = format!("table \"{}\" takes {} values here, and {given} were given", table.name, places.len());
-            query.for_each(|_, _| Err(bad(&said, "").into()))?;
+            query.for_each(|_, _| Err(bad(&said).into()))?;
             // Programs written for release 0.2 may rely on it as long as there is no row.
-            self.warn_about("INSERT will fail as soon as there is a row", &bad(&said, ""));
+            self.warn_about("INSERT will fail as soon as there is a row", &bad(&said));
             return without_values(Vec::new());
         }
         // Of two values for a column SQLite takes the first, but for an integer row id the last.

@@ -1,8 +1,14 @@
 //! The error for SQL that ddb does not support.
 
-use crate::model::{Code, Failure};
+use crate::model::{Failure, SqlErrorKind};
+use crate::sql::error::bad_sql;
 
 /// The error for a statement; `instead` is the hint, which names an alternative.
 pub(super) fn refused(what: impl std::fmt::Display, instead: &str) -> Failure {
-    Failure::new(Code::BadSql, format!("{what}; nothing was written")).hint(instead)
+    refused_as(SqlErrorKind::Unsupported, what, instead)
+}
+
+/// The same for a statement that is wrong in another way.
+pub(super) fn refused_as(kind: SqlErrorKind, what: impl std::fmt::Display, instead: &str) -> Failure {
+    bad_sql(kind, format!("{what}; nothing was written")).hint(instead)
 }

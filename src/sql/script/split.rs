@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use sqlite3_parser::dialect::TokenType::{TK_COMMA, TK_SEMI, TK_VARIABLE};
 
 use super::refused::refused;
+use crate::model::SqlErrorKind::Syntax;
 use crate::model::{Failure, Part};
-use crate::sql::error::bad;
+use crate::sql::error::{Location, invalid, located};
 use crate::sql::lexer::{is_word, lex};
 use crate::sql::memory::Reservation;
 
@@ -53,7 +54,8 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
     let mut places = Places { text, at: 0, place: (1, 1) };
     if let Some(at) = text.find('\0') {
         // SQLite would ignore the rest, which may be a condition.
-        return Err(bad("it contains a NUL character", &told(places.at(at))).hint("write char(0), or use a parameter"));
+        return Err(located(invalid(Syntax, "it contains a NUL character"), Location::Token(places.at(at)))
+            .hint("write char(0), or use a parameter"));
     }
     memory.grow(TEXT_COPIES * text.len())?;
     let (mut current, mut copied, mut highest, mut previous): (Option<Piece>, usize, usize, _) = (None, 0, 0, TK_SEMI);
@@ -61,7 +63,10 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
         let kind = token.map_err(|error| {
             // The message contains a position relative to the rest of the text, which is replaced.
             let said = error.to_string();
-            let failure = bad(said.split(" at ").next().unwrap_or(&said), &told(places.at(range.start)));
+            let failure = located(
+                invalid(Syntax, said.split(" at ").next().unwrap_or(&said)),
+                Location::Token(places.at(range.start)),
+            );
             let before = pieces.iter().filter(|piece| !piece.is_frame).count();
             if before > 0 { Part::Statement(before).says(failure) } else { failure }
         })?;
@@ -124,11 +129,6 @@ impl Places<'_> {
         self.at = at;
         self.place
     }
-}
-
-/// A position, worded for a message.
-fn told((line, column): (usize, usize)) -> String {
-    format!(" at line {line} column {column}")
 }
 
 /// The text that replaces a parameter.

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use super::clauses::Statement;
 use super::cut::cut;
-use super::refused::refused;
+use super::refused::refused_as;
 use super::split::{Names, Piece, numbered, split};
 use super::steps::size;
 use super::table::Declared;
-use crate::model::{Failure, Part, SqlAction, SqlParams, SqlQuery, Value};
+use crate::model::{Failure, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
 use crate::sql::cancellation::QueryCancellation;
-use crate::sql::error::ended;
+use crate::sql::error::{at_statement, ended};
 use crate::sql::functions::has_slow_pattern;
 use crate::sql::lexer::Tokens;
 use crate::sql::memory::{Budget, Reservation};
@@ -65,7 +65,7 @@ impl Statements {
         // A blank text tells a script that its generator has failed; an empty migration has at least a comment.
         if query.text.chars().all(|c| c.is_ascii_whitespace() || matches!(c, ';' | '\u{feff}')) {
             let hint = "write, for example: UPDATE students SET grade = 'A' WHERE id = 7";
-            return Err(refused("there is no statement in it", hint));
+            return Err(refused_as(SqlErrorKind::Syntax, "there is no statement in it", hint));
         }
         let budget = Budget::default();
         let mut memory = budget.empty();
@@ -96,7 +96,7 @@ impl Statements {
             }
             let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, &self.budget)?);
             let statement = cut(&tokens, piece.place.0, foreign_keys)
-                .map_err(|failure| if several { at_line(failure, piece.place) } else { failure })
+                .map_err(|failure| if several { at_statement(failure, piece.place) } else { failure })
                 .map_err(|failure| if several && !piece.is_frame { place.says(failure) } else { failure })?;
             self.is_query &= matches!(statement, Statement::Read(_)) && !words::ask_for_last_write(&tokens);
             match statement {
@@ -119,7 +119,8 @@ impl Statements {
         }
         if has_begun && !has_ended {
             // As in SQLite, where the end of the text is the end of the transaction.
-            return Err(refused(
+            return Err(refused_as(
+                SqlErrorKind::TransactionState,
                 "the transaction has a BEGIN and no COMMIT",
                 "write COMMIT at the end, if this is all",
             ));
@@ -213,17 +214,9 @@ impl Statements {
     }
 }
 
-/// Adds the line on which a statement begins to its error, unless that has a position already.
-pub(super) fn at_line(mut failure: Failure, (line, _): (usize, usize)) -> Failure {
-    if !failure.message.contains(" at line ") {
-        let end = failure.message.rfind("; nothing was ").unwrap_or(failure.message.len());
-        failure.message.insert_str(end, &format!(" (line {line})"));
-    }
-    failure
-}
-
 fn one_transaction() -> Failure {
-    refused(
+    refused_as(
+        SqlErrorKind::TransactionState,
         "all statements of a request are one transaction, and another one begins or ends in it",
         "write BEGIN at the beginning and COMMIT at the end, or neither; send other transactions apart",
     )
@@ -242,13 +235,18 @@ fn given(params: &SqlParams, names: &Names, memory: &mut Reservation) -> Result<
     let mut given = HashMap::new();
     for (name, value) in values {
         if !names.used.contains(&name) {
-            return Err(refused(format!("no statement has the parameter {}", shown(&name)), "leave its value out"));
+            return Err(refused_as(
+                SqlErrorKind::ParameterMismatch,
+                format!("no statement has the parameter {}", shown(&name)),
+                "leave its value out",
+            ));
         }
         memory.grow(PARAMETER_BYTES + 2 * size(value))?;
         given.insert(name, value.clone());
     }
     match names.used.iter().find(|name| !given.contains_key(*name)) {
-        Some(name) => Err(refused(
+        Some(name) => Err(refused_as(
+            SqlErrorKind::ParameterMismatch,
             format!("no value was given for the parameter {}", shown(name)),
             "over HTTP they stand in \"params\"; for ddb sql write :name, and --param name=VALUE",
         )),

@@ -12,7 +12,7 @@ use super::execute::{Run, id_of};
 use crate::model::{Failure, IndexState, Table};
 use crate::sql::ambiguous_names::distinct_names;
 use crate::sql::authorizer;
-use crate::sql::error::{SqlError, bad, said};
+use crate::sql::error::{Location, SqlError, bad, located, said};
 use crate::sql::lexer::Tokens;
 use crate::sql::read_sqlite_file::quoted;
 
@@ -91,7 +91,7 @@ pub(super) fn check_syntax(text: &str, line: usize) -> Result<(), Failure> {
     }
     let offset = if let Error::SqlInputError { offset, .. } = error { offset as usize } else { text.len() };
     let lines_before = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-    Err(bad(&message, &format!(" at line {}", line + lines_before)))
+    Err(located(bad(&message), Location::Line(line + lines_before)))
 }
 
 impl Run<'_> {
@@ -132,5 +132,5 @@ impl Run<'_> {
 /// The error for an aggregate function in SET or RETURNING, where it would merge all rows into one.
 pub(super) fn misused_aggregate() -> SqlError {
     let hint = "put it into a subquery, as in (SELECT max(a) FROM t); the number of changed rows is in every answer";
-    bad("misuse of an aggregate function in SET or RETURNING", "").hint(hint).into()
+    bad("misuse of an aggregate function in SET or RETURNING").hint(hint).into()
 }

@@ -4,7 +4,7 @@ use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
 use crate::cli::filter_hints::filters;
 use crate::client::ClientError;
-use crate::model::{Check, Code, Failure, Operation, Part, Precondition};
+use crate::model::{Check, Code, Failure, Operation, Precondition};
 use crate::protocol::Written;
 
 /// Conditions on the row.
@@ -62,10 +62,8 @@ pub(crate) fn unmet(error: ClientError, context: &Context) -> CliError {
 
 /// The error without its position in a transaction, which the user did not write.
 fn bare(mut error: ClientError) -> ClientError {
-    if let ClientError::Failed { failure, .. } = &mut error
-        && let Some((_, said)) = Part::of_message(&failure.message)
-    {
-        failure.message = said.to_string();
+    if let ClientError::Failed { failure, .. } = &mut error {
+        *failure = failure.clone().without_part();
     }
     error
 }

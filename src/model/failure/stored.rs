@@ -1,0 +1,92 @@
+//! An error as it is in the log, in the store, in the messages of protocols 3 and 4, and in the answers over HTTP. It has
+//! neither detail nor position, so those that code acts on are found again in its message. No other file does that.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Code, Detail, Failure, Position, UNKNOWN_PATH, WriteOutcome};
+use crate::model::{ColumnType, Part};
+
+/// The fields of an error in release 0.1. They are frozen.
+#[derive(Serialize, Deserialize)]
+pub(super) struct StoredFailure {
+    code: Code,
+    message: String,
+    hint: Option<String>,
+    fate: WriteOutcome,
+    retryable: bool,
+}
+
+impl From<Failure> for StoredFailure {
+    fn from(Failure { code, message, hint, fate, retryable, .. }: Failure) -> StoredFailure {
+        StoredFailure { code, message, hint, fate, retryable }
+    }
+}
+
+impl From<StoredFailure> for Failure {
+    fn from(StoredFailure { code, message, hint, fate, retryable }: StoredFailure) -> Failure {
+        Failure { hint, fate, retryable, ..Failure::from_message(code, message) }
+    }
+}
+
+impl Failure {
+    /// An error of which only the code and the message have arrived.
+    pub(crate) fn from_message(code: Code, message: String) -> Failure {
+        let detail = parse_detail(code, &message).map(Box::new);
+        let position =
+            Part::of_message(&message).map(|(part, _)| Box::new(Position { part: Some(part), ..Position::default() }));
+        Failure { detail, position, ..Failure::new(code, message) }
+    }
+}
+
+fn parse_detail(code: Code, message: &str) -> Option<Detail> {
+    match code {
+        Code::NotFound => message.starts_with(UNKNOWN_PATH).then_some(Detail::UnknownPath),
+        Code::Forbidden => Some(Detail::MissingRight { right: message.rsplit_once(" lacks ")?.1.into() }),
+        Code::TooManyTries => Some(Detail::RetryAfter { seconds: message.rsplit(' ').nth(1)?.parse().ok()? }),
+        Code::TypeMismatch => {
+            let type_name = message.rsplit_once(", which is ")?.1.split(|c: char| !c.is_ascii_alphabetic()).next()?;
+            let &(_, column_type) = ColumnType::NAMES.iter().find(|(name, _)| *name == type_name)?;
+            let cause = Part::of_message(message).map_or(message, |(_, cause)| cause);
+            let quoted = cause.strip_prefix("text ").unwrap_or(cause).strip_prefix('"');
+            Some(Detail::TypeMismatch {
+                column_type,
+                text: quoted.and_then(|text| text.split('"').next()).map(String::from),
+            })
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Cell, FIRST_EDITION, NEWEST_EDITION, Reason, Refusal, Value};
+
+    #[test]
+    fn the_fields_that_code_acts_on_survive_in_the_message() {
+        let (table, column, kind) = (|| "t".to_string(), || "at".to_string(), ColumnType::Timestamp);
+        let misfit = |value| Reason::ValueMisfit {
+            table: table(),
+            column: column(),
+            kind,
+            value: Cell::Exact(value).fit(kind).unwrap_err(),
+        };
+        for refusal in [
+            Refusal::from(Reason::UserLacks { user: "sara".into(), right: "read:t".into() }),
+            Refusal::from(Reason::TokenLacks { token: "ci".into(), right: "admin".into() }),
+            Refusal::from(misfit(Value::Text("+30m".into()))).of(Part::Operation(3)),
+            Refusal::from(misfit(Value::Int(7))).of(Part::Line(12)),
+            Refusal::from(Reason::WordMisfit { table: table(), column: column(), kind, word: "now".into() }),
+        ] {
+            for failure in [refusal.worded(FIRST_EDITION), refusal.worded(NEWEST_EDITION), Failure::unknown_path("/x")]
+            {
+                let stored: Failure = postcard::from_bytes(&postcard::to_allocvec(&failure).unwrap()).unwrap();
+                assert!(failure.detail.is_some());
+                assert_eq!(
+                    (&stored, stored.detail(), stored.position()),
+                    (&failure, failure.detail(), failure.position())
+                );
+            }
+        }
+    }
+}
