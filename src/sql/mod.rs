@@ -5,7 +5,7 @@
 //! rows, and uses row ids and indexes where the query's conditions allow it.
 //!
 //! - **Running.** `run` runs a query in a `session`, with `parameters` and ddb's own `functions`. `shortcut` answers
-//!   without a scan. `script` runs statements that write, and `reads` records what they read.
+//!   without a scan. `script` runs statements that write, and `read_set` records what they read.
 //! - **Text.** `lexer` makes the tokens. In them `words` finds what to warn about, `hints` what plans must know, and
 //!   `instants` where timestamps need their collation, by their `column_types`. `ambiguous_names` resolves names that
 //!   differ only in case.
@@ -49,8 +49,8 @@ mod parameters;
 mod plan;
 mod pushdown;
 mod read_plan;
+mod read_set;
 mod read_sqlite_file;
-mod reads;
 mod rows_to_read;
 mod run;
 mod scans;
@@ -83,5 +83,8 @@ pub use run::{Answered, Sink, run};
 pub use scans::Scan;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use script::fuzz;
-pub use script::{Done, Given, NewIds, ReservedIds, Statements};
+pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements};
+// The names of release 0.2.
+#[doc(hidden)]
+pub use script::{ExecutionContext as Given, ScriptOutput as Done};
 pub use write_sqlite_file::SqliteTable;

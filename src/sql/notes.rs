@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::hints::PlanHints;
 use super::memory::Budget;
-use super::reads::Reads;
+use super::read_set::ReadSet;
 use super::type_probe::TypeProbe;
 use crate::store::StoreError;
 
@@ -30,7 +30,7 @@ pub(super) struct Notes {
     /// The failure of a read.
     pub(super) error: Mutex<Option<StoreError>>,
     /// What a script reads, to be checked when it is applied; `None` for a query.
-    pub(super) reads: Option<Reads>,
+    pub(super) reads: Option<ReadSet>,
     /// The time that `'now'` means, in milliseconds since 1970.
     pub(super) now_ms: u64,
     /// Whether a parameter would be slow as a pattern of LIKE or GLOB.

@@ -24,7 +24,7 @@ use crate::server::reply;
 use crate::server::reply::{at_revision, bytes};
 use crate::server::request::{RequestContext, bad};
 use crate::server::slow_log::Wait;
-use crate::sql::{Done, Given, NewIds, QueryCancellation, Reservation, SqlError, Statements};
+use crate::sql::{ExecutionContext, NewIds, QueryCancellation, Reservation, ScriptOutput, SqlError, Statements};
 use crate::store::{Draft, View};
 use crate::world::time_uuids;
 
@@ -217,7 +217,7 @@ async fn wait_until_built(app: &App, ask: &RequestContext, table: &str, name: &s
 enum Ran {
     /// They took effect earlier, under the same key.
     Before(Answer),
-    Now(Result<Done, SqlError>),
+    Now(Result<ScriptOutput, SqlError>),
 }
 
 /// Runs the statements once, and proposes their changes.
@@ -340,7 +340,7 @@ async fn run_aside(
             match before {
                 Some(answer) => Ok(Ran::Before(answer)),
                 None => {
-                    let given = Given { gate: &gate, ids: &mut ids, now_ms, choices };
+                    let given = ExecutionContext { gate: &gate, ids: &mut ids, now_ms, choices };
                     Ok(Ran::Now(all.run(&view, draft, given)))
                 }
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::execute::{Run, column_of};
+use super::executor::{Executor, column_of};
 use super::indexes::unique_key;
 use super::table::Declared;
 use crate::model::{
@@ -16,7 +16,7 @@ use crate::sql::error::SqlError;
 /// The memory for a column of a new table: in its statement, its step, its schema and its change record.
 const COLUMN_BYTES: usize = 256;
 
-impl Run<'_> {
+impl Executor<'_> {
     /// Executes a statement that changes tables or indexes.
     pub(super) fn declare(&mut self, own: &Declared) -> Result<SqlResult, SqlError> {
         match own {

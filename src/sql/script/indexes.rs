@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::change::{delete, put};
-use super::execute::Run;
+use super::executor::Executor;
 use super::refused::refused;
-use super::steps::creates_table;
+use super::update_delete::{delete, put};
+use super::write_set::creates_table;
 use crate::model::{Cell, Code, Failure, IndexSpec, IndexState, PutMode, Table, Write, suggestion};
 use crate::sql::error::SqlError;
 
@@ -38,7 +38,7 @@ pub(super) fn unique_key(columns: Vec<String>, is_taken: impl Fn(&str) -> bool) 
     IndexSpec { name: (1..).map(numbered).find(|name| !is_taken(name)), columns, unique: true }
 }
 
-impl Run<'_> {
+impl Executor<'_> {
     /// Creates an index on a table that these statements have created and filled, as dumps do. On a replica an index is
     /// only ready at once if its table is empty. So its step is moved before the rows or, if the rows were not valid for
     /// it all the time, they are deleted and inserted again around it.

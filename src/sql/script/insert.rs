@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::change::{delete, put};
 use super::clauses::{Insert, OnClash};
-use super::execute::{Run, id_of};
+use super::executor::{Executor, id_of};
 use super::new_values::{Layout, Rows, Targets, ValueQuery, given_id, places};
+use super::update_delete::{delete, put};
 use super::upsert::Upserts;
 use super::validate::Verdict;
 use crate::model::{
@@ -13,7 +13,7 @@ use crate::model::{
 };
 use crate::sql::error::{SqlError, bad};
 
-impl Run<'_> {
+impl Executor<'_> {
     pub(super) fn insert(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
         if own.dml.is_numbering() {
             return self.raise_ids(own);

@@ -4,18 +4,17 @@
 //!
 //! 1. `split` splits a text into `statements`, and `cut` cuts each into `clauses`. `queue` recognizes one that takes the
 //!    next row of a queue. `declaration` and `table` translate changes of the schema.
-//! 2. `execute` runs them in order. `validate` first lets SQLite judge an INSERT, UPDATE or DELETE as a whole.
+//! 2. `executor` runs them in order. `validate` first lets SQLite judge an INSERT, UPDATE or DELETE as a whole.
 //! 3. Its clauses run as SELECTs: `new_values` (with `row_value` and `fit`) for what is written, `returning` for what is
 //!    answered. `new_ids` generates row ids, and `last_write` has the functions that tell about previous statements.
-//! 4. `insert`, `upsert`, `change`, `take_next`, `ddl` and `indexes` write to the draft, which follows the rules of the
-//!    store, and add to the `steps` for the log.
+//! 4. `insert`, `upsert`, `update_delete`, `take_next`, `ddl` and `indexes` write to the draft, which follows the rules of the
+//!    store, and add to the `write_set` for the log.
 
-mod change;
 mod clauses;
 mod cut;
 mod ddl;
 mod declaration;
-mod execute;
+mod executor;
 mod fit;
 mod indexes;
 mod insert;
@@ -28,14 +27,13 @@ mod returning;
 mod row_value;
 mod split;
 mod statements;
-mod steps;
 mod table;
 mod take_next;
+mod update_delete;
 mod upsert;
 mod validate;
+mod write_set;
 
-#[cfg(test)]
-mod change_tests;
 #[cfg(test)]
 mod declare_tests;
 #[cfg(test)]
@@ -48,7 +46,9 @@ mod limit_tests;
 mod semantics_tests;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod update_delete_tests;
 
-pub use execute::{Done, Given};
+pub use executor::{ExecutionContext, ScriptOutput};
 pub use new_ids::{NewIds, ReservedIds};
 pub use statements::Statements;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::clauses::Insert;
-use super::execute::Run;
+use super::executor::Executor;
 use super::refused::refused;
 use crate::model::{Failure, Ids, RowKey, SqlResult, Table, Value, Write};
 use crate::sql::error::SqlError;
@@ -30,7 +30,7 @@ impl NewIds {
     }
 }
 
-impl Run<'_> {
+impl Executor<'_> {
     /// The ids of new rows: those that are given, and generated ones for the others.
     pub(super) fn with_ids(&mut self, table: &Arc<Table>, rows: Vec<Option<String>>) -> Result<Vec<String>, SqlError> {
         // The next id to generate, once it is known, and the first one after all given ids: generated ones are higher.

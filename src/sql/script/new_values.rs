@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use rusqlite::types::ValueRef;
 
-use super::change::{row_id, text_of};
-use super::execute::{Input, Run, id_of, place};
-use super::steps::{check_count, size};
+use super::executor::{Executor, Input, id_of, place};
+use super::update_delete::{row_id, text_of};
+use super::write_set::{check_count, size};
 use super::{fit, row_value};
 use crate::model::{Cell, ColumnType, Failure, Table, Value};
 use crate::sql::error::SqlError;
@@ -73,7 +73,7 @@ pub(super) struct ValueQuery<'s> {
 /// Rows of values, and their memory.
 pub(super) type Rows = (Vec<Vec<Value>>, Reservation);
 
-impl Run<'_> {
+impl Executor<'_> {
     /// All rows of a query, before any of them is written.
     pub(super) fn compute(
         &self,

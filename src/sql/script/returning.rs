@@ -3,9 +3,9 @@
 use rusqlite::types::ValueRef;
 
 use super::clauses::Dml;
-use super::execute::{Input, Run, by_id, target};
-use super::steps::size;
+use super::executor::{Executor, Input, by_id, target};
 use super::validate::misused_aggregate;
+use super::write_set::size;
 use crate::model::{Code, ColumnType, Failure, MAX_TRANSACTION_BYTES, SqlResult, Table, Value};
 use crate::sql::error::SqlError;
 use crate::sql::read_sqlite_file::quoted;
@@ -25,7 +25,7 @@ pub(super) struct Returning<'s> {
 
 impl Returning<'_> {
     /// Counts a written row, and adds what RETURNING gives for its current state.
-    pub(super) fn add(&mut self, run: &mut Run<'_>, table: &Table, row_id: &str) -> Result<(), SqlError> {
+    pub(super) fn add(&mut self, run: &mut Executor<'_>, table: &Table, row_id: &str) -> Result<(), SqlError> {
         self.changed += 1;
         if let Some(query) = &mut self.query {
             self.rows.extend(run.answer(query, &[(ColumnType::Text, &table.ids().value(row_id))])?);
@@ -40,7 +40,7 @@ impl Returning<'_> {
     }
 }
 
-impl Run<'_> {
+impl Executor<'_> {
     /// Prepares the RETURNING of an INSERT or UPDATE. `is_valid` says that SQLite has accepted the statement.
     pub(super) fn returning<'s>(
         &self,
@@ -101,7 +101,7 @@ pub(super) fn has_rows(query: &mut Query<'_>) -> Result<bool, SqlError> {
     let mut rows = 0;
     query.for_each(|_, _| {
         rows += 1;
-        super::steps::check_count(rows)
+        super::write_set::check_count(rows)
     })?;
     Ok(rows > 0)
 }

@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
-use super::change::{delete, text_of};
 use super::clauses::{Delete, Statement, Update};
-use super::execute::{Run, id_of, place};
+use super::executor::{Executor, id_of, place};
 use super::queue::{Constant, Next, Test};
+use super::update_delete::{delete, text_of};
 use crate::model::{Choice, ColumnType, Failure, Filter, Op, RowKey, SqlResult, Table, TableRight, Value, Write};
 use crate::sql::error::SqlError;
 
@@ -24,7 +24,7 @@ pub(super) struct Taken {
 /// The id of a row, the write that takes it, and its result.
 type Offer = (String, Write, SqlResult);
 
-impl Run<'_> {
+impl Executor<'_> {
     /// The first rows of a queue, at most `most`, each with the write that takes it. `None` if there are none, or if the
     /// statement is more complex.
     pub(super) fn take_next(&mut self, statement: &Statement, most: usize) -> Result<Option<Taken>, SqlError> {

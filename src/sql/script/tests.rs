@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Done, Given, NewIds, ReservedIds, Statements};
+use super::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements};
 use crate::model::{
     Answer, Applied, Code, Effect, Failure, IdempotencyKey, Proposal, SqlParams, SqlQuery, SqlResult, Value, Write,
 };
@@ -35,11 +35,11 @@ impl Tables {
     }
 
     /// Runs statements over the current tables without applying their writes.
-    pub(super) fn run(&self, text: &str) -> Result<Done, Failure> {
+    pub(super) fn run(&self, text: &str) -> Result<ScriptOutput, Failure> {
         self.run_with(text, SqlParams::Listed(Vec::new()))
     }
 
-    pub(super) fn run_with(&self, text: &str, params: SqlParams) -> Result<Done, Failure> {
+    pub(super) fn run_with(&self, text: &str, params: SqlParams) -> Result<ScriptOutput, Failure> {
         let all = Statements::parse(&SqlQuery { text: text.into(), params })?;
         let (view, gate) = (self.store.view(), Arc::new(QueryCancellation::new(Duration::from_secs(60))));
         let made = self.ids.clone();
@@ -48,7 +48,7 @@ impl Tables {
             format!("new{}", made.get())
         });
         ids.reserved.clone_from(&self.reserved.borrow());
-        let given = Given { gate: &gate, ids: &mut ids, now_ms: NOW_MS, choices: 4 };
+        let given = ExecutionContext { gate: &gate, ids: &mut ids, now_ms: NOW_MS, choices: 4 };
         all.run(&view, Draft::new(&view).unwrap(), given).map_err(|error| match error {
             SqlError::Refused(failure) => failure,
             SqlError::Store(error) => panic!("{error}"),
@@ -57,7 +57,7 @@ impl Tables {
 
     /// Runs statements and applies their writes.
     pub(super) fn write(&self, text: &str) -> Result<Vec<SqlResult>, Failure> {
-        let Done { results, script, filters, .. } = self.run(text)?;
+        let ScriptOutput { results, script, filters, .. } = self.run(text)?;
         self.apply(script.into_write(filters), None)?;
         Ok(results)
     }
@@ -160,7 +160,7 @@ fn a_script_takes_effect_only_if_what_it_read_is_still_so() {
         let more = "WITH RECURSIVE c(x) AS (SELECT 100 UNION ALL SELECT x + 1 FROM c WHERE x < 150) \
                     INSERT INTO students (id, name, mail) SELECT x, 'more', x FROM c";
         tables.write(more).unwrap();
-        let Done { script: own, .. } = tables.run(script).unwrap();
+        let ScriptOutput { script: own, .. } = tables.run(script).unwrap();
         tables.write(other).unwrap();
         let answer = tables.apply(Write::Script(Box::new(own)), None);
         let code = answer.err().map(|failure| failure.code);
@@ -177,7 +177,7 @@ fn of_a_large_table_only_what_is_changed_must_be_as_it_was() {
     for (other, code) in
         [("UPDATE t SET n = 0 WHERE id = 5", None), ("UPDATE t SET n = 0 WHERE id = 1000", Some(Code::Conflict))]
     {
-        let Done { script, .. } = tables.run("UPDATE t SET n = n + 1 WHERE id % 2000 = 1000").unwrap();
+        let ScriptOutput { script, .. } = tables.run("UPDATE t SET n = n + 1 WHERE id % 2000 = 1000").unwrap();
         tables.write(other).unwrap();
         let answer = tables.apply(Write::Script(Box::new(script)), None);
         assert_eq!(answer.err().map(|failure| failure.code), code, "{other}");
@@ -190,7 +190,7 @@ fn of_a_large_table_only_what_is_changed_must_be_as_it_was() {
 fn an_answer_is_kept_under_its_key_and_a_conflict_is_not() {
     let tables = school();
     let script = |text: &str| {
-        let Done { results, mut script, .. } = tables.run(text).unwrap();
+        let ScriptOutput { results, mut script, .. } = tables.run(text).unwrap();
         script.answer = Some(Ok(results));
         Write::Script(Box::new(script))
     };
@@ -215,9 +215,9 @@ fn of_a_queue_the_first_row_is_taken_that_nobody_else_has() {
     let take = "UPDATE jobs SET state = 'running', tries = tries + 1 \
                 WHERE id = (SELECT id FROM jobs WHERE state = 'queued' ORDER BY id DESC LIMIT 1) RETURNING id, tries";
     // All of them use the same view.
-    let all: Vec<Done> = (0..4).map(|_| tables.run(take).unwrap()).collect();
+    let all: Vec<ScriptOutput> = (0..4).map(|_| tables.run(take).unwrap()).collect();
     let mut taken = Vec::new();
-    for Done { script, choices, filters, .. } in all {
+    for ScriptOutput { script, choices, filters, .. } in all {
         match tables.apply(script.into_write(filters), None) {
             Ok(applied) => {
                 let Effect::Scripted { choice, .. } = applied.effect else { panic!("{applied:?}") };
@@ -237,8 +237,8 @@ fn of_a_queue_a_row_can_be_deleted_as_well() {
     tables.write("CREATE TABLE mails (id INTEGER PRIMARY KEY, text TEXT); CREATE TABLE other (id INT)").unwrap();
     tables.write("INSERT INTO mails (text) VALUES ('a'), ('b'), ('c')").unwrap();
     let take = "DELETE FROM mails WHERE id = (SELECT id FROM mails ORDER BY id DESC LIMIT 1) RETURNING *";
-    let all: Vec<Done> = (0..4).map(|_| tables.run(take).unwrap()).collect();
-    let taken = all.into_iter().map(|Done { script, choices, filters, .. }| {
+    let all: Vec<ScriptOutput> = (0..4).map(|_| tables.run(take).unwrap()).collect();
+    let taken = all.into_iter().map(|ScriptOutput { script, choices, filters, .. }| {
         match tables.apply(script.into_write(filters), None) {
             Ok(Applied { effect: Effect::Scripted { choice, .. }, .. }) => shown(&choices[choice as usize][0].rows),
             Ok(other) => panic!("{other:?}"),
@@ -261,11 +261,11 @@ fn who_inserts_with_reserved_ids_is_in_nobodys_way() {
         tables.run(insert).unwrap()
     };
     // All of them look at the same moment.
-    let all: Vec<Done> = (0..3).map(run).collect();
+    let all: Vec<ScriptOutput> = (0..3).map(run).collect();
     assert_eq!(tables.store.view().revision(), revision, "reserving takes no revision");
     let ids: Vec<String> = all.iter().map(|done| shown(&done.results[0].rows)).collect();
     assert_eq!(ids, ["4 5", "6 7", "8 9"]);
-    for Done { script, .. } in all {
+    for ScriptOutput { script, .. } in all {
         tables.apply(Write::Script(Box::new(script)), None).unwrap();
     }
     tables.reserved.take();

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::change::{put, row_id};
 use super::clauses::{Assignments, Insert, OnClash, UpsertClause};
-use super::execute::{INPUT, Input, Run, by_id, id_of, target};
+use super::executor::{Executor, INPUT, Input, by_id, id_of, target};
 use super::insert::{clash, set_default};
 use super::new_values::{Layout, Targets, ValueQuery, places};
 use super::refused::refused;
 use super::row_value::PACK;
+use super::update_delete::{put, row_id};
 use super::validate::misused_aggregate;
 use crate::model::{Cell, Code, ColumnType, Failure, Index, IndexState, PutMode, Table, Value, Write};
 use crate::sql::error::SqlError;
@@ -44,7 +44,7 @@ impl<'s> Upserts<'s> {
 
     /// Warns about each `DO UPDATE` that would fail, and returns whether there is one. SQLite refuses the statement,
     /// but programs written for release 0.2 may rely on it as long as no row conflicts.
-    pub(super) fn warn_about_mistakes(&mut self, run: &Run<'_>) -> Result<bool, SqlError> {
+    pub(super) fn warn_about_mistakes(&mut self, run: &Executor<'_>) -> Result<bool, SqlError> {
         let mut has_mistake = false;
         for (clause, slot) in self.insert.upserts.iter().zip(0..) {
             let Some((set, condition)) = &clause.update else { continue };
@@ -63,7 +63,7 @@ impl<'s> Upserts<'s> {
     /// Inserts a row, or resolves its conflict. Returns the id of the written row.
     pub(super) fn write(
         &mut self,
-        run: &mut Run<'_>,
+        run: &mut Executor<'_>,
         id: String,
         cells: Vec<(String, Cell)>,
     ) -> Result<Option<String>, SqlError> {
@@ -111,7 +111,7 @@ impl<'s> Upserts<'s> {
     /// The row that has the same values as the new one in the columns of `key`.
     fn search(
         &mut self,
-        run: &Run<'_>,
+        run: &Executor<'_>,
         slot: usize,
         key: &[String],
         inputs: &[Input<'_>],
@@ -138,7 +138,7 @@ impl<'s> Upserts<'s> {
     /// Does what a clause says to the existing row; returns its id afterwards, if it is changed.
     fn resolve(
         &mut self,
-        run: &mut Run<'_>,
+        run: &mut Executor<'_>,
         slot: usize,
         existing: String,
         inputs: &[Input<'_>],
@@ -158,7 +158,7 @@ impl<'s> Upserts<'s> {
     /// `excluded` is in an outer query, so a column without a table's name is that of the existing row.
     fn prepare_update(
         &self,
-        run: &Run<'_>,
+        run: &Executor<'_>,
         set: &Assignments,
         condition: Option<&str>,
     ) -> Result<ValueQuery<'s>, SqlError> {

@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use rusqlite::{Connection, Error};
 
 use super::clauses::Dml;
-use super::execute::{Run, id_of};
+use super::executor::{Executor, id_of};
 use crate::model::{Failure, IndexState, Table};
 use crate::sql::ambiguous_names::distinct_names;
 use crate::sql::authorizer;
@@ -94,7 +94,7 @@ pub(super) fn check_syntax(text: &str, line: usize) -> Result<(), Failure> {
     Err(located(bad(&message), Location::Line(line + lines_before)))
 }
 
-impl Run<'_> {
+impl Executor<'_> {
     /// Asks SQLite about a statement that changes `target`.
     pub(super) fn validate(&self, dml: &Dml, target: &Table) -> Result<Verdict, SqlError> {
         let named = self.session.named_tables(&Tokens::new(&dml.text, &self.notes.budget)?)?;

@@ -7,7 +7,7 @@ use rusqlite::{Connection, ErrorCode};
 use super::expressions::Generator;
 use super::schema::{SCHEMA, TABLES, for_sqlite};
 use crate::model::{Code, Failure, SqlParams, SqlResult, Value};
-use crate::sql::script::Done;
+use crate::sql::script::ScriptOutput;
 use crate::sql::script::tests::Tables;
 use crate::sql::session::columns;
 use crate::sql::tests::{ask, oracle};
@@ -57,7 +57,7 @@ fn is_violation(failure: &Failure) -> bool {
 }
 
 /// Whether the manual says that ddb runs a statement that SQLite refuses with this message.
-fn is_listed(text: &str, message: &str, done: &Done) -> bool {
+fn is_listed(text: &str, message: &str, done: &ScriptOutput) -> bool {
     let has_mistake_without_effect = done.warnings.iter().any(|warning| warning.contains("will fail as soon as"));
     let aggregates_one_deleted_row =
         message.contains("misuse of aggregate") && text.contains("DELETE") && done.results[0].changed <= Some(1);

@@ -10,7 +10,7 @@ use crate::store::{StoreError, View};
 
 /// The reads of a script so far, by table name.
 #[derive(Default)]
-pub(super) struct Reads {
+pub(super) struct ReadSet {
     tables: Mutex<BTreeMap<String, OfTable>>,
 }
 
@@ -30,7 +30,7 @@ fn max_seen_rows() -> usize {
     MAX_SEEN_ROWS.min(Thresholds::current().seen_rows)
 }
 
-impl Reads {
+impl ReadSet {
     fn tables(&self) -> MutexGuard<'_, BTreeMap<String, OfTable>> {
         self.tables.lock().unwrap_or_else(PoisonError::into_inner)
     }

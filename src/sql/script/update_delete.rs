@@ -6,12 +6,12 @@ use std::sync::Arc;
 use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES};
 
 use super::clauses::{Delete, Dml, Joins, OnClash, Update};
-use super::execute::{Run, by_id, id_of, target};
+use super::executor::{Executor, by_id, id_of, target};
 use super::fit;
 use super::new_values::{Layout, Targets, ValueQuery, given_id, places};
 use super::returning::has_rows;
-use super::steps::check_count;
 use super::validate::{Verdict, misused_aggregate};
+use super::write_set::check_count;
 use crate::model::{
     Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, RowKey, SqlColumn, SqlResult, Table, TableRight,
     Value, Write,
@@ -24,7 +24,7 @@ use crate::sql::session::{Query, Session};
 /// The columns of RETURNING, and for each row its id and its values in these columns.
 pub(super) type Deleted = (Vec<SqlColumn>, Vec<(String, Vec<Value>)>);
 
-impl Run<'_> {
+impl Executor<'_> {
     pub(super) fn update(&mut self, own: &Update) -> Result<SqlResult, SqlError> {
         let (table, session) = (self.table(TableRight::Write, &own.dml.table)?, self.session.clone());
         let is_valid = self.check_update(&table, own)?;

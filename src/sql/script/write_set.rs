@@ -13,7 +13,7 @@ use crate::sql::memory::Reservation;
 type Position = (usize, usize);
 
 /// Writes in the order in which they will be applied.
-pub(super) struct Steps {
+pub(super) struct WriteSet {
     all: BTreeMap<Position, Write>,
     /// The steps of each table since it was last created.
     by_table: BTreeMap<String, Vec<Position>>,
@@ -23,9 +23,9 @@ pub(super) struct Steps {
     memory: Reservation,
 }
 
-impl Steps {
-    pub(super) fn new(memory: Reservation) -> Steps {
-        Steps { all: BTreeMap::new(), by_table: BTreeMap::new(), rows: 0, bytes: 0, memory }
+impl WriteSet {
+    pub(super) fn new(memory: Reservation) -> WriteSet {
+        WriteSet { all: BTreeMap::new(), by_table: BTreeMap::new(), rows: 0, bytes: 0, memory }
     }
 
     /// Adds the write of one more row.

@@ -1,6 +1,6 @@
 //! Tests changes of row ids, the time `now`, and queues.
 
-use super::Done;
+use super::ScriptOutput;
 use super::tests::{Tables, school, shown};
 use crate::model::{Code, Effect};
 
@@ -83,7 +83,7 @@ fn race(take: &str, other: &str) -> String {
     let tables = Tables::new();
     tables.write("CREATE TABLE q (id INTEGER PRIMARY KEY, state TEXT, note INT DEFAULT 0, free)").unwrap();
     tables.write("INSERT INTO q (state, free) VALUES ('queued', 'x'), ('queued', 'x'), ('queued', 'x')").unwrap();
-    let Done { script, choices, filters, .. } = tables.run(take).unwrap();
+    let ScriptOutput { script, choices, filters, .. } = tables.run(take).unwrap();
     tables.write(other).unwrap();
     match tables.apply(script.into_write(filters), None) {
         Ok(applied) => {

@@ -11,8 +11,8 @@ use super::last_write::LastWrite;
 use super::new_ids::NewIds;
 use super::row_value;
 use super::statements::Statements;
-use super::steps::Steps;
 use super::take_next::Taken;
+use super::write_set::WriteSet;
 use crate::model::{
     ColumnType, Effect, Failure, Filter, Part, Refusal, RowKey, Script, SqlResult, Table, TableRight, Value, Write,
 };
@@ -20,8 +20,8 @@ use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::{SqlError, at_statement, mistake};
 use crate::sql::memory::Reservation;
 use crate::sql::notes::Notes;
+use crate::sql::read_set::ReadSet;
 use crate::sql::read_sqlite_file::quoted;
-use crate::sql::reads::Reads;
 use crate::sql::session::{Query, Session};
 use crate::sql::value;
 use crate::sql::watchdog::supervise;
@@ -41,7 +41,7 @@ const RESULT_BYTES: usize = 128;
 
 /// The results of running statements.
 #[derive(Debug)]
-pub struct Done {
+pub struct ScriptOutput {
     /// The result of each statement.
     pub results: Vec<SqlResult>,
     /// The script to apply, without its answer.
@@ -57,7 +57,7 @@ pub struct Done {
 }
 
 /// What statements need besides the tables.
-pub struct Given<'a> {
+pub struct ExecutionContext<'a> {
     /// Ends the statements.
     pub gate: &'a Arc<QueryCancellation>,
     /// Generates the ids of rows that have none.
@@ -73,11 +73,11 @@ impl Statements {
     ///
     /// # Errors
     /// A statement is invalid, a write would be refused, a limit was exceeded, or the store cannot be read.
-    pub fn run(&self, view: &View, draft: Draft, given: Given<'_>) -> Result<Done, SqlError> {
-        let Given { gate, ids, now_ms, choices } = given;
+    pub fn run(&self, view: &View, draft: Draft, given: ExecutionContext<'_>) -> Result<ScriptOutput, SqlError> {
+        let ExecutionContext { gate, ids, now_ms, choices } = given;
         supervise(self.longest, gate, &self.budget, || {
             if self.takes_next() && !self.rolls_back {
-                let mut run = Run::new(self, draft.anew()?, gate, ids, now_ms)?;
+                let mut run = Executor::new(self, draft.anew()?, gate, ids, now_ms)?;
                 match run.take_next(&self.all[0], choices) {
                     Ok(Some(taken)) => return run.finish(view, Vec::new(), taken),
                     // The error may be that of a row which would not be taken.
@@ -85,7 +85,7 @@ impl Statements {
                     Err(error) => return Err(error),
                 }
             }
-            let (mut run, mut results) = (Run::new(self, draft, gate, ids, now_ms)?, Vec::new());
+            let (mut run, mut results) = (Executor::new(self, draft, gate, ids, now_ms)?, Vec::new());
             for (index, (statement, place)) in self.all.iter().zip(&self.places).enumerate() {
                 // What SQLite runs was put together anew, so its own positions mean nothing to users.
                 run.session.position.set(Some(*place));
@@ -102,7 +102,7 @@ impl Statements {
 }
 
 /// Statements that are running.
-pub(super) struct Run<'a> {
+pub(super) struct Executor<'a> {
     pub(super) statements: &'a Statements,
     pub(super) draft: Draft,
     pub(super) ids: &'a mut NewIds,
@@ -111,7 +111,7 @@ pub(super) struct Run<'a> {
     pub(super) last: LastWrite,
     /// It reads the draft. A statement holds a clone while its queries are prepared and the draft changes.
     pub(super) session: Rc<Session>,
-    pub(super) steps: Steps,
+    pub(super) steps: WriteSet,
     /// Known from the first `DROP INDEX` on.
     pub(super) index_owners: Option<IndexOwners>,
     /// The memory for the results, and for the draft.
@@ -119,18 +119,18 @@ pub(super) struct Run<'a> {
     draft_memory: Reservation,
 }
 
-impl<'a> Run<'a> {
+impl<'a> Executor<'a> {
     fn new(
         statements: &'a Statements,
         draft: Draft,
         gate: &'a Arc<QueryCancellation>,
         ids: &'a mut NewIds,
         now_ms: u64,
-    ) -> Result<Run<'a>, SqlError> {
+    ) -> Result<Executor<'a>, SqlError> {
         let (budget, last) = (&statements.budget, LastWrite::default());
         let notes = Arc::new(Notes {
             spelled: statements.words.clone(),
-            reads: Some(Reads::default()),
+            reads: Some(ReadSet::default()),
             now_ms,
             has_slow_pattern: statements.has_slow_pattern,
             has_relative_time: statements.has_relative_time,
@@ -138,12 +138,24 @@ impl<'a> Run<'a> {
             ..Notes::default()
         });
         let session = open(&draft, gate, &notes, &last)?;
-        let (steps, answers, draft_memory) = (Steps::new(budget.empty()), budget.empty(), budget.empty());
-        Ok(Run { statements, draft, ids, gate, notes, last, session, steps, index_owners: None, answers, draft_memory })
+        let (steps, answers, draft_memory) = (WriteSet::new(budget.empty()), budget.empty(), budget.empty());
+        Ok(Executor {
+            statements,
+            draft,
+            ids,
+            gate,
+            notes,
+            last,
+            session,
+            steps,
+            index_owners: None,
+            answers,
+            draft_memory,
+        })
     }
 
     /// Ends a run that began at `view`: with the results of its statements, or with rows of a queue.
-    fn finish(self, view: &View, results: Vec<SqlResult>, taken: Taken) -> Result<Done, SqlError> {
+    fn finish(self, view: &View, results: Vec<SqlResult>, taken: Taken) -> Result<ScriptOutput, SqlError> {
         let Taken { choices, answers, filters } = taken;
         let seen = self.notes.reads.as_ref().map(|reads| reads.seen(view)).transpose()?.unwrap_or_default();
         let (mut steps, mut memory) = self.steps.finish();
@@ -155,7 +167,7 @@ impl<'a> Run<'a> {
         memory.merge(self.answers);
         let script = Script { revision: view.revision(), seen, steps, choices, answer: None };
         let (results, warnings) = (answers.first().cloned().unwrap_or(results), self.notes.take_warnings());
-        Ok(Done { results, script, choices: answers, filters, warnings, memory })
+        Ok(ScriptOutput { results, script, choices: answers, filters, warnings, memory })
     }
 
     fn statement(&mut self, statement: &Statement) -> Result<SqlResult, SqlError> {
