@@ -56,6 +56,15 @@ impl Budget {
         reservation.grow(bytes).map(|()| reservation)
     }
 
+    /// Counts the bytes of `other` against this budget as well while `work` runs.
+    pub(super) fn including<T>(&self, other: &Budget, work: impl FnOnce() -> T) -> T {
+        let bytes = other.0.load(Relaxed);
+        self.0.fetch_add(bytes, Relaxed);
+        let result = work();
+        self.0.fetch_sub(bytes, Relaxed);
+        result
+    }
+
     /// The error of this request when the pool is empty.
     pub(super) fn pool_exhausted(&self) -> Failure {
         if RESERVED.load(Relaxed).saturating_sub(self.0.load(Relaxed)) >= CONTENDED_BYTES {

@@ -83,7 +83,7 @@ pub use run::{Answered, Sink, run};
 pub use scans::Scan;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use script::fuzz;
-pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements};
+pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Transaction};
 // The names of release 0.2.
 #[doc(hidden)]
 pub use script::{ExecutionContext as Given, ScriptOutput as Done};

@@ -30,7 +30,7 @@ pub(super) struct Notes {
     /// The failure of a read.
     pub(super) error: Mutex<Option<StoreError>>,
     /// What a script reads, to be checked when it is applied; `None` for a query.
-    pub(super) reads: Option<ReadSet>,
+    pub(super) reads: Option<Arc<ReadSet>>,
     /// The time that `'now'` means, in milliseconds since 1970.
     pub(super) now_ms: u64,
     /// Whether a parameter would be slow as a pattern of LIKE or GLOB.

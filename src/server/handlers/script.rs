@@ -25,7 +25,7 @@ use crate::server::reply::{at_revision, bytes};
 use crate::server::request::{RequestContext, bad};
 use crate::server::slow_log::Wait;
 use crate::sql::{ExecutionContext, NewIds, QueryCancellation, Reservation, ScriptOutput, SqlError, Statements};
-use crate::store::{Draft, View};
+use crate::store::View;
 use crate::world::time_uuids;
 
 /// How many rows of a queue are offered per concurrent request that takes one. Other nodes have as many requests, and
@@ -333,20 +333,17 @@ async fn run_aside(
     let choices = (CHOICES * Arc::strong_count(&app.takers)).min(MOST_CHOICES);
     let reserved = ids.reserved.clone();
     let work = move || {
-        let mut ids = NewIds { reserved, ..NewIds::new(time_uuids(now_ms)) };
+        let ids = NewIds { reserved, ..NewIds::new(time_uuids(now_ms)) };
         let ran = (|| {
-            let mut draft = Draft::new(&view)?;
-            let before = key.map(|key| draft.recall(&key)).transpose()?.flatten();
-            match before {
-                Some(answer) => Ok(Ran::Before(answer)),
-                None => {
-                    let given = ExecutionContext { gate: &gate, ids: &mut ids, now_ms, choices };
-                    Ok(Ran::Now(all.run(&view, draft, given)))
-                }
+            let mut transaction = crate::sql::Transaction::begin(view, ids, now_ms)?;
+            if let Some(answer) = key.map(|key| transaction.stored_answer(&key)).transpose()?.flatten() {
+                return Ok((Ran::Before(answer), Default::default()));
             }
+            let (output, ids) = transaction.execute_all(&all, ExecutionContext { cancellation: &gate, choices })?;
+            Ok((Ran::Now(Ok(output)), ids.needed))
         })();
         drop(place);
-        (ran.unwrap_or_else(|error: crate::store::StoreError| Ran::Now(Err(error.into()))), ids.needed)
+        ran.unwrap_or_else(|error: SqlError| (Ran::Now(Err(error)), Default::default()))
     };
     let ran = crate::world::spawn_blocking(work).await;
     drop(waits);

@@ -97,7 +97,7 @@ impl Executor<'_> {
         let write = Write::CreateIndex { table: table.name.clone(), index };
         if same.is_some() && if_not_exists {
             Ok(())
-        } else if self.draft.view().rows(&table)? > 0 && self.statements.count() > 1 {
+        } else if self.draft.view().rows(&table)? > 0 && !self.is_single_statement {
             self.index_filled_table(&table, write)
         } else {
             self.step(&table.name, write)

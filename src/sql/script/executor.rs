@@ -11,21 +11,17 @@ use super::last_write::LastWrite;
 use super::new_ids::NewIds;
 use super::row_value;
 use super::statements::Statements;
-use super::take_next::Taken;
 use super::write_set::WriteSet;
-use crate::model::{
-    ColumnType, Effect, Failure, Filter, Part, Refusal, RowKey, Script, SqlResult, Table, TableRight, Value, Write,
-};
+use crate::model::{ColumnType, Effect, Failure, Part, Refusal, RowKey, SqlResult, Table, TableRight, Value, Write};
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::{SqlError, at_statement, mistake};
-use crate::sql::memory::Reservation;
+use crate::sql::memory::{Budget, Reservation};
 use crate::sql::notes::Notes;
 use crate::sql::read_set::ReadSet;
 use crate::sql::read_sqlite_file::quoted;
 use crate::sql::session::{Query, Session};
 use crate::sql::value;
-use crate::sql::watchdog::supervise;
-use crate::store::{Draft, View};
+use crate::store::{Draft, StoreError, View};
 
 /// The beginning of the names of ddb's own parameters, which a number follows.
 pub(super) const INPUT: &str = "_ddb_";
@@ -39,135 +35,103 @@ const ROWS_PER_BATCH: usize = 16;
 /// The memory for a result, and for each of its columns, besides names and rows.
 const RESULT_BYTES: usize = 128;
 
-/// The results of running statements.
-#[derive(Debug)]
-pub struct ScriptOutput {
-    /// The result of each statement.
-    pub results: Vec<SqlResult>,
-    /// The script to apply, without its answer.
-    pub script: Script,
-    /// The results for each of the script's choices.
-    pub choices: Vec<Vec<SqlResult>>,
-    /// The filters that the rows of a queue pass.
-    pub filters: Vec<Filter>,
-    /// Warnings about the statements.
-    pub warnings: Vec<String>,
-    /// The memory for the script and the results.
-    pub memory: Reservation,
+/// What a transaction has read and written so far.
+pub(super) struct Workspace {
+    pub(super) draft: Draft,
+    pub(super) read_set: Arc<ReadSet>,
+    pub(super) write_set: WriteSet,
+    last: LastWrite,
+    index_owners: Option<IndexOwners>,
+    /// The memory for the results, and for the draft.
+    pub(super) result_memory: Reservation,
+    pub(super) draft_memory: Reservation,
+    budget: Budget,
+    /// The time that `'now'` means, in milliseconds since 1970.
+    now_ms: u64,
 }
 
-/// What statements need besides the tables.
-pub struct ExecutionContext<'a> {
-    /// Ends the statements.
-    pub gate: &'a Arc<QueryCancellation>,
-    /// Generates the ids of rows that have none.
-    pub ids: &'a mut NewIds,
-    /// The current time, in milliseconds since 1970.
-    pub now_ms: u64,
-    /// For a queue, the number of rows to offer.
-    pub choices: usize,
-}
-
-impl Statements {
-    /// Runs the statements over a draft of `view`; blocks.
-    ///
-    /// # Errors
-    /// A statement is invalid, a write would be refused, a limit was exceeded, or the store cannot be read.
-    pub fn run(&self, view: &View, draft: Draft, given: ExecutionContext<'_>) -> Result<ScriptOutput, SqlError> {
-        let ExecutionContext { gate, ids, now_ms, choices } = given;
-        supervise(self.longest, gate, &self.budget, || {
-            if self.takes_next() && !self.rolls_back {
-                let mut run = Executor::new(self, draft.anew()?, gate, ids, now_ms)?;
-                match run.take_next(&self.all[0], choices) {
-                    Ok(Some(taken)) => return run.finish(view, Vec::new(), taken),
-                    // The error may be that of a row which would not be taken.
-                    Ok(None) | Err(SqlError::Refused(_)) => {}
-                    Err(error) => return Err(error),
-                }
-            }
-            let (mut run, mut results) = (Executor::new(self, draft, gate, ids, now_ms)?, Vec::new());
-            for (index, (statement, place)) in self.all.iter().zip(&self.places).enumerate() {
-                // What SQLite runs was put together anew, so its own positions mean nothing to users.
-                run.session.position.set(Some(*place));
-                results.push(run.statement(statement).map_err(|error| match error {
-                    SqlError::Refused(failure) if self.all.len() > 1 => {
-                        Part::Statement(index).says(at_statement(failure, *place)).into()
-                    }
-                    error => error,
-                })?);
-            }
-            run.finish(view, results, Taken::default())
+impl Workspace {
+    pub(super) fn new(view: &View, budget: &Budget, now_ms: u64) -> Result<Workspace, StoreError> {
+        Ok(Workspace {
+            draft: Draft::new(view)?,
+            read_set: Arc::default(),
+            write_set: WriteSet::new(budget.empty()),
+            last: LastWrite::default(),
+            index_owners: None,
+            result_memory: budget.empty(),
+            draft_memory: budget.empty(),
+            budget: budget.clone(),
+            now_ms,
         })
     }
 }
 
-/// Statements that are running.
+/// Runs some statements in the workspace of a transaction, with a SQLite of its own.
 pub(super) struct Executor<'a> {
     pub(super) statements: &'a Statements,
-    pub(super) draft: Draft,
+    /// Whether the transaction consists of a single statement.
+    pub(super) is_single_statement: bool,
+    pub(super) draft: &'a mut Draft,
     pub(super) ids: &'a mut NewIds,
-    gate: &'a Arc<QueryCancellation>,
+    cancellation: &'a Arc<QueryCancellation>,
     pub(super) notes: Arc<Notes>,
-    pub(super) last: LastWrite,
+    pub(super) last: &'a LastWrite,
     /// It reads the draft. A statement holds a clone while its queries are prepared and the draft changes.
     pub(super) session: Rc<Session>,
-    pub(super) steps: WriteSet,
+    pub(super) steps: &'a mut WriteSet,
     /// Known from the first `DROP INDEX` on.
-    pub(super) index_owners: Option<IndexOwners>,
+    pub(super) index_owners: &'a mut Option<IndexOwners>,
     /// The memory for the results, and for the draft.
-    pub(super) answers: Reservation,
-    draft_memory: Reservation,
+    pub(super) answers: &'a mut Reservation,
+    draft_memory: &'a mut Reservation,
 }
 
 impl<'a> Executor<'a> {
-    fn new(
-        statements: &'a Statements,
-        draft: Draft,
-        gate: &'a Arc<QueryCancellation>,
+    pub(super) fn new(
+        workspace: &'a mut Workspace,
         ids: &'a mut NewIds,
-        now_ms: u64,
+        statements: &'a Statements,
+        cancellation: &'a Arc<QueryCancellation>,
     ) -> Result<Executor<'a>, SqlError> {
-        let (budget, last) = (&statements.budget, LastWrite::default());
         let notes = Arc::new(Notes {
             spelled: statements.words.clone(),
-            reads: Some(ReadSet::default()),
-            now_ms,
+            reads: Some(workspace.read_set.clone()),
+            now_ms: workspace.now_ms,
             has_slow_pattern: statements.has_slow_pattern,
             has_relative_time: statements.has_relative_time,
-            budget: budget.clone(),
+            budget: workspace.budget.clone(),
             ..Notes::default()
         });
-        let session = open(&draft, gate, &notes, &last)?;
-        let (steps, answers, draft_memory) = (WriteSet::new(budget.empty()), budget.empty(), budget.empty());
         Ok(Executor {
+            session: open(&workspace.draft, cancellation, &notes, &workspace.last)?,
             statements,
-            draft,
+            is_single_statement: false,
+            draft: &mut workspace.draft,
             ids,
-            gate,
+            cancellation,
             notes,
-            last,
-            session,
-            steps,
-            index_owners: None,
-            answers,
-            draft_memory,
+            last: &workspace.last,
+            steps: &mut workspace.write_set,
+            index_owners: &mut workspace.index_owners,
+            answers: &mut workspace.result_memory,
+            draft_memory: &mut workspace.draft_memory,
         })
     }
 
-    /// Ends a run that began at `view`: with the results of its statements, or with rows of a queue.
-    fn finish(self, view: &View, results: Vec<SqlResult>, taken: Taken) -> Result<ScriptOutput, SqlError> {
-        let Taken { choices, answers, filters } = taken;
-        let seen = self.notes.reads.as_ref().map(|reads| reads.seen(view)).transpose()?.unwrap_or_default();
-        let (mut steps, mut memory) = self.steps.finish();
-        if self.statements.rolls_back || !choices.is_empty() {
-            steps = Vec::new();
+    /// Runs the statements in order.
+    pub(super) fn run(&mut self) -> Result<Vec<SqlResult>, SqlError> {
+        let (statements, mut results) = (self.statements, Vec::new());
+        for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
+            // What SQLite runs was put together anew, so its own positions mean nothing to users.
+            self.session.position.set(Some(*place));
+            results.push(self.statement(statement).map_err(|error| match error {
+                SqlError::Refused(failure) if statements.all.len() > 1 => {
+                    Part::Statement(index).says(at_statement(failure, *place)).into()
+                }
+                error => error,
+            })?);
         }
-        // Applying the script needs as much as the draft did.
-        memory.merge(self.draft_memory);
-        memory.merge(self.answers);
-        let script = Script { revision: view.revision(), seen, steps, choices, answer: None };
-        let (results, warnings) = (answers.first().cloned().unwrap_or(results), self.notes.take_warnings());
-        Ok(ScriptOutput { results, script, choices: answers, filters, warnings, memory })
+        Ok(results)
     }
 
     fn statement(&mut self, statement: &Statement) -> Result<SqlResult, SqlError> {
@@ -303,18 +267,18 @@ impl<'a> Executor<'a> {
     /// Reopens SQLite with the current schemas.
     pub(super) fn reopen(&mut self) -> Result<(), SqlError> {
         self.notes.columns.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clear();
-        self.session = open(&self.draft, self.gate, &self.notes, &self.last)?;
+        self.session = open(self.draft, self.cancellation, &self.notes, self.last)?;
         Ok(())
     }
 }
 
 fn open(
     draft: &Draft,
-    gate: &Arc<QueryCancellation>,
+    cancellation: &Arc<QueryCancellation>,
     notes: &Arc<Notes>,
     last: &LastWrite,
 ) -> Result<Rc<Session>, SqlError> {
-    let session = Session::open(draft.view(), gate, notes)?;
+    let session = Session::open(draft.view(), cancellation, notes)?;
     let (connection, notes) = (&session.connection, notes.clone());
     connection
         .create_scalar_function("random", 0, FunctionFlags::SQLITE_UTF8, move |_| Ok(notes.probe.random()))

@@ -4,11 +4,12 @@
 //!
 //! 1. `split` splits a text into `statements`, and `cut` cuts each into `clauses`. `queue` recognizes one that takes the
 //!    next row of a queue. `declaration` and `table` translate changes of the schema.
-//! 2. `executor` runs them in order. `validate` first lets SQLite judge an INSERT, UPDATE or DELETE as a whole.
+//! 2. A `transaction` has its `executor` run them in order. `validate` first lets SQLite judge an INSERT, UPDATE or
+//!    DELETE as a whole.
 //! 3. Its clauses run as SELECTs: `new_values` (with `row_value` and `fit`) for what is written, `returning` for what is
 //!    answered. `new_ids` generates row ids, and `last_write` has the functions that tell about previous statements.
-//! 4. `insert`, `upsert`, `update_delete`, `take_next`, `ddl` and `indexes` write to the draft, which follows the rules of the
-//!    store, and add to the `write_set` for the log.
+//! 4. `insert`, `upsert`, `update_delete`, `take_next`, `ddl` and `indexes` write to the draft, which follows the rules
+//!    of the store, and add to the `write_set` for the log.
 
 mod clauses;
 mod cut;
@@ -29,6 +30,7 @@ mod split;
 mod statements;
 mod table;
 mod take_next;
+mod transaction;
 mod update_delete;
 mod upsert;
 mod validate;
@@ -49,6 +51,6 @@ mod tests;
 #[cfg(test)]
 mod update_delete_tests;
 
-pub use executor::{ExecutionContext, ScriptOutput};
 pub use new_ids::{NewIds, ReservedIds};
 pub use statements::Statements;
+pub use transaction::{ExecutionContext, ScriptOutput, Transaction};

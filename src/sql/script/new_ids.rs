@@ -16,7 +16,7 @@ pub type ReservedIds = BTreeMap<String, Range<i64>>;
 /// Generates row ids for statements.
 pub struct NewIds {
     /// Generates an id for a table with text ids.
-    pub text: Box<dyn Fn() -> String>,
+    pub text: Box<dyn Fn() -> String + Send>,
     /// The integers to use first.
     pub reserved: ReservedIds,
     /// The number of integers that the statements needed, by table.
@@ -25,7 +25,7 @@ pub struct NewIds {
 
 impl NewIds {
     /// A generator without reserved ids.
-    pub fn new(text: impl Fn() -> String + 'static) -> NewIds {
+    pub fn new(text: impl Fn() -> String + Send + 'static) -> NewIds {
         NewIds { text: Box::new(text), reserved: ReservedIds::new(), needed: BTreeMap::new() }
     }
 }

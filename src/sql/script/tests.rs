@@ -1,11 +1,11 @@
 //! Tests what statements write, which ones are refused, and conflicts with concurrent writes.
 
-use std::cell::{Cell, RefCell};
-use std::rc::Rc;
+use std::cell::RefCell;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements};
+use super::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Transaction};
 use crate::model::{
     Answer, Applied, Code, Effect, Failure, IdempotencyKey, Proposal, SqlParams, SqlQuery, SqlResult, Value, Write,
 };
@@ -16,7 +16,7 @@ use crate::store::{Draft, RaftMetadata, Store, View};
 /// Tables for running statements.
 pub(super) struct Tables {
     pub(super) store: Store,
-    ids: Rc<Cell<u64>>,
+    ids: Arc<AtomicU64>,
     /// The integer ids that the next statements use first.
     reserved: RefCell<ReservedIds>,
 }
@@ -24,7 +24,7 @@ pub(super) struct Tables {
 impl Tables {
     pub(super) fn new() -> Tables {
         let store = Store::in_memory().unwrap();
-        let tables = Tables { store, ids: Rc::default(), reserved: RefCell::default() };
+        let tables = Tables { store, ids: Arc::default(), reserved: RefCell::default() };
         tables.apply(Write::RaiseEdition { to: 2 }, None).unwrap();
         tables
     }
@@ -43,16 +43,15 @@ impl Tables {
         let all = Statements::parse(&SqlQuery { text: text.into(), params })?;
         let (view, gate) = (self.store.view(), Arc::new(QueryCancellation::new(Duration::from_secs(60))));
         let made = self.ids.clone();
-        let mut ids = NewIds::new(move || {
-            made.set(made.get() + 1);
-            format!("new{}", made.get())
-        });
+        let mut ids = NewIds::new(move || format!("new{}", made.fetch_add(1, Ordering::Relaxed) + 1));
         ids.reserved.clone_from(&self.reserved.borrow());
-        let given = ExecutionContext { gate: &gate, ids: &mut ids, now_ms: NOW_MS, choices: 4 };
-        all.run(&view, Draft::new(&view).unwrap(), given).map_err(|error| match error {
-            SqlError::Refused(failure) => failure,
-            SqlError::Store(error) => panic!("{error}"),
-        })
+        let context = ExecutionContext { cancellation: &gate, choices: 4 };
+        Transaction::begin(view, ids, NOW_MS).unwrap().execute_all(&all, context).map(|(output, _)| output).map_err(
+            |error| match error {
+                SqlError::Refused(failure) => failure,
+                SqlError::Store(error) => panic!("{error}"),
+            },
+        )
     }
 
     /// Runs statements and applies their writes.

@@ -1,0 +1,160 @@
+//! A transaction as a value: it owns its draft of the tables, its read set and its write set, from the first statement
+//! until it becomes a script for the log. It can move between threads, and stay open between statements.
+
+use std::sync::Arc;
+
+use super::executor::{Executor, Workspace};
+use super::new_ids::NewIds;
+use super::refused::refused_as;
+use super::statements::Statements;
+use super::take_next::Taken;
+use crate::model::{Answer, Filter, IdempotencyKey, Script, SqlErrorKind, SqlResult};
+use crate::sql::cancellation::QueryCancellation;
+use crate::sql::error::SqlError;
+use crate::sql::memory::{Budget, Reservation};
+use crate::sql::watchdog::supervise;
+use crate::store::{StoreError, View};
+
+/// What a transaction has to commit.
+#[derive(Debug)]
+pub struct ScriptOutput {
+    /// The result of each statement, if `execute_all` ran them.
+    pub results: Vec<SqlResult>,
+    /// The script to apply, without its answer.
+    pub script: Script,
+    /// The results for each of the script's choices.
+    pub choices: Vec<Vec<SqlResult>>,
+    /// The filters that the rows of a queue pass.
+    pub filters: Vec<Filter>,
+    /// Warnings about the statements.
+    pub warnings: Vec<String>,
+    /// The memory for the script and the results.
+    pub memory: Reservation,
+}
+
+/// What statements need besides their transaction.
+pub struct ExecutionContext<'a> {
+    /// Ends the statements.
+    pub cancellation: &'a Arc<QueryCancellation>,
+    /// For a queue, the number of rows to offer.
+    pub choices: usize,
+}
+
+/// An open transaction. All its methods may block.
+pub struct Transaction {
+    /// The snapshot that it reads.
+    view: View,
+    workspace: Workspace,
+    ids: NewIds,
+    budget: Budget,
+    now_ms: u64,
+    warnings: Vec<String>,
+    is_rolled_back: bool,
+}
+
+impl Transaction {
+    /// Begins a transaction over `view`, in which `'now'` is `now_ms`.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn begin(view: View, ids: NewIds, now_ms: u64) -> Result<Transaction, StoreError> {
+        let budget = Budget::default();
+        let workspace = Workspace::new(&view, &budget, now_ms)?;
+        Ok(Transaction { view, workspace, ids, budget, now_ms, warnings: Vec::new(), is_rolled_back: false })
+    }
+
+    /// The answer of the transaction that has used this idempotency key before, if there is one.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn stored_answer(&mut self, key: &IdempotencyKey) -> Result<Option<Answer>, StoreError> {
+        self.workspace.draft.recall(key)
+    }
+
+    /// Runs statements, which see the writes of those before them. An error ends the transaction, because a statement
+    /// may have done a part of its writes.
+    ///
+    /// # Errors
+    /// A statement is invalid, a write would be refused, a limit was exceeded, or the store cannot be read.
+    pub fn execute(
+        mut self,
+        statements: &Statements,
+        cancellation: &Arc<QueryCancellation>,
+    ) -> Result<(Transaction, Vec<SqlResult>), SqlError> {
+        let results = self.with_executor(statements, cancellation, Executor::run)?;
+        Ok((self, results))
+    }
+
+    /// Runs the only statements of a new transaction, and finishes it. Returns the generator of ids as well.
+    ///
+    /// # Errors
+    /// As for `execute`.
+    pub fn execute_all(
+        mut self,
+        statements: &Statements,
+        ExecutionContext { cancellation, choices }: ExecutionContext<'_>,
+    ) -> Result<(ScriptOutput, NewIds), SqlError> {
+        if statements.takes_next() && !statements.rolls_back {
+            match self
+                .with_executor(statements, cancellation, |executor| executor.take_next(&statements.all[0], choices))
+            {
+                Ok(Some(taken)) => return self.into_output(Vec::new(), taken),
+                // The error may be that of a row which would not be taken.
+                Ok(None) | Err(SqlError::Refused(_)) => {}
+                Err(error) => return Err(error),
+            }
+            self.workspace = Workspace::new(&self.view, &self.budget, self.now_ms)?;
+            self.warnings.clear();
+        }
+        let results = self.with_executor(statements, cancellation, |executor| {
+            executor.is_single_statement = statements.count() == 1;
+            executor.run()
+        })?;
+        self.into_output(results, Taken::default())
+    }
+
+    /// Ends the transaction with the script that commits it.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn finish(self) -> Result<ScriptOutput, SqlError> {
+        self.into_output(Vec::new(), Taken::default()).map(|(output, _)| output)
+    }
+
+    fn with_executor<'a, T>(
+        &'a mut self,
+        statements: &'a Statements,
+        cancellation: &'a Arc<QueryCancellation>,
+        work: impl FnOnce(&mut Executor<'a>) -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
+        if std::mem::replace(&mut self.is_rolled_back, statements.rolls_back) {
+            let (message, hint) = ("the transaction was rolled back", "begin another one");
+            return Err(refused_as(SqlErrorKind::TransactionState, message, hint).into());
+        }
+        let Transaction { workspace, ids, budget, warnings, .. } = self;
+        budget.including(&statements.budget, || {
+            supervise(statements.longest, cancellation, budget, move || {
+                let mut executor = Executor::new(workspace, ids, statements, cancellation)?;
+                let result = work(&mut executor)?;
+                warnings.extend(executor.notes.take_warnings());
+                Ok(result)
+            })
+        })
+    }
+
+    fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {
+        let Transaction { view, workspace, ids, warnings, is_rolled_back, .. } = self;
+        let Taken { choices, answers, filters } = taken;
+        let seen = workspace.read_set.seen(&view)?;
+        let (mut steps, mut memory) = workspace.write_set.finish();
+        if is_rolled_back || !choices.is_empty() {
+            steps = Vec::new();
+        }
+        // Applying the script needs as much as the draft did.
+        memory.merge(workspace.draft_memory);
+        memory.merge(workspace.result_memory);
+        let script = Script { revision: view.revision(), seen, steps, choices, answer: None };
+        let results = answers.first().cloned().unwrap_or(results);
+        Ok((ScriptOutput { results, script, choices: answers, filters, warnings, memory }, ids))
+    }
+}
