@@ -1,17 +1,6 @@
 //! ddb: a distributed table database for the command line.
 //!
-//! The modules and their dependencies (checked by `tests/tidy.rs`):
-//!
-//! ```text
-//! cli → client → ingest → protocol → model    cli → server, for `ddb serve`; cli → bench; cli → sql, for SQLite files
-//! server → replication, sql, ingest    replication → store → model    sql → store    cli, server → backup → store
-//! replication, store → disk    replication, server → world → disk    bench → model    backup, server, … → mutants
-//! ```
-//!
-//! The path of a write: a route in `server` finds a handler; `protocol` parses the body into a `model::Write`;
-//! `replication::Group::propose` encodes it once and puts it into the leader's log, on this node or through the leader;
-//! a majority syncs it; the applier applies it to the `store`, which gives it a revision; the answer takes the same way
-//! back, and `server` turns it into a status.
+//! ARCHITECTURE.md describes the modules, and `tests/tidy.rs` checks their dependencies.
 
 pub mod backup;
 pub mod bench;
@@ -28,6 +17,7 @@ pub mod protocol;
 pub mod replication;
 pub mod secrets;
 pub mod server;
+pub mod service;
 pub mod sql;
 pub mod store;
 pub mod tls;

@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const ROOMS: [&str; 18] = [
+const ROOMS: [&str; 19] = [
     "backup",
     "bench",
     "ingest",
@@ -22,6 +22,7 @@ const ROOMS: [&str; 18] = [
     "sql",
     "replication",
     "protocol",
+    "service",
     "server",
     "client",
     "cli",
@@ -42,7 +43,22 @@ fn below(room: &str) -> &'static [&'static str] {
         "replication" => &["store", "world", "disk", "mutants", "config", "model"],
         "client" => &["ingest", "protocol", "tls", "model"],
         "watch" => &["protocol", "replication", "store", "world", "mutants", "model"],
+        "service" => &[
+            "backup",
+            "watch",
+            "replication",
+            "secrets",
+            "sql",
+            "store",
+            "world",
+            "mutants",
+            "ingest",
+            "protocol",
+            "config",
+            "model",
+        ],
         "server" => &[
+            "service",
             "backup",
             "watch",
             "replication",
@@ -87,7 +103,7 @@ const LIBRARIES: [(&str, &[&str]); 22] = [
     ("indicatif", &["cli"]),
     ("anyhow", &["cli"]),
     ("reqwest", &["client"]),
-    ("tokio", &["bench", "tls", "world", "replication", "watch", "server", "client", "cli"]),
+    ("tokio", &["bench", "tls", "world", "replication", "watch", "service", "server", "client", "cli"]),
     ("metrics_exporter_prometheus", &["server"]),
 ];
 
@@ -185,7 +201,7 @@ const CHANCE: [(&str, &[&str]); 8] = [
 fn a_seed_of_the_simulation_repeats() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut wrong = Vec::new();
-    for (path, text) in ["src/server", "src/watch", "src/replication"].into_iter().flat_map(sources) {
+    for (path, text) in ["src/server", "src/service", "src/watch", "src/replication"].into_iter().flat_map(sources) {
         let name = path.strip_prefix(root).unwrap().to_str().unwrap().to_string();
         if name.ends_with("/tests.rs") {
             continue;

@@ -98,6 +98,31 @@ impl Group {
         self.now_ms().saturating_add_signed(self.core.clocks.correction_ms())
     }
 
+    /// This leader's time, if most voters' clocks agree with it. Only such a time may delete anything.
+    pub fn agreed_time_ms(&self) -> Option<u64> {
+        self.core.agreed_time()
+    }
+
+    /// Whether this node leads, and is not stopping.
+    pub fn is_leader(&self) -> bool {
+        self.core.metrics().state.is_leader() && !self.is_stopping()
+    }
+
+    /// Whether this node has begun to stop.
+    pub fn is_stopping(&self) -> bool {
+        self.core.stopping.load(Ordering::Relaxed)
+    }
+
+    /// The most bytes of history that leave room for writes on every disk.
+    pub fn history_room(&self) -> u64 {
+        self.core.disk_space.history_room()
+    }
+
+    /// Whether little space is left on this node's disk before writes are refused.
+    pub fn is_short_of_space(&self) -> bool {
+        self.core.disk_space.is_short()
+    }
+
     /// The tables as this node has them now.
     pub fn local(&self) -> View {
         self.core.store.view()
@@ -171,7 +196,7 @@ impl Group {
     ///
     /// # Errors
     /// As for `read` and `propose`.
-    pub(crate) async fn close(&self) -> Result<(), Failure> {
+    pub(crate) async fn enable_logins(&self) -> Result<(), Failure> {
         let deadline = Instant::now() + ENABLE_LOGINS_TIMEOUT;
         // A new node of an old cluster has no data yet either. The barrier waits until it has.
         self.read(&Requester::trusted(), ReadWant::default(), deadline).await?;
@@ -350,7 +375,7 @@ impl Group {
 
     /// Whether the node drains or stops: clients should use another one next.
     pub fn is_ending(&self) -> bool {
-        self.is_draining() || self.core.stopping.load(Ordering::Relaxed)
+        self.is_draining() || self.is_stopping()
     }
 
     /// Refuses new writes, answers those from other nodes, and hands leadership over if this node leads. Pending writes

@@ -8,7 +8,6 @@
 //! Not here: the meaning of writes (`store`), and how they are requested (`server`). A node has one group so far, but
 //! everything here belongs to one group, so that it could have several.
 
-mod abandoned_restores;
 mod alarms;
 mod applier;
 mod ask_nodes;
@@ -21,7 +20,6 @@ mod directory;
 mod disk_space;
 mod disk_stats;
 mod encoding;
-mod find_expired;
 #[cfg(test)]
 mod formats;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -29,7 +27,6 @@ pub mod fuzz;
 mod group;
 mod group_state;
 mod health;
-mod leader_tasks;
 mod leadership;
 mod log;
 mod maintenance;
@@ -46,7 +43,6 @@ mod runtime;
 mod scratch;
 mod start;
 mod timer;
-mod trim_history;
 mod types;
 mod upgrade;
 

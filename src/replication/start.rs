@@ -177,7 +177,6 @@ impl Group {
         let remote = Batcher::start(true, move |batch, count, place| there.clone().forward(batch, count, place));
         let barrier = Barrier::start(move || round.clone().read_index());
         let group = Group { core, dialer, local, remote, barrier };
-        tokio::spawn(super::leader_tasks::run(group.clone()));
         tokio::spawn(super::health::monitor::run(group.clone()));
         if knows.edition >= THIRD_EDITION {
             tokio::spawn(super::consistency::monitor::run(group.clone()));

@@ -1,6 +1,6 @@
 //! The HTTP server. This is the only module that uses warp.
 //!
-//! A request passes these files: `connection/listen` accepts the connection and enforces its deadlines, `service` is
+//! A request passes these files: `connection/listen` accepts the connection and enforces its deadlines, `run` has
 //! the only warp filter, and `dispatch` finds the route and reads the body. A short handler lets `protocol` parse the
 //! body and the group execute it, and `reply` creates the status, the headers and the JSON. Searches, exports and
 //! changes by filter share the executor in `query/`. `auth` identifies the sender and checks its rights.
@@ -30,8 +30,8 @@ mod recent_log;
 mod reply;
 mod request;
 mod routes;
+mod run;
 mod serve;
-mod service;
 mod slow_log;
 mod systemd;
 #[cfg(test)]
@@ -45,5 +45,5 @@ pub use connection::local_socket::LOCAL_SOCKET;
 pub use http_metrics::install_metrics;
 pub use live_settings::Reader;
 pub use recent_log::RecentLog;
+pub use run::run;
 pub use serve::{Ended, ServeError, serve};
-pub use service::run;

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use super::connection::bind::bind;
 use super::connection::local_socket;
 use super::live_settings::LiveSettings;
-use super::service::run_by;
+use super::run::run_by;
 use super::systemd::{notify, tell_leader};
 use super::tls_files::TlsFiles;
 use super::{Limits, Reader};

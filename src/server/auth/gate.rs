@@ -99,7 +99,7 @@ impl Gate {
     pub(crate) async fn admit(&self, route: &Route, headers: &HeaderMap, by: &mut Requester) -> Result<(), Failure> {
         if origin() == Origin::LocalSocket {
             // Logins are turned on before the first write, or the cluster would stay open.
-            self.group.close().await?;
+            self.group.enable_logins().await?;
             *by = Requester::trusted();
             return Ok(());
         }

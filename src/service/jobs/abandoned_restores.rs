@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::group::Group;
 use crate::model::{Actor, RestoreStep, Restoring, Write};
+use crate::replication::Group;
 
 /// The time without progress after which a restore is abandoned: its node or its client has gone.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -17,21 +17,21 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The progress of each restore, and when it last changed.
 #[derive(Default)]
-pub(super) struct Restores(BTreeMap<String, (u64, Instant)>);
+pub(super) struct RestoreCleaner(BTreeMap<String, (u64, Instant)>);
 
-impl Restores {
+impl RestoreCleaner {
     /// The restores without progress for too long; `restores` are all in progress.
     fn stale(&mut self, restores: Vec<Restoring>) -> Vec<String> {
         self.0.retain(|known, _| restores.iter().any(|Restoring { restore, .. }| restore == known));
         let now = Instant::now();
         let mut stale = Vec::new();
         for restoring in restores {
-            let patience = if restoring.is_replacement() { IMPORT_IDLE_TIMEOUT } else { IDLE_TIMEOUT };
+            let timeout = if restoring.is_replacement() { IMPORT_IDLE_TIMEOUT } else { IDLE_TIMEOUT };
             let Restoring { restore, done } = restoring;
             let seen = self.0.entry(restore.clone()).or_insert((done, now));
             if seen.0 != done {
                 *seen = (done, now);
-            } else if now - seen.1 >= patience {
+            } else if now - seen.1 >= timeout {
                 stale.push(restore);
             }
         }
@@ -39,10 +39,10 @@ impl Restores {
     }
 
     /// Removes what is left of abandoned restores.
-    pub(super) async fn tidy(&mut self, group: &Group) {
-        let restores = match group.core.store.view().restores() {
+    pub(super) async fn run(&mut self, group: &Group) {
+        let restores = match group.local().restores() {
             Ok(restores) => restores,
-            Err(error) => return group.core.note(&error),
+            Err(error) => return group.note(&error),
         };
         for restore in self.stale(restores) {
             tracing::warn!("a restore has stood still for too long: what it has put is removed");
@@ -60,8 +60,8 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_restore_that_stands_still_is_stale() {
-        let mut restores = Restores::default();
+    async fn only_an_idle_restore_is_stale() {
+        let mut restores = RestoreCleaner::default();
         let of = |name: &str, done| Restoring { restore: name.into(), done };
         assert!(restores.stale(vec![of("a", 1), of("b", 1)]).is_empty());
         tokio::time::advance(IDLE_TIMEOUT / 2).await;

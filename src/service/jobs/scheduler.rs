@@ -1,19 +1,18 @@
-//! Background work of the leader, proposed through the log in steps: building indexes, and checking rows for a change
-//! of types.
+//! Runs the background jobs while this node leads, and proposes the steps of building indexes and of checking rows for
+//! a change of types.
 //!
 //! The progress is in the store, so the next leader continues where the last one stopped. Proposing a step twice does
 //! no harm: it processes the next rows.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::abandoned_restores::Restores;
-use super::find_expired::Expiry;
-use super::group::Group;
-use super::trim_history::Trimmer;
+use super::abandoned_restores::RestoreCleaner;
+use super::expire_rows::Expiry;
+use super::trim_history::HistoryTrimmer;
 use crate::model::{Actor, Write};
+use crate::replication::Group;
 use crate::store::Build;
 use crate::world::simulated;
 
@@ -27,39 +26,35 @@ const SIMULATED_ROWS: u32 = 3;
 const STEP_TIME: Duration = Duration::from_secs(10);
 
 /// Runs until the node stops.
-pub(super) async fn run(group: Group) {
+pub(crate) async fn run(group: Group) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut restores, mut trimmer) = (Restores::default(), Trimmer::default());
+    let (mut restores, mut trimmer) = (RestoreCleaner::default(), HistoryTrimmer::default());
     let mut expiry = Expiry::default();
-    while !group.core.stopping.load(Ordering::Relaxed) {
+    while !group.is_stopping() {
         ticks.tick().await;
-        while leads(&group) && step_each(&group).await {}
-        if leads(&group)
+        while group.is_leader() && advance_builds(&group).await {}
+        if group.is_leader()
             && group.must_enable_logins()
-            && let Err(failure) = group.close().await
+            && let Err(failure) = group.enable_logins().await
         {
             // Until it succeeds, each node with the key requires logins by itself.
             tracing::debug!("logins are not turned on yet: {failure}");
         }
-        if leads(&group) {
-            restores.tidy(&group).await;
-            trimmer.tidy(&group).await;
-            expiry.tidy(&group).await;
+        if group.is_leader() {
+            restores.run(&group).await;
+            trimmer.run(&group).await;
+            expiry.run(&group).await;
         }
     }
 }
 
-fn leads(group: &Group) -> bool {
-    group.core.metrics().state.is_leader() && !group.core.stopping.load(Ordering::Relaxed)
-}
-
 /// Runs one step of each task; returns whether there was any, and all succeeded.
-async fn step_each(group: &Group) -> bool {
-    let builds = match group.core.store.view().builds() {
+async fn advance_builds(group: &Group) -> bool {
+    let builds = match group.local().builds() {
         Ok(builds) => builds,
         Err(error) => {
-            group.core.note(&error);
+            group.note(&error);
             return false;
         }
     };

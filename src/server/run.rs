@@ -50,6 +50,7 @@ pub(super) async fn run_by(
     let (end, ending) = watch::channel(false);
     let connections = live.connections.clone();
     let clock = group.clone();
+    tokio::spawn(crate::service::jobs::run(group.clone()));
     let app = Arc::new(App::new(group, limits, live, ending));
     let load = app.load.clone();
     let inner = TowerToHyperService::new(warp::service(filter(app)));

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::group::Group;
 use crate::model::{Actor, Condition, Filter, IndexPlan, MAX_TRANSACTION_BYTES, Op, Table, Value, Write, utc};
+use crate::replication::Group;
 use crate::store::{StoreError, View};
 
 /// The time between two searches.
@@ -22,18 +22,18 @@ pub(super) struct Expiry(Option<Instant>);
 
 impl Expiry {
     /// Deletes the rows that have expired.
-    pub(super) async fn tidy(&mut self, group: &Group) {
+    pub(super) async fn run(&mut self, group: &Group) {
         if self.0.is_some_and(|last| last.elapsed() < SEARCH_INTERVAL) {
             return;
         }
         self.0 = Some(Instant::now());
-        for table in group.core.store.view().expiring() {
+        for table in group.local().expiring() {
             loop {
-                let Some(now_ms) = group.core.agreed_time() else { return };
-                let (view, own) = (group.core.store.view(), table.clone());
-                let row_ids = match crate::world::spawn_blocking(move || due(&view, &own, now_ms)).await {
+                let Some(now_ms) = group.agreed_time_ms() else { return };
+                let (view, own) = (group.local(), table.clone());
+                let row_ids = match crate::world::spawn_blocking(move || expired_rows(&view, &own, now_ms)).await {
                     Ok(Ok(row_ids)) => row_ids,
-                    Ok(Err(error)) => return group.core.note(&error),
+                    Ok(Err(error)) => return group.note(&error),
                     Err(_) => return,
                 };
                 if row_ids.is_empty() {
@@ -52,7 +52,7 @@ impl Expiry {
 }
 
 /// The ids of the first expired rows, found by the index on their expiry time; none while it is being built.
-fn due(view: &View, table: &Arc<Table>, now_ms: u64) -> Result<Vec<String>, StoreError> {
+fn expired_rows(view: &View, table: &Arc<Table>, now_ms: u64) -> Result<Vec<String>, StoreError> {
     let column = table.ttl.and_then(|id| table.place_of(id)).map(|place| &table.columns[place].name);
     let now = utc(i128::from(now_ms) * 1_000_000);
     let filter = column.zip(now).and_then(|(column, now)| Filter::new(column, Op::Le, &now).ok());

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::group::Group;
 use crate::model::{Actor, History, Write};
+use crate::replication::Group;
 use crate::store::{StoreError, View};
 
 /// How often the limits are checked.
@@ -20,16 +20,15 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The times of the last check and of the last warning.
 #[derive(Default)]
-pub(super) struct Trimmer {
+pub(super) struct HistoryTrimmer {
     checked: Option<Instant>,
     warned: Option<Instant>,
 }
 
-impl Trimmer {
+impl HistoryTrimmer {
     /// Drops changes that are too old, or exceed the size limit or the room on a disk.
-    pub(super) async fn tidy(&mut self, group: &Group) {
-        let (view, disk_space) = (group.core.store.view(), &group.core.disk_space);
-        let (room, is_short) = (disk_space.history_room(), disk_space.is_short());
+    pub(super) async fn run(&mut self, group: &Group) {
+        let (view, room, is_short) = (group.local(), group.history_room(), group.is_short_of_space());
         // Writes can fill a small disk between two ordinary checks.
         let is_small = !is_short && view.history().is_some_and(|history| room < history.limits.max_bytes);
         let interval = if is_small { CHECK_INTERVAL / 20 } else { CHECK_INTERVAL };
@@ -37,14 +36,14 @@ impl Trimmer {
             return;
         }
         self.checked = Some(Instant::now());
-        let now_ms = group.core.agreed_time();
+        let now_ms = group.agreed_time_ms();
         let find = move || {
             let room = if is_short { room.min(view.history_size()?.bytes / 2) } else { room };
-            Ok((last_to_go(&view, now_ms)?, last_beyond(&view, room)?))
+            Ok((trim_point(&view, now_ms)?, trim_point_for_size(&view, room)?))
         };
         let (by_limits, by_space) = match crate::world::spawn_blocking(find).await {
             Ok(Ok(found)) => found,
-            Ok(Err(error)) => return group.core.note(&error),
+            Ok(Err(error)) => return group.note(&error),
             // The node is stopping.
             Err(_) => return,
         };
@@ -63,7 +62,7 @@ impl Trimmer {
 }
 
 /// The last revision to drop by the limits. Without an agreed time, nothing is too old.
-fn last_to_go(view: &View, now_ms: Option<u64>) -> Result<Option<u64>, StoreError> {
+fn trim_point(view: &View, now_ms: Option<u64>) -> Result<Option<u64>, StoreError> {
     let Some(History { limits, .. }) = view.history() else { return Ok(None) };
     let mut too_old = None;
     if let (Some(now_ms), Some(since_ms)) = (now_ms, view.history_size()?.since_ms) {
@@ -72,11 +71,11 @@ fn last_to_go(view: &View, now_ms: Option<u64>) -> Result<Option<u64>, StoreErro
             too_old = view.revision_aged_by(until_ms, now_ms)?;
         }
     }
-    Ok(too_old.max(last_beyond(view, limits.max_bytes - limits.max_bytes / SPARE_FRACTION)?))
+    Ok(too_old.max(trim_point_for_size(view, limits.max_bytes - limits.max_bytes / SPARE_FRACTION)?))
 }
 
 /// The last revision to drop so that at most `bytes` are left.
-fn last_beyond(view: &View, bytes: u64) -> Result<Option<u64>, StoreError> {
+fn trim_point_for_size(view: &View, bytes: u64) -> Result<Option<u64>, StoreError> {
     if view.history_size()?.bytes > bytes { view.revision_before_last(bytes) } else { Ok(None) }
 }
 
@@ -87,7 +86,7 @@ mod tests {
     use crate::store::{RaftMetadata, Store};
 
     #[test]
-    fn what_is_too_old_or_too_much_goes_and_half_where_the_disk_is_short() {
+    fn history_is_trimmed_by_age_and_by_size() {
         let store = Store::in_memory().unwrap();
         let apply = |at_ms, write| {
             store.apply(&[Proposal { write, key: None, at_ms }], RaftMetadata::default()).unwrap();
@@ -97,13 +96,13 @@ mod tests {
             let columns = vec![crate::model::ColumnSpec::parse("v").unwrap()];
             apply(n * 1_000, Write::CreateTable { name: format!("t{n:03}"), columns });
         }
-        let go = |now_ms| last_to_go(&store.view(), Some(now_ms)).unwrap();
+        let go = |now_ms| trim_point(&store.view(), Some(now_ms)).unwrap();
         let week = HistoryLimits::default().keep_ms;
         assert_eq!((go(100_000), go(week)), (None, None));
         assert_eq!(go(week + 30_500), Some(30));
-        assert_eq!(last_to_go(&store.view(), None).unwrap(), None, "the clocks differ");
+        assert_eq!(trim_point(&store.view(), None).unwrap(), None, "the clocks differ");
         let bytes = store.view().history_size().unwrap().bytes;
-        assert!((45..55).contains(&last_beyond(&store.view(), bytes / 2).unwrap().unwrap()));
+        assert!((45..55).contains(&trim_point_for_size(&store.view(), bytes / 2).unwrap().unwrap()));
         apply(0, Write::LimitHistory(HistoryLimits { keep_ms: week, max_bytes: bytes / 4 }));
         let through = go(100_000).unwrap();
         assert!((75..80).contains(&through), "{through}");

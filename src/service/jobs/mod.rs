@@ -1,0 +1,8 @@
+//! The background jobs of the leader. Each finds work in the local store, and proposes it through the log.
+
+mod abandoned_restores;
+mod expire_rows;
+mod scheduler;
+mod trim_history;
+
+pub(crate) use scheduler::run;

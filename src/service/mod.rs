@@ -1,0 +1,3 @@
+//! The database as its front ends see it.
+
+pub(crate) mod jobs;
