@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot read the sources has failed")]
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -57,22 +58,7 @@ fn below(room: &str) -> &'static [&'static str] {
             "config",
             "model",
         ],
-        "server" => &[
-            "service",
-            "backup",
-            "watch",
-            "replication",
-            "secrets",
-            "tls",
-            "sql",
-            "store",
-            "world",
-            "mutants",
-            "ingest",
-            "protocol",
-            "config",
-            "model",
-        ],
+        "server" => &["service", "watch", "replication", "tls", "world", "protocol", "config", "model"],
         "cli" => &[
             "backup", "secrets", "tls", "sql", "store", "bench", "client", "server", "ingest", "protocol", "config",
             "model",
@@ -82,7 +68,7 @@ fn below(room: &str) -> &'static [&'static str] {
 }
 
 /// Libraries that only some rooms may name.
-const LIBRARIES: [(&str, &[&str]); 22] = [
+const LIBRARIES: [(&str, &[&str]); 24] = [
     ("rustls", &["tls"]),
     ("tokio_rustls", &["tls"]),
     ("rcgen", &["tls"]),
@@ -93,6 +79,8 @@ const LIBRARIES: [(&str, &[&str]); 22] = [
     ("calamine", &["ingest"]),
     ("encoding_rs", &["ingest"]),
     ("warp", &["server"]),
+    ("hyper", &["server", "replication", "client", "bench"]),
+    ("http", &["server", "replication", "client", "bench"]),
     ("openraft", &["replication"]),
     ("redb", &["store"]),
     ("rusqlite", &["sql"]),
@@ -171,6 +159,77 @@ fn libraries_are_named_only_in_their_rooms() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+/// The code of the files in `dir` outside tests, by their paths in the project.
+fn product_code(dir: &str) -> Vec<(String, String)> {
+    let file = |(path, text): (PathBuf, String)| {
+        let name = path.strip_prefix(env!("CARGO_MANIFEST_DIR")).unwrap().to_str().unwrap().to_string();
+        let text = code(text.split("#[cfg(test)]\nmod tests {").next().unwrap()).collect::<Vec<_>>().join("\n");
+        let is_test = ["tests", "fuzz", "differential"].iter().any(|word| name.contains(word));
+        (!is_test).then_some((name, text))
+    };
+    sources(dir).into_iter().filter_map(file).collect()
+}
+
+#[test]
+fn the_server_reaches_tables_only_through_the_service() {
+    // These start and stop the node, and tell about it.
+    let of_the_node = ["app", "live_settings", "run", "serve", "systemd", "tls_files", "activity", "peer", "probes"];
+    for (name, text) in product_code("src/server") {
+        let text: String = text.split_whitespace().collect();
+        for call in ["group.read(", ".propose(", "group.local(", "Group::read", "Group::propose"] {
+            assert!(!text.contains(call), "{name}: {call}");
+        }
+        let may_use_group = of_the_node.iter().any(|file| name.ends_with(&format!("/{file}.rs")));
+        assert!(may_use_group || !(text.contains(".group") || text.contains("::Group")), "{name} uses the group");
+    }
+}
+
+/// The modules in `imports` that are part of a cycle, or import one.
+fn cyclic(mut imports: BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
+    while let Some(leaf) = imports.iter().find(|(_, used)| !used.iter().any(|used| imports.contains_key(used))) {
+        imports.remove(&leaf.0.clone());
+    }
+    imports.into_keys().collect()
+}
+
+#[test]
+fn the_service_has_no_import_cycle() {
+    let (mut files, mut directories) = (BTreeMap::new(), BTreeMap::<String, BTreeSet<String>>::new());
+    for (name, text) in product_code("src/service").into_iter().filter(|(name, _)| !name.ends_with("/mod.rs")) {
+        let module = name.trim_start_matches("src/service/").trim_end_matches(".rs").replace('/', "::");
+        let parent = module.rsplit_once("::").map_or(String::new(), |(parent, _)| format!("{parent}::"));
+        let text = text.replace("super::", &format!("crate::service::{parent}"));
+        let used = text.split("crate::service::").skip(1).map(|path| {
+            let is_module = |word: &&str| word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
+            let words: Vec<&str> = path.split("::").take_while(is_module).collect();
+            assert!(!words.is_empty(), "{name} must name the file that it imports from");
+            words.join("::")
+        });
+        let used: BTreeSet<String> = used.collect();
+        let top = |module: &String| module.split("::").next().unwrap().to_string();
+        directories
+            .entry(top(&module))
+            .or_default()
+            .extend(used.iter().map(top).filter(|other| *other != top(&module)));
+        files.insert(module, used);
+    }
+    assert!(files["transaction"].contains("session"), "imports are found");
+    assert_eq!((cyclic(files), cyclic(directories)), (Vec::new(), Vec::new()));
+}
+
+#[test]
+fn only_the_model_looks_into_the_message_of_a_failure() {
+    for (name, text) in product_code("src").into_iter().filter(|(name, _)| !name.starts_with("src/model/failure")) {
+        let text: String = text.split_whitespace().collect();
+        let searches =
+            ["contains", "starts_with", "ends_with", "find", "rfind", "split", "rsplit", "strip", "replace", "trim"];
+        for call in searches.map(|search| format!("failure.message.{search}")) {
+            assert!(!text.contains(&call), "{name}: {call}");
+        }
+        assert!(name == "src/model/part.rs" || !text.contains("Part::of_message"), "{name}: Part::of_message");
+    }
+}
+
 /// SQLite requires unsafe traits for virtual tables, and C functions for its allocator; nothing else here is unsafe.
 #[test]
 fn only_the_interfaces_to_sqlite_are_unsafe() {
@@ -191,7 +250,7 @@ const CHANCE: [(&str, &[&str]); 8] = [
     ("rand::", &[]),
     ("uuid::", &[]),
     // SQL queries are not part of simulations, and wait for their reader.
-    ("task::spawn_blocking", &["src/server/handlers/sql.rs"]),
+    ("task::spawn_blocking", &["src/service/sql.rs"]),
     // The log's writer, which is a task in a simulation.
     ("thread::Builder", &["src/replication/log/writer.rs"]),
     ("thread::spawn", &[]),

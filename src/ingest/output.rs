@@ -107,12 +107,11 @@ mod tests {
         out.refuse(6, Failure::new(Code::BadLine, "a quote is not closed").hint("close it"));
         let clean = out.take();
         assert_eq!((clean.first_line, clean.bytes.as_slice()), (3, &b"1,a\n\n\n\"\"!\n"[..]));
-        let said = Failure::new(Code::BadLine, "line 6: text follows; lines from 3 on were not imported");
+        let said = Failure::new(Code::BadLine, "text follows").at_line(6).not_imported_from(3);
         let said = worded(said, &clean.refused, "line");
         assert_eq!(said.message, "line 6: a quote is not closed; lines from 3 on were not imported");
         assert_eq!(said.hint.as_deref(), Some("close it"));
-        let other =
-            Failure::new(Code::RowExists, "line 3: row \"1\" already exists; lines from 3 on were not imported");
+        let other = Failure::new(Code::RowExists, "row \"1\" already exists").at_line(3).not_imported_from(3);
         let other = worded(other, &clean.refused, "object");
         assert_eq!(other.message, "object 3: row \"1\" already exists; objects from 3 on were not imported");
     }

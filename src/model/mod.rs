@@ -62,6 +62,7 @@ pub use compare::compare_numbers;
 pub use condition::Condition;
 pub use did_you_mean::{nearest, suggestion};
 pub use edition::{FIRST_EDITION, NEWEST_EDITION, SECOND_EDITION, THIRD_EDITION, brought_by};
+pub(crate) use failure::StoredFailure;
 pub use failure::{Code, Detail, Failure, Position, SqlErrorKind, WriteOutcome};
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op};

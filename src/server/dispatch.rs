@@ -3,9 +3,10 @@
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Poll, ready};
 
 use bytes::{Buf, Bytes};
-use futures::{FutureExt as _, Stream, future};
+use futures::{FutureExt as _, Stream, StreamExt as _, future, stream};
 use hyper::header::{ACCEPT_ENCODING, AUTHORIZATION, CONNECTION, HOST, HeaderValue};
 use hyper::upgrade::OnUpgrade;
 use hyper::{HeaderMap, Method, StatusCode};
@@ -13,27 +14,25 @@ use tokio::time::Instant;
 use warp::reply::Response;
 
 use super::app::App;
-use super::auth::audit::{Answered, Audit};
-use super::auth::credentials::{Credentials, Sender, authorization};
-use super::auth::details::{self, Details};
-use super::auth::revoked::{ReadsTables, until_revoked};
+use super::audit_details::audit_details;
+use super::authorization_header::credentials;
 use super::body;
 use super::body::Received;
-use super::connection::caller::{origin, shown};
-use super::connection::listen::Unusual;
+use super::connection::listen::ConnectionInfo;
+use super::guarded_body::until_revoked;
 use super::handlers::{
-    activity, backup, bulk_change, change_feed, cluster, export, history, import, login, members, peer, read,
+    activity, backup, bulk_change, change_feed, cluster, export, history, import, login, peer, probes, read,
     replace_table, restore, search, sql, undo, users, write,
 };
 use super::params::Params;
 use super::request::{RequestContext, check_headers, host, is_encoded};
 use super::routes::{BodyKind, Endpoint, Found, Route, find};
-use super::slow_log::{Trace, Wait};
 use super::{Limits, assets, openapi, reply};
-use crate::model::{Actor, AuthMode, Code, Failure, PutMode, check_name, check_row_id, excerpt};
+use crate::model::{Code, Failure, PutMode, check_name, check_row_id, excerpt};
 use crate::protocol::{
     decode_segment, parse_create_table, parse_create_table_v0, parse_delete, parse_insert, parse_update,
 };
+use crate::service::{Disconnected, Outcome, Session};
 use crate::tls::Shown;
 
 /// The parts of a request.
@@ -42,7 +41,7 @@ pub(super) struct Request<S> {
     pub(super) path: warp::path::FullPath,
     pub(super) query: String,
     pub(super) headers: HeaderMap,
-    pub(super) unusual: Unusual,
+    pub(super) connection: ConnectionInfo,
     pub(super) upgrade: Option<OnUpgrade>,
     pub(super) body: S,
 }
@@ -50,7 +49,6 @@ pub(super) struct Request<S> {
 /// What has become known about a request while it was handled.
 #[derive(Default)]
 struct Progress {
-    sender: Sender,
     /// Whether the body was read completely.
     consumed: bool,
     /// The body, unless the handler reads it.
@@ -73,19 +71,17 @@ impl App {
         let site = pages.site(&request.headers);
         let (route, mut response) = match find(method, path) {
             Found::Route(route, names) => {
-                let (names, trace) = (named(route, names), Trace::begin(&self.live.slow, route, began));
-                let answer = match catch_panic(self.handle(route, names, &mut request, &trace, &mut progress)).await {
-                    Ok(answer) => answer,
-                    Err(mut failure) => {
-                        if let Some(table) = table_in(request.path.as_str(), route) {
-                            failure = self.gate.redact(&progress.sender.by, &table, failure);
-                        }
-                        self.refused(&App::worded(failure, &request), route.is_write())
+                let mut session =
+                    Session::new(self.service.clone(), request.connection.origin, route.operation(), began);
+                let handled = self.handle(route, named(route, names), &mut request, &mut session, began, &mut progress);
+                let answer = catch_panic(handled).await.unwrap_or_else(|mut failure| {
+                    if let Some(table) = table_in(request.path.as_str(), route) {
+                        failure = session.redact(&table, failure);
                     }
-                };
-                self.tell(route, &request, &progress, &answer);
-                let answer = until_revoked(answer, &self, route, &progress.sender, || tables_in(&request, route));
-                trace.answered(answer.status().as_u16(), || table_in(request.path.as_str(), route));
+                    self.refused(&App::worded(failure, &request), route.is_write())
+                });
+                finish(&session, route, &request, &progress.body, &answer);
+                let answer = until_revoked(answer, &session, || tables_in(&request, route));
                 (Some(route), answer)
             }
             Found::Allow(allow) if request.method == Method::OPTIONS => {
@@ -101,8 +97,8 @@ impl App {
         if response.status() == StatusCode::UNSUPPORTED_MEDIA_TYPE && is_encoded(&request.headers) {
             response.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
         }
-        let in_place = request.unusual.reserve && !route.is_some_and(Route::is_vital);
-        let ends = self.group.is_ending() && response.status() != StatusCode::SWITCHING_PROTOCOLS;
+        let in_place = request.connection.reserve && !route.is_some_and(Route::is_vital);
+        let ends = self.is_ending() && response.status() != StatusCode::SWITCHING_PROTOCOLS;
         if in_place || ends {
             // Reserved connections are for others, and clients should leave a node that is about to stop.
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -121,35 +117,33 @@ impl App {
         route: &'static Route,
         names: Result<[String; 2], Failure>,
         request: &mut Request<S>,
-        trace: &Arc<Trace>,
-        Progress { sender, consumed, body }: &mut Progress,
+        session: &mut Session,
+        mut began: Instant,
+        Progress { consumed, body }: &mut Progress,
     ) -> Result<Response, Failure>
     where
-        S: Stream<Item = Result<B, E>> + Unpin,
+        S: Stream<Item = Result<B, E>> + Unpin + Send,
         B: Buf,
     {
         self.check_page(Some(route), request)?;
-        admit(route, request.unusual)?;
+        admit(route, request.connection)?;
         // Peers without a cluster key do not use TLS.
         if route.endpoint != Endpoint::Peer {
-            self.check_tls(&request.headers)?;
+            check_tls(request, session)?;
         }
-        self.identify(route, &request.headers, sender).await?;
+        session.authenticate(credentials(&request.headers)).await?;
         let [table, row_id] = names?;
-        let mut began = trace.began();
         let params = Params::parse(&request.query, route.params)?;
         check_headers(route, &request.headers)?;
+        session.consistency = params.want;
         let received = match route.body {
             BodyKind::Nothing | BodyKind::Lines | BodyKind::Backup => Received::default(),
             BodyKind::Json | BodyKind::JsonOrForm => {
                 let limits = Limits { body: route.body_limit().unwrap_or(self.limits.body), ..self.limits };
                 let receive = body::receive(&mut request.body, &request.headers, &limits, &self.large);
-                let received = trace.waits(Wait::Body, receive).await?;
+                let received = session.receive(receive).await?;
                 (*consumed, *body) = (true, received.bytes.clone());
-                if route.need().is_some() && self.group.auth_mode() == AuthMode::On {
-                    // The right may have been revoked while the body was on its way.
-                    Box::pin(self.gate.check(&sender.by, route.need())).await?;
-                }
+                session.reauthorize().await?;
                 // Bodies have their own timeouts; the request's timeout begins once the body has arrived.
                 began = Instant::now();
                 received
@@ -158,49 +152,33 @@ impl App {
         let deadline = began + params.timeout;
         let headers = std::mem::take(&mut request.headers);
         let upgrade = request.upgrade.take();
-        let ask = RequestContext {
-            by: sender.by.clone(),
+        let context = RequestContext {
             table,
             row_id,
             params,
             headers,
             body: received.bytes.clone(),
             deadline,
-            trace: trace.clone(),
+            transport: request.connection.transport,
             upgrade,
         };
-        match route.body {
-            BodyKind::Lines => Box::pin(import::import(self, ask, &mut request.body, consumed)).await,
-            BodyKind::Backup => Box::pin(restore::restore(self, ask, &mut request.body, consumed)).await,
-            _ => self.route(route.endpoint, ask).await,
+        if !matches!(route.body, BodyKind::Lines | BodyKind::Backup) {
+            return self.route(route.endpoint, session, context).await;
         }
-    }
-
-    /// Admits or refuses the sender of a request, who is recorded in both cases.
-    async fn identify(&self, route: &Route, headers: &HeaderMap, sender: &mut Sender) -> Result<(), Failure> {
-        sender.authorization = authorization(headers).cloned();
-        let mut admitted = Ok(());
-        match self.gate.known(route, headers) {
-            Some(known) => sender.by = known,
-            None => admitted = Box::pin(self.gate.admit(route, headers, &mut sender.by)).await,
+        let _permit = self.large_body()?;
+        let mut upload =
+            stream::poll_fn(|waker| {
+                let next = ready!(request.body.poll_next_unpin(waker));
+                *consumed |= next.is_none();
+                Poll::Ready(next.map(|chunk| {
+                    chunk.map(|mut chunk| chunk.copy_to_bytes(chunk.remaining())).map_err(|_| Disconnected)
+                }))
+            });
+        if route.body == BodyKind::Lines {
+            Box::pin(import::import(session, context, &mut upload, &self.limits)).await
+        } else {
+            Box::pin(restore::restore(session, context, &mut upload, &self.limits)).await
         }
-        if let Actor::Token(digest) = &sender.by.actor {
-            sender.token = self.group.access().tokens.get(digest).cloned();
-        }
-        admitted
-    }
-
-    /// Notes a client that could use TLS and does not, and refuses it if this node requires TLS.
-    fn check_tls(&self, headers: &HeaderMap) -> Result<(), Failure> {
-        let shown = shown();
-        if matches!(shown, Shown::PlainByChoice | Shown::PlainRefused) {
-            self.gate.plain.note(origin(), self.group.now_ms());
-        }
-        if shown != Shown::PlainRefused {
-            return Ok(());
-        }
-        let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or("host:port");
-        Err(Failure::new(Code::TlsRequired, "it speaks TLS only").hint(format!("write https://{}", excerpt(host, 80))))
     }
 
     /// If a request without a login was refused, the message names the address that requires one.
@@ -208,7 +186,7 @@ impl App {
         let host = request.headers.get(HOST).and_then(|host| host.to_str().ok());
         match host {
             Some(host) if failure.code == Code::Unauthenticated && !request.headers.contains_key(AUTHORIZATION) => {
-                let scheme = if shown() == Shown::Tls { "https" } else { "http" };
+                let scheme = if request.connection.transport == Shown::Tls { "https" } else { "http" };
                 Failure { message: format!("{scheme}://{} requires a login", excerpt(host, 80)), ..failure }
             }
             _ => failure,
@@ -218,49 +196,15 @@ impl App {
     /// The answer for an error. If the history does not reach back far enough, it includes the beginning of the
     /// history.
     fn refused(&self, failure: &Failure, write: bool) -> Response {
-        match self.group.local().history().filter(|_| failure.code == Code::Compacted) {
-            Some(history) => reply::failure_with(failure, write, ("oldest", history.oldest)),
+        match self.service.history_start().filter(|_| failure.code == Code::Compacted) {
+            Some(oldest) => reply::failure_with(failure, write, ("oldest", oldest)),
             None => reply::failure(failure, write),
-        }
-    }
-
-    /// Counts a refusal, and writes to the audit log.
-    fn tell<S>(&self, route: &Route, request: &Request<S>, progress: &Progress, answer: &Response) {
-        let Progress { sender, body, .. } = progress;
-        let (level, status) = (self.live.audit(), answer.status().as_u16());
-        let is_delayed = status == 429
-            && sender.by.actor == Actor::Anonymous
-            && self.group.auth_mode() == AuthMode::On
-            && matches!(sender.claimed(), Credentials::Password(..));
-        // Only the handler of SQL knows what a statement did.
-        let due = answer.extensions().get().copied().unwrap_or_else(|| Audit::of(route, status));
-        // A login has a line of its own.
-        let is_due = level >= if is_delayed { Audit::Changes } else { due } && route.endpoint != Endpoint::Login;
-        // Most requests are not logged. A node that waits to join tries again all the time, and is no user.
-        if (!is_due && sender.by.trial.is_none() && status < 400) || route.endpoint == Endpoint::Peer {
-            return;
-        }
-        let details = match (answer.extensions().get(), answer.extensions().get()) {
-            _ if !is_due => Vec::new(),
-            (Some(Details(details)), _) => details.clone(),
-            (_, Some(ReadsTables(tables))) => tables.iter().map(|table| format!("table {table}")).collect(),
-            _ => details::of_request(route, &request.query, body, sender.user()),
-        };
-        let details = &details::shortened(&details, status);
-        let revision = answer.headers().get(reply::DDB_REVISION).and_then(|value| value.to_str().ok()?.parse().ok());
-        let lacks = answer.extensions().get::<reply::Lacks>().map(|reply::Lacks(right)| right.as_str());
-        let (method, path) = (request.method.as_str(), request.path.as_str());
-        let (node, now_ms, from) = (self.group.id(), self.group.now_ms(), origin());
-        let told = Answered { node, now_ms, from, method, path, details, status, lacks, revision };
-        self.gate.count_refusals(sender, &told);
-        if is_due {
-            self.gate.audit(sender, &told);
         }
     }
 
     /// Refuses requests that a web page may not make.
     fn check_page<S>(&self, route: Option<&Route>, request: &Request<S>) -> Result<(), Failure> {
-        let (pages, host) = (self.live.pages(), host(&request.headers, request.unusual.http10)?);
+        let (pages, host) = (self.live.pages(), host(&request.headers, request.connection.http10)?);
         if let Some(host) = host
             && !route.is_some_and(Route::is_vital)
         {
@@ -273,81 +217,108 @@ impl App {
     /// The handler's future, boxed: inside another future it would be as large as the largest handler, and moved with
     /// every request.
     #[expect(clippy::too_many_lines, reason = "it is a list of the endpoints")]
-    fn route(&self, endpoint: Endpoint, ask: RequestContext) -> Work<'_> {
+    fn route<'a>(&'a self, endpoint: Endpoint, session: &'a Session, request: RequestContext) -> Work<'a> {
         match endpoint {
-            Endpoint::GetRow => Box::pin(read::row(self, ask)),
-            Endpoint::PutRow => Box::pin(write::put(self, ask, PutMode::Replace)),
-            Endpoint::PatchRow => Box::pin(write::put(self, ask, PutMode::Update)),
-            Endpoint::DeleteRow => Box::pin(write::delete(self, ask)),
-            Endpoint::InsertV0 => Box::pin(write::row_v0(self, ask, parse_insert, 201)),
-            Endpoint::UpdateV0 => Box::pin(write::row_v0(self, ask, parse_update, 200)),
-            Endpoint::DeleteV0 => Box::pin(write::row_v0(self, ask, parse_delete, 200)),
-            Endpoint::SearchV0 => Box::pin(search::search_v0(self, ask)),
-            Endpoint::CreateTableV0 => Box::pin(write::create_table(self, ask, parse_create_table_v0)),
-            Endpoint::Rows => Box::pin(search::rows(self, ask)),
-            Endpoint::UpdateRows => Box::pin(bulk_change::update(self, ask)),
-            Endpoint::DeleteRows => Box::pin(bulk_change::delete(self, ask)),
-            Endpoint::Transaction => Box::pin(write::transaction(self, ask)),
+            Endpoint::GetRow => Box::pin(read::row(session, request)),
+            Endpoint::PutRow => Box::pin(write::put(session, request, PutMode::Replace)),
+            Endpoint::PatchRow => Box::pin(write::put(session, request, PutMode::Update)),
+            Endpoint::DeleteRow => Box::pin(write::delete(session, request)),
+            Endpoint::InsertV0 => Box::pin(write::row_v0(session, request, parse_insert, 201)),
+            Endpoint::UpdateV0 => Box::pin(write::row_v0(session, request, parse_update, 200)),
+            Endpoint::DeleteV0 => Box::pin(write::row_v0(session, request, parse_delete, 200)),
+            Endpoint::SearchV0 => Box::pin(search::search_v0(session, request)),
+            Endpoint::CreateTableV0 => Box::pin(write::create_table(session, request, parse_create_table_v0)),
+            Endpoint::Rows => Box::pin(search::rows(session, request)),
+            Endpoint::UpdateRows => Box::pin(bulk_change::update(session, request)),
+            Endpoint::DeleteRows => Box::pin(bulk_change::delete(session, request)),
+            Endpoint::Transaction => Box::pin(write::transaction(session, request)),
             // These read their own bodies: `handle`.
             Endpoint::Import | Endpoint::Restore => at_once(Err(Failure::internal("a request came the wrong way"))),
-            Endpoint::BeginReplacement => Box::pin(replace_table::begin(self, ask)),
-            Endpoint::EndReplacement => Box::pin(replace_table::end(self, ask)),
-            Endpoint::DropReplacement => Box::pin(replace_table::drop(self, ask)),
-            Endpoint::Export => Box::pin(export::export(self, ask)),
-            Endpoint::TableChanges | Endpoint::Changes => Box::pin(change_feed::changes(self, ask)),
-            Endpoint::TableHistory => Box::pin(history::commands(self, ask)),
-            Endpoint::RowHistory => Box::pin(history::versions(self, ask)),
-            Endpoint::History => Box::pin(history::info(self, ask)),
-            Endpoint::LimitHistory => Box::pin(history::limit_history(self, ask)),
-            Endpoint::Undo => Box::pin(undo::undo(self, ask)),
-            Endpoint::Sql => Box::pin(sql::sql(self, ask)),
-            Endpoint::ListTables => Box::pin(read::tables(self, ask)),
-            Endpoint::CreateTable => Box::pin(write::create_table(self, ask, parse_create_table)),
-            Endpoint::DescribeTable => Box::pin(read::table(self, ask)),
-            Endpoint::DropTable => Box::pin(write::drop_table(self, ask)),
-            Endpoint::AlterTable => Box::pin(write::alter_table(self, ask)),
-            Endpoint::CreateIndex => Box::pin(write::create_index(self, ask)),
-            Endpoint::DropIndex => Box::pin(write::drop_index(self, ask)),
-            Endpoint::Status => Box::pin(cluster::status(self)),
-            Endpoint::Nodes => Box::pin(members::list(self)),
-            Endpoint::ChangeNodes => Box::pin(members::change(self, ask)),
-            Endpoint::RemoveNode => Box::pin(members::remove(self, ask)),
-            Endpoint::Lead => Box::pin(members::set_leader(self, ask)),
-            Endpoint::Verify => Box::pin(cluster::verify(self, ask)),
-            Endpoint::Upgrade => Box::pin(cluster::upgrade(self)),
-            Endpoint::FinishUpgrade => Box::pin(cluster::finish_upgrade(self, ask)),
-            Endpoint::Backup => Box::pin(backup::backup(self, ask)),
-            Endpoint::QuerySql => Box::pin(sql::query(self, ask)),
-            Endpoint::InsertNew => Box::pin(write::insert_new(self, ask)),
-            Endpoint::Slow => Box::pin(activity::slow(self, ask)),
-            Endpoint::Load => Box::pin(activity::load(self, ask)),
-            Endpoint::Logs => Box::pin(activity::logs(self, ask)),
+            Endpoint::BeginReplacement => Box::pin(replace_table::begin(session, request)),
+            Endpoint::EndReplacement => Box::pin(replace_table::end(session, request)),
+            Endpoint::DropReplacement => Box::pin(replace_table::drop(session, request)),
+            Endpoint::Export => Box::pin(export::export(session, request)),
+            Endpoint::TableChanges | Endpoint::Changes => Box::pin(change_feed::changes(session, request)),
+            Endpoint::TableHistory => Box::pin(history::commands(session, request)),
+            Endpoint::RowHistory => Box::pin(history::versions(session, request)),
+            Endpoint::History => Box::pin(history::info(session, request)),
+            Endpoint::LimitHistory => Box::pin(history::limit_history(session, request)),
+            Endpoint::Undo => Box::pin(undo::undo(session, request)),
+            Endpoint::Sql => Box::pin(sql::sql(session, request)),
+            Endpoint::ListTables => Box::pin(read::tables(session, request)),
+            Endpoint::CreateTable => Box::pin(write::create_table(session, request, parse_create_table)),
+            Endpoint::DescribeTable => Box::pin(read::table(session, request)),
+            Endpoint::DropTable => Box::pin(write::drop_table(session, request)),
+            Endpoint::AlterTable => Box::pin(write::alter_table(session, request)),
+            Endpoint::CreateIndex => Box::pin(write::create_index(session, request)),
+            Endpoint::DropIndex => Box::pin(write::drop_index(session, request)),
+            Endpoint::Status => Box::pin(cluster::status(self, session)),
+            Endpoint::Nodes => Box::pin(cluster::members(session)),
+            Endpoint::ChangeNodes => Box::pin(cluster::change_members(session, request)),
+            Endpoint::RemoveNode => Box::pin(cluster::remove_member(session, request)),
+            Endpoint::Lead => Box::pin(cluster::set_leader(session, request)),
+            Endpoint::Verify => Box::pin(cluster::verify(session, request)),
+            Endpoint::Upgrade => Box::pin(cluster::upgrade(session)),
+            Endpoint::FinishUpgrade => Box::pin(cluster::finish_upgrade(session, request)),
+            Endpoint::Backup => Box::pin(backup::backup(session, request)),
+            Endpoint::QuerySql => Box::pin(sql::query(session, request)),
+            Endpoint::InsertNew => Box::pin(write::insert_new(session, request)),
+            Endpoint::Slow => Box::pin(activity::slow(self, request)),
+            Endpoint::Load => Box::pin(activity::load(self, request)),
+            Endpoint::Logs => Box::pin(activity::logs(self, request)),
             Endpoint::Reload => Box::pin(cluster::reload(self)),
-            Endpoint::Livez => Box::pin(cluster::livez(self, ask)),
-            Endpoint::Readyz => Box::pin(cluster::readyz(self, ask)),
-            Endpoint::Version => at_once(cluster::version(self)),
-            Endpoint::Metrics => at_once(cluster::metrics(self)),
+            Endpoint::Livez => Box::pin(probes::livez(self, session, request)),
+            Endpoint::Readyz => Box::pin(probes::readyz(self, session, request)),
+            Endpoint::Version => at_once(probes::version(self)),
+            Endpoint::Metrics => at_once(probes::metrics(self)),
             Endpoint::OpenApi => at_once(openapi::answer()),
-            Endpoint::Root => at_once(cluster::root(self, ask)),
-            Endpoint::Asset => at_once(assets::asset(&ask.table, &ask.headers)),
-            Endpoint::Peer => Box::pin(peer::connect(self, ask)),
-            Endpoint::Login => Box::pin(login::login(self, ask)),
-            Endpoint::Logout => Box::pin(login::logout(self, ask)),
-            Endpoint::Whoami => Box::pin(login::whoami(self, ask)),
-            Endpoint::GetAuth => Box::pin(login::auth(self, ask)),
-            Endpoint::SetAuth => Box::pin(login::set_auth(self, ask)),
-            Endpoint::ListUsers => Box::pin(users::list(self, ask)),
-            Endpoint::GetUser => Box::pin(users::get(self, ask)),
-            Endpoint::PutUser => Box::pin(users::put(self, ask)),
-            Endpoint::PatchUser => Box::pin(users::patch(self, ask)),
-            Endpoint::DropUser => Box::pin(users::drop(self, ask)),
-            Endpoint::ListTokens => Box::pin(users::tokens(self, ask)),
-            Endpoint::CreateToken => Box::pin(users::create_token(self, ask)),
-            Endpoint::RevokeToken => Box::pin(users::revoke_token(self, ask)),
+            Endpoint::Root => at_once(probes::root(self, request)),
+            Endpoint::Asset => at_once(assets::asset(&request.table, &request.headers)),
+            Endpoint::Peer => Box::pin(peer::connect(self, request)),
+            Endpoint::Login => Box::pin(login::login(session, request)),
+            Endpoint::Logout => Box::pin(login::logout(session, request)),
+            Endpoint::Whoami => Box::pin(login::whoami(session, request)),
+            Endpoint::GetAuth => Box::pin(login::auth(session, request)),
+            Endpoint::SetAuth => Box::pin(login::set_auth(session, request)),
+            Endpoint::ListUsers => Box::pin(users::list(session, request)),
+            Endpoint::GetUser => Box::pin(users::get(session, request)),
+            Endpoint::PutUser => Box::pin(users::put(session, request)),
+            Endpoint::PatchUser => Box::pin(users::patch(session, request)),
+            Endpoint::DropUser => Box::pin(users::drop(session, request)),
+            Endpoint::ListTokens => Box::pin(users::tokens(session, request)),
+            Endpoint::CreateToken => Box::pin(users::create_token(session, request)),
+            Endpoint::RevokeToken => Box::pin(users::revoke_token(session, request)),
             #[cfg(feature = "next-edition")]
-            Endpoint::Truncate => Box::pin(write::truncate(self, ask)),
+            Endpoint::Truncate => Box::pin(write::truncate(session, request)),
         }
     }
+}
+
+/// Counts a client that could use TLS and does not, and refuses it if this node requires TLS.
+fn check_tls<S>(request: &Request<S>, session: &Session) -> Result<(), Failure> {
+    let transport = request.connection.transport;
+    if matches!(transport, Shown::PlainByChoice | Shown::PlainRefused) {
+        session.record_plaintext();
+    }
+    if transport != Shown::PlainRefused {
+        return Ok(());
+    }
+    let host = request.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or("host:port");
+    Err(Failure::new(Code::TlsRequired, "it speaks TLS only").hint(format!("write https://{}", excerpt(host, 80))))
+}
+
+/// Tells the session how its request was answered, for its logs.
+fn finish<S>(session: &Session, route: &Route, request: &Request<S>, body: &[u8], answer: &Response) {
+    let outcome = Outcome {
+        verb: request.method.as_str(),
+        object: request.path.as_str(),
+        status: answer.status().as_u16(),
+        // A node that waits to join is refused all the time, and is no user.
+        error: answer.extensions().get().filter(|_| route.endpoint != Endpoint::Peer),
+        revision: answer.headers().get(reply::DDB_REVISION).and_then(|value| value.to_str().ok()?.parse().ok()),
+    };
+    session.record_table(|| table_in(request.path.as_str(), route));
+    session.finish(&outcome, || audit_details(route, &request.query, body, session.user()));
 }
 
 /// The future of a handler.
@@ -403,12 +374,12 @@ fn no_such_path(path: &str) -> Failure {
 }
 
 /// Admits or refuses a request.
-fn admit(route: &Route, unusual: Unusual) -> Result<(), Failure> {
+fn admit(route: &Route, connection: ConnectionInfo) -> Result<(), Failure> {
     let full = |what: &str| Err(Failure::new(Code::Overloaded, format!("this node has reached its limit of {what}")));
-    match unusual {
+    match connection {
         _ if route.is_vital() => Ok(()),
-        Unusual { reserve: true, .. } => full("connections"),
-        Unusual { crowded: true, .. } => full("requests in flight"),
+        ConnectionInfo { reserve: true, .. } => full("connections"),
+        ConnectionInfo { crowded: true, .. } => full("requests in flight"),
         _ => Ok(()),
     }
 }

@@ -1,17 +1,16 @@
 //! The settings that can change while a node runs.
 
-use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, TryLockError};
 use std::time::Duration;
 
 use super::Limits;
-use super::auth::audit::Audit;
 use super::connection::files;
 use super::origin_policy::OriginPolicy;
-use super::slow_log::SlowLog;
 use crate::config::Config;
 use crate::model::{Code, Failure, Reloaded};
 use crate::replication::Group;
+use crate::service::Service;
 
 /// Reloads the configuration, as it was read at startup; the error is a sentence.
 pub type Reader = Box<dyn Fn() -> Result<Config, String> + Send + Sync>;
@@ -24,10 +23,9 @@ pub(super) struct LiveSettings {
     reader: Option<Reader>,
     is_loopback: bool,
     pages: RwLock<Arc<OriginPolicy>>,
-    /// The slow requests, and their threshold.
-    pub(super) slow: Arc<SlowLog>,
+    /// The database, which has settings of its own.
+    pub(super) service: Arc<Service>,
     drain_ms: AtomicU64,
-    audit: AtomicU8,
     /// The most client connections.
     pub(super) connections: Arc<AtomicUsize>,
 }
@@ -36,17 +34,17 @@ impl LiveSettings {
     /// The settings at the start of `group`, with this many connections; without a `reader` they never change.
     pub(super) fn new(
         group: &Group,
+        service: Arc<Service>,
         is_loopback: bool,
         connections: usize,
         reader: Option<Reader>,
     ) -> Arc<LiveSettings> {
-        let (config, clock, group) = (group.config().clone(), group.clone(), group.clone());
+        let (config, group) = (group.config().clone(), group.clone());
         Arc::new(LiveSettings {
             pages: RwLock::new(Arc::new(OriginPolicy::new(&config, is_loopback))),
-            slow: SlowLog::new(group.id(), config.slow_ms, move || clock.now_ms()),
+            service,
             connections: Arc::new(AtomicUsize::new(connections)),
             drain_ms: AtomicU64::new(config.drain_ms),
-            audit: AtomicU8::new(Audit::parse(&config.audit) as u8),
             config: Mutex::new(config),
             reader,
             is_loopback,
@@ -62,11 +60,6 @@ impl LiveSettings {
     /// The rules for web pages.
     pub(super) fn pages(&self) -> Arc<OriginPolicy> {
         self.pages.read().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// The requests that are logged.
-    pub(super) fn audit(&self) -> Audit {
-        Audit::ALL[usize::from(self.audit.load(Ordering::Relaxed)) % Audit::ALL.len()]
     }
 
     /// How long the node continues to serve after it was told to stop.
@@ -95,9 +88,8 @@ impl LiveSettings {
             let limits = files::fit(Limits { connections: now.max_connections, ..Limits::default() });
             self.connections.store(limits.connections, Ordering::Relaxed);
         }
-        self.slow.set_limit(now.slow_ms);
+        self.service.reconfigure(&now);
         self.drain_ms.store(now.drain_ms, Ordering::Relaxed);
-        self.audit.store(Audit::parse(&now.audit) as u8, Ordering::Relaxed);
         *self.pages.write().unwrap_or_else(PoisonError::into_inner) =
             Arc::new(OriginPolicy::new(&now, self.is_loopback));
         *config = now;

@@ -2,22 +2,22 @@
 //!
 //! A request passes these files: `connection/listen` accepts the connection and enforces its deadlines, `run` has
 //! the only warp filter, and `dispatch` finds the route and reads the body. A short handler lets `protocol` parse the
-//! body and the group execute it, and `reply` creates the status, the headers and the JSON. Searches, exports and
-//! changes by filter share the executor in `query/`. `auth` identifies the sender and checks its rights.
+//! body and a session of `service` execute it, and `reply` creates the status, the headers and the JSON.
 //!
-//! Invariants: only `reply` maps error codes to statuses; only `routes` knows the paths; no handler waits without a
-//! deadline; every queue has a limit.
+//! Invariants: only `reply` maps error codes to statuses; only `routes` knows the paths; tables are only reached
+//! through `service`; every queue has a limit.
 //!
 //! Not supported: compression.
 
-mod answer_limits;
 mod app;
 mod assets;
-mod auth;
+mod audit_details;
+mod authorization_header;
 mod body;
 mod connection;
 mod dispatch;
 mod etags;
+mod guarded_body;
 mod handlers;
 mod http_metrics;
 mod live_settings;
@@ -25,14 +25,12 @@ mod load_history;
 mod openapi;
 mod origin_policy;
 mod params;
-mod query;
 mod recent_log;
 mod reply;
 mod request;
 mod routes;
 mod run;
 mod serve;
-mod slow_log;
 mod systemd;
 #[cfg(test)]
 mod tests;

@@ -81,6 +81,17 @@ impl Params {
         self.get(name).map(|value| number(name, value)).transpose()
     }
 
+    /// The most results, if they are limited.
+    ///
+    /// # Errors
+    /// `bad_request` if that is not a positive number.
+    pub(super) fn limit(&self) -> Result<Option<u64>, Failure> {
+        match self.number("limit")? {
+            Some(0) => Err(bad("parameter \"limit\" must be at least 1".into())),
+            limit => Ok(limit),
+        }
+    }
+
     /// The value of a boolean parameter; without a value it is true.
     ///
     /// # Errors

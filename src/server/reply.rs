@@ -1,14 +1,18 @@
 //! Answers: statuses, headers, and the JSON of errors.
 
 use std::fmt::Write as _;
+use std::sync::{Mutex, PoisonError};
 
 use bytes::{Bytes, BytesMut};
+use futures::StreamExt as _;
 use hyper::StatusCode;
 use hyper::header::{ALLOW, CONNECTION, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
+use warp::Reply as _;
 use warp::reply::Response;
 
 use crate::model::{Code, Detail, Failure, Level, excerpt};
 use crate::protocol::encode_failure;
+use crate::service::{BulkError, ByteStream, Payload, Revisioned};
 
 /// The revision of an answer.
 pub(super) const DDB_REVISION: HeaderName = HeaderName::from_static("ddb-revision");
@@ -56,6 +60,36 @@ pub(super) fn bytes(status: u16, kind: &'static str, body: impl Into<Bytes>) -> 
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     response
+}
+
+/// An answer whose body is sent as it is made.
+pub(super) fn stream(kind: &'static str, chunks: ByteStream) -> Response {
+    let mut response = streamed(chunks);
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    response
+}
+
+/// The same without a type.
+pub(super) fn streamed(chunks: ByteStream) -> Response {
+    // In a mutex only because warp requires that a body can be shared; it is never locked.
+    let mut chunks = Mutex::new(chunks);
+    let next = move |context: &mut std::task::Context<'_>| {
+        chunks.get_mut().unwrap_or_else(PoisonError::into_inner).poll_next_unpin(context)
+    };
+    warp::reply::stream(futures::stream::poll_fn(next)).into_response()
+}
+
+/// An answer with encoded rows.
+pub(super) fn payload(kind: &'static str, payload: Payload) -> Response {
+    match payload {
+        Payload::Complete(body) => bytes(200, kind, body),
+        Payload::Stream(chunks) => stream(kind, chunks),
+    }
+}
+
+/// An answer in JSON with its revision.
+pub(super) fn revisioned(status: u16, result: &Revisioned<impl serde::Serialize>) -> Result<Response, Failure> {
+    Ok(at_revision(encoded(status, &result.value)?, result.revision))
 }
 
 /// An answer in JSON.
@@ -123,28 +157,30 @@ pub(super) fn failure_with_rows(failure: &Failure, rows: u64) -> Response {
     failure_with(failure, true, ("rows", rows))
 }
 
+/// The answer for a command with several batches that has stopped.
+pub(super) fn bulk_error(BulkError { failure, rows }: BulkError) -> Result<Response, Failure> {
+    rows.map(|rows| failure_with_rows(&failure, rows)).ok_or(failure)
+}
+
 /// The answer for an error, with a named number beside it.
 pub(super) fn failure_with(failure: &Failure, write: bool, (name, number): (&str, u64)) -> Response {
     let mut body = encode_failure(failure, write);
     if body.pop() == Some(b'}') {
         body.extend_from_slice(format!(",\"{name}\":{number}}}").as_bytes());
     }
-    let mut response = self::failure(failure, write);
-    *response.body_mut() = Bytes::from(body).into();
-    response
+    failure_body(failure, body)
 }
-
-/// The missing right of a refused request, stored in the extensions of the answer.
-#[derive(Clone)]
-pub(super) struct Lacks(pub(super) String);
 
 /// The answer for an error; it includes the outcome if the request was a write.
 pub(super) fn failure(failure: &Failure, write: bool) -> Response {
+    failure_body(failure, encode_failure(failure, write))
+}
+
+/// The answer for an error with this JSON. The error is among its extensions, for the audit log.
+pub(super) fn failure_body(failure: &Failure, body: Vec<u8>) -> Response {
     let status = status(failure.code);
-    let mut response = json(status, encode_failure(failure, write));
-    if let Some(Detail::MissingRight { right }) = failure.detail() {
-        response.extensions_mut().insert(Lacks(right.into()));
-    }
+    let mut response = json(status, body);
+    response.extensions_mut().insert(failure.clone());
     if status == 401 {
         response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }

@@ -1,18 +1,19 @@
 //! A request as handlers see it, and the checks of its headers.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use hyper::HeaderMap;
 use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HOST, HeaderName, IF_MATCH, IF_NONE_MATCH};
 use hyper::upgrade::OnUpgrade;
 use tokio::time::Instant;
+use warp::reply::Response;
 
 use super::params::Params;
+use super::reply::{at_level, at_revision};
 use super::routes::{BodyKind, Endpoint, Route};
-use super::slow_log::Trace;
-use crate::model::{Code, Failure, IdempotencyKey, Requester, SqlQuery, Write, excerpt};
-use crate::protocol::{idempotency_key, key_text, sql_key};
+use crate::model::{Code, Failure, excerpt};
+use crate::protocol::key_text;
+use crate::service::RequestOptions;
+use crate::tls::Shown;
 
 /// The header with a unique key for a write, which makes it safe to send again.
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
@@ -33,8 +34,6 @@ const LINE_TYPES: [&[u8]; 7] = [
 
 /// A request with its parsed route, parameters and body.
 pub(super) struct RequestContext {
-    /// The sender.
-    pub(super) by: Requester,
     /// The first name in the route's path, usually the table, decoded; empty if the route has none.
     pub(super) table: String,
     /// The row id in the path, decoded; empty if the route has none.
@@ -47,8 +46,8 @@ pub(super) struct RequestContext {
     pub(super) body: Bytes,
     /// The deadline of the answer.
     pub(super) deadline: Instant,
-    /// The trace, for the log of slow requests.
-    pub(super) trace: Arc<Trace>,
+    /// Whether its connection uses TLS, or the cluster key.
+    pub(super) transport: Shown,
     /// The connection, if it will be upgraded.
     pub(super) upgrade: Option<OnUpgrade>,
 }
@@ -128,46 +127,46 @@ pub(super) fn check_headers(route: &Route, headers: &HeaderMap) -> Result<(), Fa
 }
 
 impl RequestContext {
-    /// The deadline of a batch, in a request with several: each gets the whole timeout.
-    pub(super) fn batch_deadline(&self) -> Instant {
-        Instant::now() + self.params.timeout
+    /// The options of a read.
+    pub(super) fn read_options(&self) -> RequestOptions<'_> {
+        let (deadline, timeout, as_of) = (self.deadline, self.params.timeout, self.params.get("at"));
+        RequestOptions { deadline, timeout, key: None, command: None, dry_run: false, as_of }
     }
 
-    /// The command that the request continues, if it names one.
+    /// The options of a write that is a command of its own.
     ///
     /// # Errors
-    /// `bad_request` if that is no revision.
-    pub(super) fn command(&self) -> Result<Option<u64>, Failure> {
-        let parse =
-            |value: &[u8]| std::str::from_utf8(value).ok()?.parse::<u64>().ok().filter(|revision| *revision > 0);
-        let value = single(&self.headers, &DDB_COMMAND)?;
-        value
-            .map(|value| parse(value).ok_or_else(|| bad(format!("header {DDB_COMMAND} is not a revision"))))
-            .transpose()
+    /// `bad_request` for an invalid idempotency key or `dry_run`.
+    pub(super) fn keyed_options(&self) -> Result<RequestOptions<'_>, Failure> {
+        Ok(RequestOptions { dry_run: self.params.flag("dry_run")?, key: self.key()?, ..self.read_options() })
     }
 
-    /// The write's idempotency key, if it has one.
+    /// The options of a write that may continue a command.
     ///
     /// # Errors
-    /// `bad_request` for an invalid key.
-    pub(super) fn key(&self, write: &Write) -> Result<Option<IdempotencyKey>, Failure> {
-        single(&self.headers, &IDEMPOTENCY_KEY)?.map(|key| idempotency_key(key, write)).transpose()
+    /// As for `keyed_options`, or the command is no revision.
+    pub(super) fn write_options(&self) -> Result<RequestOptions<'_>, Failure> {
+        let options = self.keyed_options()?;
+        let parse = |value: &[u8]| {
+            let revision = std::str::from_utf8(value).ok().and_then(|text| text.parse::<u64>().ok());
+            revision
+                .filter(|revision| *revision > 0)
+                .ok_or_else(|| bad(format!("header {DDB_COMMAND} is not a revision")))
+        };
+        Ok(RequestOptions { command: single(&self.headers, &DDB_COMMAND)?.map(parse).transpose()?, ..options })
     }
 
-    /// The idempotency key of SQL that writes, if it has one.
-    ///
-    /// # Errors
-    /// `bad_request` if it is not valid.
-    pub(super) fn sql_key(&self, query: &SqlQuery, user: Option<&str>) -> Result<Option<IdempotencyKey>, Failure> {
-        single(&self.headers, &IDEMPOTENCY_KEY)?.map(|key| sql_key(key, query, user)).transpose()
-    }
-
-    /// The text of the request's idempotency key, if it has one.
+    /// The request's idempotency key, if it has one.
     ///
     /// # Errors
     /// `bad_request` if there are several, or it is invalid.
-    pub(super) fn key_text(&self) -> Result<Option<String>, Failure> {
-        single(&self.headers, &IDEMPOTENCY_KEY)?.map(|key| key_text(key).map(String::from)).transpose()
+    pub(super) fn key(&self) -> Result<Option<&str>, Failure> {
+        single(&self.headers, &IDEMPOTENCY_KEY)?.map(key_text).transpose()
+    }
+
+    /// Adds the headers of all answers that read tables.
+    pub(super) fn read_at(&self, response: Response, revision: u64) -> Response {
+        at_level(at_revision(response, revision), self.params.want.level)
     }
 }
 
@@ -193,16 +192,14 @@ mod tests {
     fn ask(pairs: &[(&'static str, &'static str)]) -> RequestContext {
         let params = Params::parse("", &[]).unwrap();
         let (table, row_id) = (String::new(), String::new());
-        let (deadline, trace) = (Instant::now(), Trace::untold());
         RequestContext {
-            by: Requester::default(),
             table,
             row_id,
             params,
             headers: headers(pairs),
             body: Bytes::new(),
-            deadline,
-            trace,
+            deadline: Instant::now(),
+            transport: Shown::Plain,
             upgrade: None,
         }
     }
@@ -259,12 +256,10 @@ mod tests {
 
     #[test]
     fn an_idempotency_key_stands_once() {
-        let write = Write::DropTable { name: "t".into() };
-        assert_eq!(ask(&[]).key(&write), Ok(None));
-        let key = ask(&[("idempotency-key", "k")]).key(&write).unwrap().unwrap();
-        assert_eq!(key.key, "k");
+        assert_eq!(ask(&[]).key(), Ok(None));
+        assert_eq!(ask(&[("idempotency-key", "k")]).key(), Ok(Some("k")));
         for pairs in [&[("idempotency-key", "")][..], &[("idempotency-key", "a"), ("idempotency-key", "a")]] {
-            assert_eq!(ask(pairs).key(&write).map_err(|f| f.code), Err(Code::BadRequest));
+            assert_eq!(ask(pairs).key().map_err(|f| f.code), Err(Code::BadRequest));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The table of routes: paths, methods, parameters and bodies.
 
-use crate::model::{MAX_TRANSACTION_BYTES, Need, TableRight};
+use crate::model::{MAX_TRANSACTION_BYTES, TableRight};
+use crate::service::{Access, AuditLevel, Operation};
 
 /// The purpose of a request; also the index of its route in `ROUTES`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,26 +93,6 @@ pub(super) enum BodyKind {
     Lines,
     /// A backup, read by the handler as it arrives.
     Backup,
-}
-
-/// The right that a route requires if logins are on. What a request reads and writes is checked as well: by its view,
-/// and when its write is applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Access {
-    /// Nothing: everybody may call it.
-    Anybody,
-    /// Any login.
-    Login,
-    /// At least this right of the table in its path.
-    Table(TableRight),
-    /// Rights on what its body or its query names.
-    Named,
-    /// `monitor`.
-    Monitor,
-    /// `backup`.
-    Backup,
-    /// `admin`.
-    Admin,
 }
 
 /// One route.
@@ -276,18 +257,29 @@ impl Route {
         self.path.starts_with("/v1/tables/{")
     }
 
-    /// The right that it always requires. Rights on tables are checked by the view and the write.
-    pub(super) fn need(&self) -> Option<Need<'static>> {
-        match self.access {
-            Access::Monitor => Some(Need::Monitor),
-            Access::Backup => Some(Need::Backup),
-            Access::Admin => Some(Need::Admin),
-            Access::Anybody | Access::Login | Access::Table(_) | Access::Named => None,
-        }
+    /// What the database has to know of it.
+    pub(super) fn operation(&self) -> Operation {
+        let (is_write, manages_logins, audit) = (self.is_write(), self.manages_logins(), self.audit_level());
+        Operation { verb: self.method, object: self.path, access: self.access, is_write, manages_logins, audit }
+    }
+
+    /// The lowest level at which it is audited, unless it is refused.
+    fn audit_level(&self) -> Option<AuditLevel> {
+        use Endpoint::{Backup, CreateTable, CreateTableV0, EndReplacement, Login, Peer};
+        Some(match (self.endpoint, self.access) {
+            (Login | Peer, _) => return None,
+            (Backup, _) => AuditLevel::Changes,
+            _ if self.method == "GET" => AuditLevel::All,
+            (CreateTable | CreateTableV0 | EndReplacement, _) | (_, SCHEMA | Access::Admin | Access::Login) => {
+                AuditLevel::Changes
+            }
+            _ if self.is_write() => AuditLevel::Writes,
+            _ => AuditLevel::All,
+        })
     }
 
     /// Whether it checks logins even if they are not required.
-    pub(super) fn looks_at_logins(&self) -> bool {
+    fn manages_logins(&self) -> bool {
         let of_users = matches!(
             self.endpoint,
             Endpoint::ListUsers | Endpoint::GetUser | Endpoint::PutUser | Endpoint::PatchUser | Endpoint::DropUser

@@ -18,11 +18,12 @@ use warp::reply::Response;
 
 use super::app::App;
 use super::connection::listen;
-use super::connection::listen::Unusual;
+use super::connection::listen::ConnectionInfo;
 use super::dispatch::Request;
 use super::live_settings::LiveSettings;
 use super::{Limits, http_metrics};
 use crate::replication::Group;
+use crate::service::Service;
 use crate::tls::Acceptor;
 use crate::world::Listener;
 
@@ -35,7 +36,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Serves `group` on `listener` until `shutdown` resolves. Then requests in flight get up to five seconds to finish,
 /// and the peers' connections two more to close.
 pub async fn run(listener: impl Listener, group: Group, limits: Limits, shutdown: impl Future<Output = ()>) {
-    let live = LiveSettings::new(&group, listener.is_loopback(), limits.connections, None);
+    let service = Service::start(group.clone(), limits.answers);
+    let live = LiveSettings::new(&group, service, listener.is_loopback(), limits.connections, None);
     run_by(live, (listener, None, None), group, limits, shutdown).await;
 }
 
@@ -50,7 +52,6 @@ pub(super) async fn run_by(
     let (end, ending) = watch::channel(false);
     let connections = live.connections.clone();
     let clock = group.clone();
-    tokio::spawn(crate::service::jobs::run(group.clone()));
     let app = Arc::new(App::new(group, limits, live, ending));
     let load = app.load.clone();
     let inner = TowerToHyperService::new(warp::service(filter(app)));
@@ -101,18 +102,18 @@ fn filter(app: Arc<App>) -> impl Filter<Extract = (Response,), Error = warp::Rej
         .and(warp::path::full())
         .and(query())
         .and(warp::header::headers_cloned())
-        .and(warp::ext::optional::<Unusual>())
+        .and(warp::ext::optional::<ConnectionInfo>())
         .and(warp::ext::optional::<OnUpgrade>())
         .and(warp::body::stream())
-        .then(move |method, path, query, headers, unusual: Option<Unusual>, upgrade, body| {
-            let unusual = unusual.unwrap_or_default();
+        .then(move |method, path, query, headers, connection: Option<ConnectionInfo>, upgrade, body| {
+            let connection = connection.unwrap_or_default();
             // Boxed, as it is moved several times.
             Box::pin(app.clone().answer(Request {
                 method,
                 path,
                 query,
                 headers,
-                unusual,
+                connection,
                 upgrade,
                 body: Box::pin(body),
             }))

@@ -17,6 +17,7 @@ use super::{Limits, Reader};
 use crate::config::Config;
 use crate::model::without_scheme;
 use crate::replication::{DirectoryError, Group, StartError};
+use crate::service::Service;
 use crate::world::{Listener as _, spawn_blocking};
 
 /// Why a node does not run.
@@ -96,7 +97,8 @@ pub async fn serve(
     let directory = config.data_dir.join(format!("node-{id}"));
     let security = TlsFiles::load(&config, id, bound.ip())?;
     let group = Group::start_in(security.world(), config, id).await?;
-    let live = LiveSettings::new(&group, listeners.is_loopback(), limits.connections, Some(reader));
+    let service = Service::start(group.clone(), limits.answers);
+    let live = LiveSettings::new(&group, service, listeners.is_loopback(), limits.connections, Some(reader));
     let listeners = (listeners, security.acceptor.clone(), local_socket::try_listen(&directory));
     let (close, closed) = oneshot::channel::<()>();
     let mut serving = tokio::spawn(run_by(live.clone(), listeners, group.clone(), limits, async move {

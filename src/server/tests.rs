@@ -76,25 +76,7 @@ impl Server {
     async fn node(id: u64, listener: TcpListener, nodes: Vec<NodeConfig>, limits: Limits) -> Server {
         let dir = tempfile::tempdir().unwrap();
         let address = listener.local_addr().unwrap();
-        let config = Config {
-            cluster: "trial".into(),
-            data_dir: dir.path().into(),
-            nodes,
-            heartbeat_ms: 50,
-            election_timeout_ms: 300,
-            snapshot_entries: 10_000,
-            max_connections: limits.connections,
-            threads: 0,
-            drain_ms: 0,
-            slow_ms: 1_000,
-            join: None,
-            origins: vec![],
-            cluster_key: None,
-            tls_cert: None,
-            tls_key: None,
-            audit: "changes".into(),
-            log: "info".into(),
-        };
+        let config = Config { max_connections: limits.connections, ..Config::for_test(dir.path(), nodes) };
         let group = Group::start(config, id).await.unwrap();
         let (stop, stopped) = oneshot::channel::<()>();
         let serving = tokio::spawn(run(listener, group.clone(), limits, async { drop(stopped.await) }));

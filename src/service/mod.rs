@@ -1,3 +1,68 @@
-//! The database as its front ends see it.
+//! The database as its front ends see it. A front end decodes a request, calls one method of a `Session`, and encodes
+//! the result. This module knows neither HTTP nor sockets.
+//!
+//! `state` is what all sessions of a node share, and the only place that reads from the group or proposes to it.
+//! `session` is one client: who it is, how fresh its reads must be, and its current `operation`. The other files add
+//! methods to it, by subject. A deadline, an idempotency key and a dry run are arguments (`request_options`).
+//!
+//! SQL that writes passes `sql` (parse, wait for a thread), `transaction_retry` (run again after a conflict) and
+//! `transaction` (begin, execute, commit).
+//!
+//! Invariants: no call waits without a deadline; every queue has a limit; no two files import each other, not even
+//! through others (`tests/tidy.rs`).
+//!
+//! Not supported: several groups.
 
-pub(crate) mod jobs;
+mod accounts;
+mod answer_limits;
+mod audit_log;
+mod auth;
+mod backup;
+mod blocking;
+mod bulk;
+mod change_feed;
+mod cluster;
+mod history;
+mod jobs;
+mod operation;
+mod output;
+mod request_options;
+mod revocation;
+mod row_ids;
+mod rows;
+mod search;
+mod session;
+mod slow_log;
+mod sql;
+mod state;
+mod table_locks;
+mod table_sizes;
+mod tables;
+#[cfg(test)]
+mod tests;
+mod time_slice;
+mod time_travel;
+mod trace;
+mod transaction;
+mod transaction_retry;
+mod wait_for_index;
+mod warnings;
+
+pub use crate::sql::Statements;
+pub(crate) use accounts::UserChange;
+pub use audit_log::AuditLevel;
+pub use auth::Credentials;
+pub(crate) use bulk::{
+    BulkError, Disconnected, Import, ImportFormat, RestoreOptions, UndoOutcome, Upload, UploadLimits,
+};
+pub(crate) use history::PageRequest;
+pub use operation::{Access, Operation};
+pub(crate) use output::{ByteStream, Payload, Revisioned};
+pub use request_options::RequestOptions;
+pub(crate) use revocation::RevocationCheck;
+pub(crate) use search::{ExportFormat, Search, Take};
+pub use session::{Outcome, Session};
+pub(crate) use slow_log::SlowLog;
+pub(crate) use sql::RowEncoder;
+pub use state::Service;
+pub use transaction::{Committed, Transaction};

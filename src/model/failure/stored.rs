@@ -7,8 +7,8 @@ use super::{Code, Detail, Failure, Position, UNKNOWN_PATH, WriteOutcome};
 use crate::model::{ColumnType, Part};
 
 /// The fields of an error in release 0.1. They are frozen.
-#[derive(Serialize, Deserialize)]
-pub(super) struct StoredFailure {
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct StoredFailure {
     code: Code,
     message: String,
     hint: Option<String>,
@@ -25,6 +25,14 @@ impl From<Failure> for StoredFailure {
 impl From<StoredFailure> for Failure {
     fn from(StoredFailure { code, message, hint, fate, retryable }: StoredFailure) -> Failure {
         Failure { hint, fate, retryable, ..Failure::from_message(code, message) }
+    }
+}
+
+impl StoredFailure {
+    /// The error, whose other fields have arrived beside it.
+    pub(crate) fn with_fields(self, detail: Option<Box<Detail>>, position: Option<Box<Position>>) -> Failure {
+        let StoredFailure { code, message, hint, fate, retryable } = self;
+        Failure { code, message, hint, fate, retryable, detail, position }
     }
 }
 

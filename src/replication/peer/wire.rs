@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::model::{Applied, Failure, NodeDigest, NodeStatus};
+use crate::model::{Applied, Failure, NodeDigest, NodeStatus, StoredFailure};
 use crate::replication::encoding;
 use crate::replication::members::join::Invitation;
 use crate::replication::types::{Answers, Batch, Entry, TypeConfig, Vote, entry_size};
@@ -125,26 +125,24 @@ impl Response {
 /// An error with all its fields, among them the facts of a refusal.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct DetailedFailure {
-    failure: Failure,
+    failure: StoredFailure,
     /// The JSON of its detail and position, to which later releases may add variants.
     fields: String,
 }
 
 impl From<Failure> for DetailedFailure {
     fn from(failure: Failure) -> DetailedFailure {
-        DetailedFailure {
-            fields: serde_json::to_string(&(&failure.detail, &failure.position)).unwrap_or_default(),
-            failure,
-        }
+        let fields = serde_json::to_string(&(&failure.detail, &failure.position)).unwrap_or_default();
+        DetailedFailure { failure: failure.into(), fields }
     }
 }
 
 impl From<DetailedFailure> for Failure {
     fn from(DetailedFailure { failure, fields }: DetailedFailure) -> Failure {
         match serde_json::from_str(&fields) {
-            Ok((detail, position)) => Failure { detail, position, ..failure },
+            Ok((detail, position)) => failure.with_fields(detail, position),
             // A later release has sent a detail that this one does not know.
-            Err(_) => failure,
+            Err(_) => failure.into(),
         }
     }
 }

@@ -25,7 +25,6 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, unconstrained};
 use tokio::time::Instant;
 
-use super::caller::{Caller, answering};
 use super::in_flight::{Capacity, CountedBody, InFlight, MAX_SEND_SIZE, SendsBackup, Watching};
 use super::limits::Limits;
 use super::socket::{Everywhere, Socket, Traffic};
@@ -60,9 +59,12 @@ const WINDOW: u32 = 64 << 10;
 /// here. With fewer, a client that sends a file line by line loses its connection when the node is busy.
 const CONNECTION_WINDOW: u32 = 1 << 20;
 
-/// Flags of the connection for a request; added to its extensions if any is set.
+/// What a request has to know of its connection; added to its extensions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Unusual {
+pub(crate) struct ConnectionInfo {
+    pub(crate) origin: Origin,
+    /// Whether it uses TLS, or the cluster key.
+    pub(crate) transport: Shown,
     /// The request is HTTP/1.0, which needs no `Host`.
     pub(crate) http10: bool,
     /// The connection is a reserved one, for peers and health checks.
@@ -198,23 +200,20 @@ async fn connection<C, S, B>(
     let reserve = place.is_reserve();
     // Below TLS, so that its deadlines cover the handshake and see what is actually written.
     let socket = Socket::new(stream, traffic.clone(), &limits);
-    let Some((stream, shown)) = open(socket, tls, &mut place, &stopping).await else { return };
-    let caller = Caller { origin, shown };
+    let Some((stream, transport)) = open(socket, tls, &mut place, &stopping).await else { return };
     let (io, seen) = (TokioIo::new(stream), traffic.clone());
     let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {
         let http2 = request.version() == Version::HTTP_2;
         let mut in_flight = InFlight::begin(&traffic, http2);
         let capacity = in_flight.capacity(limits.requests);
         let crowded = capacity == Capacity::Crowded;
-        let unusual = Unusual { http10: request.version() == Version::HTTP_10, reserve, crowded };
-        if unusual != Unusual::default() {
-            request.extensions_mut().insert(unusual);
-        }
+        let http10 = request.version() == Version::HTTP_10;
+        request.extensions_mut().insert(ConnectionInfo { origin, transport, http10, reserve, crowded });
         if http2 {
             name_host(&mut request);
         }
         let no_body = http2 && request.method() == Method::HEAD;
-        let answer = (capacity != Capacity::Nothing).then(|| answering(caller, service.call(request)));
+        let answer = (capacity != Capacity::Nothing).then(|| service.call(request));
         let traffic = traffic.clone();
         async move {
             // Only over HTTP/2, where the client may send the request again.

@@ -1,7 +1,6 @@
 //! The lifetime of a connection: accepting, limits, deadlines, and draining on shutdown.
 
 pub(super) mod bind;
-pub(super) mod caller;
 pub(super) mod files;
 pub(super) mod in_flight;
 pub(super) mod limits;

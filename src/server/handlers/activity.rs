@@ -15,8 +15,8 @@ use crate::server::app::App;
 use crate::server::load_history::{Load, NodeLoad, STEP_S};
 use crate::server::recent_log::ToldLine;
 use crate::server::request::RequestContext;
-use crate::server::slow_log::SlowLog;
 use crate::server::{recent_log, reply};
+use crate::service::SlowLog;
 
 /// The timeout for the other nodes.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -84,7 +84,7 @@ pub(in crate::server) async fn logs(app: &App, ask: RequestContext) -> Result<Re
 
 /// `GET /v1/slow?all=`.
 pub(in crate::server) async fn slow(app: &App, ask: RequestContext) -> Result<Response, Failure> {
-    let mut told = app.live.slow.latest();
+    let mut told = app.service.slow_log().latest();
     if ask.params.flag("all")? {
         let nodes: Vec<SlowRequests> = ask_nodes(app, &Question::Slow).await?;
         told.requests = nodes.into_iter().flat_map(|node| node.requests).collect();

@@ -6,7 +6,6 @@ use warp::reply::Response;
 
 use crate::model::{Code, Failure};
 use crate::server::app::App;
-use crate::server::connection::caller::shown;
 use crate::server::reply;
 use crate::server::request::RequestContext;
 use crate::tls::Shown;
@@ -16,7 +15,7 @@ const PROTOCOL: &str = "ddb-peer";
 
 /// `GET /peer` with `Upgrade: ddb-peer`.
 pub(in crate::server) async fn connect(app: &App, ask: RequestContext) -> Result<Response, Failure> {
-    if shown() != Shown::ClusterKey && app.group.peers_need_key() {
+    if ask.transport != Shown::ClusterKey && app.group.peers_need_key() {
         let message = "this cluster takes only nodes that have its cluster key";
         return Err(Failure::new(Code::Forbidden, message).hint("copy cluster.key from another node's machine"));
     }

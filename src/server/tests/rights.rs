@@ -7,7 +7,8 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::Server;
 use crate::server::Limits;
-use crate::server::routes::{Access, Endpoint, ROUTES, Route};
+use crate::server::routes::{Endpoint, ROUTES, Route};
+use crate::service::Access;
 
 /// What a request needs if it needs no right.
 const NOTHING: &str = "nothing";

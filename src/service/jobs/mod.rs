@@ -5,4 +5,4 @@ mod expire_rows;
 mod scheduler;
 mod trim_history;
 
-pub(crate) use scheduler::run;
+pub(crate) use scheduler::run_jobs;

@@ -26,7 +26,7 @@ const SIMULATED_ROWS: u32 = 3;
 const STEP_TIME: Duration = Duration::from_secs(10);
 
 /// Runs until the node stops.
-pub(crate) async fn run(group: Group) {
+pub(crate) async fn run_jobs(group: Group) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut restores, mut trimmer) = (RestoreCleaner::default(), HistoryTrimmer::default());

@@ -39,7 +39,9 @@ pub struct Statements {
     pub(super) places: Vec<(usize, usize)>,
     /// Whether the text is a single query, without BEGIN or PRAGMA around it.
     is_query: bool,
-    /// Whether the request ends with ROLLBACK.
+    /// Whether the request ends with COMMIT or ROLLBACK.
+    pub(super) ends_transaction: bool,
+    /// Whether it ends with ROLLBACK.
     pub(super) rolls_back: bool,
     /// The length of the longest statement.
     pub(super) longest: usize,
@@ -78,6 +80,7 @@ impl Statements {
             has_relative_time: has_relative_time(&query.params),
             words: Arc::new(words::spelled(&query.text, &mut memory)?),
             is_query: pieces.len() == 1,
+            ends_transaction: false,
             rolls_back: false,
             longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
             budget: budget.clone(),
@@ -117,6 +120,7 @@ impl Statements {
                 }
             }
         }
+        self.ends_transaction = has_ended;
         if has_begun && !has_ended {
             // As in SQLite, where the end of the text is the end of the transaction.
             return Err(refused_as(

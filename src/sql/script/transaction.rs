@@ -49,7 +49,6 @@ pub struct Transaction {
     budget: Budget,
     now_ms: u64,
     warnings: Vec<String>,
-    is_rolled_back: bool,
 }
 
 impl Transaction {
@@ -60,7 +59,7 @@ impl Transaction {
     pub fn begin(view: View, ids: NewIds, now_ms: u64) -> Result<Transaction, StoreError> {
         let budget = Budget::default();
         let workspace = Workspace::new(&view, &budget, now_ms)?;
-        Ok(Transaction { view, workspace, ids, budget, now_ms, warnings: Vec::new(), is_rolled_back: false })
+        Ok(Transaction { view, workspace, ids, budget, now_ms, warnings: Vec::new() })
     }
 
     /// The answer of the transaction that has used this idempotency key before, if there is one.
@@ -81,6 +80,10 @@ impl Transaction {
         statements: &Statements,
         cancellation: &Arc<QueryCancellation>,
     ) -> Result<(Transaction, Vec<SqlResult>), SqlError> {
+        if statements.ends_transaction {
+            let message = "COMMIT and ROLLBACK cannot be among the statements of an open transaction";
+            return Err(refused_as(SqlErrorKind::TransactionState, message, "send them on their own").into());
+        }
         let results = self.with_executor(statements, cancellation, Executor::run)?;
         Ok((self, results))
     }
@@ -110,7 +113,11 @@ impl Transaction {
             executor.is_single_statement = statements.count() == 1;
             executor.run()
         })?;
-        self.into_output(results, Taken::default())
+        let (mut output, ids) = self.into_output(results, Taken::default())?;
+        if statements.rolls_back {
+            output.script.steps = Vec::new();
+        }
+        Ok((output, ids))
     }
 
     /// Ends the transaction with the script that commits it.
@@ -127,10 +134,6 @@ impl Transaction {
         cancellation: &'a Arc<QueryCancellation>,
         work: impl FnOnce(&mut Executor<'a>) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
-        if std::mem::replace(&mut self.is_rolled_back, statements.rolls_back) {
-            let (message, hint) = ("the transaction was rolled back", "begin another one");
-            return Err(refused_as(SqlErrorKind::TransactionState, message, hint).into());
-        }
         let Transaction { workspace, ids, budget, warnings, .. } = self;
         budget.including(&statements.budget, || {
             supervise(statements.longest, cancellation, budget, move || {
@@ -143,11 +146,11 @@ impl Transaction {
     }
 
     fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {
-        let Transaction { view, workspace, ids, warnings, is_rolled_back, .. } = self;
+        let Transaction { view, workspace, ids, warnings, .. } = self;
         let Taken { choices, answers, filters } = taken;
         let seen = workspace.read_set.seen(&view)?;
         let (mut steps, mut memory) = workspace.write_set.finish();
-        if is_rolled_back || !choices.is_empty() {
+        if !choices.is_empty() {
             steps = Vec::new();
         }
         // Applying the script needs as much as the draft did.

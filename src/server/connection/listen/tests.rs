@@ -39,7 +39,7 @@ async fn start(limits: Limits, go: Arc<Notify>) -> Running {
     let service = hyper::service::service_fn(move |request: Request<Incoming>| {
         let go = go.clone();
         async move {
-            let unusual = request.extensions().get::<Unusual>().copied().unwrap_or_default();
+            let connection = request.extensions().get::<ConnectionInfo>().copied().unwrap_or_default();
             if request.uri().path() == "/wait" {
                 go.notified().await;
             }
@@ -54,7 +54,7 @@ async fn start(limits: Limits, go: Arc<Notify>) -> Running {
                 return Ok(Response::new(StreamBody::new(pieces).boxed_unsync()));
             }
             let body = request.into_body().collect().await.map(|body| body.to_bytes().len()).unwrap_or_default();
-            let Unusual { http10, reserve, crowded } = unusual;
+            let ConnectionInfo { http10, reserve, crowded, .. } = connection;
             let text = format!("reserve={reserve} http10={http10} crowded={crowded} body={body}");
             Ok::<_, Infallible>(Response::new(Full::new(Bytes::from(text)).boxed_unsync()))
         }

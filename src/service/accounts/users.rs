@@ -1,0 +1,106 @@
+//! Creates, changes, lists and drops users.
+
+use std::collections::BTreeSet;
+
+use tokio::time::Instant;
+
+use crate::model::{
+    AccessControl, AccessStep, Applied, AuthMode, Code, Effect, Failure, Need, PasswordHash, Reason, Refusal, Right,
+    User, Write,
+};
+use crate::protocol::{UserInfo, UserList, check_password};
+use crate::secrets::{hash_password, sha256};
+use crate::service::blocking::blocking;
+use crate::service::output::Revisioned;
+use crate::service::request_options::RequestOptions;
+use crate::service::session::Session;
+use crate::world::random_bytes;
+
+/// A change of a user's rights.
+pub(crate) enum UserChange {
+    /// Creates the user, or replaces it unless it must be new.
+    Put { rights: BTreeSet<Right>, must_be_new: bool },
+    /// Changes some rights of an existing one.
+    Alter { grant: BTreeSet<Right>, revoke: BTreeSet<Right> },
+}
+
+impl Session {
+    pub(crate) async fn list_users(&self, deadline: Instant) -> Result<Revisioned<UserList>, Failure> {
+        let view = self.read(self.consistency, deadline).await?;
+        view.check(Need::Admin)?;
+        let users = view.access().users.iter().map(|(name, user)| UserInfo::new(name, user)).collect();
+        Ok(Revisioned { value: UserList { users }, revision: view.revision() })
+    }
+
+    pub(crate) async fn get_user(&self, name: &str, deadline: Instant) -> Result<Revisioned<UserInfo>, Failure> {
+        let view = self.read(self.consistency, deadline).await?;
+        view.check(Need::Own(name))?;
+        Ok(Revisioned { value: user_info(view.access(), name)?, revision: view.revision() })
+    }
+
+    /// Changes the rights and the password of a user. Returns its new state, and whether it was created.
+    pub(crate) async fn change_user(
+        &self,
+        name: &str,
+        change: UserChange,
+        password: Option<String>,
+        options: &RequestOptions<'_>,
+    ) -> Result<(Revisioned<UserInfo>, bool), Failure> {
+        if password.is_some() && matches!(change, UserChange::Alter { .. }) {
+            self.check_may_set_password(name, options.deadline).await?;
+        }
+        let password = hash_new_password(name, password, options.key).await?;
+        let step = match change {
+            UserChange::Put { rights, must_be_new } => {
+                AccessStep::PutUser { name: name.into(), user: User { password, rights }, create: must_be_new }
+            }
+            UserChange::Alter { grant, revoke } => {
+                AccessStep::ChangeUser { name: name.into(), grant, revoke, password }
+            }
+        };
+        self.refuse_before_third_edition(&step, options.deadline).await?;
+        let Applied { revision, effect } = self.write(Write::Access(step), options).await?;
+        let value = user_info(&*self.access_after(revision, options.deadline).await?, name)?;
+        Ok((Revisioned { value, revision }, matches!(effect, Effect::Inserted(_))))
+    }
+
+    /// Returns the revision.
+    pub(crate) async fn drop_user(&self, name: &str, options: &RequestOptions<'_>) -> Result<u64, Failure> {
+        Ok(self.write(Write::Access(AccessStep::DropUser { name: name.into() }), options).await?.revision)
+    }
+
+    async fn check_may_set_password(&self, user: &str, deadline: Instant) -> Result<(), Failure> {
+        if self.group().auth_mode() == AuthMode::Off {
+            return Ok(());
+        }
+        let Some((_, token)) = self.limited_token(deadline).await? else { return Ok(()) };
+        self.service.auth.check(&self.requester, Some(Need::Admin)).await.map_err(|failure| match failure.code {
+            Code::Forbidden => {
+                let message =
+                    format!("only a login or an admin can set a password; token \"{}\" lacks admin", token.name);
+                Failure { message, ..failure }.hint(format!("ddb login {user}, or ask an admin"))
+            }
+            _ => failure,
+        })
+    }
+}
+
+fn user_info(access: &AccessControl, name: &str) -> Result<UserInfo, Failure> {
+    let unknown = || Refusal::from(Reason::UserNotFound { user: name.into() });
+    Ok(access.users.get(name).map(|user| UserInfo::new(name, user)).ok_or_else(unknown)?)
+}
+
+/// Repetitions with the same idempotency key use the same salt, so that they are the same write.
+async fn hash_new_password(
+    user: &str,
+    password: Option<String>,
+    key: Option<&str>,
+) -> Result<Option<PasswordHash>, Failure> {
+    let Some(password) = password else { return Ok(None) };
+    check_password(&password)?;
+    let mut salt: [u8; 16] = random_bytes();
+    if let Some(key) = key {
+        salt.copy_from_slice(&sha256(&[b"salt", key.as_bytes(), user.as_bytes()])[..16]);
+    }
+    blocking(move || Ok(Some(hash_password(&password, salt)))).await
+}

@@ -1,0 +1,135 @@
+//! Finds out who has sent a token or a password. Before it refuses one, it asks the quorum, because this node may not
+//! know the latest changes yet.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::credentials::Credentials;
+use super::local_logins::LocalLogins;
+use super::passwords::Passwords;
+use super::tally::Tally;
+use crate::model::{AccessControl, Actor, Code, Failure, Reason, Refusal, Requester, Right, Token, TokenDigest, utc};
+use crate::replication::{Group, ReadWant};
+use crate::secrets::{digest_of, is_mistyped};
+use crate::world::Origin;
+
+/// How many requests may ask the quorum about unknown tokens at the same time.
+const MAX_LOOKUPS: usize = 4;
+
+/// The timeout for the quorum to confirm a refusal.
+pub(crate) const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Checks credentials and rights.
+pub(crate) struct Authenticator {
+    pub(super) group: Group,
+    pub(crate) passwords: Passwords,
+    pub(crate) local_logins: LocalLogins,
+    /// Refused requests, or those that would be during a trial, by user, address and missing right.
+    pub(crate) refusals: Tally<(Option<String>, Origin, String)>,
+    /// Requests without TLS, on a node that supports it.
+    pub(crate) plaintext: Tally<Origin>,
+    lookups: Semaphore,
+}
+
+impl Authenticator {
+    pub(crate) fn new(group: Group) -> Authenticator {
+        Authenticator {
+            group,
+            passwords: Passwords::new(),
+            local_logins: LocalLogins::default(),
+            refusals: Tally::default(),
+            plaintext: Tally::default(),
+            lookups: Semaphore::new(MAX_LOOKUPS),
+        }
+    }
+
+    /// The owner of this token, or that it has expired; `None` for an unknown token.
+    pub(crate) fn token_owner(&self, access: &AccessControl, digest: TokenDigest) -> Option<Result<Actor, Failure>> {
+        let token = access.tokens.get(&digest)?;
+        Some(check_expiry(token, self.group.majority_time_ms()).map(|()| Actor::Token(digest)))
+    }
+
+    /// Checks the credentials.
+    pub(crate) async fn authenticate(&self, credentials: &Credentials, origin: Origin) -> Result<Actor, Failure> {
+        match credentials {
+            Credentials::None => Ok(Actor::Anonymous),
+            Credentials::Malformed(failure) => Err(Failure::clone(failure)),
+            Credentials::Token(token) => {
+                let digest = digest_of(token);
+                if let Some(owner) = self.token_owner(&self.group.access(), digest) {
+                    return owner;
+                }
+                if let Some(actor) = self.local_logins.get(&digest) {
+                    return Ok(actor);
+                }
+                if is_mistyped(token) {
+                    let message = "the token is incomplete, or a character is wrong";
+                    return Err(Failure::new(Code::Unauthenticated, message).hint("copy it again, or use ddb login"));
+                }
+                // The token may just have been created through another node.
+                let owner = self.token_owner(&*self.confirmed_access().await?, digest);
+                owner.unwrap_or_else(|| Err(Refusal::from(Reason::LoginEnded {}).into()))
+            }
+            Credentials::Password { user, password } => {
+                self.verify_password((user, password), origin, Instant::now() + LOGIN_TIMEOUT).await
+            }
+        }
+    }
+
+    /// The user with this password.
+    ///
+    /// # Errors
+    /// As for `Passwords::verify`.
+    pub(crate) async fn verify_password(
+        &self,
+        (user, password): (&str, &str),
+        origin: Origin,
+        deadline: Instant,
+    ) -> Result<Actor, Failure> {
+        let mut access = self.group.access();
+        if access.users.is_empty() {
+            // A node that waits to join knows no users yet, and leaves the answer to others.
+            access = self.confirmed_access().await?;
+        }
+        match self.passwords.verify(&access, (user, password), origin, deadline).await {
+            Err(wrong) if wrong.code == Code::Unauthenticated => {
+                // The password may just have been set through another node.
+                let confirmed = self.confirmed_access().await.map_err(|_| wrong.clone())?;
+                let stored = |access: &AccessControl| access.users.get(user).and_then(|user| user.password.clone());
+                if stored(&confirmed) == stored(&access) {
+                    return Err(wrong);
+                }
+                self.passwords.verify(&confirmed, (user, password), origin, deadline).await
+            }
+            result => result,
+        }
+    }
+
+    /// The current access control, confirmed by the quorum.
+    pub(super) async fn confirmed_access(&self) -> Result<Arc<AccessControl>, Failure> {
+        let busy = |_| Failure::new(Code::Overloaded, "too many logins are being looked up");
+        let _permit = self.lookups.try_acquire().map_err(busy)?;
+        let view = self.group.read(&Requester::trusted(), ReadWant::default(), Instant::now() + LOGIN_TIMEOUT).await?;
+        Ok(view.access().clone())
+    }
+}
+
+/// Refuses a token that has expired by this node's clock.
+fn check_expiry(token: &Token, now_ms: u64) -> Result<(), Failure> {
+    if token.expires_ms > now_ms {
+        return Ok(());
+    }
+    let day = utc(i128::from(token.expires_ms) * 1_000_000).unwrap_or_default();
+    let day = day.split('T').next().unwrap_or_default();
+    Err(if token.login {
+        Failure::new(Code::Unauthenticated, format!("the login of \"{}\" expired on {day}", token.user))
+            .hint(format!("ddb login {}", token.user))
+    } else {
+        let rights = Right::words(&token.rights).join(" ");
+        Failure::new(Code::Unauthenticated, format!("token \"{}\" expired on {day}", token.name))
+            .hint(format!("ddb token create {} {rights}", token.name))
+    })
+}

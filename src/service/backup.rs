@@ -1,0 +1,76 @@
+//! Makes a backup: one view of the store, streamed as fast as the client reads.
+
+use std::sync::Arc;
+
+use futures::{StreamExt as _, stream};
+use tokio::time::Instant;
+
+use super::blocking::{read_error, store_failure};
+use super::output::{ByteStream, Revisioned};
+use super::session::Session;
+use super::time_slice::run_slice;
+use crate::backup::{About, Backup};
+use crate::model::{Failure, Level, Need, Table, utc};
+use crate::mutants::{Mutant, on};
+use crate::store::{StoreError, View};
+use crate::world::spawn_low_priority;
+
+impl Session {
+    /// A backup of the tables with these names, or of all tables and the users.
+    pub(crate) async fn backup(
+        &self,
+        names: Vec<String>,
+        deadline: Instant,
+    ) -> Result<Revisioned<ByteStream>, Failure> {
+        let (answers, mut consistency) = (&self.service.answers, self.consistency);
+        if on(Mutant::BackupUnasked) {
+            consistency.level = Level::Stale;
+        }
+        answers.check()?;
+        let view = self.read(consistency, deadline).await?.whole(Need::Backup)?;
+        let (revision, at_ms) = (view.revision(), self.group().now_ms());
+        let about = About {
+            cluster: self.group().config().cluster.clone(),
+            time: utc(i128::from(at_ms) * 1_000_000).unwrap_or_default(),
+            stale: consistency.level == Level::Stale,
+        };
+        let (group, is_whole) = (self.group().clone(), names.is_empty());
+        let begun = run_slice(&answers.scan_permits, move || {
+            let tables = tables(&view, &names)?.map_err(read_error(&group))?;
+            let mut backup = Backup::new(&view, &tables, is_whole, about)
+                .map_err(|error| Failure::internal(format!("the backup has no first line: {error}")))?;
+            // The first chunk is made before the answer begins, so that an early error gets its own status.
+            let first = backup.next().transpose().map_err(read_error(&group))?.unwrap_or_default();
+            Ok((backup, first))
+        });
+        let (backup, first) = begun.await?;
+        let state = (backup, answers.stream(&first, 0)?, first, self.group().clone());
+        let chunks = stream::try_unfold(state, move |(mut backup, memory, ready, group)| async move {
+            if !ready.is_empty() {
+                return Ok(Some((memory.next(ready), (backup, memory, Vec::new(), group))));
+            }
+            let next = spawn_low_priority(move || (backup.next(), backup)).await;
+            let (next, backup) = next.map_err(|error| Failure::internal(format!("the backup broke off: {error}")))?;
+            let next = next.transpose().map_err(store_failure)?;
+            if next.is_none() && is_whole {
+                group.backed_up(at_ms);
+            }
+            Ok(next.map(|chunk| (memory.next(chunk), (backup, memory, Vec::new(), group))))
+        });
+        Ok(Revisioned { value: chunks.boxed(), revision })
+    }
+}
+
+/// Tables with their numbers of rows.
+type Tables = Vec<(Arc<Table>, u64)>;
+
+/// The tables with these names, or all, sorted by name.
+fn tables(view: &View, names: &[String]) -> Result<Result<Tables, StoreError>, Failure> {
+    if names.is_empty() {
+        return Ok(view.tables());
+    }
+    let mut named = names.iter().map(|name| view.table(name)).collect::<Result<Vec<_>, _>>()?;
+    named.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+    named.dedup_by(|a, b| a.id == b.id);
+    Ok(named.into_iter().map(|table| view.rows(&table).map(|rows| (table, rows))).collect())
+}

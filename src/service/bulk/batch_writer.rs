@@ -1,0 +1,79 @@
+//! Writes the batches of a command one after the other. Each has an idempotency key of its own, so a command that is
+//! sent again takes effect once. In the history they all belong to the revision of the first.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::model::{Answer, Failure, IdempotencyKey, SECOND_EDITION, Write};
+use crate::service::request_options::RequestOptions;
+use crate::service::session::Session;
+
+/// The error of a command with several batches.
+pub(crate) struct BulkError {
+    pub(crate) failure: Failure,
+    /// The number of rows that were written before it; `None` if the command had not begun.
+    pub(crate) rows: Option<u64>,
+}
+
+impl From<Failure> for BulkError {
+    fn from(failure: Failure) -> BulkError {
+        BulkError { failure, rows: None }
+    }
+}
+
+impl BulkError {
+    /// An error after this many rows. If there are any, "not applied" would be wrong for the whole command.
+    pub(super) fn after(rows: u64, failure: Failure) -> BulkError {
+        BulkError { failure: if rows > 0 { failure.unknown() } else { failure }, rows: Some(rows) }
+    }
+}
+
+/// Writes the batches of one command.
+pub(super) struct BatchWriter {
+    pub(super) session: Session,
+    /// The timeout of each batch.
+    timeout: Duration,
+    /// The idempotency key of the command.
+    pub(super) key: String,
+    /// The revision of its first batch; `None` before that, and in an edition without commands.
+    pub(super) command: Option<u64>,
+    has_commands: bool,
+}
+
+impl BatchWriter {
+    /// A writer for a cluster that uses `edition`.
+    pub(super) fn new(session: &Session, options: &RequestOptions<'_>, edition: u32) -> BatchWriter {
+        BatchWriter {
+            session: session.clone(),
+            timeout: options.timeout,
+            key: options.key_or_new(),
+            command: None,
+            has_commands: edition >= SECOND_EDITION,
+        }
+    }
+
+    /// The deadline of a step that begins now.
+    pub(super) fn deadline(&self) -> Instant {
+        Instant::now() + self.timeout
+    }
+
+    /// The idempotency key of a batch. A retry may reach a node of another release, so each command keeps the way in
+    /// which it names its batches.
+    pub(super) fn key_of(&self, batch: impl Display) -> String {
+        format!("{}#{batch}", self.key)
+    }
+
+    /// Proposes a batch; `digest` tells it from another write under the same key.
+    pub(super) async fn write(&mut self, batch: impl Display, digest: u128, write: Write) -> Answer {
+        let key = IdempotencyKey { key: self.key_of(batch), digest };
+        let write = match self.command {
+            Some(command) => Write::Continue { command, write: Box::new(write) },
+            None => write,
+        };
+        let applied = self.session.propose(write, Some(key), self.deadline()).await?;
+        self.command = self.command.or(Some(applied.revision).filter(|_| self.has_commands));
+        Ok(applied)
+    }
+}

@@ -1,0 +1,165 @@
+//! Updates and deletes by filter: the rows are found in one view and changed in batches, each of which is one write.
+//!
+//! A batch is all or nothing, and checks each of its rows again. Its answer contains the last row processed, where the
+//! next batch continues. So if a request is sent again with the same idempotency key, even to another node, it follows
+//! the batches that took effect and adds the missing ones.
+
+use std::sync::Arc;
+
+use super::batch_writer::{BatchWriter, BulkError};
+use crate::model::{
+    Answer, Applied, Change, Condition, Effect, Failure, Filter, MAX_OPERATIONS, RowKey, Table, TableRight, Thresholds,
+    Write,
+};
+use crate::protocol::{Changed, idempotency_key};
+use crate::service::blocking::{check_deadline, store_failure};
+use crate::service::request_options::RequestOptions;
+use crate::service::search::access_path::{AccessPath, bind_filters};
+use crate::service::search::scan::Rows;
+use crate::service::session::Session;
+use crate::service::time_slice::{TimeSlice, run_slice};
+use crate::store::{Examined, View};
+
+impl Session {
+    /// Changes all rows of a table that pass the filters.
+    pub(crate) async fn change_by_filter(
+        &self,
+        name: &str,
+        filters: &[Filter],
+        change: Change,
+        options: &RequestOptions<'_>,
+    ) -> Result<Changed, BulkError> {
+        let template = Write::ChangeRows {
+            table: name.into(),
+            row_ids: Vec::new(),
+            filters: filters.to_vec(),
+            change,
+            last: false,
+        };
+        let view = self.read_latest(options.deadline).await?;
+        let writer = BatchWriter::new(self, options, view.edition());
+        let digest = idempotency_key(writer.key.as_bytes(), &template)?.digest;
+        let table = view.table_to(TableRight::Write, name)?;
+        let conditions = bind_filters(filters, &table, self.group().leaders_time_ms())?;
+        let path = AccessPath::choose(&self.service, &view, &table, &conditions, None).await?;
+        self.trace.record_search(&table, filters, path.name(&table));
+        let changed = Changed { table: name.into(), rows: 0, transactions: 0, revision: view.revision() };
+        let (dry_run, has_key) = (options.dry_run, options.key.is_some());
+        let mut bulk =
+            BulkChange { writer, view, path, table, conditions, template, digest, dry_run, has_key, changed };
+        let Err(mut failure) = bulk.run().await else { return Ok(bulk.changed) };
+        let rows = if dry_run { 0 } else { bulk.changed.rows };
+        if rows > 0 {
+            failure.message.push_str(&format!("; before it {rows} rows were changed"));
+        }
+        Err(BulkError::after(rows, failure))
+    }
+}
+
+/// A change in progress.
+struct BulkChange {
+    writer: BatchWriter,
+    /// The view in which rows are found.
+    view: View,
+    path: AccessPath,
+    table: Arc<Table>,
+    conditions: Vec<Condition>,
+    /// The write for each batch, without its rows, and its digest.
+    template: Write,
+    digest: u128,
+    dry_run: bool,
+    /// Whether the request has an idempotency key, so that its batches may have been applied before.
+    has_key: bool,
+    changed: Changed,
+}
+
+impl BulkChange {
+    async fn run(&mut self) -> Result<(), Failure> {
+        let mut after: Option<RowKey> = None;
+        loop {
+            let (found, is_last) = self.find_batch(after.as_ref()).await?;
+            if found.is_empty() && (self.dry_run || !self.has_key) {
+                return Ok(());
+            }
+            let Applied { revision, effect } = self.apply(found, is_last).await?;
+            let Effect::Changed { rows, through, last } = effect else {
+                return Err(Failure::internal(format!("a change of rows was answered with {effect:?}")));
+            };
+            self.writer.session.trace.add_rows(0, rows);
+            self.changed.rows += rows;
+            self.changed.transactions += 1;
+            if !self.dry_run {
+                self.changed.revision = revision;
+            }
+            match through {
+                Some(row_id) if !last => after = Some(RowKey::new(&self.table, &row_id)?),
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    /// The ids of the next matching rows, and whether these are the last.
+    async fn find_batch(&self, after: Option<&RowKey>) -> Result<(Vec<String>, bool), Failure> {
+        let (session, deadline) = (&self.writer.session, self.writer.deadline());
+        let rows = self.path.rows(session.group(), &self.view, &self.table, after, &self.conditions);
+        let (table, conditions) = (self.table.clone(), self.conditions.clone());
+        let mut finder = Finder { table, rows, conditions, found: Vec::new(), examined: 0, done: None };
+        loop {
+            finder = run_slice(&session.service.answers.scan_permits, move || finder.slice()).await?;
+            session.trace.add_rows(std::mem::take(&mut finder.examined), 0);
+            if let Some(is_last) = finder.done {
+                return Ok((finder.found, is_last));
+            }
+            check_deadline(deadline)?;
+        }
+    }
+
+    async fn apply(&mut self, found: Vec<String>, is_last: bool) -> Answer {
+        let mut write = self.template.clone();
+        if let Write::ChangeRows { row_ids, last, .. } = &mut write {
+            (*row_ids, *last) = (found, is_last);
+        }
+        if self.dry_run {
+            return self.writer.session.service.dry_run(self.view.clone(), write).await;
+        }
+        self.writer.write(self.changed.transactions + 1, self.digest, write).await
+    }
+}
+
+/// The rows found for a batch so far.
+struct Finder {
+    table: Arc<Table>,
+    rows: Rows,
+    conditions: Vec<Condition>,
+    found: Vec<String>,
+    /// The number of rows read in the last time slice.
+    examined: u64,
+    /// Whether these are the last rows; `None` while the search continues.
+    done: Option<bool>,
+}
+
+impl Finder {
+    /// Searches until the batch is full and one more row is known to follow, or the time slice is over.
+    fn slice(mut self) -> Result<Finder, Failure> {
+        let slice = TimeSlice::new();
+        for results in 1.. {
+            let Some(next) = self.rows.next() else {
+                self.done = Some(true);
+                break;
+            };
+            let Examined { rows, found } = next.map_err(store_failure)?;
+            self.examined += rows;
+            if let Some((key, _)) = found.filter(|(_, row)| Condition::all_pass(&self.conditions, row)) {
+                if self.found.len() == MAX_OPERATIONS.min(Thresholds::current().batch_rows) {
+                    self.done = Some(false);
+                    break;
+                }
+                self.found.push(key.text(&self.table));
+            }
+            if slice.is_over(results) {
+                break;
+            }
+        }
+        Ok(self)
+    }
+}

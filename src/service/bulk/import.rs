@@ -1,0 +1,253 @@
+//! Imports: a stream of lines is written in batches, each of which is one write.
+//!
+//! At most two batches and a little of the file are held in memory: the next batch is read while the previous one is
+//! proposed, and then reading pauses. If the same stream is sent again with the same idempotency key, each batch takes
+//! effect once.
+
+use std::pin::pin;
+
+use futures::future::{Either, select};
+
+use super::batch_writer::{BatchWriter, BulkError};
+use super::import_auto::CleanLines;
+use super::import_batches::Batches;
+use super::import_lines::Lines;
+use super::replace_table::hidden_copy;
+use super::upload::{Upload, UploadLimits};
+use crate::ingest::{Options, Reader, Target};
+use crate::model::{Answer, Applied, Counts, Effect, Failure, OnConflict, Table, Write, WriteOutcome};
+use crate::protocol::{BadLine, Imported, LineFormat, RowReader, idempotency_key};
+use crate::service::request_options::RequestOptions;
+use crate::service::session::Session;
+
+/// The most bad lines that an error names.
+const MAX_ERRORS_SHOWN: usize = 20;
+
+/// What to import, and how.
+pub(crate) struct Import<'a> {
+    pub(crate) table: &'a str,
+    /// The replacement of the table that gets the rows instead of it.
+    pub(crate) replacement: Option<&'a str>,
+    pub(crate) format: ImportFormat,
+    pub(crate) on_conflict: OnConflict,
+    /// The column with the row ids.
+    pub(crate) id_column: Option<&'a str>,
+    /// The prefix of row ids that are made from line numbers.
+    pub(crate) generate_ids: Option<&'a str>,
+    /// How many bad lines may be left out.
+    pub(crate) max_errors: usize,
+    pub(crate) limits: UploadLimits,
+}
+
+pub(crate) enum ImportFormat {
+    /// Clean lines, and the number of the first row's line in its file.
+    Lines(LineFormat, Option<u64>),
+    /// Whatever `ingest` can read, and the column for each name that differs.
+    Auto(Vec<(String, String)>),
+}
+
+impl Session {
+    pub(crate) async fn import(
+        &self,
+        import: &Import<'_>,
+        upload: &mut Upload<'_>,
+        options: &RequestOptions<'_>,
+    ) -> Result<Imported, BulkError> {
+        let view = self.read_latest(options.deadline).await?;
+        let (table, target) = match import.replacement {
+            Some(name) => hidden_copy(self, &view, import.table, name)?,
+            None => (view.table_to(import.on_conflict.right(), import.table)?, import.table.to_string()),
+        };
+        let mut writer = BatchWriter::new(self, options, view.edition());
+        writer.command = self.continued_command(options)?;
+        let mut importer = Importer {
+            import,
+            writer,
+            target,
+            dry_run: options.dry_run,
+            is_resuming: import.on_conflict == OnConflict::Same,
+            batches: 0,
+            counts: Counts::default(),
+            rejected: Vec::new(),
+            revision: view.revision(),
+            continued_at: None,
+        };
+        drop(view);
+        let mut remarks = Vec::new();
+        let result = match &import.format {
+            ImportFormat::Lines(format, first_line) => {
+                importer.run(import.batches(&table, Lines::new(upload, *format, import.limits, *first_line))?).await
+            }
+            ImportFormat::Auto(map) => {
+                let mut clean = CleanLines::detect(upload, import.reader(&table, map), import.limits).await?;
+                let format = clean.format();
+                let result =
+                    importer.run(import.batches(&table, Lines::new(&mut clean, format, import.limits, None))?).await;
+                importer.rejected.iter_mut().for_each(|bad| clean.explain(bad));
+                remarks = clean.remarks();
+                result.map_err(|failure| clean.map_error(failure))
+            }
+        };
+        importer.rejected.sort_by_key(|bad| bad.line);
+        if let Err(failure) = result {
+            return Err(importer.stopped(self.redact(import.table, failure)));
+        }
+        let imported = Imported::new(import.table, importer.counts, importer.rejected, importer.revision);
+        Ok(Imported { remarks, command: importer.writer.command, ..imported })
+    }
+}
+
+impl Import<'_> {
+    fn batches<'l>(&self, table: &Table, lines: Lines<'l>) -> Result<Batches<'l>, Failure> {
+        let mut reader = RowReader::new(lines.format, table.clone(), self.id_column);
+        if let Some(prefix) = self.generate_ids {
+            reader = reader.generate(prefix)?;
+        }
+        Ok(Batches::new(lines, reader, self.on_conflict, self.max_errors))
+    }
+
+    /// The reader that detects the format.
+    fn reader(&self, table: &Table, map: &[(String, String)]) -> Reader {
+        let columns = table.columns.iter().map(|column| (column.name.clone(), column.kind)).collect();
+        let (map, numbered, longest) = (map.to_vec(), self.generate_ids.is_some(), self.limits.row_bytes);
+        let options = Options { map, numbered, longest, ..Options::default() };
+        Reader::new(Target::new(&table.name, columns, self.id_column), options)
+    }
+}
+
+/// An import in progress.
+struct Importer<'a> {
+    import: &'a Import<'a>,
+    writer: BatchWriter,
+    /// The name of the table in writes.
+    target: String,
+    dry_run: bool,
+    /// Whether all rows so far already existed, as in a resumed import.
+    is_resuming: bool,
+    /// The number of batches read.
+    batches: u64,
+    /// The counts of the answered batches.
+    counts: Counts,
+    rejected: Vec<BadLine>,
+    revision: u64,
+    /// The first line that is left, if the store has taken only a part of the current batch.
+    continued_at: Option<u64>,
+}
+
+impl Importer<'_> {
+    async fn run(&mut self, mut batches: Batches<'_>) -> Result<(), Failure> {
+        let table = self.target.clone();
+        let mut next = batches.next(&table).await;
+        loop {
+            let line = batches.first_line;
+            for failure in std::mem::take(&mut batches.bad_lines) {
+                self.reject_line(failure).map_err(|failure| self.stopped_at(line, failure))?;
+            }
+            let Some(write) = next.map_err(|failure| self.stopped_at(line, failure))? else { return Ok(()) };
+            // One at a time, or a change of leader could reorder two of them.
+            let mut applying = Box::pin(self.apply(write));
+            let (applied, read) = match select(applying.as_mut(), Box::pin(batches.next(&table))).await {
+                Either::Left((result, reading)) => (Some(result), reading.await),
+                Either::Right((read, _)) => (None, read),
+            };
+            let result = match applied {
+                Some(result) => result,
+                None => match select(applying.as_mut(), pin!(batches.lines.read_ahead())).await {
+                    Either::Left((result, _)) => result,
+                    Either::Right(((), applying)) => applying.await,
+                },
+            };
+            drop(applying);
+            result.map_err(|failure| self.stopped_at(line, failure))?;
+            self.continued_at = None;
+            next = read;
+        }
+    }
+
+    /// Adds that the lines from `line` on were not imported; for a replacement, the table is unchanged.
+    fn stopped_at(&self, line: u64, failure: Failure) -> Failure {
+        match self.import.replacement {
+            None => failure.not_imported_from(self.continued_at.unwrap_or(line)),
+            Some(_) => failure,
+        }
+    }
+
+    /// Records a bad line, or returns the error if there are too many, or it does not concern a line.
+    fn reject_line(&mut self, failure: Failure) -> Result<u64, Failure> {
+        let concerns_batch = failure.fate == WriteOutcome::Unknown || failure.retryable;
+        match BadLine::of(&failure) {
+            Some(bad) if !concerns_batch && self.rejected.len() < self.import.max_errors => {
+                let line = bad.line;
+                self.rejected.push(bad);
+                Ok(line)
+            }
+            _ => Err(failure),
+        }
+    }
+
+    /// Applies a batch, without its bad lines if some may be left out. It takes several writes if it replaces large rows.
+    async fn apply(&mut self, mut write: Write) -> Result<(), Failure> {
+        self.batches += 1;
+        for attempt in 0.. {
+            let replaces = self.import.on_conflict == OnConflict::Replace;
+            let retry = (replaces || self.rejected.len() < self.import.max_errors).then(|| write.clone());
+            let (written, bad_line) = match self.write(write, attempt).await {
+                Ok(Applied { revision, effect: Effect::Imported(counts) }) => {
+                    if !self.dry_run {
+                        self.revision = revision;
+                    }
+                    self.counts.add(counts);
+                    (counts.rows() as usize, None)
+                }
+                Ok(Applied { effect, .. }) => {
+                    return Err(Failure::internal(format!("an import was answered with {effect:?}")));
+                }
+                Err(failure) => (0, Some(self.reject_line(failure.with_table_name(&self.target, self.import.table))?)),
+            };
+            let Some(Write::PutRows { table, columns, mut rows, on_conflict }) = retry else { break };
+            rows.drain(..written.min(rows.len()));
+            rows.retain(|row| Some(row.line) != bad_line);
+            let Some(next) = rows.first() else { break };
+            self.continued_at = (written > 0).then_some(next.line).or(self.continued_at);
+            write = Write::PutRows { table, columns, rows, on_conflict };
+        }
+        Ok(())
+    }
+
+    async fn write(&mut self, write: Write, attempt: u32) -> Answer {
+        if self.dry_run {
+            return self.try_write(write).await;
+        }
+        if self.is_resuming {
+            // Rows that are already equal need no log entry.
+            let tried = self.try_write(write.clone()).await;
+            if let Ok(Applied { effect: effect @ Effect::Imported(Counts { inserted: 0, .. }), .. }) = tried {
+                return Ok(Applied { revision: self.revision, effect });
+            }
+            self.is_resuming = false;
+        }
+        let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
+        let batch = if attempt == 0 { self.batches.to_string() } else { format!("{}.{attempt}", self.batches) };
+        self.writer.write(batch, digest, write).await
+    }
+
+    /// What a batch would do to the current table.
+    async fn try_write(&self, write: Write) -> Answer {
+        let session = &self.writer.session;
+        session.service.dry_run(session.read_latest(self.writer.deadline()).await?, write).await
+    }
+
+    /// The error of an import that has stopped, with the lines that were left out before.
+    fn stopped(&self, mut failure: Failure) -> BulkError {
+        if !self.rejected.is_empty() {
+            let mut lines: Vec<String> =
+                self.rejected.iter().take(MAX_ERRORS_SHOWN).map(|bad| bad.line.to_string()).collect();
+            if self.rejected.len() > MAX_ERRORS_SHOWN {
+                lines.push("…".into());
+            }
+            let before = format!("{} bad lines before it were left out: {}", self.rejected.len(), lines.join(", "));
+            failure.hint = Some(failure.hint.map_or(before.clone(), |hint| format!("{hint}; {before}")));
+        }
+        BulkError::after(if self.dry_run { 0 } else { self.counts.rows() }, failure)
+    }
+}

@@ -1,0 +1,19 @@
+//! Commands that consist of many writes: imports, changes by filter, undo, replacing a table, and restores. They take
+//! streams of bytes, and return counts.
+
+mod batch_writer;
+mod change_by_filter;
+mod import;
+mod import_auto;
+mod import_batches;
+mod import_lines;
+mod replace_table;
+mod restore;
+mod undo;
+mod upload;
+
+pub(crate) use batch_writer::BulkError;
+pub(crate) use import::{Import, ImportFormat};
+pub(crate) use restore::RestoreOptions;
+pub(crate) use undo::UndoOutcome;
+pub(crate) use upload::{Disconnected, Upload, UploadLimits};

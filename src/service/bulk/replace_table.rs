@@ -1,0 +1,86 @@
+//! Replaces all rows of a table: they are imported into a hidden table, which takes the place of the old one at one
+//! revision.
+
+use std::sync::Arc;
+
+use crate::model::{
+    Code, Failure, Need, Reason, Refusal, RestoreStep, Table, TableRight, Write, check_name, hidden_name, replacement,
+};
+use crate::protocol::Replaced;
+use crate::service::blocking::read_error;
+use crate::service::request_options::RequestOptions;
+use crate::service::session::Session;
+use crate::store::View;
+
+impl Session {
+    /// Creates an empty replacement with the table's current schema.
+    pub(crate) async fn begin_replacement(
+        &self,
+        table: &str,
+        name: &str,
+        options: &RequestOptions<'_>,
+    ) -> Result<Replaced, Failure> {
+        let step = RestoreStep::CopyWhole { restore: restore_name(table, name)?, table: table.into() };
+        self.write(Write::Restore(step), options).await?;
+        Ok(Replaced { table: table.into(), rows: 0, revision: self.read_latest(options.deadline).await?.revision() })
+    }
+
+    /// Replaces the table's rows; if it has any, this must be confirmed.
+    pub(crate) async fn commit_replacement(
+        &self,
+        table: &str,
+        name: &str,
+        is_confirmed: bool,
+        options: &RequestOptions<'_>,
+    ) -> Result<Replaced, Failure> {
+        let restore = restore_name(table, name)?;
+        let view = self.read_latest(options.deadline).await?;
+        let old = view.rows(&*view.table(table)?).map_err(read_error(self.group()))?;
+        if !is_confirmed && old > 0 {
+            let message = format!("table \"{table}\" has {old} rows, which would be replaced; nothing was changed");
+            return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
+        }
+        // If it is sent again with its idempotency key, it gets the old answer, although the rows were already moved.
+        let rows = view.filled(&restore, table).map_err(read_error(self.group()))?.map_or(old, |(_, rows)| rows);
+        let applied =
+            self.write(Write::Restore(RestoreStep::Replace { restore, table: table.into() }), options).await?;
+        Ok(Replaced { table: table.into(), rows, revision: applied.revision })
+    }
+
+    /// Removes a replacement; the table keeps its rows.
+    pub(crate) async fn drop_replacement(
+        &self,
+        table: &str,
+        name: &str,
+        options: &RequestOptions<'_>,
+    ) -> Result<Replaced, Failure> {
+        let step = RestoreStep::Abandon { restore: restore_name(table, name)? };
+        Ok(Replaced {
+            table: table.into(),
+            rows: 0,
+            revision: self.write(Write::Restore(step), options).await?.revision,
+        })
+    }
+}
+
+/// The name of a replacement among the restores.
+fn restore_name(table: &str, name: &str) -> Result<String, Failure> {
+    check_name("replacement", name)?;
+    Ok(replacement(table, name))
+}
+
+/// The hidden table that an import fills: with the table's own name, and its name in writes.
+pub(super) fn hidden_copy(
+    session: &Session,
+    view: &View,
+    table: &str,
+    name: &str,
+) -> Result<(Arc<Table>, String), Failure> {
+    let restore = restore_name(table, name)?;
+    view.check(Need::Table(TableRight::Write, table))?;
+    let copy = view.filled(&restore, table).map_err(read_error(session.group()))?;
+    let (copy, _) = copy.ok_or_else(|| Refusal::from(Reason::RestoreEnded {}))?;
+    let mut renamed = Table::clone(&copy);
+    renamed.name = table.into();
+    Ok((Arc::new(renamed), hidden_name(&restore, table)))
+}

@@ -1,0 +1,68 @@
+//! Administration of the cluster: its status, members, leader and edition.
+
+use std::collections::BTreeMap;
+
+use tokio::time::Instant;
+
+use super::request_options::RequestOptions;
+use super::session::Session;
+use crate::model::{
+    AuthMode, ClusterStatus, Code, Failure, LeaderRequest, MembersAnswer, MembersRequest, NodeStatus, Upgrade,
+    VerifyReport, utc,
+};
+use crate::protocol::{Led, parse_duration};
+use crate::replication::ChangeOrder;
+
+impl Session {
+    /// The status of all nodes. `is_loopback` says that only this machine can reach this one.
+    pub(crate) async fn cluster_status(&self, is_loopback: bool) -> ClusterStatus {
+        let group = self.group();
+        let needs_login = group.auth_mode() == AuthMode::On;
+        let open = !(is_loopback || needs_login && group.peers_need_key());
+        let keyless = (group.config().cluster_key.is_some() && !group.peers_need_key()).then(|| group.without_key());
+        ClusterStatus { open, open_to_peers: open && needs_login, keyless, ..group.status().await }
+    }
+
+    /// Compares the data of all nodes.
+    pub(crate) async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
+        self.group().verify(deadline).await
+    }
+
+    pub(crate) async fn upgrade_status(&self) -> Upgrade {
+        self.group().upgrade().await
+    }
+
+    /// Raises the edition, without waiting for the nodes in `without`.
+    pub(crate) async fn finish_upgrade(&self, without: Vec<u64>, deadline: Instant) -> Result<Upgrade, Failure> {
+        self.group().finish_upgrade(without, deadline).await
+    }
+
+    pub(crate) async fn members(&self) -> Vec<NodeStatus> {
+        self.group().nodes().await
+    }
+
+    pub(crate) async fn change_members(
+        &self,
+        request: MembersRequest,
+        is_confirmed: bool,
+        options: &RequestOptions<'_>,
+    ) -> Result<MembersAnswer, Failure> {
+        let (key, dry_run) = (options.key_or_new(), options.dry_run);
+        let order = ChangeOrder { request, key, yes: is_confirmed, dry_run, waiting: BTreeMap::new() };
+        self.group().change_members(order, options.deadline).await
+    }
+
+    /// Transfers leadership, or changes the preferred leader.
+    pub(crate) async fn set_leader(&self, request: LeaderRequest, deadline: Instant) -> Result<Led, Failure> {
+        let LeaderRequest { id, time, prefer } = request;
+        let led = match prefer {
+            Some(_) if id.is_some() || time.is_some() => {
+                let message = "\"prefer\" cannot be combined with other fields; nothing was changed";
+                return Err(Failure::new(Code::BadRequest, message));
+            }
+            Some(node) => self.group().prefer(node, deadline).await?,
+            None => self.group().give_lead(id, time.as_deref().map(parse_duration).transpose()?, deadline).await?,
+        };
+        Ok(Led { leader: led.leader, until: led.until_ms.and_then(|until| utc(i128::from(until) * 1_000_000)) })
+    }
+}

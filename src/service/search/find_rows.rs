@@ -1,0 +1,240 @@
+//! Searches: the rows of a table that pass filters, in an order, a page at a time.
+
+use std::sync::Arc;
+
+use futures::{StreamExt as _, stream};
+use tokio::sync::Semaphore;
+use tokio::task::yield_now;
+use tokio::time::{Instant, timeout_at};
+
+use super::access_path::{AccessPath, bind_filters, index_rows, key_bytes, rows_by_key};
+use super::scan::{Plan, Scan};
+use super::sort::Sort;
+use crate::model::{Code, Failure, Filter, Order, SortPosition, Table};
+use crate::protocol::{RowShape, decode_cursor, decode_ordered_cursor};
+use crate::service::answer_limits::AnswerLimits;
+use crate::service::blocking::{check_deadline, timed_out};
+use crate::service::output::{CHUNK_BYTES, Payload, Revisioned};
+use crate::service::request_options::RequestOptions;
+use crate::service::session::Session;
+use crate::service::time_slice::run_slice;
+use crate::service::time_travel::Scope;
+use crate::service::trace::Trace;
+use crate::store::View;
+
+/// What to search for.
+pub(crate) struct Search<'a> {
+    pub(crate) table: &'a str,
+    pub(crate) filters: Vec<Filter>,
+    /// The columns to return: `a,b`.
+    pub(crate) columns: Option<&'a str>,
+    /// The order: `a,-b`.
+    pub(crate) order: Option<&'a str>,
+    pub(crate) limit: Option<u64>,
+    /// Where the previous page ended.
+    pub(crate) cursor: Option<&'a str>,
+    /// Whether the answer names the access path.
+    pub(crate) explain: bool,
+    /// Whether only the number of rows is requested.
+    pub(crate) count: bool,
+    pub(crate) shape: RowShape,
+}
+
+impl Session {
+    pub(crate) async fn search(
+        &self,
+        search: Search<'_>,
+        options: &RequestOptions<'_>,
+    ) -> Result<Revisioned<Payload>, Failure> {
+        self.service.answers.check()?;
+        let view = self.snapshot(Scope::Table(search.table), options).await?;
+        let revision = view.revision();
+        let scan = self.open_scan(view, search, options.deadline).await?;
+        let value = run_scan(scan, &self.service.answers, options.deadline, &self.trace).await?;
+        // Lets waiting tasks run first: answers that are sent together wake their client once, and similar work in a row
+        // makes better use of the caches.
+        yield_now().await;
+        Ok(Revisioned { value, revision })
+    }
+
+    async fn open_scan(&self, view: View, search: Search<'_>, deadline: Instant) -> Result<Scan, Failure> {
+        let Search { table, filters, columns, order, limit, cursor, explain, count, shape } = search;
+        let (group, table) = (self.group(), view.table(table)?);
+        let conditions = bind_filters(&filters, &table, group.leaders_time_ms())?;
+        let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
+        let columns = columns.map(|columns| positions(&table, columns)).transpose()?;
+        let path = AccessPath::choose(&self.service, &view, &table, &conditions, order.as_ref()).await?;
+        let access = path.name(&table);
+        let (explain, revision) = (explain.then(|| access.clone()), view.revision());
+        self.trace.record_search(&table, &filters, access);
+        let plan = Plan { table, conditions, order, columns, limit, explain, count, shape, revision };
+        let path_bytes = path.bytes();
+        let mut scan = match plan.order.clone() {
+            Some(order) => {
+                let after = cursor.map(|cursor| decode_ordered_cursor(plan.table.id, &order, cursor)).transpose()?;
+                match path {
+                    AccessPath::Index(index) => {
+                        let index = after.map_or(index.clone(), |after| index.after(&after));
+                        let rows = index_rows(group, &view, &plan.table, &index);
+                        Scan::new(plan, rows)
+                    }
+                    path if order.is_rows_backwards() => {
+                        let after = after.as_ref().map(SortPosition::key);
+                        let rows = path.rows_descending(group, &view, &plan.table, after, &plan.conditions);
+                        Scan::new(plan, rows)
+                    }
+                    path => {
+                        let rows = path.rows(group, &view, &plan.table, None, &plan.conditions);
+                        self.sorted_scan(&view, Sort::new(order, rows, after, plan.limit), plan, deadline).await?
+                    }
+                }
+            }
+            None => {
+                let after = cursor.map(|cursor| decode_cursor(plan.table.id, cursor)).transpose()?;
+                let rows = path.rows(group, &view, &plan.table, after.as_ref(), &plan.conditions);
+                Scan::new(plan, rows)
+            }
+        };
+        scan.key_bytes += path_bytes;
+        Ok(scan)
+    }
+
+    /// A scan of rows that have to be sorted first.
+    async fn sorted_scan(
+        &self,
+        view: &View,
+        mut sort: Sort,
+        mut plan: Plan,
+        deadline: Instant,
+    ) -> Result<Scan, Failure> {
+        // The semaphore is never closed, so an error means that the time is over.
+        let permit = timeout_at(deadline, self.service.sort_permits.acquire()).await.map_err(|_| timed_out())?;
+        while !sort.is_done() {
+            check_deadline(deadline)?;
+            (sort, plan) = run_slice(&self.service.answers.scan_permits, move || {
+                sort.slice(&plan)?;
+                Ok((sort, plan))
+            })
+            .await?;
+            self.trace.set_rows(sort.examined(), 0);
+        }
+        drop(permit);
+        let (keys, examined) = sort.finish();
+        let bytes = keys.iter().map(key_bytes).sum();
+        let rows = rows_by_key(self.group(), view, &plan.table, keys.into_iter().map(Ok));
+        Ok(Scan::sorted(plan, rows, examined, bytes))
+    }
+}
+
+/// The positions of the columns in a list of names: `a,b`.
+fn positions(table: &Table, columns: &str) -> Result<Vec<usize>, Failure> {
+    let mut positions = Vec::new();
+    for name in columns.split(',') {
+        let position = table.column(name)?;
+        if positions.contains(&position) {
+            return Err(Failure::new(Code::BadRequest, format!("column \"{name}\" is given twice")));
+        }
+        positions.push(position);
+    }
+    Ok(positions)
+}
+
+/// The rows of a scan: complete if they fit into one chunk, otherwise a stream that breaks off if the scan fails.
+async fn run_scan(
+    mut scan: Scan,
+    answers: &Arc<AnswerLimits>,
+    deadline: Instant,
+    trace: &Arc<Trace>,
+) -> Result<Payload, Failure> {
+    let mut first = Vec::new();
+    if answers.may_scan_inline() {
+        let since = Instant::now();
+        first = scan.run_inline()?;
+        scan.record(trace);
+        if !scan.done {
+            answers.record_inline_scan(since);
+        }
+    }
+    while !scan.done && first.len() < CHUNK_BYTES {
+        check_deadline(deadline)?;
+        let (next, chunk) = next_chunk(scan, &answers.scan_permits, trace).await?;
+        (scan, first) = (next, [first, chunk].concat());
+    }
+    if scan.done {
+        return answers.hold(first).map(Payload::Complete);
+    }
+    let memory = answers.stream(&first, scan.key_bytes)?;
+    let state = (scan, answers.scan_permits.clone(), memory, trace.clone(), Some(first));
+    let chunks = stream::try_unfold(state, |(scan, permits, memory, trace, first)| async move {
+        trace.resume();
+        let (scan, chunk) = match first {
+            Some(first) => (scan, first),
+            None if scan.done => return Ok(None),
+            None => next_chunk(scan, &permits, &trace).await?,
+        };
+        trace.pause();
+        Ok(Some((memory.next(chunk), (scan, permits, memory, trace, None))))
+    });
+    Ok(Payload::Stream(chunks.boxed()))
+}
+
+/// Runs one time slice of a scan.
+async fn next_chunk(mut scan: Scan, permits: &Arc<Semaphore>, trace: &Trace) -> Result<(Scan, Vec<u8>), Failure> {
+    let (scan, chunk) = run_slice(permits, move || scan.slice().map(|chunk| (scan, chunk))).await?;
+    scan.record(trace);
+    Ok((scan, chunk))
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::TryStreamExt as _;
+
+    use super::*;
+    use crate::model::{ColumnSpec, Row, RowKey, Value};
+    use crate::service::search::scan::Rows;
+    use crate::store::{Examined, StoreError};
+
+    /// A scan of `good` rows of 1,000 bytes each, followed by an unreadable one.
+    fn breaking(good: i64) -> Scan {
+        let table = Table::declare(1, "t", &[ColumnSpec::parse("note").unwrap()], 1).unwrap();
+        let row = |n: i64| {
+            let values = vec![Value::Text("n".repeat(1_000))];
+            let row = Row { id: Value::Text(n.to_string()), values, revision: 1 };
+            Ok(Examined::one((RowKey(n.to_be_bytes().to_vec()), row)))
+        };
+        let broken = std::iter::once(Err(StoreError::Damaged { file: "f".into(), what: "w".into() }));
+        let rows: Rows = Box::new((0..good).map(row).chain(broken));
+        let plan = Plan {
+            table: table.into(),
+            conditions: vec![],
+            order: None,
+            columns: None,
+            limit: None,
+            explain: None,
+            count: false,
+            shape: RowShape::Page,
+            revision: 1,
+        };
+        Scan::new(plan, rows)
+    }
+
+    #[tokio::test]
+    async fn a_search_that_fails_is_a_failure_at_first_and_a_broken_stream_later() {
+        let answers = AnswerLimits::new(1 << 20);
+        let deadline = Instant::now() + std::time::Duration::from_secs(60);
+        let early = run_scan(breaking(3), &answers, deadline, &Trace::unlogged()).await.map(|_| ()).unwrap_err();
+        assert_eq!(early.code, Code::Internal);
+        let late = run_scan(breaking(1_000), &answers, deadline, &Trace::unlogged()).await.unwrap();
+        let Payload::Stream(chunks) = late else { panic!("the rows fit into one chunk") };
+        assert!(chunks.try_collect::<Vec<_>>().await.is_err(), "the stream must not look whole");
+    }
+
+    #[tokio::test]
+    async fn a_search_that_finds_nothing_in_time_says_so() {
+        let answers = AnswerLimits::new(1 << 20);
+        let mut scan = breaking(1);
+        scan.rows = Box::new(std::iter::repeat_with(|| Ok(Examined { rows: 4, found: None })));
+        let failure = run_scan(scan, &answers, Instant::now(), &Trace::unlogged()).await.map(|_| ()).unwrap_err();
+        assert_eq!(failure.code, Code::Timeout);
+    }
+}

@@ -1,0 +1,13 @@
+//! Searches by filters: finding rows, reading them in time slices, and sorting them.
+
+pub(super) mod access_path;
+mod export;
+mod find_rows;
+mod first_rows;
+pub(super) mod scan;
+mod sort;
+mod take_rows;
+
+pub(crate) use export::ExportFormat;
+pub(crate) use find_rows::Search;
+pub(crate) use take_rows::Take;

@@ -1,0 +1,76 @@
+//! Takes the next rows of a queue: changes the first matching rows and returns them, in one step.
+//!
+//! The write names more rows than it takes, and takes the first of them that still match when it is applied. So
+//! concurrent workers get different rows, and few of them have to try again.
+
+use tokio::time::Instant;
+
+use super::access_path::bind_filters;
+use super::first_rows::first_rows;
+use crate::model::{Applied, Change, Code, Effect, Failure, Filter, Order, ReadRow, Write};
+use crate::service::output::Revisioned;
+use crate::service::request_options::RequestOptions;
+use crate::service::session::Session;
+use crate::service::warnings::history_lost;
+
+/// How many more rows are named than are taken.
+const SPARE_ROWS: usize = 63;
+
+/// Which rows to take, and what to do with them.
+pub(crate) struct Take<'a> {
+    pub(crate) table: &'a str,
+    pub(crate) filters: Vec<Filter>,
+    /// The order of the queue: `a,-b`.
+    pub(crate) order: Option<&'a str>,
+    pub(crate) limit: u32,
+    pub(crate) change: Change,
+}
+
+impl Session {
+    /// Returns the rows that were taken, and a warning.
+    pub(crate) async fn take_rows(
+        &self,
+        Take { table: name, filters, order, limit, change }: Take<'_>,
+        options: &RequestOptions<'_>,
+    ) -> Result<(Revisioned<Vec<ReadRow>>, Option<String>), Failure> {
+        let RequestOptions { deadline, dry_run, .. } = *options;
+        let write = |row_ids| Write::TakeRows {
+            table: name.into(),
+            row_ids,
+            filters: filters.clone(),
+            change: change.clone(),
+            most: limit,
+        };
+        // The digest of the key covers the request without its rows, which may differ from one attempt to the next.
+        let key = options.key_for(&write(Vec::new()))?;
+        loop {
+            let view = self.read_latest(deadline).await?;
+            let (table, revision) = (view.table(name)?, view.revision());
+            let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
+            let conditions = bind_filters(&filters, &table, self.group().leaders_time_ms())?;
+            let candidates = limit as usize + SPARE_ROWS;
+            let found = first_rows(&self.service, &view, &table, &conditions, order, candidates, deadline).await?;
+            if found.is_empty() && (dry_run || key.is_none()) {
+                return Ok((Revisioned { value: Vec::new(), revision }, None));
+            }
+            let answer = if dry_run {
+                self.service.dry_run(view, write(found)).await.map(|applied| Applied { revision, ..applied })
+            } else {
+                self.propose(write(found), key.clone(), deadline).await
+            };
+            match answer {
+                Ok(Applied { revision, effect: Effect::Taken(rows) }) => {
+                    let changed = if dry_run { 0 } else { rows.len() as u64 };
+                    return Ok((
+                        Revisioned { value: rows, revision },
+                        history_lost(self, revision, changed, deadline).await,
+                    ));
+                }
+                Ok(other) => return Err(Failure::internal(format!("the taking of rows was answered with {other:?}"))),
+                // Other writes took all of them, but there may be more.
+                Err(failure) if failure.code == Code::Conflict && Instant::now() < deadline => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+    }
+}

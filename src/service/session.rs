@@ -1,0 +1,229 @@
+//! A client of the database: who it is, where it is, how fresh its reads must be, and what it is doing now.
+
+use std::sync::{Arc, PoisonError};
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use super::audit_log::{AuditEvent, AuditLevel, auth_method};
+use super::auth::Credentials;
+use super::operation::Operation;
+use super::state::Service;
+use super::trace::{Trace, Wait};
+use crate::model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Requester, Token, Write};
+use crate::replication::{Group, ReadWant};
+use crate::secrets::digest_of;
+use crate::store::View;
+use crate::world::Origin;
+
+/// A client. For each of its operations a front end calls `new` and `authenticate`, or `start` for a later one; then
+/// one method that does the work; then `finish`.
+#[derive(Clone)]
+pub struct Session {
+    pub(super) service: Arc<Service>,
+    pub(super) origin: Origin,
+    /// Who the client claims to be, which may be wrong.
+    pub(super) credentials: Credentials,
+    /// Who it is.
+    pub(super) requester: Requester,
+    /// Its token when the operation was admitted. The operation itself may revoke it.
+    token: Option<Arc<Token>>,
+    /// How fresh its reads must be.
+    pub consistency: ReadWant,
+    pub(super) trace: Arc<Trace>,
+}
+
+/// How an operation has ended.
+pub struct Outcome<'a> {
+    /// What was asked, in the front end's words: `DELETE`.
+    pub verb: &'a str,
+    /// Of what: `/v1/tables/students`.
+    pub object: &'a str,
+    /// The front end's number for the result. Logs show it, and nothing depends on it.
+    pub status: u16,
+    /// The error, if it failed.
+    pub error: Option<&'a Failure>,
+    /// The revision of the result.
+    pub revision: Option<u64>,
+}
+
+impl Session {
+    /// An anonymous client at `origin`, whose first operation has arrived at `began`.
+    pub fn new(service: Arc<Service>, origin: Origin, operation: Operation, began: Instant) -> Session {
+        Session {
+            trace: Trace::begin(&service.slow_log, operation, began),
+            service,
+            origin,
+            credentials: Credentials::None,
+            requester: Requester::default(),
+            token: None,
+            consistency: ReadWant::default(),
+        }
+    }
+
+    /// Begins the client's next operation, with the same credentials, which are checked again.
+    ///
+    /// # Errors
+    /// As for `authenticate`.
+    pub async fn start(&mut self, operation: Operation) -> Result<(), Failure> {
+        self.trace = Trace::begin(&self.service.slow_log, operation, Instant::now());
+        self.requester = Requester::default();
+        let credentials = std::mem::take(&mut self.credentials);
+        self.authenticate(credentials).await
+    }
+
+    /// Identifies the client, and admits or refuses its operation. The client is recorded in both cases.
+    ///
+    /// # Errors
+    /// `unauthenticated`, `forbidden`, or why a password cannot be checked.
+    pub async fn authenticate(&mut self, credentials: Credentials) -> Result<(), Failure> {
+        self.credentials = credentials;
+        let (auth, operation) = (&self.service.auth, &self.trace.operation);
+        let mut admitted = Ok(());
+        match auth.try_admit(operation, &self.credentials, self.origin) {
+            Some(requester) => self.requester = requester,
+            None => {
+                admitted = Box::pin(auth.admit(operation, &self.credentials, self.origin, &mut self.requester)).await
+            }
+        }
+        self.token = match &self.requester.actor {
+            Actor::Token(digest) => self.service.group.access().tokens.get(digest).cloned(),
+            _ => None,
+        };
+        admitted
+    }
+
+    /// Waits for the rest of a request; the slow log tells that time apart.
+    pub(crate) async fn receive<T>(&self, receive: impl Future<Output = T>) -> T {
+        self.trace.measure(Wait::Body, receive).await
+    }
+
+    /// Checks the operation's right again, because it may have been revoked while the request was on its way.
+    pub(crate) async fn reauthorize(&self) -> Result<(), Failure> {
+        let need = self.trace.operation.need();
+        if need.is_some() && self.group().auth_mode() == AuthMode::On {
+            Box::pin(self.service.auth.check(&self.requester, need)).await?;
+        }
+        Ok(())
+    }
+
+    /// The user who was authenticated.
+    pub fn user(&self) -> Option<&str> {
+        match &self.requester.actor {
+            Actor::Password { user, .. } => Some(user),
+            _ => self.token.as_ref().map(|token| token.user.as_str()),
+        }
+    }
+
+    /// An error about a table, without the names of its columns if the client may not read it.
+    pub(crate) fn redact(&self, table: &str, failure: Failure) -> Failure {
+        self.service.auth.redact(&self.requester, table, failure)
+    }
+
+    /// Counts a request that could have used TLS and did not.
+    pub(crate) fn record_plaintext(&self) {
+        self.service.auth.plaintext.record(self.origin, self.group().now_ms());
+    }
+
+    /// Names the table of the operation in the slow log.
+    pub(crate) fn record_table(&self, table: impl FnOnce() -> Option<String>) {
+        self.trace.record_table(table);
+    }
+
+    /// An encoded answer, which counts against the node's memory for answers until it is dropped.
+    pub(crate) fn hold(&self, answer: Vec<u8>) -> Result<Bytes, Failure> {
+        self.service.answers.hold(answer)
+    }
+
+    pub(super) fn group(&self) -> &Group {
+        &self.service.group
+    }
+
+    /// The tables that the client may see, as fresh as `want` requires.
+    pub(super) async fn read(&self, want: ReadWant, deadline: Instant) -> Result<View, Failure> {
+        self.trace.measure(Wait::Quorum, self.service.read(&self.requester, want, deadline)).await
+    }
+
+    /// The current tables, whatever the session's consistency; for writes.
+    pub(super) async fn read_latest(&self, deadline: Instant) -> Result<View, Failure> {
+        self.read(ReadWant::default(), deadline).await
+    }
+
+    /// Replicates a write of the client.
+    pub(super) async fn propose(&self, write: Write, key: Option<IdempotencyKey>, deadline: Instant) -> Answer {
+        self.trace.measure(Wait::Write, self.service.propose(&self.requester, write, key, deadline)).await
+    }
+
+    /// Ends the operation: counts a refusal, and writes the line of the audit log if one is due. `details` are the names
+    /// that the request concerns besides its object.
+    pub fn finish(&self, outcome: &Outcome<'_>, details: impl FnOnce() -> Vec<String>) {
+        self.trace.record_status(outcome.status);
+        let code = outcome.error.map(|failure| failure.code);
+        let is_denied = matches!(code, Some(Code::Unauthenticated | Code::Forbidden));
+        let is_throttled = matches!(code, Some(Code::TooManyTries | Code::Overloaded));
+        let missing_right = match outcome.error.and_then(Failure::detail) {
+            Some(Detail::MissingRight { right }) => Some(right.as_str()),
+            _ => None,
+        };
+        self.count_refusals(is_denied.then(|| missing_right.unwrap_or("login")));
+        let is_anonymous = self.requester.actor == Actor::Anonymous;
+        let is_password_delayed = is_throttled
+            && is_anonymous
+            && matches!(self.credentials, Credentials::Password { .. })
+            && self.group().auth_mode() == AuthMode::On;
+        let mut notes = self.trace.audit.lock();
+        let level = match self.trace.operation.audit {
+            _ if notes.login.is_some() => AuditLevel::Changes,
+            None => return,
+            Some(_) if is_denied || is_password_delayed => AuditLevel::Changes,
+            Some(level) => notes.level.unwrap_or(level),
+        };
+        if self.service.audit_level() < level {
+            return;
+        }
+        let is_unproved = is_anonymous && (is_throttled || code == Some(Code::Unauthenticated));
+        let (login, tables) = (notes.login.take(), notes.tables.as_ref());
+        let tables = tables.map(|tables| tables.iter().map(|table| format!("table {table}")).collect());
+        let details =
+            if login.is_some() { Vec::new() } else { notes.details.take().or(tables).unwrap_or_else(details) };
+        drop(notes);
+        let access = self.group().access();
+        // If the credentials were refused, the line names the user that they claimed.
+        let (user, auth_method) = match (&login, &self.credentials) {
+            (Some(user), _) => (Some(user.as_str()), auth_method(&Actor::Anonymous)),
+            (_, Credentials::Password { user, .. }) if is_unproved => (Some(user.as_str()), "password"),
+            (_, Credentials::Token(token)) if is_unproved => {
+                (access.tokens.get(&digest_of(token)).map(|expired| expired.user.as_str()), "token")
+            }
+            _ => (self.user(), auth_method(&self.requester.actor)),
+        };
+        let event = AuditEvent {
+            node: self.group().id(),
+            now_ms: self.group().now_ms(),
+            user,
+            auth_method,
+            origin: self.origin,
+            verb: outcome.verb,
+            object: outcome.object,
+            details: &details,
+            status: outcome.status,
+            is_error: code.is_some(),
+            missing_right,
+            revision: outcome.revision.filter(|_| login.is_none()),
+        };
+        event.log();
+    }
+
+    /// Records the right for whose lack the operation was refused, and those that it lacked during a trial.
+    fn count_refusals(&self, denied: Option<&str>) {
+        let record = |right: String| {
+            let key = (self.user().map(String::from), self.origin, right);
+            self.service.auth.refusals.record(key, self.group().now_ms());
+        };
+        let trial = self.requester.trial.iter();
+        trial.flat_map(|all| all.lock().unwrap_or_else(PoisonError::into_inner).clone()).for_each(record);
+        if let Some(right) = denied.filter(|_| self.group().access().is_on()) {
+            record(right.into());
+        }
+    }
+}

@@ -1,0 +1,249 @@
+//! SQL on threads of its own: admission, cancellation, parsing, and queries whose rows are streamed with back pressure.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::{StreamExt as _, stream};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::blocking::read_error;
+use super::output::{ByteStream, CHUNK_BYTES, Payload, Revisioned};
+use super::request_options::RequestOptions;
+use super::session::Session;
+use super::state::MAX_SQL_THREADS;
+use super::time_travel::Scope;
+use super::trace::Trace;
+use crate::model::{Code, Failure, SqlColumn, SqlQuery, Value};
+use crate::replication::Group;
+use crate::sql::{Answered, QueryCancellation, Sink, SqlError, Statements, late, run};
+use crate::store::View;
+
+/// How many chunks of an answer can wait for the client.
+const BUFFERED_CHUNKS: usize = 2;
+
+/// Statements of this many bytes are parsed on a separate thread, and wait for a permit.
+const LONG_TEXT: usize = 16 << 10;
+
+/// The pause before statements are tried again whose memory other requests were using.
+const MEMORY_PAUSE: Duration = Duration::from_millis(100);
+
+/// Writes the answer to a query in the format of a front end.
+pub(crate) trait RowEncoder: Send + 'static {
+    fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64);
+    fn row(&self, out: &mut Vec<u8>, row: &[Value], is_first: bool);
+    fn end(&self, out: &mut Vec<u8>, rows: u64, revision: u64, warnings: &[String]);
+    /// The end of an answer that failed after some rows; `None` if the format cannot tell that.
+    fn error(&self, failure: &Failure) -> Option<Vec<u8>>;
+}
+
+/// Ends statements when the request that waits for them is dropped.
+pub(super) struct CancelOnDrop(pub(super) Arc<QueryCancellation>);
+
+impl CancelOnDrop {
+    fn until(deadline: Instant) -> CancelOnDrop {
+        CancelOnDrop(Arc::new(QueryCancellation::new(deadline.saturating_duration_since(Instant::now()))))
+    }
+}
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
+
+impl Session {
+    /// Parses statements that may write.
+    ///
+    /// # Errors
+    /// `bad_sql`; or there is no time or memory left.
+    pub async fn parse(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Arc<Statements>, Failure> {
+        if query.text.len() < LONG_TEXT {
+            return Statements::parse(query).map(Arc::new);
+        }
+        loop {
+            let (permit, cancellation) = self.admit_statements(deadline).await?;
+            let (query, shared) = (query.clone(), cancellation.0.clone());
+            let parsed = crate::world::spawn_blocking(move || {
+                let _permit = permit;
+                Statements::parse_until(&query, &shared)
+            });
+            let interrupted = |error| Failure::internal(format!("the statements could not be parsed: {error}"));
+            match parsed.await.map_err(interrupted)? {
+                Err(failure) if wait_for_memory(&failure, deadline).await => {}
+                parsed => return parsed.map(Arc::new),
+            }
+        }
+    }
+
+    /// Waits until statements that may write can use a thread, for the rest of their time.
+    pub(super) async fn admit_statements(
+        &self,
+        deadline: Instant,
+    ) -> Result<(OwnedSemaphorePermit, CancelOnDrop), Failure> {
+        let Ok(Ok(permit)) = timeout_at(deadline, self.service.transaction_permits.clone().acquire_owned()).await
+        else {
+            let message = "too many concurrent SQL writes; nothing was written";
+            return Err(Failure::new(Code::Overloaded, message).hint("try again, or ask another node"));
+        };
+        Ok((permit, CancelOnDrop::until(deadline)))
+    }
+
+    /// Runs a query that only reads. The deadline is that of its first rows.
+    pub(crate) async fn query(
+        &self,
+        query: Arc<SqlQuery>,
+        encoder: impl RowEncoder,
+        options: &RequestOptions<'_>,
+    ) -> Result<Revisioned<Payload>, Failure> {
+        let busy = |_| {
+            Failure::new(Code::Overloaded, format!("too many concurrent SQL queries (limit {MAX_SQL_THREADS})"))
+                .hint("try again, or ask another node")
+        };
+        // The semaphore is never closed.
+        let permit =
+            timeout_at(options.deadline, self.service.query_permits.clone().acquire_owned()).await.map_err(busy)?;
+        let view = self.snapshot(Scope::Query(&query.text), options).await?;
+        let (revision, group, cancellation) =
+            (view.revision(), self.group().clone(), CancelOnDrop::until(options.deadline));
+        let (chunks, receiver) = channel(BUFFERED_CHUNKS);
+        let (trace, shared) = (self.trace.clone(), cancellation.0.clone());
+        let sink = ChunkSink {
+            encoder,
+            revision,
+            out: Vec::new(),
+            rows: 0,
+            has_sent: false,
+            chunks,
+            cancellation: shared,
+            trace,
+        };
+        tokio::task::spawn_blocking(move || {
+            sink.run(view, query, &group);
+            drop(permit);
+        });
+        let mut running = RunningQuery { receiver, cancellation };
+        let first = timeout_at(options.deadline, running.receiver.recv()).await;
+        let tables = running.cancellation.0.tables();
+        let value = match first {
+            Err(_) => return Err(late(&running.cancellation.0)),
+            Ok(None) => return Err(panicked()),
+            Ok(Some(Chunk::Failed(failure))) => return Err(failure),
+            Ok(Some(Chunk::Last(whole))) => Payload::Complete(whole),
+            Ok(Some(Chunk::More(first))) => Payload::Stream(running.into_stream(first)),
+        };
+        self.trace.audit.lock().tables = Some(tables);
+        Ok(Revisioned { value, revision })
+    }
+}
+
+/// Pauses if other requests have the memory and there is time left; returns whether to try again.
+pub(super) async fn wait_for_memory(failure: &Failure, deadline: Instant) -> bool {
+    let retries = failure.code == Code::Overloaded && Instant::now() + 2 * MEMORY_PAUSE < deadline;
+    if retries {
+        sleep(MEMORY_PAUSE).await;
+    }
+    retries
+}
+
+/// The error of SQL as a client gets it. One of the store is reported to the group.
+pub(super) fn sql_failure(error: SqlError, group: &Group) -> Failure {
+    match error {
+        SqlError::Refused(failure) => failure,
+        SqlError::Store(error) => read_error(group)(error),
+    }
+}
+
+fn panicked() -> Failure {
+    Failure::internal("the query failed because of an internal error")
+}
+
+/// A part of an answer.
+enum Chunk {
+    More(Bytes),
+    Last(Bytes),
+    Failed(Failure),
+}
+
+/// The receiving end of a query; dropping it ends the query.
+struct RunningQuery {
+    receiver: Receiver<Chunk>,
+    cancellation: CancelOnDrop,
+}
+
+impl RunningQuery {
+    /// If the query fails and the format has no way to report it, the stream breaks off.
+    fn into_stream(self, first: Bytes) -> ByteStream {
+        let rest = stream::try_unfold(Some(self), |query| async move {
+            let Some(mut query) = query else { return Ok(None) };
+            match query.receiver.recv().await {
+                Some(Chunk::More(chunk)) => Ok(Some((chunk, Some(query)))),
+                Some(Chunk::Last(chunk)) => Ok(Some((chunk, None))),
+                Some(Chunk::Failed(failure)) => Err(failure),
+                None => Err(panicked()),
+            }
+        });
+        stream::iter([Ok(first)]).chain(rest).boxed()
+    }
+}
+
+/// Encodes rows into chunks.
+struct ChunkSink<E> {
+    encoder: E,
+    revision: u64,
+    out: Vec<u8>,
+    rows: u64,
+    has_sent: bool,
+    chunks: Sender<Chunk>,
+    cancellation: Arc<QueryCancellation>,
+    trace: Arc<Trace>,
+}
+
+impl<E: RowEncoder> ChunkSink<E> {
+    /// Runs the query; blocks while the client reads slowly.
+    fn run(mut self, view: View, query: Arc<SqlQuery>, group: &Group) {
+        let cancellation = self.cancellation.clone();
+        let last = match run(&view, &query, &cancellation, group.now_ms(), &mut self) {
+            Ok(Answered { rows, warnings }) => {
+                self.encoder.end(&mut self.out, rows, self.revision, &warnings);
+                Chunk::Last(self.out.into())
+            }
+            Err(error) => {
+                let failure = sql_failure(error, group);
+                // After the first chunk, only the format can report an error.
+                match self.encoder.error(&failure).filter(|_| self.has_sent) {
+                    Some(line) => Chunk::Last([self.out, line].concat().into()),
+                    None => Chunk::Failed(failure),
+                }
+            }
+        };
+        self.trace.record_scans(&cancellation.scans());
+        self.trace.add_rows(0, self.rows);
+        self.trace.pause();
+        // The client may have gone.
+        let _ = self.chunks.blocking_send(last);
+    }
+}
+
+impl<E: RowEncoder> Sink for ChunkSink<E> {
+    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
+        self.encoder.begin(&mut self.out, &columns, self.revision);
+        true
+    }
+
+    fn row(&mut self, row: &[Value]) -> bool {
+        self.encoder.row(&mut self.out, row, self.rows == 0);
+        self.rows += 1;
+        if self.out.len() < CHUNK_BYTES {
+            return true;
+        }
+        self.has_sent = true;
+        let chunk = Chunk::More(std::mem::take(&mut self.out).into());
+        self.trace.pause();
+        let is_read = self.cancellation.waiting(|| self.chunks.blocking_send(chunk)).is_ok();
+        self.trace.resume();
+        is_read
+    }
+}

@@ -1,0 +1,148 @@
+//! The state that all sessions of a node share: the group, the limits and the locks. All reads of tables and all writes
+//! of sessions pass here.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::answer_limits::AnswerLimits;
+use super::audit_log::AuditLevel;
+use super::auth::Authenticator;
+use super::blocking::{blocking, read_error};
+use super::jobs::run_jobs;
+use super::row_ids::ContestedTables;
+use super::slow_log::SlowLog;
+use super::table_locks::TableLocks;
+use super::table_sizes::SizeCache;
+use crate::config::Config;
+use crate::model::{
+    Answer, AuthMode, Code, ColumnType, Detail, Failure, IdempotencyKey, Requester, SECOND_EDITION, Write,
+    relative_time,
+};
+use crate::replication::{Group, ReadWant};
+use crate::store::View;
+use crate::watch::Feeds;
+
+/// The most concurrent searches that sort.
+const MAX_SORTS: usize = 8;
+
+/// The most concurrent SQL queries, and the most transactions whose statements run; each has a thread.
+pub(super) const MAX_SQL_THREADS: usize = 8;
+
+/// The database on one node.
+pub struct Service {
+    pub(super) group: Group,
+    pub(super) auth: Authenticator,
+    /// The limits for answers to reads.
+    pub(super) answers: Arc<AnswerLimits>,
+    /// Limits concurrent searches that sort, as each needs memory.
+    pub(super) sort_permits: Semaphore,
+    /// Limits concurrent SQL queries.
+    pub(super) query_permits: Arc<Semaphore>,
+    /// Limits concurrent SQL that writes.
+    pub(super) transaction_permits: Arc<Semaphore>,
+    /// Locks on tables for transactions that have had a conflict.
+    pub(super) table_locks: TableLocks,
+    /// The tables into which several transactions insert rows at the same time.
+    pub(super) contested: ContestedTables,
+    /// Cloned by each request that takes the next row of a queue by SQL, to count them.
+    pub(super) queue_workers: Arc<()>,
+    pub(super) sizes: SizeCache,
+    pub(super) feeds: Arc<Feeds>,
+    pub(super) slow_log: Arc<SlowLog>,
+    audit_level: AtomicU8,
+}
+
+impl Service {
+    /// Serves `group`, and starts the jobs of its leader. Answers that clients have not read yet may take `answer_bytes`.
+    pub fn start(group: Group, answer_bytes: usize) -> Arc<Service> {
+        tokio::spawn(run_jobs(group.clone()));
+        let (config, clock) = (group.config(), group.clone());
+        Arc::new(Service {
+            auth: Authenticator::new(group.clone()),
+            answers: AnswerLimits::new(answer_bytes),
+            sort_permits: Semaphore::new(MAX_SORTS),
+            query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
+            transaction_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
+            table_locks: TableLocks::default(),
+            contested: ContestedTables::default(),
+            queue_workers: Arc::default(),
+            sizes: SizeCache::default(),
+            feeds: Feeds::new(group.clone()),
+            slow_log: SlowLog::new(group.id(), config.slow_ms, move || clock.now_ms()),
+            audit_level: AtomicU8::new(AuditLevel::parse(&config.audit) as u8),
+            group,
+        })
+    }
+
+    /// Applies the settings of its logs.
+    pub fn reconfigure(&self, config: &Config) {
+        self.slow_log.set_limit(config.slow_ms);
+        self.audit_level.store(AuditLevel::parse(&config.audit) as u8, Ordering::Relaxed);
+    }
+
+    pub(super) fn audit_level(&self) -> AuditLevel {
+        AuditLevel::ALL[usize::from(self.audit_level.load(Ordering::Relaxed)) % AuditLevel::ALL.len()]
+    }
+
+    pub(crate) fn slow_log(&self) -> &Arc<SlowLog> {
+        &self.slow_log
+    }
+
+    /// The revision after which the history begins on this node; `None` if there is none.
+    pub(crate) fn history_start(&self) -> Option<u64> {
+        self.group.local().history().map(|history| history.oldest)
+    }
+
+    /// The tables that `requester` may see, as fresh as `want` requires.
+    pub(super) fn read<'a>(
+        &'a self,
+        requester: &'a Requester,
+        want: ReadWant,
+        deadline: Instant,
+    ) -> impl Future<Output = Result<View, Failure>> + 'a {
+        self.group.read(requester, want, deadline)
+    }
+
+    /// Replicates a write if its sender has the required rights.
+    ///
+    /// # Errors
+    /// `unauthenticated`, `forbidden`, and those of `Group::propose`.
+    pub(super) async fn propose(
+        &self,
+        requester: &Requester,
+        write: Write,
+        key: Option<IdempotencyKey>,
+        deadline: Instant,
+    ) -> Answer {
+        if self.group.auth_mode() != AuthMode::Off {
+            // Boxed, because it would make the future of every write larger.
+            Box::pin(self.auth.check_write(requester, &write)).await?;
+        }
+        match self.group.propose(&requester.actor, write, key, deadline).await {
+            Err(failure) if failure.code == Code::TypeMismatch && self.group.local().edition() < SECOND_EDITION => {
+                Err(Box::pin(self.explain_relative_time(failure)).await)
+            }
+            answer => answer,
+        }
+    }
+
+    /// In edition 1, `now` and `+30m` are refused like any text that is no timestamp, and replicas store that refusal.
+    /// Clients learn that they need an upgrade.
+    async fn explain_relative_time(&self, failure: Failure) -> Failure {
+        if let Some(Detail::TypeMismatch { column_type: ColumnType::Timestamp, text: Some(text) }) = failure.detail()
+            && relative_time(text, self.group.now_ms()).is_some()
+        {
+            return self.group.upgrade().await.needed(SECOND_EDITION);
+        }
+        failure
+    }
+
+    /// The result that a write would have on the tables in `view`.
+    pub(super) async fn dry_run(&self, view: View, write: Write) -> Answer {
+        let (group, now_ms) = (self.group.clone(), self.group.leaders_time_ms());
+        blocking(move || view.dry_run_write(&write, now_ms).map_err(read_error(&group))).await?
+    }
+}

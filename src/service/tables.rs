@@ -1,0 +1,87 @@
+//! Lists and describes tables, and changes their schemas.
+
+use tokio::time::Instant;
+
+use super::blocking::{blocking, read_error};
+use super::output::Revisioned;
+use super::request_options::RequestOptions;
+use super::session::Session;
+use super::time_travel::Scope;
+use super::warnings::expires_at_once;
+use crate::model::{Alteration, Applied, Effect, Failure, THIRD_EDITION, Table, Write};
+use crate::protocol::{CreatedTable, TableInfo, TableList, TypeChange};
+use crate::store::{Build, StoreError, View};
+
+impl Session {
+    /// The tables that the client may see, on request with their sizes.
+    pub(crate) async fn list_tables(&self, with_sizes: bool, deadline: Instant) -> Result<TableList, Failure> {
+        let view = self.read(self.consistency, deadline).await?;
+        let (group, listed) = (self.group().clone(), view.clone());
+        let tables = blocking(move || listed.tables().map_err(read_error(&group))).await?;
+        let mut list = TableList::new(&tables, view.revision());
+        if with_sizes {
+            self.service.sizes.fill_in(self.group(), &view, &tables, &mut list, deadline).await?;
+        }
+        Ok(list)
+    }
+
+    pub(crate) async fn describe_table(
+        &self,
+        name: &str,
+        options: &RequestOptions<'_>,
+    ) -> Result<Revisioned<TableInfo>, Failure> {
+        let view = self.snapshot(Scope::Table(name), options).await?;
+        let (table, revision, group) = (view.table(name)?, view.revision(), self.group().clone());
+        let value = blocking(move || describe(&view, &table).map_err(read_error(&group))).await?;
+        Ok(Revisioned { value, revision })
+    }
+
+    /// Creates or alters a table, or creates or drops an index. Returns the new schema, and a warning. If types change,
+    /// the old schema stays until all rows are checked.
+    pub(crate) async fn change_schema(
+        &self,
+        write: Write,
+        options: &RequestOptions<'_>,
+    ) -> Result<(CreatedTable, Option<String>), Failure> {
+        let mut warning = None;
+        if let Write::AlterTable { name, changes } = &write
+            && changes.iter().any(|change| matches!(change, Alteration::Ttl { .. }))
+        {
+            if self.group().local().edition() < THIRD_EDITION {
+                self.refuse_lost_ttl(name, changes, options.deadline).await?;
+            }
+            warning = expires_at_once(self, name, changes, options.deadline).await?;
+        }
+        let Applied { revision, effect } = self.write(write, options).await?;
+        let (table, type_change) = match effect {
+            Effect::Created(table) | Effect::Altered(table) => (table, None),
+            Effect::Altering(table) => (table, Some(TypeChange::checking())),
+            other => return Err(Failure::internal(format!("a change of a schema was answered with {other:?}"))),
+        };
+        Ok((CreatedTable { type_change, ..CreatedTable::new(&table, revision) }, warning))
+    }
+
+    /// Refuses changes whose new expiry edition 2 would drop, because they also convert the values of a column.
+    async fn refuse_lost_ttl(&self, name: &str, changes: &[Alteration], deadline: Instant) -> Result<(), Failure> {
+        let view = self.read_latest(deadline).await?;
+        // Other refusals are left to apply, which knows the idempotency key.
+        let Ok(table) = view.table(name) else { return Ok(()) };
+        let rows = view.rows(&table).map_err(read_error(self.group()))?;
+        let Ok(next) = table.alter(changes, rows, view.revision()) else { return Ok(()) };
+        if !next.retypes(&table) || next.ttl == table.ttl.filter(|id| next.place_of(*id).is_some()) {
+            return Ok(());
+        }
+        let hint = "change the type first and then the expiry, or finish the upgrade: ddb upgrade";
+        self.group().await_edition(THIRD_EDITION, deadline).await.map_err(|failure| failure.hint(hint))
+    }
+}
+
+fn describe(view: &View, table: &Table) -> Result<TableInfo, StoreError> {
+    let rows = view.rows(table)?;
+    let builds = view.builds()?;
+    let built = |index: Option<&str>| {
+        let matches = |build: &&Build| build.table == table.name && build.index.as_deref() == index;
+        builds.iter().find(matches).map(|build| build.rows)
+    };
+    Ok(TableInfo::new(table, rows).with(view.bytes(table, rows)?, built))
+}

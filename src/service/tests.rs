@@ -1,0 +1,242 @@
+//! Tests sessions and transactions without a socket, on a cluster of one node.
+
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures::stream;
+use serde_json::json;
+use tempfile::TempDir;
+use tokio::time::Instant;
+
+use super::*;
+use crate::config::{Config, NodeConfig};
+use crate::model::{
+    AuthMode, Code, Configured, Detail, Failure, OnConflict, Right, SqlErrorKind, SqlParams, SqlQuery, SqlResult, Value,
+};
+use crate::protocol::{LineFormat, Login};
+use crate::replication::Group;
+use crate::world::Origin;
+
+const PASSWORD: &str = "correct horse battery";
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+const LOGIN: Operation = Operation { verb: "LOGIN", access: Access::Anybody, audit: None, ..Operation::SQL };
+const ADMIN: Operation = Operation { access: Access::Admin, manages_logins: true, ..Operation::SQL };
+
+fn deadline() -> Instant {
+    Instant::now() + TIMEOUT
+}
+
+struct Node {
+    service: Arc<Service>,
+    /// A session with all rights.
+    root: Session,
+    _directory: TempDir,
+}
+
+impl Node {
+    /// A node with a table `accounts`, in which 1 and 2 have a balance of 100.
+    async fn start() -> Node {
+        let directory = tempfile::tempdir().unwrap();
+        let nodes = vec![NodeConfig { id: 1, address: "http://127.0.0.1:0".into(), role: Configured::Master }];
+        let group = Group::start(Config::for_test(directory.path(), nodes), 1).await.unwrap();
+        while group.known_leader().is_none() {
+            group.another_leader(None).await;
+        }
+        let service = Service::start(group, 1 << 20);
+        let mut root = Session::new(service.clone(), Origin::LocalSocket, ADMIN, Instant::now());
+        root.authenticate(Credentials::None).await.unwrap();
+        let schema = "CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER);
+                      INSERT INTO accounts VALUES (1, 100), (2, 100)";
+        execute(&root, schema).await.unwrap();
+        Node { service, root, _directory: directory }
+    }
+
+    /// Creates an admin and a user who may write `accounts`, and requires logins.
+    async fn require_logins(&self) {
+        let options = RequestOptions::new(TIMEOUT);
+        for (name, right) in [("root", "admin"), ("sara", "write:accounts")] {
+            let change = UserChange::Put { rights: Right::parse_all(&[right]).unwrap(), must_be_new: true };
+            self.root.change_user(name, change, Some(PASSWORD.into()), &options).await.unwrap();
+        }
+        self.root.set_auth(Some(AuthMode::On), None, &options).await.unwrap();
+    }
+
+    async fn log_in(&self, user: &str) -> Session {
+        let origin = Origin::Address([10, 0, 0, 7].into());
+        let session = Session::new(self.service.clone(), origin, LOGIN, Instant::now());
+        let login = Login { user: user.into(), password: PASSWORD.into(), expires: None };
+        let (logged_in, _) = session.login(&login, deadline()).await.unwrap();
+        finish(&session, "LOGIN", None);
+        let mut session = Session::new(self.service.clone(), origin, Operation::SQL, Instant::now());
+        session.authenticate(Credentials::Token(logged_in.token)).await.unwrap();
+        session
+    }
+
+    async fn balances(&self) -> Vec<i64> {
+        integers(&execute(&self.root, "SELECT balance FROM accounts ORDER BY id").await.unwrap().results)
+    }
+}
+
+fn query(text: &str) -> Arc<SqlQuery> {
+    Arc::new(SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })
+}
+
+async fn execute(session: &Session, text: &str) -> Result<Committed, Failure> {
+    let query = query(text);
+    let options = RequestOptions { key: Some(&crate::world::random_uuid()), ..RequestOptions::new(TIMEOUT) };
+    session.execute(&query, &session.parse(&query, deadline()).await?, &options).await
+}
+
+async fn execute_in(transaction: &mut Transaction, text: &str) -> Result<Vec<i64>, Failure> {
+    let statements = Arc::new(Statements::parse(&query(text))?);
+    Ok(integers(&transaction.execute(&statements, deadline()).await?))
+}
+
+fn integers(results: &[SqlResult]) -> Vec<i64> {
+    let integer = |value: &Value| if let Value::Int(number) = value { *number } else { panic!("{value:?}") };
+    results.iter().flat_map(|result| result.rows.iter().flatten().map(integer)).collect()
+}
+
+fn finish(session: &Session, verb: &str, error: Option<&Failure>) {
+    session.finish(&Outcome { verb, object: "test", status: 0, error, revision: None }, Vec::new);
+}
+
+/// The log of this thread.
+#[derive(Clone, Default)]
+struct Log(Arc<Mutex<Vec<u8>>>);
+
+impl io::Write for Log {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().unwrap().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Log {
+    fn capture() -> (Log, tracing::subscriber::DefaultGuard) {
+        let log = Log::default();
+        let writer = log.clone();
+        (log, tracing::subscriber::set_default(tracing_subscriber::fmt().with_writer(move || writer.clone()).finish()))
+    }
+
+    /// The user, the action, the details and the missing right of each line of the audit log.
+    fn audit(&self) -> Vec<serde_json::Value> {
+        let text = String::from_utf8(self.0.lock().unwrap().clone()).unwrap();
+        let lines = text.lines().filter_map(|line| line.find("audit {").map(|at| &line[at + "audit ".len()..]));
+        let fields = |line: serde_json::Value| json!([line["user"], line["did"], line["details"], line["lacks"]]);
+        lines.map(|line| fields(serde_json::from_str(line).unwrap())).collect()
+    }
+}
+
+#[tokio::test]
+async fn interleaved_transactions_conflict_and_the_commit_is_audited() {
+    let (log, _capture) = Log::capture();
+    let node = Node::start().await;
+    node.require_logins().await;
+    node.service.reconfigure(&Config { audit: "writes".into(), ..node.service.group.config().clone() });
+    let (mut first, second) = (node.log_in("sara").await, node.log_in("sara").await);
+    let (mut a, mut b) = (first.begin(deadline()).await.unwrap(), second.begin(deadline()).await.unwrap());
+    // Each takes 150 from one account, because the sum of both covers it.
+    for transaction in [&mut a, &mut b] {
+        assert_eq!(execute_in(transaction, "SELECT sum(balance) FROM accounts").await.unwrap(), [200]);
+    }
+    execute_in(&mut a, "UPDATE accounts SET balance = balance - 150 WHERE id = 1").await.unwrap();
+    execute_in(&mut b, "UPDATE accounts SET balance = balance - 150 WHERE id = 2").await.unwrap();
+    assert_eq!(execute_in(&mut a, "SELECT balance FROM accounts").await.unwrap(), [-50, 100]);
+    assert_eq!(node.balances().await, [100, 100]);
+
+    a.commit(None, deadline()).await.unwrap();
+    finish(&first, "COMMIT", None);
+    assert_eq!(execute_in(&mut b, "SELECT balance FROM accounts").await.unwrap(), [100, -50]);
+    let conflict = b.commit(None, deadline()).await.unwrap_err();
+    finish(&second, "COMMIT", Some(&conflict));
+    assert_eq!(conflict.code, Code::Conflict);
+    assert_eq!(node.balances().await, [-50, 100]);
+
+    first.start(Operation::SQL).await.unwrap();
+    finish(&first, "EXECUTE", Some(&execute(&first, "DROP TABLE accounts").await.unwrap_err()));
+    let login = json!(["sara", "LOGIN test", null, null]);
+    let commit = json!(["sara", "COMMIT test", ["update accounts"], null]);
+    let refusal = json!(["sara", "EXECUTE test", ["drop table accounts"], "schema:accounts"]);
+    assert_eq!(log.audit(), [login.clone(), login, commit, refusal]);
+}
+
+#[tokio::test]
+async fn a_failed_statement_aborts_its_transaction() {
+    let node = Node::start().await;
+    for failing in ["INSERT INTO accounts VALUES (4, 0), (1, 0)", "DELETE FROM accounts; COMMIT"] {
+        let mut transaction = node.root.begin(deadline()).await.unwrap();
+        execute_in(&mut transaction, "INSERT INTO accounts (balance) VALUES (7)").await.unwrap();
+        assert_eq!(execute_in(&mut transaction, "SELECT last_insert_rowid()").await.unwrap(), [3]);
+        execute_in(&mut transaction, failing).await.unwrap_err();
+        let aborted = Some(&Detail::Sql(SqlErrorKind::TransactionState));
+        assert_eq!(execute_in(&mut transaction, "SELECT 1").await.unwrap_err().detail(), aborted);
+        assert_eq!(transaction.commit(None, deadline()).await.unwrap_err().detail(), aborted);
+        assert_eq!(node.balances().await, [100, 100]);
+    }
+}
+
+#[tokio::test]
+async fn an_open_transaction_ends_with_its_rights() {
+    let node = Node::start().await;
+    node.require_logins().await;
+    let session = node.log_in("sara").await;
+    let (mut reader, mut writer) = (session.begin(deadline()).await.unwrap(), session.begin(deadline()).await.unwrap());
+    execute_in(&mut writer, "DELETE FROM accounts").await.unwrap();
+    let revoke = UserChange::Alter { grant: [].into(), revoke: Right::parse_all(&["write:accounts"]).unwrap() };
+    node.root.change_user("sara", revoke, None, &RequestOptions::new(TIMEOUT)).await.unwrap();
+    assert_eq!(execute_in(&mut reader, "SELECT balance FROM accounts").await.unwrap_err().code, Code::Forbidden);
+    assert_eq!(writer.commit(None, deadline()).await.unwrap_err().code, Code::Forbidden);
+    assert_eq!(node.balances().await, [100, 100]);
+}
+
+#[tokio::test]
+async fn sql_errors_have_a_kind_and_a_position() {
+    use SqlErrorKind::*;
+    let node = Node::start().await;
+    for (statement, kind) in [
+        ("UPDATE accounts SET SET", Syntax),
+        ("SELECT 'open", Syntax),
+        ("UPDATE accounts SET balance = nothing_like_it(1)", UndefinedFunction),
+        ("SELECT abs(1, 2)", UndefinedFunction),
+        ("SELECT id FROM accounts a, accounts b", AmbiguousColumn),
+        ("SELECT abs(-9223372036854775807 - 1)", NumericOverflow),
+        ("CREATE TEMP TABLE t (a)", Unsupported),
+    ] {
+        let failure =
+            execute(&node.root, &format!("DELETE FROM accounts WHERE id = 1;\n\n{statement}")).await.unwrap_err();
+        let (part, line) = (failure.position().part, failure.position().line);
+        assert_eq!((failure.code, failure.detail()), (Code::BadSql, Some(&Detail::Sql(kind))), "{failure}");
+        assert_eq!((part, line), (Some(crate::model::Part::Statement(1)), Some(3)), "{failure}");
+    }
+}
+
+#[tokio::test]
+async fn a_resumed_import_does_not_join_the_last_command() {
+    let node = Node::start().await;
+    let last = execute(&node.root, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)").await.unwrap().revision;
+    let import = |on_conflict| Import {
+        table: "t",
+        replacement: None,
+        format: ImportFormat::Lines(LineFormat::Jsonl, None),
+        on_conflict,
+        id_column: None,
+        generate_ids: None,
+        max_errors: 0,
+        limits: UploadLimits { row_bytes: 1 << 20, idle_timeout: TIMEOUT },
+    };
+    let run = async |rows: u32, on_conflict| {
+        let lines: String = (0..rows).map(|id| format!("{{\"id\":{id}}}\n")).collect();
+        let (mut upload, options) = (stream::iter([Ok(lines.into())]), RequestOptions::new(TIMEOUT));
+        node.root.import(&import(on_conflict), &mut upload, &options).await.map_err(|error| error.failure).unwrap()
+    };
+    assert_eq!(run(1_000, OnConflict::Error).await.command, Some(last + 1));
+    let unrelated = execute(&node.root, "DELETE FROM accounts WHERE id = 1").await.unwrap().revision;
+    // Its first batch is there already. If it continued `unrelated`, undoing that would delete its rows.
+    assert_eq!(run(1_001, OnConflict::Same).await.command, Some(unrelated + 1));
+}
