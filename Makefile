@@ -118,10 +118,10 @@ next:
 	CARGO_TARGET_DIR="$(NEXT)" CARGO_BUILD_BUILD_DIR="$(TARGET)" \
 		$(CARGO) test --locked --features $(TRIAL) --no-run --test tidy
 
-# How long writes wait for a new leader, with a release build, after the leader is killed, stopped or frozen.
+# How long writes wait for a new leader, after the leader is killed, stopped or frozen.
 failover:
-	$(CARGO) build --release --locked
-	DDB_BINARY="$(abspath $(or $(CARGO_TARGET_DIR),target)/release/ddb)" \
+	$(CARGO) build --profile dist --locked
+	DDB_BINARY="$(TARGET)/dist/ddb" \
 		$(CARGO) test --locked --test failover -- --ignored --nocapture
 
 # Generates the man pages from the definitions of the commands; a test checks that they are current.
