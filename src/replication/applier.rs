@@ -7,7 +7,7 @@ use std::io;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
-use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
+use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
 use tokio::task::yield_now;
@@ -16,11 +16,12 @@ use tokio::time::{Instant, sleep};
 use super::consistency::hashes::ReplicaHashes;
 use super::encoding::Encoded;
 use super::log::io_error;
+use super::snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, snapshot_of};
 use super::types::{Answers, Item, LogId, Membership, SnapshotMeta, TypeConfig, is_newer};
 use crate::disk::fail_point;
 use crate::model::{Actor, Answer, Applied, Effect, Proposal};
 use crate::mutants::{Mutant, on};
-use crate::store::{RaftMetadata, Received, Store, StoreError, View};
+use crate::store::{RaftMetadata, Store, StoreError};
 
 /// The most items in a store batch.
 const MAX_ITEMS: usize = 4096;
@@ -31,16 +32,6 @@ const LARGE_BATCH_BYTES: usize = 64 << 10;
 /// reads for long.
 const LONGEST_STALL: Duration = Duration::from_secs(1);
 const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(5);
-
-/// openraft's snapshot: a view to be sent, or a snapshot that was received.
-pub(crate) enum SnapshotData {
-    /// A consistent view of this node's store.
-    View(View),
-    /// A complete snapshot from the leader, not yet installed.
-    Received(Received),
-}
-
-type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
 /// Applies committed entries to the store.
 pub(crate) struct Applier {
@@ -219,42 +210,6 @@ fn unread(entry: &LogId, error: &postcard::Error) -> io::Error {
     })
 }
 
-/// The log id and membership in a store's Raft metadata.
-pub(crate) fn read_marks(marks: &RaftMetadata) -> io::Result<(Option<LogId>, Membership)> {
-    let applied = marks.applied.as_deref().map(postcard::from_bytes::<Encoded<LogId>>).transpose();
-    let membership = marks.membership.as_deref().map(serde_json::from_slice::<Encoded<Membership>>).transpose();
-    let (applied, membership) = (applied.map_err(io_error)?, membership.map_err(io_error)?);
-    Ok((applied.map(|Encoded(id)| id), membership.map(|Encoded(members)| members).unwrap_or_default()))
-}
-
-fn snapshot_meta(marks: &RaftMetadata) -> io::Result<SnapshotMeta> {
-    let (last_log_id, last_membership) = read_marks(marks)?;
-    Ok(SnapshotMeta { last_log_id, last_membership })
-}
-
-fn snapshot_of(view: View) -> io::Result<Snapshot> {
-    Ok(Snapshot { meta: snapshot_meta(&view.marks())?, snapshot: SnapshotData::View(view) })
-}
-
-/// Converts a received snapshot for openraft.
-pub(crate) fn received_snapshot(received: Received) -> io::Result<Snapshot> {
-    Ok(Snapshot { meta: snapshot_meta(received.marks())?, snapshot: SnapshotData::Received(received) })
-}
-
-fn install(store: &Store, snapshot: SnapshotData) -> Result<(), StoreError> {
-    let received = match snapshot {
-        SnapshotData::Received(received) => received,
-        SnapshotData::View(view) => {
-            let mut receiver = store.receive()?;
-            for chunk in view.export() {
-                receiver.write(&chunk?)?;
-            }
-            receiver.finish()?
-        }
-    };
-    store.install(received)
-}
-
 impl RaftStateMachine<TypeConfig> for Applier {
     type SnapshotData = SnapshotData;
     type SnapshotBuilder = Checkpointer;
@@ -303,33 +258,9 @@ impl RaftStateMachine<TypeConfig> for Applier {
     }
 }
 
-/// openraft's snapshot builder: makes the store durable, so that the log can be purged up to that point.
-pub(crate) struct Checkpointer(Store);
-
-impl RaftSnapshotBuilder<TypeConfig> for Checkpointer {
-    type SnapshotData = SnapshotData;
-
-    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let store = self.0.clone();
-        let marks = match crate::world::spawn_low_priority(move || store.checkpoint()).await.map_err(io_error)? {
-            Ok(marks) => marks,
-            // A full disk is not fatal: the log cannot be purged until there is space.
-            Err(full @ StoreError::NoSpace { .. }) => {
-                tracing::error!("cannot checkpoint the store: {full}");
-                self.0.durable_marks()
-            }
-            Err(e) => return Err(io_error(e)),
-        };
-        let meta = snapshot_meta(&marks)?;
-        tracing::debug!("the store is on disk up to log index {}", meta.last_log_id.map_or(0, |id| id.index));
-        // The view may be newer than the metadata, which only says how far the log may be purged;
-        // `get_current_snapshot` makes the snapshots for peers.
-        Ok(Snapshot { meta, snapshot: SnapshotData::View(self.0.view()) })
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use crate::store::View;
     use futures::stream;
     use openraft::entry::RaftEntry as _;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use super::applier::read_marks;
 use super::group_state::GroupState;
+use super::snapshot::read_marks;
 use crate::world::{spawn_blocking, spawn_low_priority};
 
 /// The bytes of rows and index entries after which a checkpoint is due. The change log is not counted here, because its

@@ -41,6 +41,7 @@ mod replay;
 mod report;
 mod runtime;
 mod scratch;
+mod snapshot;
 mod start;
 mod timer;
 mod types;

@@ -14,12 +14,13 @@ use futures::stream;
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{BasicNode, EntryPayload, RaftLogReader as _};
 
-use super::applier::{Applier, read_marks};
+use super::applier::Applier;
 use super::consistency::hashes::ReplicaHashes;
 use super::directory::{Directory, DirectoryError, sync_directory};
 use super::encoding::Encoded;
 use super::members::disk_ids::{disk_of, node_of};
 use super::peer::copies::COPY_FILE;
+use super::snapshot::read_marks;
 use super::start::{StartError, open_files};
 use super::types::{LogId, Membership};
 use crate::config::Config;

@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::alarms::Alarms;
-use super::applier::{Applier, read_marks};
+use super::applier::Applier;
 use super::barrier::Barrier;
 use super::batcher::Batcher;
 use super::clock_skew::Clocks;
@@ -28,6 +28,7 @@ use super::peer::copies::check_not_copy;
 use super::peer::dial::Dialer;
 use super::peer::handshake::Knows;
 use super::peer::network::{Factory, Network};
+use super::snapshot::read_marks;
 use super::types::{Entry, Raft};
 use crate::config::Config;
 use crate::disk::Disk;

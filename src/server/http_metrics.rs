@@ -8,8 +8,8 @@ use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::connection::files;
-use super::reply::STATUSES;
 use super::routes::{ROUTES, Route};
+use super::status_codes::STATUSES;
 
 /// The bounds of the histograms, in seconds.
 const BOUNDS: [f64; 14] =

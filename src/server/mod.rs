@@ -4,7 +4,7 @@
 //! the only warp filter, and `dispatch` finds the route and reads the body. A short handler lets `protocol` parse the
 //! body and a session of `service` execute it, and `reply` creates the status, the headers and the JSON.
 //!
-//! Invariants: only `reply` maps error codes to statuses; only `routes` knows the paths; tables are only reached
+//! Invariants: only `status_codes` maps errors to statuses; only `routes` knows the paths; tables are only reached
 //! through `service`; every queue has a limit.
 //!
 //! Not supported: compression.
@@ -31,6 +31,7 @@ mod request;
 mod routes;
 mod run;
 mod serve;
+mod status_codes;
 mod systemd;
 #[cfg(test)]
 mod tests;

@@ -11,8 +11,8 @@ use serde_json::{Map, Value, json};
 use warp::reply::Response;
 
 use super::reply;
-use super::reply::status;
 use super::routes::{BodyKind, RELEASED, ROUTES, Route};
+use super::status_codes::status;
 use crate::model::{Code, ColumnType, Failure};
 
 /// The document, made once.
@@ -154,7 +154,7 @@ fn refusals(codes: &[Code]) -> BTreeMap<u16, Value> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::reply::STATUSES;
+    use super::super::status_codes::STATUSES;
     use super::*;
 
     /// Every `$ref` in a document.

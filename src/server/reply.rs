@@ -1,4 +1,4 @@
-//! Answers: statuses, headers, and the JSON of errors.
+//! Answers: their headers, and the bodies of results and errors.
 
 use std::fmt::Write as _;
 use std::sync::{Mutex, PoisonError};
@@ -10,6 +10,7 @@ use hyper::header::{ALLOW, CONNECTION, CONTENT_TYPE, ETAG, HeaderName, HeaderVal
 use warp::Reply as _;
 use warp::reply::Response;
 
+use super::status_codes::status;
 use crate::model::{Code, Detail, Failure, Level, excerpt};
 use crate::protocol::encode_failure;
 use crate::service::{BulkError, ByteStream, Payload, Revisioned};
@@ -20,39 +21,6 @@ pub(super) const DDB_REVISION: HeaderName = HeaderName::from_static("ddb-revisio
 pub(super) const DDB_NODE: HeaderName = HeaderName::from_static("ddb-node");
 /// Marks an answer that may be stale.
 pub(super) const DDB_LEVEL: HeaderName = HeaderName::from_static("ddb-level");
-
-/// Every status that this server uses.
-pub(super) const STATUSES: [u16; 23] =
-    [200, 201, 304, 101, 400, 401, 403, 404, 405, 409, 410, 412, 413, 415, 422, 429, 503, 504, 507, 500, 204, 202, 501];
-
-/// The status of an error.
-pub(super) fn status(code: Code) -> u16 {
-    match code {
-        Code::BadRequest | Code::BadJson | Code::BadName | Code::BadFilter | Code::BadSql => 400,
-        Code::TlsRequired => 400,
-        Code::Unauthenticated => 401,
-        Code::Forbidden => 403,
-        Code::NotFound | Code::TableNotFound | Code::RowNotFound | Code::IndexNotFound | Code::NodeNotFound => 404,
-        Code::UserNotFound | Code::TokenNotFound => 404,
-        Code::MethodNotAllowed => 405,
-        Code::TableExists | Code::RowExists | Code::IdempotencyKeyReused | Code::UniqueViolation => 409,
-        Code::ColumnExists | Code::IndexExists | Code::NeedsUpgrade => 409,
-        Code::NotEmpty | Code::ConfirmationNeeded | Code::Conflict => 409,
-        Code::NodeExists | Code::NodeUnfit | Code::WouldLoseQuorum | Code::ChangeInProgress => 409,
-        Code::UserExists | Code::TokenExists | Code::LastAdmin => 409,
-        Code::Compacted => 410,
-        Code::RevisionMismatch | Code::ConditionFailed => 412,
-        Code::TooLarge => 413,
-        Code::UnsupportedMediaType => 415,
-        Code::BadLine | Code::UnknownColumn | Code::TypeMismatch | Code::NotNullViolation | Code::BadBackup => 422,
-        Code::BadRight => 422,
-        Code::Overloaded | Code::TooManyTries => 429,
-        Code::Internal => 500,
-        Code::NoLeader | Code::ShuttingDown => 503,
-        Code::Timeout => 504,
-        Code::DiskFull => 507,
-    }
-}
 
 /// An answer of any type.
 pub(super) fn bytes(status: u16, kind: &'static str, body: impl Into<Bytes>) -> Response {
@@ -211,13 +179,6 @@ pub(super) fn method_not_allowed(method: &str, path: &str, allow: &str, write: b
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn every_code_has_a_status_that_is_counted() {
-        for code in Code::ALL {
-            assert!(STATUSES.contains(&status(*code)) && status(*code) >= 400, "{code:?}");
-        }
-    }
 
     #[test]
     fn what_passes_says_when_to_come_back() {

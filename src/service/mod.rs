@@ -5,8 +5,8 @@
 //! `session` is one client: who it is, how fresh its reads must be, and its current `operation`. The other files add
 //! methods to it, by subject. A deadline, an idempotency key and a dry run are arguments (`request_options`).
 //!
-//! SQL that writes passes `sql` (parse, wait for a thread), `transaction_retry` (run again after a conflict) and
-//! `transaction` (begin, execute, commit).
+//! SQL that writes passes `sql` (parse, wait for a thread), `transaction_retry` (run again after a conflict),
+//! `transaction` (begin, execute) and `commit`.
 //!
 //! Invariants: no call waits without a deadline; every queue has a limit; no two files import each other, not even
 //! through others (`tests/tidy.rs`).
@@ -22,6 +22,7 @@ mod blocking;
 mod bulk;
 mod change_feed;
 mod cluster;
+mod commit;
 mod history;
 mod jobs;
 mod operation;
@@ -55,6 +56,7 @@ pub use auth::Credentials;
 pub(crate) use bulk::{
     BulkError, Disconnected, Import, ImportFormat, RestoreOptions, UndoOutcome, Upload, UploadLimits,
 };
+pub use commit::Committed;
 pub(crate) use history::PageRequest;
 pub use operation::{Access, Operation};
 pub(crate) use output::{ByteStream, Payload, Revisioned};
@@ -65,4 +67,4 @@ pub use session::{Outcome, Session};
 pub(crate) use slow_log::SlowLog;
 pub(crate) use sql::RowEncoder;
 pub use state::Service;
-pub use transaction::{Committed, Transaction};
+pub use transaction::Transaction;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::commit::{Committed, changed_rows};
 use super::request_options::RequestOptions;
 use super::row_ids::RowIds;
 use super::session::Session;
-use super::transaction::{Committed, changed_rows};
 use super::wait_for_index::wait_for_index;
 use super::warnings::history_lost;
 use crate::model::{Code, Failure, IdempotencyKey, Principal, SqlQuery, WriteOutcome};

@@ -13,11 +13,11 @@ use super::client::drain_frames;
 use super::dial::Greeted;
 use super::network::PIECES_IN_FLIGHT;
 use super::wire::{FrameReader, Request, Response, encode};
-use crate::replication::applier::received_snapshot;
 use crate::replication::batcher::Batcher;
 use crate::replication::consistency::monitor::compare_checksums;
 use crate::replication::group_state::GroupState;
 use crate::replication::leadership::failure_detector;
+use crate::replication::snapshot::received_snapshot;
 use crate::replication::types::Vote;
 use crate::store::{Receiver, StoreError};
 

@@ -15,6 +15,7 @@ use crate::protocol::{feed_end, feed_failure, parse_duration};
 use crate::server::connection::in_flight::Watching;
 use crate::server::reply;
 use crate::server::request::{RequestContext, bad};
+use crate::server::status_codes::status;
 use crate::service::{Revisioned, Session};
 use crate::watch::{Selection, Terms};
 
@@ -46,7 +47,7 @@ pub(in crate::server) async fn changes(session: &Session, request: RequestContex
             Ok(response)
         }
         // Browsers only reconnect after status 200, so temporary errors are sent within the stream.
-        Err((failure, oldest)) if events && matches!(reply::status(failure.code), 429 | 503 | 504) => {
+        Err((failure, oldest)) if events && matches!(status(failure.code), 429 | 503 | 504) => {
             Ok(as_feed([RETRY, &feed_end(&failure, oldest, true)].concat().into_response(), true))
         }
         Err((failure, oldest @ Some(_))) => Ok(reply::failure_body(&failure, feed_failure(&failure, oldest))),

@@ -1,7 +1,7 @@
 //! Statements, cut into clauses. Every clause is the user's own text.
 
-use super::queue::Next;
-use super::table::Declared;
+use super::detect_queue::Next;
+use super::translate_ddl::Declared;
 
 /// A parsed statement.
 #[derive(Debug)]

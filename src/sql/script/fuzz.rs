@@ -2,7 +2,7 @@
 
 use super::Statements;
 use super::clauses::Statement;
-use super::split::split;
+use super::split_statements::split;
 use super::validate::check_syntax;
 use crate::model::{ColumnSpec, SqlParams, SqlQuery, Table, Value};
 use crate::sql::hints::PlanHints;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::executor::Executor;
-use super::refused::refused;
+use super::unsupported::refused;
 use super::update_delete::{delete, put};
 use super::write_set::creates_table;
 use crate::model::{Cell, Code, Failure, IndexSpec, IndexState, PutMode, Table, Write, suggestion};

@@ -2,35 +2,35 @@
 //!
 //! SQLite only reads here as well, and always gets the user's own text: nothing is printed from a syntax tree.
 //!
-//! 1. `split` splits a text into `statements`, and `cut` cuts each into `clauses`. `queue` recognizes one that takes the
-//!    next row of a queue. `declaration` and `table` translate changes of the schema.
-//! 2. A `transaction` has its `executor` run them in order. `validate` first lets SQLite judge an INSERT, UPDATE or
+//! 1. `split_statements` splits a text into `statements`, and `parse_statement` cuts each into `clauses`. `detect_queue`
+//!    recognizes one that takes the next row of a queue. `parse_ddl` and `translate_ddl` handle changes of the schema.
+//! 2. An `open_transaction` has its `executor` run them in order. `validate` first lets SQLite judge an INSERT, UPDATE or
 //!    DELETE as a whole.
-//! 3. Its clauses run as SELECTs: `new_values` (with `row_value` and `fit`) for what is written, `returning` for what is
-//!    answered. `new_ids` generates row ids, and `last_write` has the functions that tell about previous statements.
-//! 4. `insert`, `upsert`, `update_delete`, `take_next`, `ddl` and `indexes` write to the draft, which follows the rules
-//!    of the store, and add to the `write_set` for the log.
+//! 3. Its clauses run as SELECTs: `new_values` (with `row_value` and `convert_value`) for what is written, `returning` for
+//!    what is answered. `new_ids` generates row ids, and `last_write` has the functions that tell about earlier statements.
+//! 4. `insert`, `upsert`, `update_delete`, `take_next`, `execute_ddl` and `indexes` write to the draft, which follows the
+//!    rules of the store, and add to the `write_set` for the log.
 
 mod clauses;
-mod cut;
-mod ddl;
-mod declaration;
+mod convert_value;
+mod detect_queue;
+mod execute_ddl;
 mod executor;
-mod fit;
 mod indexes;
 mod insert;
 mod last_write;
 mod new_ids;
 mod new_values;
-mod queue;
-mod refused;
+mod open_transaction;
+mod parse_ddl;
+mod parse_statement;
 mod returning;
 mod row_value;
-mod split;
+mod split_statements;
 mod statements;
-mod table;
 mod take_next;
-mod transaction;
+mod translate_ddl;
+mod unsupported;
 mod update_delete;
 mod upsert;
 mod validate;
@@ -52,5 +52,5 @@ mod tests;
 mod update_delete_tests;
 
 pub use new_ids::{NewIds, ReservedIds};
+pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
 pub use statements::Statements;
-pub use transaction::{ExecutionContext, ScriptOutput, Transaction};

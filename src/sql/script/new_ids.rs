@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::clauses::Insert;
 use super::executor::Executor;
-use super::refused::refused;
+use super::unsupported::refused;
 use crate::model::{Failure, Ids, RowKey, SqlResult, Table, Value, Write};
 use crate::sql::error::SqlError;
 

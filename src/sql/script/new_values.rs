@@ -7,7 +7,7 @@ use rusqlite::types::ValueRef;
 use super::executor::{Executor, Input, id_of, place};
 use super::update_delete::{row_id, text_of};
 use super::write_set::{check_count, size};
-use super::{fit, row_value};
+use super::{convert_value, row_value};
 use crate::model::{Cell, ColumnType, Failure, Table, Value};
 use crate::sql::error::SqlError;
 use crate::sql::memory::Reservation;
@@ -108,7 +108,7 @@ impl Executor<'_> {
                 let expression = packed.as_mut().and_then(Iterator::next).unwrap_or_else(|| column(at));
                 let single = (*width == 1).then_some(expression);
                 for value in single.into_iter().chain(row_value::unpack(expression)).take(*width) {
-                    let value = fit::own(value)?;
+                    let value = convert_value::own(value)?;
                     bytes += footprint(&value);
                     memory.grow_to(bytes.next_multiple_of(4_096))?;
                     values.push(value);
@@ -172,7 +172,7 @@ impl Executor<'_> {
     pub(super) fn cells(&self, table: &Table, targets: &Targets, mut values: Vec<Value>) -> Vec<(String, Cell)> {
         let convert = |(place, index): (&usize, &usize)| {
             let column = &table.columns[*place];
-            let mut cell = fit::constant(column.kind, std::mem::replace(&mut values[*index], Value::Null));
+            let mut cell = convert_value::constant(column.kind, std::mem::replace(&mut values[*index], Value::Null));
             cell.set_time(self.notes.now_ms, || Some(column.kind));
             (column.name.clone(), cell)
         };

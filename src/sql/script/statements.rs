@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::clauses::Statement;
-use super::cut::cut;
-use super::refused::refused_as;
-use super::split::{Names, Piece, numbered, split};
-use super::table::Declared;
+use super::parse_statement::cut;
+use super::split_statements::{Names, Piece, numbered, split};
+use super::translate_ddl::Declared;
+use super::unsupported::refused_as;
 use super::write_set::size;
 use crate::model::{Failure, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
 use crate::sql::cancellation::QueryCancellation;

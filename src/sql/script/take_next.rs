@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use super::clauses::{Delete, Statement, Update};
+use super::detect_queue::{Constant, Next, Test};
 use super::executor::{Executor, id_of, place};
-use super::queue::{Constant, Next, Test};
 use super::update_delete::{delete, text_of};
 use crate::model::{Choice, ColumnType, Failure, Filter, Op, RowKey, SqlResult, Table, TableRight, Value, Write};
 use crate::sql::error::SqlError;

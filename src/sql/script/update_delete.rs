@@ -6,8 +6,8 @@ use std::sync::Arc;
 use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES};
 
 use super::clauses::{Delete, Dml, Joins, OnClash, Update};
+use super::convert_value;
 use super::executor::{Executor, by_id, id_of, target};
-use super::fit;
 use super::new_values::{Layout, Targets, ValueQuery, given_id, places};
 use super::returning::has_rows;
 use super::validate::{Verdict, misused_aggregate};
@@ -229,7 +229,7 @@ pub(super) fn delete(table: &Table, row_id: &str) -> Write {
 /// A row id as text; `None` for null.
 pub(super) fn row_id(table: &Table, value: Value) -> Option<String> {
     let kind = if table.ids() == Ids::Int { ColumnType::Int } else { ColumnType::Text };
-    match fit::constant(kind, value) {
+    match convert_value::constant(kind, value) {
         Cell::Exact(value) => text_of(&value),
         Cell::Text(text) => Some(text),
     }

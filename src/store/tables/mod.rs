@@ -8,6 +8,7 @@ pub(super) mod cells;
 pub(super) mod change_record;
 pub(super) mod change_row;
 pub(super) mod delete_expired;
+pub(super) mod detect_conflicts;
 pub(super) mod existing_keys;
 pub(super) mod garbage_collection;
 pub(super) mod history;

@@ -1,28 +1,17 @@
 //! Applies scripts: checks that what their statements read is unchanged, then does their writes. Also takes the next
 //! rows of a queue.
-//!
-//! A changed row gets the revision of its write. So a part of a table is unchanged if it has as many rows as before,
-//! and none of them has a later revision.
 
-use crate::model::{
-    Change, Choice, Condition, Effect, Filter, Precondition, PutMode, ReadRow, Reason, RowKey, Script, Seen, SeenPart,
-    Table,
-};
+use crate::model::{Change, Choice, Condition, Effect, Filter, Precondition, PutMode, ReadRow, Reason, Script};
 
 use super::apply::{ApplyError, WriteExecutor};
-use super::index::row_of;
-use super::keys;
-use super::records::row_revision;
 use crate::mutants::{Mutant, on};
-use crate::store::error::StoreError;
-use crate::store::view::bounds;
 
 impl WriteExecutor<'_, '_> {
     /// Does the writes of a script if everything that it read is unchanged. For a queue, `filters` are those that its
     /// rows pass.
     pub(crate) fn script(&mut self, script: &Script, filters: Option<&[Filter]>) -> Result<Effect, ApplyError> {
         for seen in &script.seen {
-            if !self.is_as_seen(seen, script.revision)? && !on(Mutant::ReadNotChecked) {
+            if !self.is_unchanged(seen, script.revision)? && !on(Mutant::ReadNotChecked) {
                 return Err(Reason::ReadChanged {}.into());
             }
         }
@@ -64,61 +53,6 @@ impl WriteExecutor<'_, '_> {
             }
         }
         if script.choices.is_empty() { Ok(None) } else { Err(Reason::ReadChanged {}.into()) }
-    }
-
-    /// Whether everything that a script read of a table at `revision` is unchanged.
-    fn is_as_seen(&self, seen: &Seen, revision: u64) -> Result<bool, StoreError> {
-        let table = self.catalog.tables.get(&seen.table).map(|entry| &entry.table);
-        let (Some(table), Some(id)) = (table, seen.id) else { return Ok(table.is_none() && seen.id.is_none()) };
-        if table.id != id || table.revision > revision {
-            return Ok(false);
-        }
-        for key in &seen.there {
-            if self.row_revision(table, key)?.is_none_or(|own| own > revision) {
-                return Ok(false);
-            }
-        }
-        for key in &seen.absent {
-            if self.row_revision(table, key)?.is_some() {
-                return Ok(false);
-            }
-        }
-        for part in &seen.parts {
-            if !self.is_part_as_seen(table, part, revision)? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    fn is_part_as_seen(&self, table: &Table, part: &SeenPart, revision: u64) -> Result<bool, StoreError> {
-        let prefix = part.index.map_or_else(|| keys::rows(table.id), |index| keys::index(table.id, index));
-        let (from, to) = bounds(&prefix, &part.range);
-        // All changes in this batch are later, as it begins with the script's own log entry (`Write::starts_batch`).
-        if self.batch.changed(&from, &to).next().is_some() {
-            return Ok(false);
-        }
-        let mut pairs = self.batch.snapshot.range(from, to)?;
-        let mut rows = 0;
-        while pairs.advance()? {
-            rows += 1;
-            let own = match part.index {
-                None => Some(row_revision(self.batch.file(), pairs.value())?),
-                Some(_) => match row_of(pairs.key().to_vec(), pairs.value()) {
-                    Some(key) => self.row_revision(table, &key)?,
-                    None => return Err(StoreError::damaged(self.batch.file(), "an entry in it makes no sense")),
-                },
-            };
-            if rows > part.rows || own.is_none_or(|own| own > revision) {
-                return Ok(false);
-            }
-        }
-        Ok(rows == part.rows)
-    }
-
-    fn row_revision(&self, table: &Table, key: &RowKey) -> Result<Option<u64>, StoreError> {
-        let file = self.batch.file();
-        self.batch.look(&keys::row(table.id, key), |record| row_revision(file, record))
     }
 
     /// Changes the first `most` of these rows that exist and pass the filters.

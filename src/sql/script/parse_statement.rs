@@ -9,9 +9,9 @@ use sqlite3_parser::dialect::TokenType;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::clauses::{Assignments, Delete, Dml, Insert, Joins, OnClash, Selection, Statement, Update, UpsertClause};
-use super::refused::refused;
+use super::unsupported::refused;
 use super::validate::check_syntax;
-use super::{declaration, queue, row_value, table};
+use super::{detect_queue, parse_ddl, row_value, translate_ddl};
 use crate::model::Failure;
 use crate::sql::error::bad;
 use crate::sql::lexer::Tokens;
@@ -34,7 +34,7 @@ pub(super) fn cut(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Resul
             Ok(Statement::Statistics)
         }
         [TK_SET, ..] if tokens.is_any(1, &["foreign_keys"]) => {
-            table::foreign_keys(tokens.text(tokens.len().min(4) - 1))
+            translate_ddl::foreign_keys(tokens.text(tokens.len().min(4) - 1))
         }
         [TK_CREATE, TK_TRIGGER, _] | [TK_CREATE, TK_TEMP, TK_TRIGGER] => {
             Err(refused("ddb has no triggers", "put what the trigger does into the same request"))
@@ -48,7 +48,7 @@ pub(super) fn cut(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Resul
             }
             statement
         }
-        _ => declaration::parse(tokens, line, foreign_keys),
+        _ => parse_ddl::parse(tokens, line, foreign_keys),
     }
 }
 
@@ -154,7 +154,7 @@ impl Cutter<'_> {
         }
         let mut table = self.name()?;
         if self.accept(TK_DOT) {
-            declaration::check_schema(&table)?;
+            parse_ddl::check_schema(&table)?;
             self.omitted.extend(self.at - 2..self.at);
             table = self.name()?;
         }
@@ -213,7 +213,7 @@ impl Cutter<'_> {
         let item = self.tokens.without_parentheses(item.start..end);
         match self.tokens.qualified_end(item.start) {
             last if last + 1 == item.end => Ok(self.tokens.name(last).into_owned()),
-            last => Err(declaration::not_a_column(self.tokens.kind(last + 1) == TK_COLLATE)),
+            last => Err(parse_ddl::not_a_column(self.tokens.kind(last + 1) == TK_COLLATE)),
         }
     }
 
@@ -277,8 +277,8 @@ impl Cutter<'_> {
         let filter = condition.clone().map(|range| format!(" WHERE {}", tokens.span(range))).unwrap_or_default();
         Selection {
             is_whole: condition.is_none() && !has_limit,
-            is_by_id: condition.clone().is_some_and(|range| queue::is_by_id(tokens, range)),
-            next: condition.filter(|_| tail.is_empty()).and_then(|range| queue::next(tokens, range, &dml.table)),
+            is_by_id: condition.clone().is_some_and(|range| detect_queue::is_by_id(tokens, range)),
+            next: condition.filter(|_| tail.is_empty()).and_then(|range| detect_queue::next(tokens, range, &dml.table)),
             text: format!("{filter} {}", tokens.span(tail)),
         }
     }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::executor::{Executor, Workspace};
 use super::new_ids::NewIds;
-use super::refused::refused_as;
 use super::statements::Statements;
 use super::take_next::Taken;
+use super::unsupported::refused_as;
 use crate::model::{Answer, Filter, IdempotencyKey, Script, SqlErrorKind, SqlResult};
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::SqlError;

@@ -1,4 +1,4 @@
-//! Parses statements other than queries and changes of rows into a tree, which `table` translates.
+//! Parses statements other than queries and changes of rows into a tree, for `translate_ddl`.
 
 use sqlite3_parser::ast::{Cmd, Expr, Literal, Name, QualifiedName, SortedColumn, Stmt};
 use sqlite3_parser::dialect::TokenType::{TK_LP, TK_RP};
@@ -6,8 +6,8 @@ use sqlite3_parser::lexer::sql::{Error, Parser};
 use sqlite3_parser::{Bump, FallibleIterator as _};
 
 use super::clauses::Statement;
-use super::refused::refused;
-use super::table;
+use super::translate_ddl;
+use super::unsupported::refused;
 use crate::model::Failure;
 use crate::model::SqlErrorKind::Syntax;
 use crate::sql::error::{Location, invalid, located};
@@ -49,7 +49,7 @@ pub(super) fn parse(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Res
         Some(Cmd::Stmt(Stmt::Begin(..))) => Ok(Statement::Begin),
         Some(Cmd::Stmt(Stmt::Commit(_))) => Ok(Statement::Commit),
         Some(Cmd::Stmt(Stmt::Rollback { savepoint_name: None, .. })) => Ok(Statement::Rollback),
-        Some(Cmd::Stmt(statement)) => table::declared(&statement, foreign_keys),
+        Some(Cmd::Stmt(statement)) => translate_ddl::declared(&statement, foreign_keys),
         _ => Ok(Statement::Read(tokens.source.into())),
     }
 }

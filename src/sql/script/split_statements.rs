@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use sqlite3_parser::dialect::TokenType::{TK_COMMA, TK_SEMI, TK_VARIABLE};
 
-use super::refused::refused;
+use super::unsupported::refused;
 use crate::model::SqlErrorKind::Syntax;
 use crate::model::{Failure, Part};
 use crate::sql::error::{Location, invalid, located};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::executor::{Executor, column_of};
 use super::indexes::unique_key;
-use super::table::Declared;
+use super::translate_ddl::Declared;
 use crate::model::{
     Alteration, Cell, Column, ColumnSpec, Failure, IndexSpec, Need, Precondition, PutMode, RowKey, SqlResult, Table,
     TableRight, Write,

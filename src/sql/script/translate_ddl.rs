@@ -8,9 +8,9 @@ use sqlite3_parser::ast::{
 };
 
 use super::clauses::Statement;
-use super::declaration::{IDENTITY, column, own_name, plain, single_word, unquoted};
-use super::fit;
-use super::refused::refused;
+use super::convert_value;
+use super::parse_ddl::{IDENTITY, column, own_name, plain, single_word, unquoted};
+use super::unsupported::refused;
 use crate::model::{Alteration, ColumnSpec, ColumnType, Failure, IndexSpec, Value};
 
 /// A change of tables or indexes.
@@ -273,7 +273,7 @@ fn column_spec(definition: &ColumnDefinition<'_>, foreign_keys: bool) -> Result<
             _ => return Err(no_on_conflict()),
         }
     }
-    let default = default.map(|value| fit::constant(spec.kind, value));
+    let default = default.map(|value| convert_value::constant(spec.kind, value));
     spec.with_default(default)
 }
 

@@ -5,7 +5,7 @@
 
 use rusqlite::types::ValueRef;
 
-use super::refused::refused;
+use super::unsupported::refused;
 use crate::model::{Cell, Code, ColumnType, Failure, Value, value_from_text};
 
 /// Converts an SQL value to a `Value`.

@@ -1,0 +1,137 @@
+//! Commits an SQL transaction: proposes its writes and its read set as one script, and finds its results in the answer.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use super::session::Session;
+use crate::model::{Applied, Code, Effect, Failure, IdempotencyKey, MAX_KEPT_ANSWER, Script, SqlResult, Write};
+use crate::sql::{Reservation, ScriptOutput};
+
+/// The end of a transaction that has succeeded.
+#[derive(Debug, Default)]
+pub struct Committed {
+    /// The revision of its writes, or the one that it has read if there are none.
+    pub revision: u64,
+    /// The result of each statement, unless `Transaction::execute` has returned them.
+    pub results: Vec<SqlResult>,
+    /// Warnings about the statements and their writes.
+    pub warnings: Vec<String>,
+    memory: Option<Reservation>,
+}
+
+/// A transaction whose statements have all run.
+pub(super) struct Prepared {
+    /// `None` if there is nothing to propose.
+    write: Option<Write>,
+    /// The error of its statements, if that has to be stored under the idempotency key.
+    failure: Option<Failure>,
+    /// The results for each choice of a queue.
+    choices: Vec<Vec<SqlResult>>,
+    committed: Committed,
+    /// The number of integer ids that were generated, by table.
+    pub(super) generated_ids: BTreeMap<String, u32>,
+}
+
+impl Prepared {
+    fn empty(revision: u64) -> Prepared {
+        let committed = Committed { revision, ..Committed::default() };
+        Prepared { write: None, failure: None, choices: Vec::new(), committed, generated_ids: BTreeMap::new() }
+    }
+
+    /// With an idempotency key the write carries its answer, and is proposed even if it changes nothing.
+    pub(super) fn new(output: ScriptOutput, has_key: bool, may_write: bool) -> Result<Prepared, Failure> {
+        let ScriptOutput { results, mut script, choices, filters, warnings, memory } = output;
+        if has_key && may_write {
+            store_answer(&mut script, &results, &choices)?;
+        }
+        let committed = Committed { revision: script.revision, results, warnings, memory: Some(memory) };
+        let write = Some(script.into_write(filters)).filter(|write| may_write && (has_key || !write.changes_nothing()));
+        Ok(Prepared { write, choices, committed, ..Prepared::empty(0) })
+    }
+
+    /// A transaction that was applied before, under the same idempotency key.
+    pub(super) fn replayed(applied: Applied) -> Result<Prepared, Failure> {
+        Ok(Prepared { committed: Prepared::empty(0).with_answer(applied)?, ..Prepared::empty(0) })
+    }
+
+    /// A transaction that only stores the error of its statements under the idempotency key.
+    pub(super) fn refused(failure: Failure, revision: u64) -> Prepared {
+        let answer = Some(Err(failure.clone()));
+        let script = Script { revision, seen: Vec::new(), steps: Vec::new(), choices: Vec::new(), answer };
+        Prepared { write: Some(script.into_write(Vec::new())), failure: Some(failure), ..Prepared::empty(revision) }
+    }
+
+    /// Whether its commit is a write.
+    pub(super) fn writes(&self) -> bool {
+        self.write.is_some()
+    }
+
+    pub(super) async fn commit(
+        mut self,
+        session: &Session,
+        key: Option<IdempotencyKey>,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
+        match self.write.take() {
+            Some(write) => self.with_answer(session.propose(write, key, deadline).await?),
+            None => Ok(self.committed),
+        }
+    }
+
+    /// The results of an applied script: the stored ones, else those of the choice that took effect, else its own.
+    fn with_answer(mut self, Applied { revision, effect }: Applied) -> Result<Committed, Failure> {
+        let Effect::Scripted { answer, choice } = effect else {
+            return Err(Failure::internal(format!("SQL was answered with {effect:?}")));
+        };
+        let results = match answer {
+            Some(Ok(stored)) => stored,
+            // A stored error has lost some of its fields.
+            Some(Err(stored)) => return Err(self.failure.filter(|failure| *failure == stored).unwrap_or(stored)),
+            None if (choice as usize) < self.choices.len() => self.choices.swap_remove(choice as usize),
+            None => self.committed.results,
+        };
+        Ok(Committed { revision, results, ..self.committed })
+    }
+}
+
+impl Committed {
+    /// The encoded answer, which counts as memory for SQL in place of the results, until it is dropped.
+    pub(crate) fn into_answer(mut self, bytes: Vec<u8>) -> Bytes {
+        self.memory.iter_mut().for_each(|memory| memory.shrink_to(bytes.len()));
+        Bytes::from_owner(EncodedAnswer { bytes, _memory: self.memory })
+    }
+}
+
+struct EncodedAnswer {
+    bytes: Vec<u8>,
+    _memory: Option<Reservation>,
+}
+
+impl AsRef<[u8]> for EncodedAnswer {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+pub(super) fn changed_rows(results: &[SqlResult]) -> u64 {
+    results.iter().filter_map(|result| result.changed).sum()
+}
+
+/// Adds the answer to the script, which stores it.
+fn store_answer(script: &mut Script, results: &[SqlResult], choices: &[Vec<SqlResult>]) -> Result<(), Failure> {
+    let bytes = |results: &[SqlResult]| results.iter().map(SqlResult::bytes).sum::<usize>();
+    if bytes(results) > MAX_KEPT_ANSWER {
+        let message = format!("the answer has more than {} KiB; nothing was written", MAX_KEPT_ANSWER >> 10);
+        return Err(Failure::new(Code::TooLarge, message).hint("return fewer rows or columns, or send SELECT apart"));
+    }
+    if choices.iter().map(|results| bytes(results)).sum::<usize>() > MAX_KEPT_ANSWER {
+        script.choices.truncate(1);
+    }
+    for (choice, results) in script.choices.iter_mut().zip(choices) {
+        choice.answer = Some(results.clone());
+    }
+    script.answer = script.choices.is_empty().then(|| Ok(results.to_vec()));
+    Ok(())
+}
