@@ -233,8 +233,14 @@ async fn an_unknown_outcome_is_said_and_never_taken_for_not_applied() {
     cluster.kill(3);
     // Immediately after the loss the leader still appends writes to its log.
     let mut unknown = Vec::new();
-    for n in 0..20 {
-        let answer = cluster.post(1, "/insert", insert(&format!("u{n}"), n)).await.expect(503);
+    // Each refusal takes more than a second, so five are awaited at once.
+    let mut answers = Vec::new();
+    for first in (0..20).step_by(5) {
+        let posts = (first..first + 5).map(|n| cluster.post(1, "/insert", insert(&format!("u{n}"), n)));
+        answers.extend(futures::future::join_all(posts).await);
+    }
+    for (n, answer) in (0..).zip(answers) {
+        let answer = answer.expect(503);
         match answer.json["error"]["outcome"].as_str() {
             Some("unknown") => unknown.push(n),
             Some("not_applied") => {}

@@ -3,6 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use futures::future::join_all;
+use serde_json::{Value, json};
+
 use crate::harness::Cluster;
 
 fn page(name: &str) -> String {
@@ -156,11 +159,11 @@ async fn the_examples_of_every_command_work_against_a_cluster() {
         printf 'UPDATE students SET grade = 1 WHERE id = 1;\\n' > migration.sql
     ";
     assert!(sh(&cluster, prepare).status.success());
-    let mut run = 0;
+    let (mut run, mut fixture) = (0, None);
     for words in &all {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         for example in examples(&help(&words)).iter().filter(|example| is_runnable(example)) {
-            make_tables(&cluster, example);
+            reset_tables(&cluster, example, &mut fixture).await;
             let output = sh(&cluster, &allowing_for_the_page(example));
             assert!(output.status.success(), "{example}\n{}", String::from_utf8_lossy(&output.stderr));
             run += 1;
@@ -169,36 +172,54 @@ async fn the_examples_of_every_command_work_against_a_cluster() {
     assert!(run > 40, "only {run} examples were run");
 }
 
-/// Creates the tables and rows that the pages use, except those that an example creates.
-fn make_tables(cluster: &Cluster, example: &str) {
-    let mut statements: Vec<String> =
-        ["students", "teachers", "people", "pupils", "users", "accounts", "flights", "jobs"]
-            .map(|table| format!("table drop {table} --yes --if-exists"))
-            .into();
-    if !example.starts_with("ddb table create") {
-        statements.extend(
-            [
-                "table create students id name grade age:int email notes teacher checked:bool",
-                "table create teachers id name",
-                "table create accounts id:int balance:int",
-                "table create people id:int name age:int tags:json bio born:timestamp",
-                "table create pupils id name grade age email notes teacher checked",
-                "table create flights flight from to",
-                "table create jobs state created:timestamp",
-            ]
-            .map(String::from),
-        );
+/// Whether there are tables, rows and an index for an example, and the revision after they were created.
+type Fixture = ([bool; 3], Option<u64>);
+
+/// Creates the tables and rows that the pages use, except those that an example creates. If the previous example needed
+/// the same and changed nothing, they stay.
+async fn reset_tables(cluster: &Cluster, example: &str, fixture: &mut Option<Fixture>) {
+    let has_tables = !example.starts_with("ddb table create");
+    let needs = [has_tables, has_tables && !example.starts_with("ddb insert"), example.contains(" drop by_grade")];
+    let list = async || cluster.get(1, "/v1/tables").await.expect(200).json;
+    let before = list().await;
+    if *fixture == Some((needs, before["revision"].as_u64())) {
+        return;
     }
-    if !example.starts_with("ddb table create") && !example.starts_with("ddb insert") {
-        let row = |(id, grade)| format!("insert students {id} name=Ahmed grade={grade} age:=20");
-        statements.extend([(1, 'A'), (2, 'F'), (3, 'B')].map(row));
-        statements.push("insert accounts 7 balance=100".into());
-        statements.push("insert jobs 1 state=queued".into());
+    // The requests of a step share their entries in the log.
+    let send = async |method: &str, requests: Vec<(String, Option<Value>)>| {
+        for answer in join_all(requests.iter().map(|(path, body)| cluster.request(1, method, path, body.clone()))).await
+        {
+            assert!(answer.status < 300, "{}", answer.text);
+        }
+    };
+    let names = before["tables"].as_array().expect("tables").iter().filter_map(|table| table["name"].as_str());
+    send("DELETE", names.map(|name| (format!("/v1/tables/{name}"), None)).collect()).await;
+    let tables = [
+        ("students", "id name grade age:int email notes teacher checked:bool"),
+        ("teachers", "id name"),
+        ("accounts", "id:int balance:int"),
+        ("people", "id:int name age:int tags:json bio born:timestamp"),
+        ("pupils", "id name grade age email notes teacher checked"),
+        ("flights", "flight from to"),
+        ("jobs", "state created:timestamp"),
+    ];
+    let create = |(name, columns): (&str, &str)| {
+        ("/v1/tables".to_string(), Some(json!({"name": name, "columns": columns.split(' ').collect::<Vec<_>>()})))
+    };
+    let put =
+        |table: &str, id: u64, data: Value| (format!("/v1/tables/{table}/rows/{id}"), Some(json!({"data": data})));
+    let student = |(id, grade)| put("students", id, json!({"name": "Ahmed", "grade": grade, "age": 20}));
+    let others = [put("accounts", 7, json!({"balance": 100})), put("jobs", 1, json!({"state": "queued"}))];
+    let index = ("/v1/tables/students/indexes".into(), Some(json!({"name": "by_grade", "columns": ["grade"]})));
+    let steps = [
+        ("POST", tables.map(create).into()),
+        ("PUT", [(1, "A"), (2, "F"), (3, "B")].map(student).into_iter().chain(others).collect()),
+        ("POST", vec![index]),
+    ];
+    for ((method, requests), _) in steps.into_iter().zip(needs).filter(|(_, is_needed)| *is_needed) {
+        send(method, requests).await;
     }
-    if example.contains(" drop by_grade") {
-        statements.push("table index students add grade --name by_grade".into());
-    }
-    cluster.ddb(&["shell", "-q"]).write_stdin(statements.join("\n")).assert().success();
+    *fixture = Some((needs, list().await["revision"].as_u64()));
 }
 
 /// Replaces conditions on the example's own revision or grade, which differ here.

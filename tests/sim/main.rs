@@ -94,7 +94,7 @@ fn a_few_seeds_keep_every_promise() {
 #[test]
 fn disks_that_only_say_that_they_synced_are_found_out() {
     let lying = run::Length { lying: true, ..short() };
-    let found: Vec<u64> = (1..9).filter(|seed| !run(*seed, lying).problems.is_empty()).collect();
+    let found: Vec<u64> = (1..9).filter(|seed| !run(*seed, lying).problems.is_empty()).take(2).collect();
     eprintln!("found out by the seeds {found:?} of 1 to 8");
     assert!(found.len() >= 2, "{found:?}");
 }
