@@ -15,8 +15,9 @@ pub(crate) async fn sql(cluster: &Cluster, query: &str) -> u64 {
 /// Runs a command, and returns the revision in its last line.
 pub(crate) fn run(cluster: &Cluster, words: &str) -> u64 {
     let output = cluster.type_in(&format!("{words} -o jsonl"), 0);
-    let last = output.lines().rev().find_map(|line| serde_json::from_str::<Value>(line).ok());
-    last.and_then(|line| line["revision"].as_u64()).unwrap_or_else(|| panic!("no revision: {output}"))
+    // The deletions of several rows are concurrent, so the last line need not have the last revision.
+    let revisions = output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()?["revision"].as_u64());
+    revisions.max().unwrap_or_else(|| panic!("no revision: {output}"))
 }
 
 fn rows(cluster: &Cluster, table: &str) -> String {
