@@ -5,7 +5,7 @@
 //! store, then the answer). A read passes `group`, `barrier` (one round for all waiting reads) and `read_index`, and
 //! gets a view of the store.
 //!
-//! Not here: the meaning of writes (`store`), and how they are requested (`server`). A node has one group so far, but
+//! Not here: the meaning of writes (`store`), and how they are requested (`service`). A node has one group so far, but
 //! everything here belongs to one group, so that it could have several.
 
 mod alarms;

@@ -1,7 +1,7 @@
 //! The database as its front ends see it. A front end decodes a request, calls one method of a `Session`, and encodes
 //! the result. This module knows neither HTTP nor sockets.
 //!
-//! `state` is what all sessions of a node share, and the only place that reads from the group or proposes to it.
+//! `state` is what all sessions of a node share, and every read and write of their tables passes it.
 //! `session` is one client: who it is, how fresh its reads must be, and its current `operation`. The other files add
 //! methods to it, by subject. A deadline, an idempotency key and a dry run are arguments (`request_options`).
 //!

@@ -89,9 +89,9 @@ async fn execute(session: &Session, text: &str) -> Result<Committed, Failure> {
     session.execute(&query, &session.parse(&query, deadline()).await?, &options).await
 }
 
-async fn execute_in(transaction: &mut Transaction, text: &str) -> Result<Vec<i64>, Failure> {
+async fn execute_in(session: &Session, transaction: &mut Transaction, text: &str) -> Result<Vec<i64>, Failure> {
     let statements = Arc::new(Statements::parse(&query(text))?);
-    Ok(integers(&transaction.execute(&statements, deadline()).await?))
+    Ok(integers(&transaction.execute(session, &statements, deadline()).await?))
 }
 
 fn integers(results: &[SqlResult]) -> Vec<i64> {
@@ -142,18 +142,19 @@ async fn interleaved_transactions_conflict_and_the_commit_is_audited() {
     let (mut first, second) = (node.log_in("sara").await, node.log_in("sara").await);
     let (mut a, mut b) = (first.begin(deadline()).await.unwrap(), second.begin(deadline()).await.unwrap());
     // Each takes 150 from one account, because the sum of both covers it.
-    for transaction in [&mut a, &mut b] {
-        assert_eq!(execute_in(transaction, "SELECT sum(balance) FROM accounts").await.unwrap(), [200]);
+    for (session, transaction) in [(&first, &mut a), (&second, &mut b)] {
+        assert_eq!(execute_in(session, transaction, "SELECT sum(balance) FROM accounts").await.unwrap(), [200]);
     }
-    execute_in(&mut a, "UPDATE accounts SET balance = balance - 150 WHERE id = 1").await.unwrap();
-    execute_in(&mut b, "UPDATE accounts SET balance = balance - 150 WHERE id = 2").await.unwrap();
-    assert_eq!(execute_in(&mut a, "SELECT balance FROM accounts").await.unwrap(), [-50, 100]);
+    execute_in(&first, &mut a, "UPDATE accounts SET balance = balance - 150 WHERE id = 1").await.unwrap();
+    execute_in(&second, &mut b, "UPDATE accounts SET balance = balance - 150 WHERE id = 2").await.unwrap();
+    assert_eq!(execute_in(&first, &mut a, "SELECT balance FROM accounts").await.unwrap(), [-50, 100]);
     assert_eq!(node.balances().await, [100, 100]);
 
-    a.commit(None, deadline()).await.unwrap();
+    first.start(Operation::SQL).await.unwrap();
+    a.commit(&first, None, deadline()).await.unwrap();
     finish(&first, "COMMIT", None);
-    assert_eq!(execute_in(&mut b, "SELECT balance FROM accounts").await.unwrap(), [100, -50]);
-    let conflict = b.commit(None, deadline()).await.unwrap_err();
+    assert_eq!(execute_in(&second, &mut b, "SELECT balance FROM accounts").await.unwrap(), [100, -50]);
+    let conflict = b.commit(&second, None, deadline()).await.unwrap_err();
     finish(&second, "COMMIT", Some(&conflict));
     assert_eq!(conflict.code, Code::Conflict);
     assert_eq!(node.balances().await, [-50, 100]);
@@ -171,12 +172,12 @@ async fn a_failed_statement_aborts_its_transaction() {
     let node = Node::start().await;
     for failing in ["INSERT INTO accounts VALUES (4, 0), (1, 0)", "DELETE FROM accounts; COMMIT"] {
         let mut transaction = node.root.begin(deadline()).await.unwrap();
-        execute_in(&mut transaction, "INSERT INTO accounts (balance) VALUES (7)").await.unwrap();
-        assert_eq!(execute_in(&mut transaction, "SELECT last_insert_rowid()").await.unwrap(), [3]);
-        execute_in(&mut transaction, failing).await.unwrap_err();
+        execute_in(&node.root, &mut transaction, "INSERT INTO accounts (balance) VALUES (7)").await.unwrap();
+        assert_eq!(execute_in(&node.root, &mut transaction, "SELECT last_insert_rowid()").await.unwrap(), [3]);
+        execute_in(&node.root, &mut transaction, failing).await.unwrap_err();
         let aborted = Some(&Detail::Sql(SqlErrorKind::TransactionState));
-        assert_eq!(execute_in(&mut transaction, "SELECT 1").await.unwrap_err().detail(), aborted);
-        assert_eq!(transaction.commit(None, deadline()).await.unwrap_err().detail(), aborted);
+        assert_eq!(execute_in(&node.root, &mut transaction, "SELECT 1").await.unwrap_err().detail(), aborted);
+        assert_eq!(transaction.commit(&node.root, None, deadline()).await.unwrap_err().detail(), aborted);
         assert_eq!(node.balances().await, [100, 100]);
     }
 }
@@ -187,11 +188,17 @@ async fn an_open_transaction_ends_with_its_rights() {
     node.require_logins().await;
     let session = node.log_in("sara").await;
     let (mut reader, mut writer) = (session.begin(deadline()).await.unwrap(), session.begin(deadline()).await.unwrap());
-    execute_in(&mut writer, "DELETE FROM accounts").await.unwrap();
+    let mut prober = session.begin(deadline()).await.unwrap();
+    execute_in(&session, &mut writer, "DELETE FROM accounts").await.unwrap();
     let revoke = UserChange::Alter { grant: [].into(), revoke: Right::parse_all(&["write:accounts"]).unwrap() };
     node.root.change_user("sara", revoke, None, &RequestOptions::new(TIMEOUT)).await.unwrap();
-    assert_eq!(execute_in(&mut reader, "SELECT balance FROM accounts").await.unwrap_err().code, Code::Forbidden);
-    assert_eq!(writer.commit(None, deadline()).await.unwrap_err().code, Code::Forbidden);
+    assert_eq!(
+        execute_in(&session, &mut reader, "SELECT balance FROM accounts").await.unwrap_err().code,
+        Code::Forbidden
+    );
+    let duplicate = execute_in(&session, &mut prober, "INSERT INTO accounts VALUES (1, 0)").await;
+    assert_eq!(duplicate.unwrap_err().code, Code::Forbidden);
+    assert_eq!(writer.commit(&session, None, deadline()).await.unwrap_err().code, Code::Forbidden);
     assert_eq!(node.balances().await, [100, 100]);
 }
 

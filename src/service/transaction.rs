@@ -14,7 +14,9 @@ use super::commit::{Committed, Prepared, changed_rows};
 use super::session::Session;
 use super::sql::{sql_failure, wait_for_memory};
 use super::warnings::history_lost;
-use crate::model::{Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, SqlErrorKind, SqlResult};
+use crate::model::{
+    Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, SqlAction, SqlErrorKind, SqlResult,
+};
 use crate::sql::{self, ExecutionContext, NewIds, QueryCancellation, ReservedIds, ScriptOutput, SqlError, Statements};
 use crate::store::View;
 use crate::world::time_uuids;
@@ -24,13 +26,19 @@ use crate::world::time_uuids;
 const CHOICES_PER_WORKER: usize = 4;
 const MAX_CHOICES: usize = 64;
 
-/// An open transaction. For the logs it is a part of the operation that began it.
+/// The most actions of an open transaction that are kept for the audit log, which shows no more.
+const MAX_ACTIONS: usize = 1_000;
+
+/// An open transaction. Its methods take the session that began it, and count as that session's current operation. It
+/// keeps its snapshot and its draft until it is dropped, so a front end must limit how long it may be idle.
 pub struct Transaction {
-    session: Session,
+    owner: Actor,
     /// The snapshot that it reads.
     view: View,
     state: State,
-    executed: Vec<Arc<Statements>>,
+    /// What its statements have done, each once.
+    actions: Vec<SqlAction>,
+    changes_schema: bool,
     changed_rows: u64,
 }
 
@@ -55,17 +63,21 @@ impl Session {
     /// There is no quorum, or the login has ended.
     pub async fn begin(&self, deadline: Instant) -> Result<Transaction, Failure> {
         let view = self.read_latest(deadline).await?;
-        Ok(Transaction { session: self.clone(), view, state: State::New, executed: Vec::new(), changed_rows: 0 })
+        let owner = self.requester.actor.clone();
+        Ok(Transaction { owner, view, state: State::New, actions: Vec::new(), changes_schema: false, changed_rows: 0 })
     }
 
-    /// Tells the audit log what the statements of a transaction were, and whether they took effect.
-    pub(super) fn audit_statements(&self, executed: &[Arc<Statements>], is_committed: bool) {
-        let changes_schema = executed.iter().any(|statements| statements.declare());
+    /// Tells the audit log what the statements of the operation were, and whether they took effect.
+    pub(crate) fn audit_statements(&self, statements: &Statements, is_committed: bool) {
+        self.audit_actions(|| statements.actions(), statements.declare(), is_committed);
+    }
+
+    fn audit_actions(&self, actions: impl FnOnce() -> Vec<SqlAction>, changes_schema: bool, is_committed: bool) {
         let level = if changes_schema { AuditLevel::Changes } else { AuditLevel::Writes };
         let mut notes = self.trace.audit.lock();
         notes.level = Some(level).filter(|_| is_committed);
         if !is_committed || self.service.audit_level() >= level {
-            notes.details = Some(sql_details(executed.iter().flat_map(|statements| statements.actions()).collect()));
+            notes.details = Some(sql_details(actions()));
         }
     }
 }
@@ -77,21 +89,30 @@ impl Transaction {
     /// A statement is invalid or refused, or a limit is exceeded. The transaction can then only be dropped.
     pub async fn execute(
         &mut self,
+        session: &Session,
         statements: &Arc<Statements>,
         deadline: Instant,
     ) -> Result<Vec<SqlResult>, Failure> {
-        let (open, shared) = (self.take_open(ReservedIds::new())?, statements.clone());
-        self.executed.push(statements.clone());
-        self.session.audit_statements(&self.executed, false);
+        session.audit_statements(statements, false);
+        let (open, shared) = (self.take_open(session, ReservedIds::new())?, statements.clone());
         let work = move |cancellation: &Arc<QueryCancellation>| {
-            open()?.execute(&shared, cancellation).map(|executed| (executed, cancellation.tables()))
+            (open().and_then(|open| open.execute(&shared, cancellation)), cancellation.tables())
         };
-        let executed = self.run_blocking(deadline, work).await?;
-        let ((open, results), tables) = executed.map_err(|error| sql_failure(error, self.session.group()))?;
-        // The snapshot has the rights of its own revision.
-        if let Some(mut revocation) = self.session.revocation_check(tables) {
+        let (executed, mut tables) = run_blocking(session, deadline, work).await?;
+        // The snapshot has the rights of its own revision, and errors tell about rows as well.
+        let changed = statements.changed_tables();
+        let visible = changed.iter().flat_map(|name| self.view.tables_ignoring_case(name));
+        tables.extend(visible.map(|table| table.name.clone()));
+        if let Some(mut revocation) = session.revocation_check(tables) {
             revocation.check().await?;
         }
+        let (open, results) = executed.map_err(|error| sql_failure(error, session.group()))?;
+        for action in statements.actions() {
+            if self.actions.len() < MAX_ACTIONS && !self.actions.contains(&action) {
+                self.actions.push(action);
+            }
+        }
+        self.changes_schema |= statements.declare();
         self.changed_rows += changed_rows(&results);
         self.state = State::Open(Box::new(open));
         Ok(results)
@@ -101,19 +122,28 @@ impl Transaction {
     ///
     /// # Errors
     /// `conflict` if others have changed what it has read; those of any write.
-    pub async fn commit(mut self, key: Option<IdempotencyKey>, deadline: Instant) -> Result<Committed, Failure> {
-        let open = self.take_open(ReservedIds::new())?;
-        let output = self.run_blocking(deadline, move |_| open()?.finish()).await?;
-        let output = output.map_err(|error| sql_failure(error, self.session.group()))?;
-        let mut committed = Prepared::new(output, key.is_some(), true)?.commit(&self.session, key, deadline).await?;
-        committed.warnings.extend(history_lost(&self.session, committed.revision, self.changed_rows, deadline).await);
-        self.session.audit_statements(&self.executed, true);
+    pub async fn commit(
+        mut self,
+        session: &Session,
+        key: Option<IdempotencyKey>,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
+        let open = self.take_open(session, ReservedIds::new())?;
+        let output = run_blocking(session, deadline, move |_| open()?.finish()).await?;
+        let output = output.map_err(|error| sql_failure(error, session.group()))?;
+        let prepared = Prepared::new(output, key.is_some(), true)?;
+        let writes = prepared.writes();
+        let result = prepared.commit(session, key, deadline).await;
+        session.audit_actions(|| self.actions, self.changes_schema, writes && result.is_ok());
+        let mut committed = result?;
+        committed.warnings.extend(history_lost(session, committed.revision, self.changed_rows, deadline).await);
         Ok(committed)
     }
 
     /// Runs the only statements of a new transaction and prepares its commit, with one change of threads.
     pub(super) async fn prepare(
         mut self,
+        session: &Session,
         statements: &Arc<Statements>,
         reserved: &ReservedIds,
         key: Option<&IdempotencyKey>,
@@ -122,12 +152,12 @@ impl Transaction {
     ) -> Result<Prepared, Failure> {
         // If logins are required, a stored answer is only returned when the write is applied, which checks the sender's
         // rights.
-        let replayable = key.filter(|_| self.session.group().auth_mode() != AuthMode::On);
+        let replayable = key.filter(|_| session.group().auth_mode() != AuthMode::On);
         let execution = loop {
             self.state = State::New;
-            let (open, statements, key) = (self.take_open(reserved.clone())?, statements.clone(), replayable.cloned());
-            let choices =
-                (CHOICES_PER_WORKER * Arc::strong_count(&self.session.service.queue_workers)).min(MAX_CHOICES);
+            let (open, statements, key) =
+                (self.take_open(session, reserved.clone())?, statements.clone(), replayable.cloned());
+            let choices = (CHOICES_PER_WORKER * Arc::strong_count(&session.service.queue_workers)).min(MAX_CHOICES);
             let work = move |cancellation: &Arc<QueryCancellation>| {
                 let mut open = open()?;
                 if let Some(answer) = key.map(|key| open.stored_answer(&key)).transpose()?.flatten() {
@@ -136,7 +166,7 @@ impl Transaction {
                 let (output, ids) = open.execute_all(&statements, ExecutionContext { cancellation, choices })?;
                 Ok(Execution::Finished(Box::new(output), ids.needed))
             };
-            match self.run_blocking(deadline, work).await? {
+            match run_blocking(session, deadline, work).await? {
                 Err(SqlError::Refused(failure)) if wait_for_memory(&failure, deadline).await => {}
                 execution => break execution,
             }
@@ -155,15 +185,22 @@ impl Transaction {
             {
                 Ok(Prepared::refused(failure, self.view.revision()))
             }
-            Err(error) => Err(sql_failure(error, self.session.group())),
+            Err(error) => Err(sql_failure(error, session.group())),
         }
     }
 
     /// Takes the draft for another thread, where a new one is made. Until it is put back, this counts as aborted.
     fn take_open(
         &mut self,
+        session: &Session,
         reserved: ReservedIds,
     ) -> Result<impl FnOnce() -> Result<sql::Transaction, SqlError> + Send + use<>, Failure> {
+        if session.requester.actor != self.owner {
+            return Err(Failure::new(
+                Code::Forbidden,
+                "the transaction was begun under another login; nothing was written",
+            ));
+        }
         let open = match std::mem::replace(&mut self.state, State::Aborted) {
             State::New => None,
             State::Open(open) => Some(open),
@@ -173,33 +210,29 @@ impl Transaction {
                 return Err(failure.with_detail(Detail::Sql(SqlErrorKind::TransactionState)));
             }
         };
-        let (view, now_ms) = (self.view.clone(), self.session.group().now_ms());
+        let (view, now_ms) = (self.view.clone(), session.group().now_ms());
         Ok(move || match open {
             Some(open) => Ok(*open),
             None => Ok(sql::Transaction::begin(view, NewIds { reserved, ..NewIds::new(time_uuids(now_ms)) }, now_ms)?),
         })
     }
+}
 
-    /// Runs `work` on a thread for SQL. It is cancelled at the deadline, or if this future is dropped.
-    fn run_blocking<T: Send + 'static, W: FnOnce(&Arc<QueryCancellation>) -> T + Send + 'static>(
-        &self,
-        deadline: Instant,
-        work: W,
-    ) -> impl Future<Output = Result<T, Failure>> + use<'_, T, W> {
-        // Only the session is borrowed: the draft cannot be shared between threads.
-        let session = &self.session;
-        async move {
-            let (permit, cancellation) = session.admit_statements(deadline).await?;
-            let shared = cancellation.0.clone();
-            let result = crate::world::spawn_blocking(move || {
-                let _permit = permit;
-                work(&shared)
-            });
-            let result = result.await;
-            session.trace.record_scans(&cancellation.0.scans());
-            result.map_err(|error| {
-                Failure::new(Code::Internal, format!("the statements broke off: {error}; nothing was written"))
-            })
-        }
-    }
+/// Runs `work` on a thread for SQL. It is cancelled at the deadline, or if this future is dropped.
+async fn run_blocking<T: Send + 'static>(
+    session: &Session,
+    deadline: Instant,
+    work: impl FnOnce(&Arc<QueryCancellation>) -> T + Send + 'static,
+) -> Result<T, Failure> {
+    let (permit, cancellation) = session.admit_statements(deadline).await?;
+    let shared = cancellation.0.clone();
+    let result = crate::world::spawn_blocking(move || {
+        let _permit = permit;
+        work(&shared)
+    });
+    let result = result.await;
+    session.trace.record_scans(&cancellation.0.scans());
+    result.map_err(|error| {
+        Failure::new(Code::Internal, format!("the statements broke off: {error}; nothing was written"))
+    })
 }

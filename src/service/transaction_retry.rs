@@ -31,7 +31,7 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         let result = self.execute_with_retries(query, statements, options).await;
-        self.audit_statements(std::slice::from_ref(statements), result.is_ok() && !options.dry_run);
+        self.audit_statements(statements, result.is_ok() && !options.dry_run);
         result
     }
 
@@ -87,7 +87,7 @@ impl Session {
         &RequestOptions { deadline, dry_run, .. }: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         let transaction = self.begin(deadline).await?;
-        let mut prepared = transaction.prepare(statements, &ids.reserved, key, dry_run, deadline).await?;
+        let mut prepared = transaction.prepare(self, statements, &ids.reserved, key, dry_run, deadline).await?;
         ids.needed = std::mem::take(&mut prepared.generated_ids);
         // If a write is still on its way when the time is up, nobody can tell whether it took effect.
         let is_too_late = had_conflict && Instant::now() + COMMIT_MARGIN > deadline;

@@ -76,7 +76,7 @@ impl From<&Reason> for Detail {
             Reason::UserLacks { right, .. } | Reason::TokenLacks { right, .. } => {
                 Detail::MissingRight { right: right.clone() }
             }
-            Reason::ValueMisfit { kind, value, .. } => {
+            Reason::ValueMisfit { kind, value, .. } | Reason::ValueUnfit { kind, value, .. } => {
                 Detail::TypeMismatch { column_type: *kind, text: value.text().map(String::from) }
             }
             Reason::WordMisfit { kind, word, .. } | Reason::WordMeansNull { kind, word, .. } => {

@@ -52,7 +52,13 @@ fn parse_detail(code: Code, message: &str) -> Option<Detail> {
         Code::Forbidden => Some(Detail::MissingRight { right: message.rsplit_once(" lacks ")?.1.into() }),
         Code::TooManyTries => Some(Detail::RetryAfter { seconds: message.rsplit(' ').nth(1)?.parse().ok()? }),
         Code::TypeMismatch => {
-            let type_name = message.rsplit_once(", which is ")?.1.split(|c: char| !c.is_ascii_alphabetic()).next()?;
+            let future_type = || message.rsplit_once(", the type that column ")?.0.rsplit_once(' ');
+            let type_name = message
+                .rsplit_once(", which is ")
+                .or_else(future_type)?
+                .1
+                .split(|c: char| !c.is_ascii_alphabetic())
+                .next()?;
             let &(_, column_type) = ColumnType::NAMES.iter().find(|(name, _)| *name == type_name)?;
             let cause = Part::of_message(message).map_or(message, |(_, cause)| cause);
             let quoted = cause.strip_prefix("text ").unwrap_or(cause).strip_prefix('"');
@@ -84,6 +90,12 @@ mod tests {
             Refusal::from(Reason::TokenLacks { token: "ci".into(), right: "admin".into() }),
             Refusal::from(misfit(Value::Text("+30m".into()))).of(Part::Operation(3)),
             Refusal::from(misfit(Value::Int(7))).of(Part::Line(12)),
+            Refusal::from(Reason::ValueUnfit {
+                table: table(),
+                column: column(),
+                kind,
+                value: Cell::Text("x".into()).fit(kind).unwrap_err(),
+            }),
             Refusal::from(Reason::WordMisfit { table: table(), column: column(), kind, word: "now".into() }),
         ] {
             for failure in [refusal.worded(FIRST_EDITION), refusal.worded(NEWEST_EDITION), Failure::unknown_path("/x")]

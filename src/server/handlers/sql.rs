@@ -58,11 +58,14 @@ async fn write(
     query: &SqlQuery,
     statements: &Arc<Statements>,
 ) -> Result<Response, Failure> {
-    let shape = shape(request)?;
-    if shape.is_csv() && statements.count() > 1 {
-        return Err(bad("several statements are answered in JSON").hint("leave \"format\" out, or send them apart"));
-    }
-    let options = request.keyed_options()?;
+    let decode = || {
+        let shape = shape(request)?;
+        if shape.is_csv() && statements.count() > 1 {
+            return Err(bad("several statements are answered in JSON").hint("leave \"format\" out, or send them apart"));
+        }
+        Ok((shape, request.keyed_options()?))
+    };
+    let (shape, options) = decode().inspect_err(|_| session.audit_statements(statements, false))?;
     let committed = session.execute(query, statements, &options).await?;
     let (revision, actions) = (committed.revision, if options.dry_run { statements.actions() } else { Vec::new() });
     let body = encode_sql_answer(&committed.results, &actions, &committed.warnings, revision, shape);

@@ -201,7 +201,8 @@ pub(in crate::server) async fn drop_table(session: &Session, request: RequestCon
 /// `POST /v1/transactions?dry_run=`.
 pub(in crate::server) async fn transaction(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let write = parse_transaction(&request.body)?;
-    let (transacted, warning) = session.transact(write, &request.write_options()?).await?;
+    let options = if request.params.flag("dry_run")? { request.keyed_options()? } else { request.write_options()? };
+    let (transacted, warning) = session.transact(write, &options).await?;
     Ok(at_revision(json(200, with_warnings(transacted.encode(), warning.as_slice())), transacted.revision))
 }
 

@@ -85,6 +85,8 @@ impl Transaction {
             return Err(refused_as(SqlErrorKind::TransactionState, message, "send them on their own").into());
         }
         let results = self.with_executor(statements, cancellation, Executor::run)?;
+        // The results are the caller's from now on.
+        self.workspace.result_memory.shrink_to(0);
         Ok((self, results))
     }
 
