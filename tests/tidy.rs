@@ -252,7 +252,7 @@ const CHANCE: [(&str, &[&str]); 8] = [
     // SQL queries are not part of simulations, and wait for their reader.
     ("task::spawn_blocking", &["src/service/sql.rs"]),
     // The log's writer, which is a task in a simulation.
-    ("thread::Builder", &["src/replication/log/writer.rs"]),
+    ("thread::Builder", &["src/replication/log/group_commit.rs"]),
     ("thread::spawn", &[]),
 ];
 

@@ -11,6 +11,7 @@ mod access_format;
 mod access_step;
 mod address;
 mod backup;
+mod check_rights;
 mod cluster;
 mod compare;
 mod condition;
@@ -20,7 +21,6 @@ mod failure;
 mod file_text;
 mod filter;
 mod history;
-mod index_plan;
 mod json;
 mod member;
 mod name;
@@ -31,11 +31,12 @@ mod reload;
 mod required_rights;
 mod restore;
 mod right;
-mod row;
+mod row_id;
 mod row_id_plan;
 mod row_migration;
 mod schema;
 mod script;
+mod search_index_plan;
 mod sql;
 mod thresholds;
 mod time;
@@ -67,7 +68,6 @@ pub use failure::{Code, Detail, Failure, Position, SqlErrorKind, WriteOutcome};
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op};
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
-pub use index_plan::IndexPlan;
 pub use member::{
     AddedNode, EndedChange, JoiningNode, LeaderRequest, Member, MemberChange, Members, MembersAnswer, MembersRequest,
     ReplacedNode, SetNode, Voters,
@@ -79,7 +79,7 @@ pub use refusal::{Names, Reason, Refusal};
 pub use reload::{ConfigChange, Reloaded};
 pub use restore::{RestoreStep, Restoring, hidden_name, hidden_parts, is_hidden, replaced_table, replacement};
 pub use right::{Need, Right, TableRight, check_account};
-pub use row::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
+pub use row_id::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
 pub use row_id_plan::{KeyRange, RowIdPlan};
 pub use row_migration::{MigrationError, RowMigration};
 pub use schema::{
@@ -89,6 +89,7 @@ pub use schema::{
 pub use script::{
     Choice, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, Script, ScriptAnswer, Seen, SeenPart, SqlAction, SqlResult,
 };
+pub use search_index_plan::IndexPlan;
 pub use sql::{SqlColumn, SqlParams, SqlQuery};
 pub use thresholds::Thresholds;
 pub use time::{instant, is_date, relative_time, span_ms, utc, utc_ms};

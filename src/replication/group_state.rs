@@ -1,4 +1,4 @@
-//! The state that the tasks of a group share, and the handling of peers' messages.
+//! The state that the tasks of a group share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -25,14 +25,13 @@ use super::disk_space::{DiskSpace, SpaceLeft, frees};
 use super::disk_stats;
 use super::health::monitor::Findings;
 use super::leadership::failure_detector::DeadLeader;
-use super::leadership::formation;
 use super::leadership::formation::Obstacles;
 use super::log::LogStore;
 use super::members::disk_ids::node_of;
 use super::members::follow::StoredMembers;
 use super::peer::addresses::NonMember;
 use super::peer::network::Network;
-use super::peer::wire::{Refusal, Request, Response};
+use super::peer::wire::Refusal;
 use super::types::{Answers, Batch, Item, Raft, RaftMetrics};
 use crate::config::Config;
 use crate::disk::fail_point;
@@ -46,8 +45,6 @@ const MOST_UNSYNCED: u64 = 64 << 20;
 const MOST_PENDING: usize = 256 << 20;
 /// The most batches from other nodes in progress: more than their batchers ever send.
 pub(crate) const MOST_FORWARDED: u32 = 1 << 16;
-/// How long to wait for an answer from a node that no longer leads.
-const LATE_ANSWER: Duration = Duration::from_millis(400);
 
 /// A Raft instance and its id.
 pub(crate) struct OwnRaft {
@@ -201,34 +198,6 @@ impl GroupState {
         }
     }
 
-    /// Sends a batch to the leader, if that is another node.
-    pub(crate) async fn forward(
-        self: Arc<GroupState>,
-        batch: Batch,
-        count: usize,
-        place: InFlightPermit,
-    ) -> Result<Answers, Refusal> {
-        let leader = self.health.borrow().leader;
-        let Some(leader) = leader.filter(|leader| *leader != self.disk()) else {
-            return Err(Refusal::NotLeader(leader));
-        };
-        let (link, request) = (self.network.service(leader), Request::Forward(count as u32, batch));
-        let answer = tokio::select! {
-            biased;
-            answer = link.call(&request, Instant::now() + Duration::from_secs(60)) => answer,
-            () = self.replaced(leader, place) => return Err(Refusal::Unknown("another node leads meanwhile".into())),
-        };
-        match answer {
-            Ok(Response::Forward(answers)) => answers,
-            Ok(Response::ForwardDetailed(answers)) => {
-                Ok(Answers(answers.into_iter().map(|answer| answer.map_err(Into::into)).collect()))
-            }
-            Ok(other) => Err(Refusal::Unknown(format!("an unexpected answer: {other:?}"))),
-            Err(super::peer::client::CallError::NotSent(_)) => Err(Refusal::NotLeader(None)),
-            Err(super::peer::client::CallError::Lost(why)) => Err(Refusal::Unknown(why)),
-        }
-    }
-
     /// Accepts no more batches from other nodes, and completes once all accepted ones are answered.
     pub(crate) async fn no_more_forwarded(&self) {
         // The semaphore is never closed. If this is cancelled, batches could be accepted again, but new writes are
@@ -236,16 +205,6 @@ impl GroupState {
         if let Ok(all) = self.forwarded.acquire_many(MOST_FORWARDED).await {
             all.forget();
         }
-    }
-
-    /// Completes a while after another node than `leader` is known to lead. The permit is released at once, for batches
-    /// to the new leader.
-    async fn replaced(&self, leader: u64, place: InFlightPermit) {
-        let mut health = self.health.subscribe();
-        // The sender lives as long as `self`.
-        let _ = health.wait_for(|health| health.leader.is_some_and(|other| other != leader)).await;
-        drop(place);
-        tokio::time::sleep(LATE_ANSWER).await;
     }
 
     /// The sets of voters; a quorum is a majority of each. Before there is a cluster: the nodes that will form it.
@@ -348,70 +307,6 @@ impl GroupState {
     pub(crate) fn heartbeat_age(metrics: &RaftMetrics, peer: u64) -> Option<Duration> {
         let acked = metrics.heartbeat.as_ref()?.get(&peer).copied().flatten()?;
         Some(acked.elapsed())
-    }
-
-    /// Handles a message from `peer`, except those of snapshots, which belong to a connection.
-    pub(crate) async fn answer(
-        self: Arc<GroupState>,
-        peer: u64,
-        request: Request,
-        local: &super::batcher::Batcher,
-    ) -> Response {
-        let fault = |e: String| Response::Fault(e);
-        if let Request::Vote(rpc) | Request::PreVote(rpc) = &request
-            && let Some(why) = Box::pin(formation::objection(&self, rpc)).await
-        {
-            return fault(why);
-        }
-        match request {
-            Request::Forward(..) if self.is_fenced() => Response::Forward(Err(Refusal::NotLeader(None))),
-            // Without space, no entries are accepted. Heartbeats have none, so they still pass.
-            Request::Append(rpc) if self.has_no_room() && !rpc.entries.is_empty() => {
-                fault(format!("the disk of node {} is nearly full", self.id))
-            }
-            Request::Append(rpc) => {
-                let ids = rpc.prev_log_id.into_iter().chain(rpc.entries.iter().map(|entry| entry.log_id));
-                if let Err(why) = self.check_history(rpc.vote, ids).and_then(|()| self.prepare_for(&rpc.entries)) {
-                    return fault(why);
-                }
-                self.raft().append_entries(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Append)
-            }
-            Request::Vote(rpc) => self.raft().vote(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Vote),
-            Request::PreVote(rpc) => {
-                self.raft().pre_vote(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Vote)
-            }
-            Request::Transfer(rpc) => {
-                self.raft().handle_transfer_leader(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Transfer)
-            }
-            Request::Forward(count, batch) => {
-                let check_accepts_writes = self.check_accepts_writes().and_then(|()| self.takes(SpaceLeft::Reserve));
-                Response::Forward(match (check_accepts_writes, self.forwarded.try_acquire()) {
-                    (Ok(()), Ok(_under_way)) => local.submit(batch.items, count as usize).await,
-                    (Err(failure), _) if failure.code != Code::ShuttingDown => Err(Refusal::Refused(failure)),
-                    // The sender waits for the next leader.
-                    _ => Err(Refusal::NotLeader(None)),
-                })
-            }
-            Request::Voted => {
-                self.voted_term().await.map_or_else(|| fault("Raft has stopped here".into()), Response::Voted)
-            }
-            Request::ReadIndex => Response::ReadIndex(self.read_index_for(peer).await),
-            Request::Status => Response::Status(self.own_status()),
-            Request::Describe => {
-                serde_json::to_string(&self.own_status()).map_or_else(|e| fault(e.to_string()), Response::Described)
-            }
-            Request::Ask(question) => self
-                .respond(&question)
-                .map_or_else(|| fault("this node does not know the question".into()), Response::Described),
-            Request::Upgrade { without } => Response::Upgraded(Box::pin(self.finish_upgrade(&without)).await),
-            Request::Join(invitation) => Response::Joined(Box::pin(self.join(invitation)).await),
-            Request::Order(order) => Response::Ordered(Box::pin(self.order(&order)).await),
-            Request::Digest(token) => Response::Digest(self.own_digest(token)),
-            Request::Checksum(index) => Response::Checksum(self.hashes.checksum_up_to(index)),
-            Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd => {
-                fault("a snapshot message out of place".into())
-            }
-        }
     }
 
     /// Refuses work for which this node, as the leader, does not have enough space.

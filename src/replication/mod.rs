@@ -13,6 +13,7 @@ mod applier;
 mod ask_nodes;
 mod barrier;
 mod batcher;
+mod checkpoint_timer;
 mod checksummed_json;
 mod clock_skew;
 mod consistency;
@@ -22,6 +23,7 @@ mod disk_stats;
 mod encoding;
 #[cfg(test)]
 mod formats;
+mod forward_to_leader;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzz;
 mod group;
@@ -29,7 +31,7 @@ mod group_state;
 mod health;
 mod leadership;
 mod log;
-mod maintenance;
+mod log_compaction;
 mod members;
 #[cfg(test)]
 mod openraft_suite;

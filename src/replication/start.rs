@@ -169,7 +169,7 @@ impl Group {
         } else {
             tokio::spawn(super::leadership::manager::run(core.clone()));
         }
-        tokio::spawn(super::maintenance::run(core.clone()));
+        tokio::spawn(super::checkpoint_timer::run(core.clone()));
         tokio::spawn(super::members::follow::run(core.clone()));
         tokio::spawn(super::members::steps::run(core.clone()));
         tokio::spawn(super::members::join::find_members(core.clone()));

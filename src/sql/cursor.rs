@@ -11,10 +11,10 @@ use rusqlite::vtab::{Context, Filters, VTabCursor, sqlite3_vtab_cursor};
 use rusqlite::{Error, Result, ffi};
 
 use super::authorizer::LONG_VALUE;
+use super::choose_index::{Sign, VtabColumn};
 use super::error::stopped;
 use super::grouped::Grouped;
 use super::memory::Reservation;
-use super::plan::{Sign, VtabColumn};
 use super::pushdown::Test;
 use super::read_plan::ReadPlan;
 use super::rows_to_read::{BYTES_PER_VALUE, RowsToRead, Sought, combined_bytes, reach};

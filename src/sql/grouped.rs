@@ -4,8 +4,8 @@ use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use super::choose_index::VtabColumn;
 use super::memory::Reservation;
-use super::plan::VtabColumn;
 use super::value;
 use crate::model::{ColumnType, Table, ValueRef};
 use crate::store::{RowCursor, StoreError, read_value, write_value};

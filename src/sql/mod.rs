@@ -9,9 +9,10 @@
 //! - **Text.** `lexer` makes the tokens. In them `words` finds what to warn about, `hints` what plans must know, and
 //!   `instants` where timestamps need their collation, by their `column_types`. `ambiguous_names` resolves names that
 //!   differ only in case.
-//! - **Tables.** `vtab` is the virtual table and `cursor` reads it; both share `notes` with their request. `plan` chooses
-//!   the access path of a `read_plan`, `rows_to_read` is the part that is read, `pushdown` skips rows before SQLite sees
-//!   them, and `grouped` returns them in the order of GROUP BY. `scans` records what was read, for the log.
+//! - **Tables.** `vtab` is the virtual table and `cursor` reads it; both share `notes` with their request.
+//!   `choose_index` picks the access path of a `read_plan`, `rows_to_read` is the part that is read, `pushdown` skips
+//!   rows before SQLite sees them, and `grouped` returns them in the order of GROUP BY. `scans` records what was read,
+//!   for the log.
 //! - **Conversions.** `value` and `error` convert values and errors, `moment` timestamps and dates. `type_probe` finds
 //!   the types that a copy would lose.
 //! - **Limits.** `authorizer` limits what a query may do, `memory` what it may hold, and `cancellation` ends it. The
@@ -34,6 +35,7 @@ mod allocator;
 mod ambiguous_names;
 mod authorizer;
 mod cancellation;
+mod choose_index;
 mod column_types;
 mod cursor;
 mod error;
@@ -46,7 +48,6 @@ mod memory;
 mod moment;
 mod notes;
 mod parameters;
-mod plan;
 mod pushdown;
 mod read_plan;
 mod read_set;

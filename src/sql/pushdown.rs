@@ -3,7 +3,7 @@
 //! SQLite tests each row again. So only rows that certainly fail are skipped, and none are where SQLite compares
 //! differently.
 
-use super::plan::{Asked, Sign, VtabColumn};
+use super::choose_index::{Asked, Sign, VtabColumn};
 use super::read_plan::Comparison;
 use super::rows_to_read::Sought;
 use crate::model::{ColumnType, Table, Value, ValueRef, compare_numbers};

@@ -3,7 +3,7 @@
 //! SQLite can only pass a text from planning to the cursor. That text is shown by `EXPLAIN` and is the key under which
 //! the plan is found again; it is never parsed.
 
-use super::plan::{Sign, VtabColumn};
+use super::choose_index::{Sign, VtabColumn};
 use crate::model::Table;
 
 /// A comparison of a column with a value that is known when the cursor starts.

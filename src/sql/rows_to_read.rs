@@ -3,8 +3,8 @@
 //! The result includes every row that SQLite could need, and may include others, as SQLite tests each row again. So
 //! where SQLite compares differently from our keys, it includes more.
 
+use super::choose_index::Sign;
 use super::moment;
-use super::plan::Sign;
 use super::read_plan::{Comparison, ReadPlan};
 use crate::model::{ColumnType, Condition, Filter, IndexPlan, KeyRange, Op, RowIdPlan, RowKey, Table, Value};
 
@@ -232,7 +232,7 @@ fn by_number(sign: Sign, value: &Value) -> Narrowed {
 mod tests {
     use super::*;
     use crate::model::{ColumnSpec, IndexSpec};
-    use crate::sql::plan::VtabColumn;
+    use crate::sql::choose_index::VtabColumn;
 
     #[test]
     fn conditions_on_the_row_id_say_what_to_read() {

@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 
 use rusqlite::types::{ToSqlOutput, Value as Owned, ValueRef};
 
+use super::choose_index::VtabColumn;
 use super::moment;
-use super::plan::VtabColumn;
 use crate::model;
 use crate::model::{ColumnType, Value};
 use crate::store::{RowCursor, StoreError};

@@ -16,10 +16,10 @@ use rusqlite::{Connection, Error, Result};
 
 use super::ambiguous_names::distinct_names;
 use super::cancellation::QueryCancellation;
+use super::choose_index::{Asked, Sign, VtabColumn, best};
 use super::cursor::{Cursor, catch_panic};
 use super::hints::PlanHints;
 use super::notes::Notes;
-use super::plan::{Asked, Sign, VtabColumn, best};
 use super::read_plan::ReadPlan;
 use super::watchdog::spare_next_allocation;
 use super::{grouped, moment, pushdown};

@@ -5,6 +5,7 @@ mod column;
 mod column_type;
 mod convert_type;
 pub(super) mod index;
+mod not_null_and_defaults;
 mod retype;
 mod table;
 

@@ -94,26 +94,6 @@ impl Table {
         ColumnSpec { name, kind, not_null, unique, default }
     }
 
-    /// The values of a new row without any cells.
-    pub fn defaults(&self) -> Vec<Value> {
-        self.columns.iter().map(|column| column.default.clone().unwrap_or(Value::Null)).collect()
-    }
-
-    /// Refuses a row without a value in a column that cannot be null; `values` are in column order.
-    ///
-    /// # Errors
-    /// `not_null_violation`.
-    pub fn check_nulls(&self, values: &[Value]) -> Result<(), Refusal> {
-        let missing = |(column, value): &(&Column, &Value)| column.not_null && **value == Value::Null;
-        // The id is in the row's key, so it is never null.
-        match self.columns.iter().zip(values).filter(|(column, _)| column.name != "id").find(missing) {
-            None => Ok(()),
-            Some((column, _)) => {
-                Err(Reason::NullValue { table: self.name.clone(), column: column.name.clone() }.into())
-            }
-        }
-    }
-
     /// Whether a row with these values, in column order, has expired at `now_ms`.
     pub fn is_expired(&self, values: &[Value], now_ms: u64) -> bool {
         let until = self.ttl.and_then(|id| values.get(self.place_of(id)?));

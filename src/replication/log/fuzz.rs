@@ -7,7 +7,7 @@
 
 use openraft::entry::RaftEntry;
 
-use super::active_segment::Sizes;
+use super::append_and_sync::Sizes;
 use super::format::{Batch, BatchStatus, Head, Kind, encode_with_crc, read_batch};
 use super::recover;
 use super::recover::Recovered;

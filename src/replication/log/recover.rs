@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 
-use super::active_segment::{ActiveSegment, AppendError, Marks, Sizes, name, write_zeros};
+use super::append_and_sync::{ActiveSegment, AppendError, Marks, Sizes, name, write_zeros};
 use super::format::{
     BatchStatus, Head, Kind, ParsedBatch, Record, align, damaged, decode_with_crc, io_error, met_at, newer, read_batch,
 };

@@ -11,12 +11,12 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
-use super::active_segment::Sizes;
+use super::append_and_sync::Sizes;
 use super::format::{encode_with_crc, io_error, seal_of};
+use super::group_commit;
+use super::group_commit::Job;
 use super::recover;
 use super::state::Shared;
-use super::writer;
-use super::writer::Job;
 use crate::disk::{Disk, fail_point};
 use crate::mutants::{Mutant, on};
 use crate::replication::encoding::Encoded;
@@ -47,7 +47,7 @@ impl LogStore {
     pub(super) fn open_sized(disk: Arc<dyn Disk>, group: u64, sizes: Sizes) -> io::Result<LogStore> {
         let found = recover::open(disk, group, sizes)?;
         let shared = Arc::new(Shared::new(group, found.state, found.places));
-        let jobs = writer::start(shared.clone(), found.tail, found.marks)?;
+        let jobs = group_commit::start(shared.clone(), found.tail, found.marks)?;
         Ok(LogStore { shared, jobs })
     }
 

@@ -9,7 +9,7 @@ use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, RaftLogStorage, RaftLogStorageExt as _};
 use openraft::type_config::TypeConfigExt;
 
-use super::active_segment::Sizes;
+use super::append_and_sync::Sizes;
 use super::state::Shared;
 use super::{LogStore, format, recover};
 use crate::disk::{Disk, RealDisk, SimDisk};

@@ -128,7 +128,7 @@ impl GroupState {
         }
         let Some(change) = members.change.clone() else { return Ok(false) };
         if !change.joins.is_empty() && metrics.purged.is_none() {
-            // New nodes must get a snapshot; `maintenance` is about to purge the beginning of the log for that.
+            // New nodes must get a snapshot; `log_compaction` is about to purge the beginning of the log for that.
             return Ok(false);
         }
         if self.take_in(&list, &change, &members).await? || self.give_votes(&metrics, &list, &change).await? {

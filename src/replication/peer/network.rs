@@ -5,8 +5,7 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures::{Stream, StreamExt as _, TryStreamExt as _, future, stream};
+use futures::{Stream, StreamExt as _, stream};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
@@ -25,26 +24,17 @@ use super::handshake::Knows;
 use super::heartbeat::Heartbeats;
 use super::pipeline;
 use super::round_trips::RoundTrips;
+use super::send_snapshot::send_snapshot;
 use super::wire::{Request, Response};
 use crate::mutants::{Mutant, on};
 use crate::replication::consistency::rollback::Acknowledged;
 use crate::replication::snapshot::SnapshotData;
 use crate::replication::types::{TypeConfig, Vote};
-use crate::store::Export;
-use crate::world::spawn_blocking;
 
-/// The timeout for installing a received snapshot.
-const INSTALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a peer may be silent while it receives a snapshot, before the transfer starts over.
 const STALL_TIMEOUT: Duration = Duration::from_secs(2);
-/// The size of the pieces of a snapshot: small enough to arrive over a slow link before the peer counts as silent.
-const PIECE_BYTES: usize = 16 << 10;
-/// How many pieces are in flight.
-pub(crate) const PIECES_IN_FLIGHT: usize = 16;
 /// The size of a packet that passes any network.
 const PACKET_BYTES: usize = 1_200;
-/// The timeout of a piece, including those before it.
-const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The clients of the peers, two each.
 pub(crate) struct Network {
@@ -106,7 +96,7 @@ impl Network {
         Some((copied.saturating_mul(100) / size.max(1)).min(99) as u8)
     }
 
-    fn note_copied(&self, peer: u64, copied: Option<u64>) {
+    pub(super) fn note_copied(&self, peer: u64, copied: Option<u64>) {
         let mut all = self.copied.lock().unwrap_or_else(PoisonError::into_inner);
         match copied {
             Some(copied) => drop(all.insert(peer, copied)),
@@ -225,14 +215,14 @@ async fn append(
     }
 }
 
-fn rpc_error(error: CallError) -> RPCError<TypeConfig> {
+pub(super) fn rpc_error(error: CallError) -> RPCError<TypeConfig> {
     match error {
         CallError::NotSent(why) => RPCError::Unreachable(Unreachable::new(&AnyError::error(why))),
         CallError::Lost(why) => RPCError::Network(NetworkError::new(&AnyError::error(why))),
     }
 }
 
-fn odd(response: &Response) -> RPCError<TypeConfig> {
+pub(super) fn odd(response: &Response) -> RPCError<TypeConfig> {
     RPCError::Network(NetworkError::new(&AnyError::error(format!("an unexpected answer: {response:?}"))))
 }
 
@@ -323,88 +313,6 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         match self.call(&Request::Transfer(req), &option).await? {
             Response::Transfer(response) => Ok(response),
             other => Err(odd(&other)),
-        }
-    }
-}
-
-/// A snapshot in pieces; the next chunk is read while the pieces of the previous one are sent.
-fn pieces(export: Export) -> impl Stream<Item = Result<Bytes, RPCError<TypeConfig>>> {
-    let read = |mut chunks: Export| spawn_blocking(move || (chunks.next(), chunks));
-    let failed = |e: &(dyn std::error::Error + 'static)| RPCError::Network(NetworkError::new(&AnyError::error(e)));
-    let chunks = stream::unfold(Some(read(export)), move |reading| async move {
-        match reading?.await {
-            Ok((Some(Ok(chunk)), rest)) => Some((Ok(Bytes::from(chunk)), Some(read(rest)))),
-            Ok((Some(Err(e)), _)) => Some((Err(failed(&e)), None)),
-            Ok((None, _)) => None,
-            Err(e) => Some((Err(failed(&e)), None)),
-        }
-    });
-    chunks.flat_map(|chunk| {
-        let (mut rest, error) = chunk.map_or_else(|e| (Bytes::new(), Some(e)), |chunk| (chunk, None));
-        let next = move || (!rest.is_empty()).then(|| Ok(rest.split_to(rest.len().min(PIECE_BYTES))));
-        stream::iter(std::iter::from_fn(next).chain(error.map(Err)))
-    })
-}
-
-async fn send_snapshot(
-    network: &Network,
-    link: PeerClient,
-    vote: Vote,
-    view: crate::store::View,
-) -> Result<SnapshotResponse<TypeConfig>, RPCError<TypeConfig>> {
-    let expect_received = |response| match response {
-        Response::Received => Ok(()),
-        other => Err(odd(&other)),
-    };
-    let (link, soon) = (&link, || Instant::now() + PIECE_TIMEOUT);
-    expect_received(link.call_watched(&Request::SnapshotBegin(vote), soon()).await.map_err(rpc_error)?)?;
-    let sent = pieces(view.export()).map(|piece| async move {
-        let piece = piece?;
-        let size = piece.len() as u64;
-        let request = Request::SnapshotChunk(piece);
-        expect_received(link.call_watched(&request, soon()).await.map_err(rpc_error)?).map(|()| size)
-    });
-    let copied = sent.buffered(PIECES_IN_FLIGHT).try_fold(0, |copied, size| {
-        network.note_copied(link.peer(), Some(copied + size));
-        future::ready(Ok(copied + size))
-    });
-    let copied = copied.await;
-    network.note_copied(link.peer(), None);
-    copied?;
-    match link.call_watched(&Request::SnapshotEnd, Instant::now() + INSTALL_TIMEOUT).await.map_err(rpc_error)? {
-        Response::Installed(vote) => Ok(SnapshotResponse::new(vote)),
-        other => Err(odd(&other)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::model::{Cell, ColumnSpec, Precondition, Proposal, PutMode, Write};
-    use crate::store::{RaftMetadata, Store};
-
-    #[tokio::test]
-    async fn a_snapshot_is_sent_whole_in_small_pieces() {
-        let store = Store::in_memory().unwrap();
-        let columns = vec![ColumnSpec::parse("text").unwrap()];
-        let mut proposals = vec![Write::CreateTable { name: "t".into(), columns }];
-        proposals.extend((0..200).map(|n| put(n, 3_000)));
-        let proposals: Vec<_> = proposals.into_iter().map(|write| Proposal { write, key: None, at_ms: 1 }).collect();
-        assert!(store.apply(&proposals, RaftMetadata::default()).unwrap().iter().all(Result::is_ok));
-        let whole: Vec<u8> = store.view().export().map(Result::unwrap).collect::<Vec<_>>().concat();
-        let sent: Vec<Bytes> = pieces(store.view().export()).map(Result::unwrap).collect().await;
-        assert!(sent.iter().all(|piece| (1..=PIECE_BYTES).contains(&piece.len())));
-        assert!(sent.len() >= whole.len() / PIECE_BYTES && sent.concat() == whole, "{} pieces", sent.len());
-    }
-
-    fn put(n: usize, length: usize) -> Write {
-        let cells = vec![("text".to_string(), Cell::Text("x".repeat(length)))];
-        Write::Put {
-            table: "t".into(),
-            row_id: n.to_string(),
-            cells,
-            mode: PutMode::Replace,
-            when: Precondition::Always,
         }
     }
 }

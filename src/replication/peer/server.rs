@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::client::drain_frames;
 use super::dial::Greeted;
-use super::network::PIECES_IN_FLIGHT;
+use super::send_snapshot::PIECES_IN_FLIGHT;
 use super::wire::{FrameReader, Request, Response, encode};
 use crate::replication::batcher::Batcher;
 use crate::replication::consistency::monitor::compare_checksums;

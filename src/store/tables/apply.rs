@@ -6,21 +6,18 @@
 use std::sync::Arc;
 
 use crate::model::{
-    Actor, Answer, Applied, Cell, ColumnSpec, Condition, Counts, Effect, Failure, Filter, MAX_TRANSACTION_BYTES,
-    OnConflict, Part, Precondition, Principal, Proposal, PutMode, PutRow, Reason, Refusal, Retype, RowKey,
-    SECOND_EDITION, THIRD_EDITION, Table, Thresholds, Value, Write, is_hidden,
+    Actor, Answer, Applied, Condition, Effect, Failure, Filter, Part, Principal, Proposal, Reason, Refusal,
+    SECOND_EDITION, THIRD_EDITION, Table, Write, is_hidden,
 };
 
 use super::batch::Batch;
 use super::catalog::Catalog;
-use super::change_record::TableChange;
-use super::change_row::{Found, Wanted};
 use super::history;
 use super::idempotency;
 use super::keys;
 use super::limits;
 use super::recorder::add_to_checksum;
-use super::records::{decode, encode, encode_table};
+use super::records::{decode, encode};
 use super::restore;
 use super::users;
 use crate::store::error::StoreError;
@@ -233,191 +230,6 @@ impl WriteExecutor<'_, '_> {
         }
     }
 
-    fn create_table(
-        &mut self,
-        name: &str,
-        columns: &[ColumnSpec],
-        ttl: Option<&str>,
-        hides_ids: bool,
-    ) -> Result<Effect, ApplyError> {
-        if self.catalog.tables.contains_key(name) {
-            return Err(Reason::TableExists { table: name.into() }.into());
-        }
-        if self.catalog.tables.len() >= limits::MAX_TABLES && self.catalog.shown() >= limits::MAX_TABLES {
-            return Err(Reason::TooManyTables { most: limits::MAX_TABLES as u64 }.into());
-        }
-        let mut table = Table::declare(self.catalog.counters.next_table, name, columns, self.revision)?;
-        ttl.map_or(Ok(()), |ttl| table.expire_by(ttl, true))?;
-        let table = if hides_ids { table.hiding_ids() } else { table };
-        self.add_table(&table)?;
-        // The answer must be the same when it is stored, which keeps only the schema.
-        Ok(Effect::Created(table.with(Retype::default())))
-    }
-
-    /// Adds an empty table with the next id.
-    fn add_table(&mut self, table: &Table) -> Result<(), ApplyError> {
-        let next = table.id.checked_add(1).ok_or(Reason::OutOfTableIds {})?;
-        self.batch.put(keys::table(&table.name), encode_table(self.batch.file(), table)?);
-        self.batch.put(keys::count(table.id), encode(self.batch.file(), &0_u64)?);
-        self.catalog.counters.next_table = next;
-        self.catalog.add_table(Arc::new(table.clone()));
-        self.log_table(None, table, TableChange::Created)?;
-        Ok(())
-    }
-
-    /// The hidden table that an import fills.
-    fn hidden_table(&self, name: &str) -> Result<Arc<Table>, Refusal> {
-        let entry = self.catalog.tables.get(name);
-        entry.map(|entry| entry.table.clone()).ok_or_else(|| Reason::RestoreEnded {}.into())
-    }
-
-    /// Replaces the table by an empty one with the same schema.
-    #[cfg(feature = "next-edition")]
-    fn truncate(&mut self, name: &str) -> Result<Effect, ApplyError> {
-        let mut table = Table::clone(&*self.table(name)?);
-        (table.id, table.revision) = (self.catalog.counters.next_table, self.revision);
-        table.indexes.iter_mut().for_each(|index| index.state = crate::model::IndexState::Ready);
-        self.drop_table(name)?;
-        self.add_table(&table)?;
-        Ok(Effect::Altered(table))
-    }
-
-    fn drop_table(&mut self, name: &str) -> Result<Effect, ApplyError> {
-        let table = self.table(name)?;
-        self.remove_table(&table)?;
-        Ok(Effect::Dropped)
-    }
-
-    pub(crate) fn remove_table(&mut self, table: &Table) -> Result<(), StoreError> {
-        self.log_readers(table);
-        self.log_table(Some(table), table, TableChange::Dropped)?;
-        self.batch.delete(keys::table(&table.name));
-        self.batch.delete(keys::count(table.id));
-        self.forget_ids(table);
-        for index in &table.indexes {
-            self.batch.delete(keys::build(table.id, index.id));
-        }
-        if table.awaited().is_some() {
-            self.batch.delete(keys::types(table.id));
-        }
-        self.batch.put(keys::dropped(table.id), Vec::new());
-        self.catalog.remove_table(&table.name);
-        Ok(())
-    }
-
-    pub(crate) fn put(
-        &mut self,
-        name: &str,
-        row_id: &str,
-        cells: &[(String, Cell)],
-        mode: PutMode,
-        when: Precondition,
-    ) -> Result<Effect, ApplyError> {
-        let table = self.table(name)?;
-        let key = RowKey::new(&table, row_id)?;
-        let place = keys::row(table.id, &key);
-        // A row that is replaced completely and is in no index need not be decoded. Without a condition or a change
-        // log, it need not even be read.
-        let wanted = if mode != PutMode::Update && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
-        let (file, logs) = (self.batch.file(), self.logs(&table));
-        let before = if wanted == Wanted::Revision && when == Precondition::Always && !logs {
-            self.batch.has(&place)?.then(Found::default)
-        } else {
-            let before = self.batch.look(&place, |record| Found::read(file, &table, wanted, logs, record))?;
-            limits::check_when(when, name, row_id, before.as_ref().map(|before| before.revision))?;
-            before
-        };
-        let mut values = match (mode, &before) {
-            (PutMode::Insert, Some(_)) => {
-                return Err(Reason::RowExists { table: name.into(), row_id: row_id.into() }.into());
-            }
-            (PutMode::Update, None) => {
-                return Err(Reason::UpdatedNotFound { table: name.into(), row_id: row_id.into() }.into());
-            }
-            (PutMode::Update, Some(before)) => before.values.clone(),
-            (PutMode::Insert, None) | (PutMode::Replace, _) => table.defaults(),
-        };
-        let mut cells = cells.to_vec();
-        if let Some(now_ms) = self.now_ms() {
-            let kind = |name: &str| table.columns.iter().find(|column| column.name == name).map(|column| column.kind);
-            cells.iter_mut().for_each(|(name, cell)| cell.set_time(now_ms, || kind(name)));
-        }
-        table.fill(&key.id(&table), cells, &mut values)?;
-        self.change_row(&table, &key, before.as_ref(), Some(&values))?;
-        let ids = table.ids();
-        Ok(if before.is_some() { Effect::Updated(ids) } else { Effect::Inserted(ids) })
-    }
-
-    pub(crate) fn delete(&mut self, name: &str, row_id: &str, when: Precondition) -> Result<Effect, ApplyError> {
-        let table = self.table(name)?;
-        let key = RowKey::new(&table, row_id)?;
-        let (file, logs) = (self.batch.file(), self.logs(&table));
-        let find = |record: &[u8]| Found::read(file, &table, Wanted::Values, logs, record);
-        let old = self.batch.look(&keys::row(table.id, &key), find)?;
-        limits::check_when(when, name, row_id, old.as_ref().map(|old| old.revision))?;
-        let Some(old) = old else {
-            return Err(Reason::DeletedNotFound { table: name.into(), row_id: row_id.into() }.into());
-        };
-        self.change_row(&table, &key, Some(&old), None)?;
-        Ok(Effect::Deleted(table.ids()))
-    }
-
-    fn put_rows(
-        &mut self,
-        name: &str,
-        columns: &[String],
-        rows: &[PutRow],
-        way: OnConflict,
-    ) -> Result<Effect, ApplyError> {
-        let table = if is_hidden(name) { self.hidden_table(name)? } else { self.table(name)? };
-        let columns: Vec<Result<usize, Refusal>> = columns.iter().map(|column| table.column(column)).collect();
-        let mut counts = Counts::default();
-        // A row that is replaced whole, or left as it is, and is in no index, need not be decoded.
-        let wanted = if way != OnConflict::Same && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
-        let (file, logs) = (self.batch.file(), self.logs(&table));
-        let unread = wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
-        let is_cut = way == OnConflict::Replace && self.catalog.edition >= THIRD_EDITION;
-        for row in rows {
-            // The size of the old rows is not known before. The counts tell the import where to continue.
-            if is_cut && self.catalog.log.written() >= MAX_TRANSACTION_BYTES.min(Thresholds::current().record_bytes) {
-                break;
-            }
-            let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
-            let there = || (name.to_string(), row.row_id.clone());
-            let key = RowKey::new(&table, &row.row_id).map_err(at_line)?;
-            let place = keys::row(table.id, &key);
-            let before = if unread {
-                self.batch.has_new(&place)?.then(Found::default)
-            } else {
-                self.batch.look_new(&place, |record| Found::read(file, &table, wanted, logs, record))?
-            };
-            match (&before, way) {
-                (None, _) => counts.inserted += 1,
-                (Some(_), OnConflict::Replace) => counts.replaced += 1,
-                (Some(_), OnConflict::Skip) => {
-                    counts.skipped += 1;
-                    continue;
-                }
-                (Some(before), OnConflict::Same) => {
-                    if before.values != self.values(&table, &columns, &key, row).map_err(at_line)? {
-                        let (table, row_id) = there();
-                        return Err(at_line(Reason::ImportedDiffers { table, row_id }.into()).into());
-                    }
-                    counts.skipped += 1;
-                    continue;
-                }
-                (Some(_), OnConflict::Error) => {
-                    let (table, row_id) = there();
-                    return Err(at_line(Reason::ImportedExists { table, row_id }.into()).into());
-                }
-            }
-            let values = self.values(&table, &columns, &key, row).map_err(at_line)?;
-            self.change_row(&table, &key, before.as_ref(), Some(&values))
-                .map_err(|stop| stop.of(Part::Line(row.line)))?;
-        }
-        Ok(Effect::Imported(counts))
-    }
-
     pub(crate) fn table(&self, name: &str) -> Result<Arc<Table>, Refusal> {
         let tables = &self.catalog.tables;
         match tables.get(name) {
@@ -428,7 +240,7 @@ impl WriteExecutor<'_, '_> {
 
     /// The time of the log entry, to which `now` and `+30m` are relative; `None` in edition 1, which does not support
     /// them.
-    fn now_ms(&self) -> Option<u64> {
+    pub(super) fn now_ms(&self) -> Option<u64> {
         (self.catalog.edition >= SECOND_EDITION).then_some(self.catalog.counters.now_ms)
     }
 
@@ -438,27 +250,5 @@ impl WriteExecutor<'_, '_> {
             Some(now_ms) => Condition::bind_all_at(filters, table, now_ms),
             None => Condition::bind_all(filters, table),
         }
-    }
-
-    /// The values of a row in an import, in the table's column order; `columns` are the positions of the cells'
-    /// columns.
-    fn values(
-        &self,
-        table: &Table,
-        columns: &[Result<usize, Refusal>],
-        key: &RowKey,
-        row: &PutRow,
-    ) -> Result<Vec<Value>, Refusal> {
-        let (id, now_ms) = (key.id(table), self.now_ms());
-        let mut values = table.defaults();
-        for (column, cell) in &row.cells {
-            let place = columns.get(*column as usize).ok_or(Reason::CellWithoutColumn {})?.clone()?;
-            let mut cell = cell.clone();
-            if let Some(now_ms) = now_ms {
-                cell.set_time(now_ms, || Some(table.columns[place].kind));
-            }
-            table.fill_one(&id, place, cell, &mut values)?;
-        }
-        Ok(values)
     }
 }

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::reverts::{Judge, Revert, Verdict, Walk};
-use super::survey::RowHash;
+use super::invert_changes::{Judge, Revert, Verdict, Walk};
+use super::select_changes::RowHash;
 use crate::model::{
     Cell, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, PutMode, SchemaVersion, THIRD_EDITION, Thresholds,
     Write,

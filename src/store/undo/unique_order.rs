@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::reverts::{Revert, SKIP};
-use super::survey::RowHash;
+use super::invert_changes::{Revert, SKIP};
+use super::select_changes::RowHash;
 use crate::model::{Code, Failure, Index, Refusal, Value};
 use crate::store::tables::keys;
 use crate::store::{StoreError, View};

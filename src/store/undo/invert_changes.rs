@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::survey::{RowHash, Survey, row_hash};
+use super::select_changes::{RowHash, Survey, row_hash};
 use crate::model::{
     Code, Failure, MigrationError, Row, RowKey, RowMigration, THIRD_EDITION, Table, Unfit, Value, excerpt,
 };

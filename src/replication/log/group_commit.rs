@@ -16,7 +16,7 @@ use openraft::storage::IOFlushed;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::active_segment::{ActiveSegment, AppendError, Marks, name};
+use super::append_and_sync::{ActiveSegment, AppendError, Marks, name};
 use super::format::{Batch, Kind, io_error};
 use super::state::{EntryLocation, Shared, State};
 use crate::disk::fail_point;

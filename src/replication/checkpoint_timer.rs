@@ -1,4 +1,4 @@
-//! Background maintenance beside the log: checkpoints, compaction, and monitoring of disk space.
+//! Decides when the store is checkpointed. The same task checks the disk space and compacts the log.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::group_state::GroupState;
-use super::snapshot::read_marks;
+use super::log_compaction::{compact_log, purge_first_entry};
 use crate::world::{spawn_blocking, spawn_low_priority};
 
 /// The bytes of rows and index entries after which a checkpoint is due. The change log is not counted here, because its
@@ -67,44 +67,4 @@ pub(crate) async fn run(core: Arc<GroupState>) {
         let soon = !failed && core.store.pending_rows() > QUICK_TICK_BYTES;
         tokio::time::sleep(if soon { QUICK_TICK } else { TICK }).await;
     }
-}
-
-/// While nodes join, makes sure that the log lacks its beginning, so that they get a snapshot from whoever leads. From
-/// the whole log they would compute rows of their own, including writes that the members lost under release 0.2.
-async fn purge_first_entry(core: &GroupState) {
-    let is_joining =
-        core.stored_members.borrow().members.change.as_ref().is_some_and(|change| !change.joins.is_empty());
-    if !is_joining || core.metrics().purged.is_some() {
-        return;
-    }
-    // These fail only once Raft has stopped.
-    let _ = match core.metrics().snapshot.and(core.store.durable_marks().applied) {
-        Some(_) => core.raft().trigger().purge_log(0).await,
-        None => core.raft().trigger().snapshot().await,
-    };
-}
-
-/// Compacts the log once it has grown much beyond `kept`, its smallest size since the last compaction; returns the new
-/// value. Raft keeps a fixed number of entries, whatever their size; this removes those that take too much space.
-async fn compact_log(core: &GroupState, kept: u64) -> u64 {
-    let (log, store) = (core.log.bytes(), core.store.disk_bytes());
-    metrics::gauge!("ddb_log_bytes").set(log as f64);
-    metrics::gauge!("ddb_store_bytes").set(store as f64);
-    let keep = core.disk_space.log_kept(store);
-    if log > keep {
-        let metrics = core.metrics();
-        // After a start, Raft's own snapshot is only in memory and needs the log; the checkpoint on disk does not.
-        let stored = read_marks(&core.store.durable_marks()).ok().and_then(|(applied, _)| applied);
-        let compacted = metrics.snapshot.min(stored).map(|id| id.index);
-        let purged = metrics.purged.map(|id| id.index);
-        if let Some(upto) = compacted.filter(|_| compacted > purged).and_then(|upto| core.log.beyond(keep, upto)) {
-            // This call and the next fail only once Raft has stopped.
-            let _ = core.raft().trigger().purge_log(upto).await;
-        }
-    }
-    if log <= kept.min(log) + core.disk_space.log_growth() {
-        return kept.min(log);
-    }
-    let _ = core.raft().trigger().snapshot().await;
-    log
 }

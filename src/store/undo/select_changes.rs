@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use super::plan::{UndoError, UndoScope};
+use super::precheck::{UndoError, UndoScope};
 use crate::model::{Code, Failure, MAX_OPERATIONS, Table, TableRight, Thresholds};
 use crate::store::changes::Records;
 use crate::store::past_schemas::Schemas;

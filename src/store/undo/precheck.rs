@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::reverts::{Judge, Revert, Verdict};
-use super::survey::Survey;
+use super::invert_changes::{Judge, Revert, Verdict};
+use super::select_changes::Survey;
 use super::transactions::Reverts;
 use super::unique_order::{Claim, Ordered, UniqueValues, taken};
 use crate::model::{Code, Failure, MAX_TRANSACTION_BYTES};

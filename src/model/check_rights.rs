@@ -1,0 +1,110 @@
+//! Decides whether a user or a token has the right for a read or a write.
+
+use std::collections::BTreeSet;
+
+use super::access_control::DEEPEST;
+use super::{AccessControl, AccessStep, Actor, Need, Principal, Reason, Right, THIRD_EDITION, TableRight, Write};
+
+impl AccessControl {
+    /// Whether a principal has the right for `need`.
+    pub fn allows(&self, who: &Principal, need: Need<'_>) -> bool {
+        match (who, need) {
+            (Principal::Trusted, _) => true,
+            (Principal::User(user), Need::Own(own)) if user == own => true,
+            // Otherwise a token with only some rights of its user could grant itself the others.
+            (Principal::Token(token), Need::Own(own)) if token.user == own => {
+                token.rights.contains(&Right::As(own.into()))
+            }
+            (_, Need::Own(_)) => self.allows(who, Need::Admin),
+            (Principal::User(user), _) => self.user_may(user, need, 0),
+            (Principal::Token(token), _) => {
+                // Before edition 3 the token's own `as:` counted, so a login lacked the end of the longest chain.
+                let depth = usize::from(self.edition < THIRD_EDITION);
+                let covers = |right: &Right| match right {
+                    Right::As(other) => self.user_may(other, need, depth),
+                    right => right.covers(need),
+                };
+                self.user_may(&token.user, need, 0) && token.rights.iter().any(covers)
+            }
+        }
+    }
+
+    pub(super) fn user_may(&self, user: &str, need: Need<'_>, depth: usize) -> bool {
+        self.users.get(user).is_some_and(|user| self.any_covers(&user.rights, need, depth))
+    }
+
+    fn any_covers(&self, rights: &BTreeSet<Right>, need: Need<'_>, depth: usize) -> bool {
+        rights.iter().any(|right| match right {
+            Right::As(other) => depth < DEEPEST && self.user_may(other, need, depth + 1),
+            right => right.covers(need),
+        })
+    }
+
+    /// Checks that an actor has a right, even if logins are off.
+    ///
+    /// # Errors
+    /// The login is missing or invalid, or a right is missing.
+    pub fn check(&self, actor: &Actor, need: Need<'_>) -> Result<(), Reason> {
+        let Some(who) = self.principal(actor) else { return Err(Reason::unknown(actor)) };
+        self.check_for(&who, need)
+    }
+
+    /// The same for an identified actor.
+    ///
+    /// # Errors
+    /// A right is missing.
+    pub fn check_for(&self, who: &Principal, need: Need<'_>) -> Result<(), Reason> {
+        if self.allows(who, need) {
+            return Ok(());
+        }
+        let right = need.to_string();
+        Err(match who {
+            Principal::Token(token) if self.user_may(&token.user, need, 0) => {
+                Reason::TokenLacks { token: token.name.clone(), right }
+            }
+            who => Reason::UserLacks { user: who.user().unwrap_or_default().into(), right },
+        })
+    }
+
+    /// Checks that an actor has all rights for a write, even if logins are off.
+    ///
+    /// # Errors
+    /// As for `check`.
+    pub fn check_write(&self, actor: &Actor, write: &Write) -> Result<(), Reason> {
+        let Some(who) = self.principal(actor) else { return Err(Reason::unknown(actor)) };
+        if let (Write::Access(AccessStep::EndToken { digest }), Actor::Token(own)) = (write, actor)
+            && digest == own
+        {
+            return Ok(());
+        }
+        self.check_write_for(&who, write)
+    }
+
+    /// The same for an identified actor.
+    ///
+    /// # Errors
+    /// A right is missing.
+    pub fn check_write_for(&self, who: &Principal, write: &Write) -> Result<(), Reason> {
+        if *who == Principal::Trusted {
+            return Ok(());
+        }
+        let mut last = None;
+        write.each_need(&mut |need| {
+            if last == Some(need) {
+                return Ok(());
+            }
+            last = Some(need);
+            self.check_for(who, need)
+        })
+    }
+
+    /// Whether an actor may read a table, as everybody may while logins are not required.
+    pub fn may_read(&self, actor: &Actor, table: &str) -> bool {
+        !self.is_on() || self.principal(actor).is_some_and(|who| self.may_see(&who, table))
+    }
+
+    /// Whether a principal may know that a table exists.
+    pub fn may_see(&self, who: &Principal, table: &str) -> bool {
+        self.allows(who, Need::Table(TableRight::Read, table))
+    }
+}

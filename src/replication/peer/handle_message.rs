@@ -1,0 +1,71 @@
+//! Answers the messages of peers: requests for votes, log entries, forwarded writes, and questions.
+
+use std::sync::Arc;
+
+use super::wire::{Refusal, Request, Response};
+use crate::model::Code;
+use crate::replication::batcher::Batcher;
+use crate::replication::disk_space::SpaceLeft;
+use crate::replication::group_state::GroupState;
+use crate::replication::leadership::formation;
+
+impl GroupState {
+    /// Handles a message from `peer`, except those of snapshots, which belong to a connection.
+    pub(crate) async fn answer(self: Arc<GroupState>, peer: u64, request: Request, local: &Batcher) -> Response {
+        let fault = |e: String| Response::Fault(e);
+        if let Request::Vote(rpc) | Request::PreVote(rpc) = &request
+            && let Some(why) = Box::pin(formation::objection(&self, rpc)).await
+        {
+            return fault(why);
+        }
+        match request {
+            Request::Forward(..) if self.is_fenced() => Response::Forward(Err(Refusal::NotLeader(None))),
+            // Without space, no entries are accepted. Heartbeats have none, so they still pass.
+            Request::Append(rpc) if self.has_no_room() && !rpc.entries.is_empty() => {
+                fault(format!("the disk of node {} is nearly full", self.id))
+            }
+            Request::Append(rpc) => {
+                let ids = rpc.prev_log_id.into_iter().chain(rpc.entries.iter().map(|entry| entry.log_id));
+                if let Err(why) = self.check_history(rpc.vote, ids).and_then(|()| self.prepare_for(&rpc.entries)) {
+                    return fault(why);
+                }
+                self.raft().append_entries(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Append)
+            }
+            Request::Vote(rpc) => self.raft().vote(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Vote),
+            Request::PreVote(rpc) => {
+                self.raft().pre_vote(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Vote)
+            }
+            Request::Transfer(rpc) => {
+                self.raft().handle_transfer_leader(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Transfer)
+            }
+            Request::Forward(count, batch) => {
+                let check_accepts_writes = self.check_accepts_writes().and_then(|()| self.takes(SpaceLeft::Reserve));
+                Response::Forward(match (check_accepts_writes, self.forwarded.try_acquire()) {
+                    (Ok(()), Ok(_under_way)) => local.submit(batch.items, count as usize).await,
+                    (Err(failure), _) if failure.code != Code::ShuttingDown => Err(Refusal::Refused(failure)),
+                    // The sender waits for the next leader.
+                    _ => Err(Refusal::NotLeader(None)),
+                })
+            }
+            Request::Voted => {
+                self.voted_term().await.map_or_else(|| fault("Raft has stopped here".into()), Response::Voted)
+            }
+            Request::ReadIndex => Response::ReadIndex(self.read_index_for(peer).await),
+            Request::Status => Response::Status(self.own_status()),
+            Request::Describe => {
+                serde_json::to_string(&self.own_status()).map_or_else(|e| fault(e.to_string()), Response::Described)
+            }
+            Request::Ask(question) => self
+                .respond(&question)
+                .map_or_else(|| fault("this node does not know the question".into()), Response::Described),
+            Request::Upgrade { without } => Response::Upgraded(Box::pin(self.finish_upgrade(&without)).await),
+            Request::Join(invitation) => Response::Joined(Box::pin(self.join(invitation)).await),
+            Request::Order(order) => Response::Ordered(Box::pin(self.order(&order)).await),
+            Request::Digest(token) => Response::Digest(self.own_digest(token)),
+            Request::Checksum(index) => Response::Checksum(self.hashes.checksum_up_to(index)),
+            Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd => {
+                fault("a snapshot message out of place".into())
+            }
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Applies the creation and the removal of tables.
+
+use std::sync::Arc;
+
+use crate::model::{ColumnSpec, Effect, Reason, Retype, Table};
+
+use super::apply::{ApplyError, WriteExecutor};
+use super::change_record::TableChange;
+use super::keys;
+use super::limits;
+use super::records::{encode, encode_table};
+use crate::store::error::StoreError;
+
+impl WriteExecutor<'_, '_> {
+    pub(super) fn create_table(
+        &mut self,
+        name: &str,
+        columns: &[ColumnSpec],
+        ttl: Option<&str>,
+        hides_ids: bool,
+    ) -> Result<Effect, ApplyError> {
+        if self.catalog.tables.contains_key(name) {
+            return Err(Reason::TableExists { table: name.into() }.into());
+        }
+        if self.catalog.tables.len() >= limits::MAX_TABLES && self.catalog.shown() >= limits::MAX_TABLES {
+            return Err(Reason::TooManyTables { most: limits::MAX_TABLES as u64 }.into());
+        }
+        let mut table = Table::declare(self.catalog.counters.next_table, name, columns, self.revision)?;
+        ttl.map_or(Ok(()), |ttl| table.expire_by(ttl, true))?;
+        let table = if hides_ids { table.hiding_ids() } else { table };
+        self.add_table(&table)?;
+        // The answer must be the same when it is stored, which keeps only the schema.
+        Ok(Effect::Created(table.with(Retype::default())))
+    }
+
+    /// Adds an empty table with the next id.
+    fn add_table(&mut self, table: &Table) -> Result<(), ApplyError> {
+        let next = table.id.checked_add(1).ok_or(Reason::OutOfTableIds {})?;
+        self.batch.put(keys::table(&table.name), encode_table(self.batch.file(), table)?);
+        self.batch.put(keys::count(table.id), encode(self.batch.file(), &0_u64)?);
+        self.catalog.counters.next_table = next;
+        self.catalog.add_table(Arc::new(table.clone()));
+        self.log_table(None, table, TableChange::Created)?;
+        Ok(())
+    }
+
+    /// Replaces the table by an empty one with the same schema.
+    #[cfg(feature = "next-edition")]
+    pub(super) fn truncate(&mut self, name: &str) -> Result<Effect, ApplyError> {
+        let mut table = Table::clone(&*self.table(name)?);
+        (table.id, table.revision) = (self.catalog.counters.next_table, self.revision);
+        table.indexes.iter_mut().for_each(|index| index.state = crate::model::IndexState::Ready);
+        self.drop_table(name)?;
+        self.add_table(&table)?;
+        Ok(Effect::Altered(table))
+    }
+
+    pub(super) fn drop_table(&mut self, name: &str) -> Result<Effect, ApplyError> {
+        let table = self.table(name)?;
+        self.remove_table(&table)?;
+        Ok(Effect::Dropped)
+    }
+
+    pub(crate) fn remove_table(&mut self, table: &Table) -> Result<(), StoreError> {
+        self.log_readers(table);
+        self.log_table(Some(table), table, TableChange::Dropped)?;
+        self.batch.delete(keys::table(&table.name));
+        self.batch.delete(keys::count(table.id));
+        self.forget_ids(table);
+        for index in &table.indexes {
+            self.batch.delete(keys::build(table.id, index.id));
+        }
+        if table.awaited().is_some() {
+            self.batch.delete(keys::types(table.id));
+        }
+        self.batch.put(keys::dropped(table.id), Vec::new());
+        self.catalog.remove_table(&table.name);
+        Ok(())
+    }
+}

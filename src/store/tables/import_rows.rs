@@ -1,0 +1,98 @@
+//! Applies a batch of an import, whose rows may exist already.
+
+use std::sync::Arc;
+
+use crate::model::{
+    Counts, Effect, MAX_TRANSACTION_BYTES, OnConflict, Part, PutRow, Reason, Refusal, RowKey, THIRD_EDITION, Table,
+    Thresholds, Value, is_hidden,
+};
+
+use super::apply::{ApplyError, WriteExecutor};
+use super::change_row::{Found, Wanted};
+use super::keys;
+
+impl WriteExecutor<'_, '_> {
+    pub(super) fn put_rows(
+        &mut self,
+        name: &str,
+        columns: &[String],
+        rows: &[PutRow],
+        way: OnConflict,
+    ) -> Result<Effect, ApplyError> {
+        let table = if is_hidden(name) { self.hidden_table(name)? } else { self.table(name)? };
+        let columns: Vec<Result<usize, Refusal>> = columns.iter().map(|column| table.column(column)).collect();
+        let mut counts = Counts::default();
+        // A row that is replaced whole, or left as it is, and is in no index, need not be decoded.
+        let wanted = if way != OnConflict::Same && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
+        let (file, logs) = (self.batch.file(), self.logs(&table));
+        let unread = wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
+        let is_cut = way == OnConflict::Replace && self.catalog.edition >= THIRD_EDITION;
+        for row in rows {
+            // The size of the old rows is not known before. The counts tell the import where to continue.
+            if is_cut && self.catalog.log.written() >= MAX_TRANSACTION_BYTES.min(Thresholds::current().record_bytes) {
+                break;
+            }
+            let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
+            let there = || (name.to_string(), row.row_id.clone());
+            let key = RowKey::new(&table, &row.row_id).map_err(at_line)?;
+            let place = keys::row(table.id, &key);
+            let before = if unread {
+                self.batch.has_new(&place)?.then(Found::default)
+            } else {
+                self.batch.look_new(&place, |record| Found::read(file, &table, wanted, logs, record))?
+            };
+            match (&before, way) {
+                (None, _) => counts.inserted += 1,
+                (Some(_), OnConflict::Replace) => counts.replaced += 1,
+                (Some(_), OnConflict::Skip) => {
+                    counts.skipped += 1;
+                    continue;
+                }
+                (Some(before), OnConflict::Same) => {
+                    if before.values != self.values(&table, &columns, &key, row).map_err(at_line)? {
+                        let (table, row_id) = there();
+                        return Err(at_line(Reason::ImportedDiffers { table, row_id }.into()).into());
+                    }
+                    counts.skipped += 1;
+                    continue;
+                }
+                (Some(_), OnConflict::Error) => {
+                    let (table, row_id) = there();
+                    return Err(at_line(Reason::ImportedExists { table, row_id }.into()).into());
+                }
+            }
+            let values = self.values(&table, &columns, &key, row).map_err(at_line)?;
+            self.change_row(&table, &key, before.as_ref(), Some(&values))
+                .map_err(|stop| stop.of(Part::Line(row.line)))?;
+        }
+        Ok(Effect::Imported(counts))
+    }
+
+    /// The hidden table that an import fills.
+    fn hidden_table(&self, name: &str) -> Result<Arc<Table>, Refusal> {
+        let entry = self.catalog.tables.get(name);
+        entry.map(|entry| entry.table.clone()).ok_or_else(|| Reason::RestoreEnded {}.into())
+    }
+
+    /// The values of a row in an import, in the table's column order; `columns` are the positions of the cells'
+    /// columns.
+    fn values(
+        &self,
+        table: &Table,
+        columns: &[Result<usize, Refusal>],
+        key: &RowKey,
+        row: &PutRow,
+    ) -> Result<Vec<Value>, Refusal> {
+        let (id, now_ms) = (key.id(table), self.now_ms());
+        let mut values = table.defaults();
+        for (column, cell) in &row.cells {
+            let place = columns.get(*column as usize).ok_or(Reason::CellWithoutColumn {})?.clone()?;
+            let mut cell = cell.clone();
+            if let Some(now_ms) = now_ms {
+                cell.set_time(now_ms, || Some(table.columns[place].kind));
+            }
+            table.fill_one(&id, place, cell, &mut values)?;
+        }
+        Ok(values)
+    }
+}
