@@ -10,7 +10,7 @@ use super::commands::{
     history, import, init, insert, login, node, recover, restore, search, serve, shell, slow, sql, status, table,
     token, txn, undo, update, upgrade, user, verify, wait, watch,
 };
-use super::global::{Global, passing_over_empty};
+use super::global::{Explicit, Global, passing_over_empty};
 use super::help::EXIT_CODES;
 
 const EXAMPLES: &str = "\
@@ -115,6 +115,7 @@ pub(crate) fn parse<T: Into<OsString> + Clone>(words: impl IntoIterator<Item = T
     let mut cli = Cli::from_arg_matches(&matches)?;
     cli.global.literal = literal.unwrap_or_default();
     cli.global.output_given = deepest(&matches).value_source("output") == Some(ValueSource::CommandLine);
+    cli.global.explicit = Explicit::of(deepest(&matches));
     Ok(cli)
 }
 

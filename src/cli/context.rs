@@ -2,21 +2,21 @@
 
 use std::cell::RefCell;
 use std::ffi::OsString;
-use std::io::{IsTerminal as _, stderr, stdin, stdout};
-use std::net::TcpStream;
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, IsTerminal as _, stderr, stdin, stdout};
 use std::path::PathBuf;
 use std::rc::Rc;
-use std::sync::Once;
 use std::time::Duration;
 
+use super::choose_cluster::ClusterChoice;
 use super::error::{CliError, exit, unreadable, usage};
 use super::global::{ColorChoice, Global};
 use super::pager::Pages;
 use super::print::{Format, Style, View, escape, plural};
 use super::{local_socket, logins, output};
 use crate::client::{Client, Credential, Endpoint};
-use crate::config::{Config, LOCAL};
-use crate::model::{Level, without_scheme};
+use crate::config::Config;
+use crate::model::Level;
 
 /// The default timeout of a command.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -50,9 +50,7 @@ pub(crate) struct Context {
     pool: Option<Pool>,
     /// Whether these connections are used for long, so that their client learns the members of the cluster.
     lasting: bool,
-    endpoints: Vec<String>,
-    /// Whether to use the local socket of a node.
-    local: bool,
+    cluster: ClusterChoice,
     token_file: Option<PathBuf>,
     ca: Option<String>,
     config: Option<PathBuf>,
@@ -75,8 +73,7 @@ impl Context {
             in_script: false,
             pool: None,
             lasting: false,
-            endpoints: global.endpoints.clone(),
-            local: global.local,
+            cluster: ClusterChoice::new(global),
             token_file: global.token_file.clone(),
             ca: global.ca.clone(),
             config: global.config.clone(),
@@ -205,32 +202,17 @@ impl Context {
     /// # Errors
     /// An endpoint or the configuration is invalid.
     pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, CliError> {
-        if self.local {
-            return local_socket::socket(self.config.as_deref()).map(|endpoint| vec![endpoint]);
-        }
-        let given: Vec<&str> = self.endpoints.iter().map(|word| word.trim()).filter(|word| !word.is_empty()).collect();
-        let words = if given.is_empty() {
-            match self.last_cluster() {
-                Some(endpoints) => endpoints,
-                None => Config::endpoints(self.config.as_deref())?,
-            }
-        } else {
-            given.into_iter().map(String::from).collect()
-        };
-        let mut endpoints: Vec<Endpoint> = Vec::with_capacity(words.len());
-        for word in words {
-            let endpoint =
-                Endpoint::parse(&word).map_err(|bad| CliError::Usage { message: bad.to_string(), hint: None })?;
-            if !endpoints.contains(&endpoint) {
-                endpoints.push(endpoint);
-            }
-        }
-        Ok(endpoints)
+        self.cluster.endpoints()
     }
 
     /// Whether the command line names the endpoints, or a variable does.
     pub(crate) fn names_endpoints(&self) -> bool {
-        self.local || self.endpoints.iter().any(|word| !word.trim().is_empty())
+        self.cluster.is_named()
+    }
+
+    /// Whether the command uses the socket of a node on this machine.
+    pub(crate) fn is_local(&self) -> bool {
+        self.cluster.is_local()
     }
 
     /// Whether the command is for a node on this machine, and none runs yet.
@@ -238,22 +220,7 @@ impl Context {
     /// # Errors
     /// Access to its socket is denied.
     pub(crate) fn lacks_local_node(&self) -> Result<bool, CliError> {
-        Ok(self.local && local_socket::find(self.config.as_deref())?.is_none())
-    }
-
-    /// The cluster of the last login, for a person on a machine without a configuration and without a node.
-    fn last_cluster(&self) -> Option<Vec<String>> {
-        static TOLD: Once = Once::new();
-        if !stderr().is_terminal() || Config::found(self.config.as_deref()).is_some() {
-            return None;
-        }
-        let login = logins::last()?;
-        if TcpStream::connect(without_scheme(LOCAL)).is_ok() {
-            return None;
-        }
-        let endpoints = login.endpoints.join(",");
-        TOLD.call_once(|| self.note(&format!("using the cluster of the last login: {endpoints}")));
-        Some(login.endpoints)
+        Ok(self.is_local() && local_socket::find(self.config.as_deref())?.is_none())
     }
 
     /// Shows a result.
@@ -334,20 +301,38 @@ impl Context {
         stdin().is_terminal() && stderr().is_terminal() && std::env::var_os("CI").is_none() && !self.in_script
     }
 
-    /// Asks for confirmation of an irreversible operation.
+    /// Whether a change needs no question. `--yes` does not count for a cluster that the command only reaches because
+    /// no local node answers: whoever wrote it may have meant that node.
+    pub(crate) fn is_confirmed(&self, yes: bool) -> bool {
+        yes && self.cluster.last_login().is_none()
+    }
+
+    /// Asks for confirmation of an irreversible operation, unless it `is_confirmed`.
     ///
     /// # Errors
     /// There is nobody to ask, or the answer is no.
     pub(crate) fn confirm(&self, what: &str, yes: bool) -> Result<(), CliError> {
-        if yes {
+        if self.is_confirmed(yes) {
             return Ok(());
         }
-        self.check_confirmable(what)?;
-        let cluster = if self.names_endpoints() { None } else { self.last_cluster() };
-        let place = cluster.map_or(String::new(), |endpoints| format!(", in the cluster at {}", endpoints.join(",")));
-        output::remark(&format!("{}? [y/N] ", escape(&format!("{what}{place}"))));
+        if !yes {
+            self.check_confirmable(what)?;
+        }
+        let mut question = what.to_string();
+        if let Some(addresses) = self.cluster.last_login() {
+            question += &format!(", in the cluster at {}", addresses.join(","));
+        }
+        let no_terminal =
+            |_| usage(format!("confirmation is needed to {}", escape(&question)), "name the cluster with -e");
+        // A pipe has the command's data, not the answer.
+        let terminal = (!stdin().is_terminal()).then(|| File::open("/dev/tty")).transpose().map_err(no_terminal)?;
+        let why = if yes { " (--yes applies only if you name it with -e)" } else { "" };
+        output::remark(&format!("{}{why}? [y/N] ", escape(&question)));
         let mut answer = String::new();
-        let read = stdin().read_line(&mut answer);
+        let read = match terminal {
+            Some(terminal) => BufReader::new(terminal).read_line(&mut answer),
+            None => stdin().read_line(&mut answer),
+        };
         match answer.trim() {
             "y" | "Y" | "yes" if read.is_ok() => Ok(()),
             _ => {
@@ -358,7 +343,8 @@ impl Context {
     }
 }
 
-fn warn(text: &str) {
+/// Prints a warning to stderr.
+pub(super) fn warn(text: &str) {
     output::remark(&format!("warning: {}\n", escape(text)));
 }
 

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{FalseyValueParser, Resettable};
-use clap::{Args, FromArgMatches as _, ValueEnum};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, FromArgMatches as _, ValueEnum};
 
 use super::print::Format;
 use crate::model::Level;
@@ -91,6 +92,10 @@ pub(crate) struct Global {
     #[arg(skip)]
     pub(crate) output_given: bool,
 
+    /// Which of the options that choose the cluster were typed.
+    #[arg(skip)]
+    pub(crate) explicit: Explicit,
+
     /// How many words come after `--`, where they are taken literally.
     #[arg(skip)]
     pub(crate) literal: usize,
@@ -103,7 +108,24 @@ impl Global {
     /// The invalid option.
     pub(crate) fn read(words: impl IntoIterator<Item = String>) -> Result<Global, clap::Error> {
         let command = Global::augment_args(clap::Command::new("ddb")).no_binary_name(true);
-        Global::from_arg_matches(&passing_over_empty(command).try_get_matches_from(words)?)
+        let matches = passing_over_empty(command).try_get_matches_from(words)?;
+        Ok(Global { explicit: Explicit::of(&matches), ..Global::from_arg_matches(&matches)? })
+    }
+}
+
+/// For each option that chooses the cluster, whether it is on the command line and not from its variable.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Explicit {
+    pub(crate) endpoints: bool,
+    pub(crate) local: bool,
+    pub(crate) config: bool,
+}
+
+impl Explicit {
+    /// Reads it from the matches of the innermost command.
+    pub(crate) fn of(matches: &ArgMatches) -> Explicit {
+        let is_typed = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
+        Explicit { endpoints: is_typed("endpoints"), local: is_typed("local"), config: is_typed("config") }
     }
 }
 

@@ -12,6 +12,7 @@
 //! `shell` runs the same commands line by line; `pager` shows results longer than the screen.
 
 mod args;
+mod choose_cluster;
 mod commands;
 mod complete;
 mod context;

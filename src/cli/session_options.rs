@@ -78,7 +78,8 @@ impl Options {
                 return Err(usage(format!("{known} is on or off, not \"{value}\""), format!("\\set {known} on")));
             }
         }
-        let mut global = Global::read(words(&values)).map_err(|error| {
+        let given = values.iter().filter(|(name, _)| *name == known || !self.is_from_variable(name));
+        let mut global = Global::read(words(given)).map_err(|error| {
             let said = error.render().to_string();
             let first = said.lines().next().unwrap_or_default().trim_start_matches("error: ").to_string();
             usage(first, format!("ddb help lists what --{known} takes"))
@@ -92,7 +93,18 @@ impl Options {
     /// The options as words of a command line.
     pub(crate) fn words(&self) -> Vec<String> {
         let given = |(name, _): &&(&str, String)| *name != "output" || self.global.output_given;
-        words(self.values.iter().filter(given))
+        words(self.values.iter().filter(given).filter(|(name, _)| !self.is_from_variable(name)))
+    }
+
+    /// Whether an option that chooses the cluster was not typed. As a word it would override more than its variable.
+    fn is_from_variable(&self, name: &str) -> bool {
+        let explicit = self.global.explicit;
+        match name {
+            "endpoints" => !explicit.endpoints,
+            "local" => !explicit.local,
+            "config" => !explicit.config,
+            _ => false,
+        }
     }
 
     /// The parsed options.

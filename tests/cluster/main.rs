@@ -16,6 +16,7 @@ mod backup;
 mod bench;
 mod care;
 mod changes;
+mod choose_cluster;
 mod cli_commands;
 mod completion;
 mod damage;

@@ -74,6 +74,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if !which.yes() {
         return Err(usage("confirmation is needed to delete the rows that stdin names", "add --yes"));
     }
+    context.confirm(&format!("delete the rows of {table} that stdin names"), true)?;
     named(&table, std::io::stdin().lock(), if_exists, context).await
 }
 

@@ -110,8 +110,8 @@ async fn into(file: &str, args: &Args, filters: &[String], context: &Context) ->
     let (client, table, path) = (context.client()?, &args.table, Path::new(file));
     let info = client.table(table).await?;
     let is_there = path.exists() && SqliteFile::open(path)?.tables()?.iter().any(|own| own.eq_ignore_ascii_case(table));
-    if is_there {
-        context.confirm(&format!("replace table {table} of {file}"), args.yes)?;
+    if is_there && !args.yes {
+        context.confirm(&format!("replace table {table} of {file}"), false)?;
     }
     let columns = columns(&info);
     let id = columns.iter().map(|(name, _)| name).find(|name| *name == ROW_ID || *name == "id").cloned();

@@ -44,8 +44,8 @@ pub(crate) struct WhoamiArgs {}
 
 pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError> {
     let endpoints = context.endpoints()?;
-    if let Some(open) = endpoints.iter().find(|endpoint| !is_private(endpoint)) {
-        context.confirm(&format!("send the password to {open} unencrypted"), args.yes)?;
+    if let Some(open) = endpoints.iter().find(|endpoint| !args.yes && !is_private(endpoint)) {
+        context.confirm(&format!("send the password to {open} unencrypted"), false)?;
     }
     let known = logins::find(&endpoints).map(|login| login.user);
     let user = args.user.or(known).or_else(|| std::env::var("USER").ok()).filter(|user| !user.is_empty());

@@ -232,16 +232,17 @@ async fn list(context: &Context) -> Result<(), CliError> {
 async fn change(request: MembersRequest, how: ChangeOptions, context: &Context) -> Result<(), CliError> {
     let time = context.timeout.unwrap_or(DEFAULT_TIMEOUT);
     let (client, ends) = (context.client_for(DEFAULT_TIMEOUT)?, Instant::now() + time);
-    let mut call = MembersChange::new(&request, how.yes, how.dry_run);
+    let confirmed = if how.dry_run { how.yes } else { context.is_confirmed(how.yes) };
+    let mut call = MembersChange::new(&request, confirmed, how.dry_run);
     let mut told = None;
     loop {
         let left = ends.saturating_duration_since(Instant::now());
         let answer = match client.until(left.min(CHECK_INTERVAL * 10)).change_members(&call).await {
             Err(error) if error.failure().is_some_and(|failure| failure.code == Code::ConfirmationNeeded) => {
-                if context.check_confirmable("change the members").is_err() {
+                if !how.yes && context.check_confirmable("change the members").is_err() {
                     return Err(error.into());
                 }
-                context.confirm(&format!("{error}. Go on",), false)?;
+                context.confirm(&format!("{error}. Go on",), how.yes)?;
                 call = MembersChange::new(&request, true, how.dry_run);
                 continue;
             }

@@ -152,7 +152,9 @@ async fn recover(args: &Args, config: &Config, name: &str, context: &Context) ->
     let said = if args.dry_run {
         "nothing was changed".to_string()
     } else {
-        context.confirm("make it a cluster of one, which refuses all former members", args.yes)?;
+        if !args.yes {
+            context.confirm("make it a cluster of one, which refuses all former members", false)?;
+        }
         let kept = recovery.finish().map_err(CliError::Output)?;
         format!("node {} is a cluster of one; start it. Its old data is kept in {}", args.id, kept.display())
     };

@@ -55,9 +55,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Some((from, to)) => (undo.from, undo.to) = (Some(number_of(from)?), Some(number_of(to)?)),
         None => undo.revision = Some(number_of(&args.revision)?),
     }
-    if !args.dry_run && !args.yes {
+    if !args.dry_run && !context.is_confirmed(args.yes) {
         let rows = send(&undo, context).await?.rows;
-        context.confirm(&format!("revert {}", plural(rows, "row")), false)?;
+        context.confirm(&format!("revert {}", plural(rows, "row")), args.yes)?;
     }
     undo.dry_run = args.dry_run;
     let done = send(&undo, context).await?;

@@ -117,12 +117,13 @@ fn essence(status: &ClusterStatus) -> (Option<u64>, Vec<bool>, bool) {
 fn what_next(cluster: &Cluster) -> String {
     let pid = cluster.pid(1).unwrap_or_default();
     let ddb = program();
+    let unset = if std::env::var_os("DDB_LOCAL").is_some() { "  unset DDB_LOCAL\n" } else { "" };
     format!(
         "
 The cluster runs until Ctrl-C, which also ends a node that you start, and leaves
 nothing behind. Try, in another terminal:
 
-  export DDB_ENDPOINTS={}
+{unset}  export DDB_ENDPOINTS={}
   {ddb} search students
   {ddb} insert students 4 name=Omar grade=B
   kill -9 {pid}
@@ -155,7 +156,7 @@ fn word(path: &Path) -> String {
 /// Runs a command against the cluster. Signals are passed on to it, and its exit code is returned.
 async fn command(program: &str, words: &[String], cluster: &Cluster, signals: &mut Signals) -> Result<(), CliError> {
     let mut command = Command::new(program);
-    command.args(words).env("DDB_ENDPOINTS", cluster.endpoints()).kill_on_drop(true);
+    command.args(words).env("DDB_ENDPOINTS", cluster.endpoints()).env_remove("DDB_LOCAL").kill_on_drop(true);
     let mut child = command.spawn().map_err(|error| not_run(program, &error))?;
     tokio::select! {
         ended = child.wait() => Err(CliError::Said(code_of(ended.map_err(failed)?))),

@@ -99,7 +99,11 @@ impl Tour<'_> {
     async fn ddb(&self, words: &str) -> Result<(), CliError> {
         output::result(&format!("$ ddb {words}\n"))?;
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
-        command.args(words.split(' ')).env("DDB_ENDPOINTS", self.cluster.endpoints()).kill_on_drop(true);
+        command
+            .args(words.split(' '))
+            .env("DDB_ENDPOINTS", self.cluster.endpoints())
+            .env_remove("DDB_LOCAL")
+            .kill_on_drop(true);
         command.env_remove("DDB_OUTPUT").env("DDB_COLOR", if self.context.style.color { "always" } else { "never" });
         let ended = command.status().await.map_err(failed)?;
         if ended.success() {

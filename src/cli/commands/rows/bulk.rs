@@ -80,9 +80,9 @@ impl RowSelector {
         if self.dry_run {
             return show_dry_run(&client, rows, verb, context).await;
         }
-        if !self.yes {
+        if !context.is_confirmed(self.yes) {
             let Changed { rows: count, .. } = client.change_rows(&rows).await?;
-            context.confirm(&format!("{verb} {} of {table}", plural(count, "row")), false)?;
+            context.confirm(&format!("{verb} {} of {table}", plural(count, "row")), self.yes)?;
         }
         // Created after the confirmation, which may have taken time.
         let changed = context.client_for(DEFAULT_TIMEOUT)?.change_rows(&ChangeRows { dry_run: false, ..rows }).await?;

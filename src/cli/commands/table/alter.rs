@@ -44,8 +44,9 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let changes = parse(&args.changes)?;
-    if !args.yes && context.is_interactive() {
-        confirm_expiry(&args.table, &changes, context).await?;
+    let asks = if args.yes { !context.is_confirmed(true) } else { context.is_interactive() };
+    if asks {
+        confirm_expiry(&args.table, &changes, args.yes, context).await?;
     }
     let mut altered = context.client()?.alter_table(&args.table, &changes).await?;
     if altered.type_change.is_some() {
@@ -61,7 +62,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 /// Asks before rows expire at once. Where nobody is asked, the node warns.
-async fn confirm_expiry(table: &str, changes: &[Alteration], context: &Context) -> Result<(), CliError> {
+async fn confirm_expiry(table: &str, changes: &[Alteration], yes: bool, context: &Context) -> Result<(), CliError> {
     let Some(Alteration::Ttl { column: Some(column) }) =
         changes.iter().rfind(|it| matches!(it, Alteration::Ttl { .. }))
     else {
@@ -72,7 +73,7 @@ async fn confirm_expiry(table: &str, changes: &[Alteration], context: &Context) 
     // Mistakes are reported by the change itself.
     match context.client()?.search(&search).next().await {
         Ok(Some(page)) if page.count > 0 => {
-            context.confirm(&format!("delete the {} whose {column} is in the past", plural(page.count, "row")), false)
+            context.confirm(&format!("delete the {} whose {column} is in the past", plural(page.count, "row")), yes)
         }
         _ => Ok(()),
     }
