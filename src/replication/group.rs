@@ -467,11 +467,16 @@ impl Group {
             return;
         }
         let voters = metrics.membership_config.membership().voter_ids();
-        let fit = |id: &u64| *id != self.core.disk() && super::leadership::manager::is_well(&self.core, &metrics, *id);
+        let fit = |id: &u64| {
+            *id != self.core.disk() && super::leadership::elect_and_hand_back::is_well(&self.core, &metrics, *id)
+        };
         let mut fit: Vec<u64> = voters.filter(fit).collect();
         fit.sort_by_key(|id| (!self.core.disk_space.may_take_over(*id), node_of(*id)));
-        let target =
-            if ready { super::leadership::manager::first_ready(&self.core, fit).await } else { fit.first().copied() };
+        let target = if ready {
+            super::leadership::elect_and_hand_back::first_ready(&self.core, fit).await
+        } else {
+            fit.first().copied()
+        };
         let Some(target) = target else { return };
         tracing::info!("handing leadership to node {}", node_of(target));
         if self.core.raft().trigger().transfer_leader(target).await.is_ok() {

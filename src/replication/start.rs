@@ -167,7 +167,7 @@ impl Group {
         if core.is_quarantined() {
             core.clone().fence().await;
         } else {
-            tokio::spawn(super::leadership::manager::run(core.clone()));
+            tokio::spawn(super::leadership::elect_and_hand_back::run(core.clone()));
         }
         tokio::spawn(super::checkpoint_timer::run(core.clone()));
         tokio::spawn(super::members::follow::run(core.clone()));

@@ -55,7 +55,7 @@ pub(crate) async fn check_peer(core: Arc<GroupState>, peer: u64) {
         return;
     }
     // openraft ends a leader's lease only by a transfer message. We send one that names the dead leader itself, which
-    // cannot start an election, so `manager` decides when to stand.
+    // cannot start an election, so `elect_and_hand_back` decides when to stand.
     if core.raft().handle_transfer_leader(TransferLeaderRequest::new(vote, peer, None)).await.is_err() {
         return;
     }

@@ -1,4 +1,4 @@
-//! The preferred leader, which gets leadership back once it is up again (`manager`).
+//! The preferred leader, which gets leadership back once it is up again (`elect_and_hand_back`).
 
 use std::collections::BTreeSet;
 

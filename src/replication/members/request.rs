@@ -15,7 +15,7 @@ use crate::model::{
 use crate::mutants::{Mutant, on};
 use crate::replication::group::Group;
 use crate::replication::group_state::GroupState;
-use crate::replication::leadership::manager::is_well;
+use crate::replication::leadership::elect_and_hand_back::is_well;
 use crate::replication::peer::client::CallError;
 use crate::replication::peer::wire::{Request, Response};
 

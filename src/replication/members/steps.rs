@@ -21,7 +21,7 @@ use super::plan::{has_majority, target};
 use crate::model::{Actor, Code, EndedChange, Failure, MemberChange, Members, Proposal, SECOND_EDITION, Write};
 use crate::mutants::{Mutant, on};
 use crate::replication::group_state::GroupState;
-use crate::replication::leadership::manager::{first_ready, has_caught_up, is_well};
+use crate::replication::leadership::elect_and_hand_back::{first_ready, has_caught_up, is_well};
 use crate::replication::peer::wire::{Request, Response};
 use crate::replication::types::{Item, Membership, RaftMetrics};
 use crate::world::random_uuid;
