@@ -148,6 +148,13 @@ mod tests {
     }
 
     #[test]
+    fn a_descending_order_is_not_taken_for_an_option() {
+        for line in ["search t", "update t --all --limit 1 n=1", "delete t --all --limit 1"] {
+            assert!(parse(format!("ddb {line} --order -id").split(' ')).is_ok(), "{line}");
+        }
+    }
+
+    #[test]
     fn the_commands_are_well_formed_and_their_help_ends_with_examples() {
         Cli::command().debug_assert();
         let mut root = Cli::command();

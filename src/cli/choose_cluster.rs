@@ -1,10 +1,11 @@
 //! Chooses the cluster of a command from its options, the variables, the configuration and the last login.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::io::{IsTerminal as _, stderr};
 use std::net::TcpStream;
 use std::path::PathBuf;
-use std::sync::Once;
+use std::sync::{Mutex, Once, PoisonError};
 
 use super::context::warn;
 use super::error::CliError;
@@ -39,11 +40,13 @@ impl ClusterChoice {
         }
     }
 
-    /// The endpoints. Warns once if an option that names other nodes has no effect.
+    /// The endpoints. Warns, once for each, of options whose nodes are not used.
     pub(super) fn endpoints(&self) -> Result<Vec<Endpoint>, CliError> {
-        static WARNED: Once = Once::new();
-        if let Some(warning) = self.overridden_option() {
-            WARNED.call_once(|| warn(warning));
+        static WARNED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+        if let Some(warning) = self.overridden_option()
+            && WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(warning)
+        {
+            warn(warning);
         }
         if self.is_local() {
             return local_socket::socket(self.config.as_deref()).map(|endpoint| vec![endpoint]);

@@ -53,6 +53,9 @@ async fn options_override_variables_or_give_a_warning() {
     }
     let (stdout, _) = run(&near, &format!("echo 'table list -e {other}' | DDB_LOCAL=1 $DDB shell"));
     assert!(stdout.contains("far_table"), "{stdout}");
+    let script = "table list --local\\ntable list --config config.json\\ntable list --local\\n";
+    let (_, stderr) = run(&near, &format!("printf '{script}' | $DDB shell -e {other}"));
+    assert_eq!(stderr.matches("warning:").count(), 2, "{stderr}");
 }
 
 #[tokio::test]

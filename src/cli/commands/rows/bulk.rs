@@ -30,7 +30,7 @@ pub(crate) struct RowSelector {
     #[arg(long, value_name = "N", conflicts_with_all = ["if_revision", "conditions"])]
     limit: Option<u64>,
     /// With --limit: by which columns the rows are ordered, as in created,-priority; else by row id
-    #[arg(long, value_name = "COLUMNS", requires = "limit")]
+    #[arg(long, value_name = "COLUMNS", requires = "limit", allow_hyphen_values = true)]
     order: Option<String>,
     /// With --where or --all: show how many rows it would be, and the first ten, and change nothing
     #[arg(long)]
