@@ -100,6 +100,18 @@ impl ErrorContext<'_> {
     }
 }
 
+/// Makes an error's offset relative to `text`. rusqlite also prepares what follows the first statement, and then counts
+/// from there.
+pub(super) fn in_whole_text(mut error: Error, text: &str) -> Error {
+    if let Error::SqlInputError { sql, offset: offset @ 0.., .. } = &mut error
+        && let Some(first) = text.strip_suffix(sql.as_str()).filter(|first| !first.is_empty())
+    {
+        *offset = offset.saturating_add(i32::try_from(first.len()).unwrap_or(i32::MAX));
+        *sql = text.into();
+    }
+    error
+}
+
 /// SQLite's message, and the position in the query.
 pub(super) fn said(error: &Error) -> (String, Option<Location>) {
     match error {

@@ -15,7 +15,7 @@ use sqlite3_parser::dialect::TokenType::{TK_FROM, TK_IN, TK_NULL, TK_STRING};
 use super::ambiguous_names::resolve;
 use super::authorizer::{Denied, LENGTH};
 use super::cancellation::QueryCancellation;
-use super::error::{ErrorContext, SqlError, bad, ended};
+use super::error::{ErrorContext, SqlError, bad, ended, in_whole_text};
 use super::functions::Functions;
 use super::hints::PlanHints;
 use super::instants::{COLLATE, COMPARED_AS_TEXT};
@@ -117,7 +117,7 @@ impl Session {
         let is_complex = value_limit::is_complex(&tokens);
         drop(tokens);
         let prepare = |text: &str| {
-            let statement = self.connection.prepare(text)?;
+            let statement = self.connection.prepare(text).map_err(|error| in_whole_text(error, text))?;
             let limit = is_complex.then(|| value_limit::max_value_bytes(&self.connection, &statement, text));
             Ok((statement, limit.transpose()?.unwrap_or(LENGTH)))
         };

@@ -371,6 +371,7 @@ fn what_does_more_than_read_is_refused() {
     for (query, code, said) in [
         ("", Code::BadSql, "there is no SELECT"),
         ("SELECT 1; SELECT 2", Code::BadSql, "more than one statement"),
+        ("SELECT 1; SELECT zz", Code::UnknownColumn, "at line 1 column 18"),
         ("SELECT 1; DROP TABLE students", Code::BadSql, ""),
         ("SELECT\n *  FORM students", Code::BadSql, "near \"FORM\": syntax error at line 2 column 5"),
         ("SELECT * FROM studnets", Code::TableNotFound, "table \"studnets\" does not exist"),
