@@ -149,6 +149,15 @@ impl CliError {
         matches!(self, CliError::Client(error) if error.failure().is_some_and(|it| it.code == Code::Unauthenticated))
     }
 
+    /// Changes the failure in it, if it has one.
+    #[must_use]
+    pub(crate) fn map_failure(mut self, change: impl FnOnce(&mut Failure)) -> CliError {
+        if let CliError::Refused(failure) | CliError::Client(ClientError::Failed { failure, .. }) = &mut self {
+            change(failure);
+        }
+        self
+    }
+
     /// The exit code.
     pub(crate) fn exit(&self) -> u8 {
         match self {

@@ -8,6 +8,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches as _, ValueEnum};
 
 use super::print::Format;
+use crate::ingest::decimal;
 use crate::model::Level;
 use crate::protocol::{parse_duration, parse_level};
 
@@ -139,15 +140,6 @@ pub(crate) fn passing_over_empty(command: clap::Command) -> clap::Command {
 
 fn level(text: &str) -> Result<Level, String> {
     parse_level(text).map_err(|failure| failure.hint.unwrap_or(failure.message))
-}
-
-/// Parses a decimal separator.
-pub(crate) fn decimal(word: &str) -> Result<u8, String> {
-    match word {
-        "." => Ok(b'.'),
-        "," => Ok(b','),
-        _ => Err("it is . or ,".into()),
-    }
 }
 
 /// Parses a duration greater than zero.

@@ -43,6 +43,8 @@ pub struct Import {
     pub id: Option<String>,
     /// The prefix of generated ids, for rows without an id; `None` refuses such rows.
     pub generate_ids: Option<String>,
+    /// Whether rows without an id get a new one from the cluster.
+    pub append: bool,
     /// How many bad lines may be left out.
     pub max_errors: usize,
     /// Whether to only check the rows.
@@ -67,6 +69,9 @@ impl Client {
         }
         if let Some(prefix) = &import.generate_ids {
             request = request.param("generate_ids", prefix);
+        }
+        if import.append {
+            request = request.param("append", "true");
         }
         if import.max_errors > 0 {
             request = request.param("max_errors", &import.max_errors.to_string());
@@ -188,7 +193,7 @@ impl<R: Read> Pieces<R> {
         }))
     }
 
-    /// Whether the file has a header without the row id; known once its beginning was read.
+    /// Whether the file has no column for the row id; known once its beginning was read.
     pub fn lacks_id(&self) -> bool {
         self.reader.lacks_id()
     }
@@ -201,6 +206,11 @@ impl<R: Read> Pieces<R> {
     /// What was detected about the file since the last call, for people.
     pub fn remarks(&mut self) -> Vec<String> {
         self.reader.remarks()
+    }
+
+    /// What may have been misread since the last call, for people.
+    pub fn warnings(&mut self) -> Vec<String> {
+        self.reader.warnings()
     }
 }
 

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use super::Client;
 use super::error::ClientError;
 use crate::ingest::plain_word;
-use crate::model::{Cell, Code, ColumnType, Failure, WriteOutcome, excerpt, value_from_text};
+use crate::model::{Cell, Code, ColumnType, Failure, WriteOutcome, excerpt};
 
 impl Client {
     /// Refuses integers that a column of floats would round. Nodes take them, as those of release 0.1 did.
@@ -15,7 +15,11 @@ impl Client {
     /// # Errors
     /// The value, and what would be kept of it.
     pub(super) async fn check_digits(&self, table: &str, cells: &[(String, Cell)]) -> Result<(), ClientError> {
-        let is_long = |word: &str| word.parse::<i128>().is_ok() && value_from_text::number(word).is_none();
+        let is_long = |word: &str| {
+            word.len() > 15
+                && matches!(plain_word(word, ColumnType::Float), Err(Some(_)))
+                && word.parse::<f64>().is_ok()
+        };
         for (name, cell) in cells {
             let Cell::Text(word) = cell else { continue };
             if !is_long(word) {

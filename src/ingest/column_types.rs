@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::DateForm;
+use super::column_warnings::Spellings;
 use super::convert_cell::{Word, may_mean_null, null_option, spelled};
 use super::decimal::{Decimal, has_thousands};
 use super::options::Options;
@@ -54,6 +55,7 @@ pub(super) struct SeenColumn {
     /// Texts that may stand for no value, which decide nothing else.
     nulls: Vec<String>,
     pub(super) decimal: Decimal,
+    pub(super) spellings: Spellings,
 }
 
 impl SeenColumn {
@@ -67,6 +69,7 @@ impl SeenColumn {
             commas: false,
             nulls: Vec::new(),
             decimal,
+            spellings: Spellings::new(),
         }
     }
 
@@ -75,8 +78,14 @@ impl SeenColumn {
         if may_mean_null(word) {
             return self.see_null(word);
         }
-        let kinds = word_kinds(word, &mut self.decimal, options);
+        let (kinds, number) = word_kinds(word, &mut self.decimal, options);
         self.see(kinds, word);
+        if self.can_be & BOOL != 0 {
+            self.spellings.see_boolean(word);
+        }
+        if let Some(number) = number.filter(|_| self.can_be & FLOAT != 0) {
+            self.spellings.see_number(word, number);
+        }
     }
 
     fn see_null(&mut self, word: &str) {
@@ -96,6 +105,7 @@ impl SeenColumn {
     fn see(&mut self, can_be: u16, word: &str) {
         self.can_be &= can_be;
         self.empty = false;
+        self.spellings.see_text(word);
         self.commas |= word.contains(',');
         let word = word.trim();
         match &mut self.forms {
@@ -169,9 +179,9 @@ fn significant(word: &str) -> usize {
     digits.bytes().filter(u8::is_ascii_digit).count()
 }
 
-/// The types that fit a CSV field.
-fn word_kinds(word: &str, decimal: &mut Decimal, options: &Options) -> u16 {
-    let mut kinds = TEXT;
+/// The types that fit a CSV field, and its value as a float.
+fn word_kinds(word: &str, decimal: &mut Decimal, options: &Options) -> (u16, Option<f64>) {
+    let (mut kinds, mut float) = (TEXT, None);
     let number = word.strip_prefix('-').unwrap_or(word);
     let leads = number.len() > 1 && number.starts_with('0') && number.as_bytes()[1].is_ascii_digit();
     // Codes such as 1E5 are not numbers; spreadsheets write exponents with a point or a sign.
@@ -189,7 +199,8 @@ fn word_kinds(word: &str, decimal: &mut Decimal, options: &Options) -> u16 {
         }
         let is_long = plain.is_some() && significant(word) > DIGITS;
         if let Some(plain) = plain.filter(|_| !is_long) {
-            let whole = decimal.is_point() && value_from_text::whole_number(&plain).is_some();
+            float = plain.parse().ok();
+            let whole = decimal.takes_point() && value_from_text::whole_number(&plain).is_some();
             kinds |= if whole { FLOAT | WHOLE } else { FLOAT };
         }
         let is_number = kinds & (INT | FLOAT) != 0;
@@ -206,7 +217,7 @@ fn word_kinds(word: &str, decimal: &mut Decimal, options: &Options) -> u16 {
     if word.len() > 4 && moment(word, options.dates.as_ref()).is_ok() {
         kinds |= MOMENT;
     }
-    kinds
+    (kinds, float)
 }
 
 /// With which decimal separators a text would be a number; most are one already.

@@ -148,12 +148,30 @@ fn whole(word: &str) -> Result<String, Option<String>> {
 
 /// A number that a float can represent.
 fn exact(word: Cow<'_, str>) -> Result<Cow<'_, str>, Option<String>> {
-    if value_from_text::number(&word).is_some() {
-        return Ok(word);
-    }
-    // Floats above 2^53 skip integers.
-    let rounded = word.parse::<i128>().ok().and_then(|_| word.parse::<f64>().ok());
+    let rounded = match value_from_text::number(&word) {
+        Some(number) if !is_rounded_integer(&word, number) => return Ok(word),
+        None if word.parse::<i128>().is_err() => None,
+        _ => word.parse::<f64>().ok(),
+    };
     Err(rounded.map(|number| format!("a float would keep it as {number}; a text column keeps all digits")))
+}
+
+/// Whether `word` is an integer with a point or an exponent, and `number` does not have its digits. Floats above 2^53
+/// skip integers.
+fn is_rounded_integer(word: &str, number: f64) -> bool {
+    if number.abs() < 2_f64.powi(53) {
+        return false;
+    }
+    let digits = |text: &str| {
+        let digits: String =
+            text.chars().take_while(|c| !matches!(c, 'e' | 'E')).filter(char::is_ascii_digit).collect();
+        digits.trim_matches('0').to_string()
+    };
+    let written = digits(word);
+    let is_integer = written.len() <= format!("{:.0}", number.abs()).len();
+    is_integer
+        && written != digits(&format!("{number:.*e}", written.len() - 1))
+        && written != digits(&format!("{number:e}"))
 }
 
 #[cfg(test)]
@@ -180,6 +198,7 @@ mod tests {
                 ColumnType::Float,
                 &[("1", "1"), (" 2.50", "2.50"), ("1e5", "1e5"), ("10000000000000000000", "10000000000000000000")],
             ),
+            (ColumnType::Float, &[("1e23", "1e23"), ("9.9999999999999992e22", "9.9999999999999992e22")]),
             (ColumnType::Date, &[("2001-02-03", "2001-02-03"), (" 2001-02-03 00:00:00", "2001-02-03"), ("", "")]),
             (ColumnType::Text, &[(" 007 ", " 007 "), ("NULL", "NULL"), ("\\N", "null")]),
         ] {
@@ -196,6 +215,8 @@ mod tests {
             ("1.087.863", ColumnType::Int, "--decimal , reads it as 1087863"),
             ("1,999.99", ColumnType::Float, "--decimal . reads it as 1999.99"),
             ("9007199254740993", ColumnType::Float, "a float would keep it as 9007199254740992"),
+            ("9007199254740993.0", ColumnType::Float, "a float would keep it as 9007199254740992"),
+            ("9.007199254740993e15", ColumnType::Float, "a float would keep it as 9007199254740992"),
             ("3.5", ColumnType::Int, "it is not a whole number"),
             ("1E+12", ColumnType::Int, "spreadsheets write long numbers this way"),
             ("1.5E+12", ColumnType::Int, "spreadsheets write long numbers this way"),

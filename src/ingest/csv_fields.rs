@@ -13,6 +13,8 @@ pub(super) struct Dialect {
     pub(super) escape: Option<u8>,
     /// Whether spaces around unquoted fields are left out, because the header has one after every separator.
     pub(super) padded: bool,
+    /// Whether quotes are ordinary characters.
+    pub(super) unquoted: bool,
 }
 
 /// A field, as positions in the record.
@@ -61,17 +63,18 @@ enum Next {
 
 impl Dialect {
     /// The CSV that nodes write.
-    pub(super) const PLAIN: Dialect = Dialect { separator: b',', newline: b'\n', escape: None, padded: false };
+    pub(super) const PLAIN: Dialect =
+        Dialect { separator: b',', newline: b'\n', escape: None, padded: false, unquoted: false };
 
     /// Searches for the record at the start of `text`, which is incomplete unless it has `ended`, and stores its
     /// fields.
     pub(super) fn scan(&self, text: &[u8], ended: bool, fields: &mut Vec<Field>) -> Scan {
         fields.clear();
         let (mut at, mut lines) = (0, 1);
-        let mut strict = self.separator == b',' && self.newline == b'\n' && !self.padded;
+        let mut strict = self.separator == b',' && self.newline == b'\n' && !self.padded && !self.unquoted;
         loop {
             let opens = at + self.spaces(&text[at..]);
-            let next = if text.get(opens) == Some(&b'"') {
+            let next = if text.get(opens) == Some(&b'"') && !self.unquoted {
                 let Some((field, closes)) = self.quoted(text, opens, ended) else {
                     return if ended { Scan::Lost { opens, closes: None } } else { Scan::Open };
                 };

@@ -1,8 +1,11 @@
 //! Conversion of CSV records to clean lines; most records need no change.
 
+use std::collections::BTreeSet;
+
 use super::convert_cell::{Word, is_plain, null_hint, spelled};
 use super::csv_fields::{Dialect, Field, Scan};
-use super::decimal::{Decimal, guesses};
+use super::csv_warnings::{check_not_reordered, stray_quote};
+use super::decimal::Decimal;
 use super::decode::unreadable;
 use super::detect_format::{Begin, line_length, without_line_end};
 use super::header::{Column, ColumnPlace, Plan};
@@ -19,6 +22,8 @@ pub(super) struct Rows {
     plan: Plan,
     /// The header as written in the file.
     header: Vec<u8>,
+    /// Its names; none if no other header can follow.
+    header_names: Vec<String>,
     /// The original encoding of the file, if it was not UTF-8.
     encoding: Option<&'static str>,
     fields: Vec<Field>,
@@ -34,6 +39,10 @@ pub(super) struct Rows {
     pub(super) padded_id: Option<String>,
     /// The position of the column with the row id, if that is text.
     text_id: Option<usize>,
+    /// The warning about the first quote that may be stray.
+    pub(super) stray_quote: Option<String>,
+    /// The columns of a sheet that lost the leading zeros which it shows.
+    pub(super) lost_zeros: BTreeSet<String>,
 }
 
 /// The part of the text that was processed.
@@ -54,11 +63,12 @@ impl Rows {
         plan: Plan,
         encoding: Option<&'static str>,
     ) -> Rows {
-        let Begin { dialect, mut header, .. } = begin;
+        let Begin { dialect, mut header, names, .. } = begin;
         // A database has no repeated headers, but it may have a row like one.
         if options.typed && !options.sheet {
             header.clear();
         }
+        let header_names = if header.is_empty() { Vec::new() } else { names };
         let plain = dialect == Dialect::PLAIN
             && plan.whole
             && plan.columns.iter().all(|column| column.decimal.is_point())
@@ -73,6 +83,7 @@ impl Rows {
             dialect,
             plan,
             header,
+            header_names,
             encoding,
             fields: Vec::new(),
             plain,
@@ -81,6 +92,8 @@ impl Rows {
             backslash: None,
             padded_id: None,
             text_id,
+            stray_quote: None,
+            lost_zeros: BTreeSet::new(),
         }
     }
 
@@ -100,15 +113,15 @@ impl Rows {
         })
     }
 
-    /// How the commas and points in numbers were read, if that was a guess. To be called at the end of the file.
-    pub(super) fn decimals(&self) -> Vec<String> {
+    /// The decimal separator of each column of numbers, as far as the file was read.
+    pub(super) fn decimals(&self) -> Vec<(&str, Decimal)> {
         let numbers = |kind| matches!(kind, ColumnType::Int | ColumnType::Float);
         let columns = self.plan.columns.iter().filter(|column| numbers(column.kind));
         let guessed = columns.filter_map(|column| match &column.place {
             ColumnPlace::Kept(name) => Some((name.as_str(), column.decimal)),
             ColumnPlace::Left | ColumnPlace::Nameless(_) => None,
         });
-        guesses(guessed)
+        guessed.collect()
     }
 
     /// Appends the record at the start of `text`, which is on this line, to `out`; `None` if it is incomplete.
@@ -146,6 +159,11 @@ impl Rows {
                 // If the source has rows instead of lines, each counts as one.
                 let lines = if self.options.typed { 1 } else { lines };
                 let record = &text[..length];
+                check_not_reordered(&self.header_names, record, &self.fields)
+                    .map_err(|failure| failure.at_line(line))?;
+                if lines > 1 && self.stray_quote.is_none() {
+                    self.stray_quote = stray_quote(self.dialect, record, self.plan.columns.len(), line);
+                }
                 match self.record(record, strict) {
                     Ok(Row::None) => {}
                     Ok(Row::Same) => {
@@ -187,6 +205,7 @@ impl Rows {
             let word = &rest[..length];
             let good = match (column.kind, word) {
                 (_, []) => true,
+                _ if nth == 0 && self.header_names.iter().any(|name| name.as_bytes() == word) => false,
                 (_, [.., b' '] | [.., b' ', b'\r']) if self.text_id == Some(nth) => false,
                 (ColumnType::Any | ColumnType::Text | ColumnType::Json, [first, ..]) => {
                     !matches!(first, b'"' | b' ' | b'\\') && !word.starts_with(b"NULL") && !word.ends_with(b"\r\r")
@@ -307,6 +326,14 @@ impl Rows {
                 }
                 ColumnPlace::Kept(name) => name,
             };
+            let is_declared_text = column.kind == ColumnType::Text && *name != self.target.id;
+            let word = match without_zeros(word).filter(|_| self.options.sheet && !field.quoted && !is_declared_text) {
+                Some(number) => {
+                    self.lost_zeros.insert(name.clone());
+                    number
+                }
+                None => word,
+            };
             if self.backslash.is_none() && self.dialect.may_hide_breaks(word) {
                 self.backslash = Some(name.clone());
             }
@@ -348,6 +375,10 @@ impl Rows {
                 note_null(&mut self.null_word, column);
             }
         }
+        // An empty line would be no row.
+        if out.is_empty() && !typed {
+            out.push(b',');
+        }
         out.extend_from_slice(if typed { b"}\n" } else { b"\n" });
         Ok(wrong)
     }
@@ -361,6 +392,12 @@ enum Row {
     Same,
     /// A new line, and its error if it has one.
     Made(Vec<u8>, Option<Failure>),
+}
+
+/// A whole number without its leading zeros, if it has any.
+fn without_zeros(word: &str) -> Option<&str> {
+    let has_zeros = word.len() > 1 && word.starts_with('0') && word.bytes().all(|byte| byte.is_ascii_digit());
+    has_zeros.then(|| &word[word.find(|digit| digit != '0').unwrap_or(word.len() - 1)..])
 }
 
 /// Records the text column that contains NULL.

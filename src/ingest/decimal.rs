@@ -17,10 +17,12 @@ pub(super) enum Decimal {
     SaidPoint,
     /// A comma, as the user said; points may separate thousands.
     Comma,
-    /// A comma, according to the values so far.
-    SeenComma,
-    /// A point, according to the values so far; `thousands` if each of them could also be a separator of thousands.
+    /// A comma, according to the values so far; `thousands` if each of them could also be a separator of thousands.
+    SeenComma { thousands: bool },
+    /// The same for a point.
     SeenPoint { thousands: bool },
+    /// A point, for lack of any sign: tabs and `|` separate the fields of either kind of number.
+    AssumedPoint { thousands: bool },
     /// Unknown: the first value with either decides.
     Open,
 }
@@ -32,6 +34,7 @@ impl Decimal {
             Some(b',') => Decimal::Comma,
             Some(_) => Decimal::SaidPoint,
             None if separator == b';' => Decimal::Open,
+            None if matches!(separator, b'\t' | b'|') => Decimal::AssumedPoint { thousands: false },
             None => Decimal::Point,
         }
     }
@@ -39,6 +42,11 @@ impl Decimal {
     /// Whether the decimal separator is certainly a point.
     pub(super) fn is_point(self) -> bool {
         matches!(self, Decimal::Point | Decimal::SaidPoint | Decimal::SeenPoint { thousands: false })
+    }
+
+    /// Whether a point is read as the decimal separator, even where it could separate thousands.
+    pub(super) fn takes_point(self) -> bool {
+        self.is_point() || matches!(self, Decimal::AssumedPoint { .. })
     }
 
     fn is_said(self) -> bool {
@@ -60,7 +68,7 @@ pub(super) fn has_thousands(word: &str) -> bool {
 /// # Errors
 /// The two values that it may have.
 pub(super) fn check_whole(word: &str, decimal: Decimal) -> Result<(), Option<String>> {
-    if decimal.is_point() || decimal.is_said() || !has_thousands(word) {
+    if decimal.takes_point() || decimal.is_said() || !has_thousands(word) {
         return Ok(());
     }
     Err(Some(format!("is it {} or {word}? use --decimal , or --decimal .", word.replace('.', ""))))
@@ -75,11 +83,11 @@ pub(super) fn number<'a>(word: &'a str, decimal: &mut Decimal) -> Result<Cow<'a,
         return spaced(word, decimal).map(Cow::Owned);
     }
     let Some(comma) = word.find(',') else { return pointed(word, decimal) };
-    if *decimal == Decimal::Open && !word.contains('.') {
-        *decimal = Decimal::SeenComma;
+    if matches!(decimal, Decimal::Open | Decimal::SeenComma { thousands: true }) && !word.contains('.') {
+        *decimal = Decimal::SeenComma { thousands: has_thousands(&word.replace(',', ".")) };
     }
     match *decimal {
-        Decimal::SeenComma if !word.contains('.') && !word[comma + 1..].contains(',') => {
+        Decimal::SeenComma { .. } if !word.contains('.') && !word[comma + 1..].contains(',') => {
             Ok(word.replace(',', ".").into())
         }
         Decimal::Comma => {
@@ -114,7 +122,13 @@ fn pointed<'a>(word: &'a str, decimal: &mut Decimal) -> Result<Cow<'a, str>, Opt
         _ if word.matches('.').count() > 1 && has_thousands(word) => {
             Err(Some(format!("--decimal , reads it as {}", excerpt(&word.replace('.', ""), 40))))
         }
-        Decimal::SeenComma => Err(Some("values above it have a decimal comma: use --decimal , or --decimal .".into())),
+        Decimal::AssumedPoint { .. } => {
+            *decimal = if has_thousands(word) { Decimal::AssumedPoint { thousands: true } } else { Decimal::Point };
+            Ok(word.into())
+        }
+        Decimal::SeenComma { .. } => {
+            Err(Some("values above it have a decimal comma: use --decimal , or --decimal .".into()))
+        }
         Decimal::Open | Decimal::SeenPoint { thousands: true } => {
             *decimal = Decimal::SeenPoint { thousands: has_thousands(word) };
             Ok(word.into())
@@ -149,23 +163,32 @@ fn grouped(word: &str, mark: char) -> Result<String, Option<String>> {
     Ok(word.replace(mark, ""))
 }
 
-/// What to tell about columns whose decimal separator was guessed.
-pub(super) fn guesses<'a>(columns: impl Iterator<Item = (&'a str, Decimal)>) -> Vec<String> {
-    let (mut commas, mut points) = (Vec::new(), Vec::new());
-    for (name, decimal) in columns {
-        match decimal {
-            Decimal::SeenComma => commas.push(name),
-            Decimal::SeenPoint { thousands: true } => points.push(name),
-            _ => {}
-        }
-    }
-    let told = |names: Vec<&str>, what: &str| {
-        let columns = if names.len() == 1 { "column" } else { "columns" };
-        (!names.is_empty()).then(|| format!("{what} in {columns} {}", excerpt(&names.join(", "), 200)))
+/// The remark on columns whose commas were found to be decimal commas.
+pub(super) fn decimal_remark(columns: &[(&str, Decimal)]) -> Option<String> {
+    let names = listed(columns, |decimal| decimal == Decimal::SeenComma { thousands: false })?;
+    Some(format!("commas were read as decimal commas in {names}"))
+}
+
+/// The warnings about columns whose decimal separator could also separate thousands.
+pub(super) fn decimal_warnings(columns: &[(&str, Decimal)]) -> Vec<String> {
+    let is_point =
+        |decimal| matches!(decimal, Decimal::SeenPoint { thousands: true } | Decimal::AssumedPoint { thousands: true });
+    let is_comma = |decimal| decimal == Decimal::SeenComma { thousands: true };
+    let warning = |signs: &str, other: char, names: Option<String>| {
+        Some(format!(
+            "{signs} were read as decimal {signs} in {}: --decimal {other} reads them as separators of thousands",
+            names?
+        ))
     };
-    let points = told(points, "points were read as decimal points")
-        .map(|told| format!("{told}: --decimal , reads them as separators of thousands"));
-    told(commas, "commas were read as decimal commas").into_iter().chain(points).collect()
+    let all = [warning("points", ',', listed(columns, is_point)), warning("commas", '.', listed(columns, is_comma))];
+    all.into_iter().flatten().collect()
+}
+
+/// The columns whose separator is `wanted`, for a message.
+fn listed(columns: &[(&str, Decimal)], wanted: impl Fn(Decimal) -> bool) -> Option<String> {
+    let names: Vec<&str> = columns.iter().filter(|(_, decimal)| wanted(*decimal)).map(|(name, _)| *name).collect();
+    let noun = if names.len() == 1 { "column" } else { "columns" };
+    (!names.is_empty()).then(|| format!("{noun} {}", excerpt(&names.join(", "), 200)))
 }
 
 #[cfg(test)]
@@ -187,11 +210,11 @@ mod tests {
         for word in ["1.5", "0.125", "1234.567", "12.0005"] {
             assert_eq!(read(&["1.000", word, "2.000"], open).1, Decimal::SeenPoint { thousands: false }, "{word}");
         }
-        let told = guesses([("a", Decimal::SeenPoint { thousands: true }), ("b", Decimal::SeenComma)].into_iter());
-        assert!(
-            told[0].ends_with("decimal commas in column b") && told[1].contains("column a: --decimal ,"),
-            "{told:?}"
-        );
+        let columns = [("a", Decimal::SeenPoint { thousands: true }), ("b", Decimal::SeenComma { thousands: false })];
+        assert!(decimal_remark(&columns).unwrap().ends_with("decimal commas in column b"));
+        assert!(decimal_warnings(&columns)[0].contains("column a: --decimal ,"));
+        assert_eq!(read(&["1,200", "950"], open).1, Decimal::SeenComma { thousands: true });
+        assert_eq!(read(&["1,200", "2,5", "3,000"], open).1, Decimal::SeenComma { thousands: false });
         assert_eq!(read(&["1.087.863"], Decimal::Point).0, ["! --decimal , reads it as 1087863"]);
     }
 

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, Read};
 
-use flate2::bufread::MultiGzDecoder;
+use flate2::bufread::GzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
@@ -20,7 +20,8 @@ impl Packing {
     pub fn of(begin: &[u8]) -> Option<Packing> {
         match begin {
             [0x1f, 0x8b, ..] => Some(Packing::Gzip),
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Packing::Zstd),
+            // pzstd begins with a skippable frame (RFC 8878, 3.1.2).
+            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Some(Packing::Zstd),
             _ => None,
         }
     }
@@ -37,10 +38,35 @@ impl Packing {
 /// The decompressed contents.
 pub fn unpacked(source: impl BufRead + 'static, packing: Packing) -> Box<dyn Read> {
     match packing {
-        Packing::Gzip => Box::new(MultiGzDecoder::new(source)),
+        Packing::Gzip => Box::new(Members(Some(GzDecoder::new(source)))),
         Packing::Zstd => Box::new(Frames { source, decoder: FrameDecoder::new(), begun: false }),
     }
 }
+
+/// The members of a gzip file; `None` after the last.
+struct Members<R>(Option<GzDecoder<R>>);
+
+impl<R: BufRead> Read for Members<R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while let Some(member) = &mut self.0 {
+            let got = member.read(into)?;
+            if got > 0 || into.is_empty() {
+                return Ok(got);
+            }
+            // Tapes and tar fill the last block with zeros.
+            let source = member.get_mut();
+            while let zeros @ 1.. = source.fill_buf()?.iter().take_while(|byte| **byte == 0).count() {
+                source.consume(zeros);
+            }
+            let has_more = !source.fill_buf()?.is_empty();
+            self.0 = self.0.take().filter(|_| has_more).map(|member| GzDecoder::new(member.into_inner()));
+        }
+        Ok(0)
+    }
+}
+
+/// The window of `zstd --long=31`. Memory is only taken for as much of it as the contents fill.
+const MAX_WINDOW_BYTES: u64 = 1 << 31;
 
 /// The frames of a zstd file.
 struct Frames<R> {
@@ -54,8 +80,14 @@ impl<R: BufRead> Frames<R> {
     /// Starts the next frame, if there is one; skippable frames are ignored.
     fn begin(&mut self) -> io::Result<bool> {
         while !self.source.fill_buf()?.is_empty() {
+            // A decoder that is used again reserves the whole window at once.
+            self.decoder = FrameDecoder::new();
+            self.decoder.set_max_window_size(MAX_WINDOW_BYTES);
             match self.decoder.init(&mut self.source) {
                 Ok(()) => return Ok(true),
+                Err(FrameDecoderError::WindowSizeTooBig { .. }) => {
+                    return Err(io::Error::other("the zstd file has a window of more than 2 GiB"));
+                }
                 Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { length, .. })) => {
                     io::copy(&mut self.source.by_ref().take(length.into()), &mut io::sink())?;
                 }
@@ -122,7 +154,11 @@ mod tests {
         };
         let skipped = [&[0x50, 0x2a, 0x4d, 0x18, 3, 0, 0, 0][..], b"xyz"].concat();
         assert_eq!(read(&[gzip("id\n"), gzip("1\n")].concat()).unwrap(), "id\n1\n");
-        assert_eq!(read(&[zstd("id\n"), skipped, zstd("1\n")].concat()).unwrap(), "id\n1\n");
+        assert_eq!(read(&[zstd("id\n"), skipped.clone(), zstd("1\n")].concat()).unwrap(), "id\n1\n");
+        assert_eq!(read(&[skipped, zstd("id\n")].concat()).unwrap(), "id\n");
+        assert_eq!(read(&[gzip("id\n"), vec![0; 500], gzip("1\n"), vec![0; 9]].concat()).unwrap(), "id\n1\n");
+        // A frame with a window of 2^31 bytes and one raw block.
+        assert_eq!(read(b"\x28\xb5\x2f\xfd\x00\xa8\x19\x00\x00id\n").unwrap(), "id\n");
         let whole = gzip(&"id,name\n".repeat(100));
         assert!(read(&whole[..whole.len() / 2]).is_err());
     }

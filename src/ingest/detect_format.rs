@@ -11,7 +11,7 @@ use crate::protocol::LineFormat;
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
 /// How many lines are searched for the actual header.
-const HEADER_SEARCH_LINES: usize = 20;
+pub(super) const HEADER_SEARCH_LINES: usize = 20;
 
 /// The detected beginning of a CSV file.
 #[derive(Debug)]
@@ -40,11 +40,11 @@ pub(super) fn line_length(text: &[u8], newline: u8) -> usize {
 }
 
 /// The line end: CR if most lines end in CR alone, as from Excel for Mac, else LF. Line breaks in quotes do not count.
-fn newline(text: &[u8]) -> u8 {
+fn newline(text: &[u8], options: &Options) -> u8 {
     let (mut quoted, mut returns, mut feeds) = (false, 0_usize, 0_usize);
     for at in memchr::memchr3_iter(b'"', b'\r', b'\n', text) {
         match text[at] {
-            b'"' => quoted = !quoted,
+            b'"' => quoted = !quoted && !options.unquoted,
             _ if quoted => {}
             b'\n' => feeds += 1,
             _ => returns += usize::from(!matches!(text.get(at + 1), Some(b'\r' | b'\n'))),
@@ -82,7 +82,7 @@ fn is_padded(dialect: Dialect, header: &[u8]) -> bool {
 /// # Errors
 /// There is no readable header.
 pub(super) fn csv(text: &[u8], names: &Names, options: &Options) -> Result<Begin, Failure> {
-    let newline = newline(text);
+    let newline = newline(text, options);
     let (mut at, mut lines) = (0, 0);
     let mut separator = options.delimiter;
     loop {
@@ -100,7 +100,13 @@ pub(super) fn csv(text: &[u8], names: &Names, options: &Options) -> Result<Begin
     let rest = &text[at..];
     let candidates: &[u8] = separator.as_ref().map_or(&SEPARATORS, std::slice::from_ref);
     let read = |separator: &u8| {
-        let dialect = Dialect { separator: *separator, newline, escape: options.escape, padded: false };
+        let dialect = Dialect {
+            separator: *separator,
+            newline,
+            escape: options.escape,
+            padded: false,
+            unquoted: options.unquoted,
+        };
         record(dialect, rest).map(|(names, length, lines)| (dialect, names, length, lines))
     };
     let score = |(dialect, found, length, _): &(Dialect, Vec<String>, usize, u64)| {
@@ -159,7 +165,7 @@ fn told_separator(line: &[u8]) -> Option<u8> {
 }
 
 /// The fields of the first record, and its size in bytes and lines.
-fn record(dialect: Dialect, text: &[u8]) -> Option<(Vec<String>, usize, u64)> {
+pub(super) fn record(dialect: Dialect, text: &[u8]) -> Option<(Vec<String>, usize, u64)> {
     let mut fields = Vec::new();
     let Scan::Record { length, lines, .. } = dialect.scan(text, true, &mut fields) else { return None };
     let name = |field: &Field| {
@@ -215,9 +221,14 @@ pub(super) fn check_header(begin: &Begin) -> Result<(), Failure> {
     if is_series && !(begins && is_mixed) {
         return Ok(());
     }
+    Err(looks_like_row(begin))
+}
+
+/// The error for a header that is probably the first row.
+pub(super) fn looks_like_row(begin: &Begin) -> Failure {
     let (line, many) = (begin.lines, begin.names.len());
     let hint = format!("name the columns, here {many}: --columns A,B,C; if it is the header, add --skip-lines {line}");
-    Err(Failure::new(Code::BadLine, format!("line {line} looks like a row, not like column names")).hint(hint))
+    Failure::new(Code::BadLine, format!("line {line} looks like a row, not like column names")).hint(hint)
 }
 
 /// A hint for a header with unknown names: the line that has known ones, or the option for files without a header.

@@ -4,14 +4,14 @@ use std::collections::HashSet;
 
 use super::column_types::SeenColumn;
 use super::csv_fields::{Dialect, Scan};
-use super::decimal::{Decimal, guesses};
+use super::decimal::{Decimal, decimal_remark, decimal_warnings};
 use super::detect_format::line_length;
-use super::header::folded;
+use super::header::{folded, too_many_columns};
 use super::json_entries::entries;
 use super::options::{Options, Target};
 use super::output::worded;
 use super::reader::Reader;
-use crate::model::{Code, ColumnSpec, ColumnType, Failure, excerpt};
+use crate::model::{Code, ColumnSpec, ColumnType, Failure, MAX_COLUMNS, excerpt};
 use crate::protocol::{LineFormat, check_object};
 
 /// The most bytes that a row may have.
@@ -34,6 +34,10 @@ pub struct Survey {
     pub numbered: bool,
     /// Remarks for the user.
     pub remarks: Vec<String>,
+    /// What may have been misread.
+    pub warnings: Vec<String>,
+    /// The number of rows.
+    pub rows: u64,
     /// The first rows.
     pub first: Vec<ShownRow>,
     /// The column that is the row id.
@@ -78,13 +82,16 @@ pub fn first_rows(format: LineFormat, lines: &[u8]) -> Vec<ShownRow> {
     rows
 }
 
-/// Reads a file to detect the schema.
+/// Reads one file, or several in turn, to detect the schema.
 pub struct Surveyor {
     reader: Reader,
     options: Options,
     columns: Vec<SeenColumn>,
+    /// The position among them of each field of the current CSV file.
+    positions: Vec<usize>,
     rows: u64,
-    ids: HashSet<String>,
+    /// The hashes of the first row ids.
+    ids: HashSet<u128>,
     repeated_id: Option<String>,
     /// How many rows have an id.
     with_id: u64,
@@ -103,6 +110,7 @@ impl Surveyor {
             reader,
             options: options.clone(),
             columns: Vec::new(),
+            positions: Vec::new(),
             rows: 0,
             ids: HashSet::new(),
             repeated_id: None,
@@ -111,6 +119,13 @@ impl Surveyor {
             first: Vec::new(),
             bad: None,
         }
+    }
+
+    /// Continues with another file, after the end of the last.
+    pub fn next_file(&mut self, options: &Options) {
+        self.reader = Reader::new(self.reader.target().clone(), options.clone());
+        self.options = options.clone();
+        self.positions.clear();
     }
 
     /// The number of rows read.
@@ -142,19 +157,14 @@ impl Surveyor {
         match self.reader.format() {
             None => return Ok(()),
             Some(LineFormat::Csv) => self.see_records(&clean.bytes),
-            Some(LineFormat::Jsonl) => self.see_objects(clean.first_line, &clean.bytes),
+            Some(LineFormat::Jsonl) => self.see_objects(clean.first_line, &clean.bytes)?,
         }
         self.reader.stopped().map_or(Ok(()), |failure| Err(failure.clone()))
     }
 
     fn see_records(&mut self, lines: &[u8]) {
         let mut fields = Vec::new();
-        if self.columns.is_empty() {
-            let head = self.reader.head().to_vec();
-            Dialect::PLAIN.scan(&head, true, &mut fields);
-            let names = fields.iter().map(|field| String::from_utf8_lossy(&head[field.start..field.end]).into_owned());
-            self.columns = names.map(|name| self.column(name)).collect();
-        }
+        self.see_header();
         let mut rest = lines;
         while !rest.is_empty() {
             let length = match Dialect::PLAIN.scan(rest, true, &mut fields) {
@@ -173,7 +183,8 @@ impl Surveyor {
             }
             self.rows += 1;
             let mut id = None;
-            for (column, field) in self.columns.iter_mut().zip(&fields) {
+            for (at, field) in self.positions.iter().zip(&fields) {
+                let column = &mut self.columns[*at];
                 let raw = String::from_utf8_lossy(&record[field.start..field.end]);
                 let word = if field.escaped { Dialect::PLAIN.unescaped(&raw, true) } else { raw.into_owned() };
                 if !word.is_empty() {
@@ -187,11 +198,23 @@ impl Surveyor {
         }
     }
 
-    fn see_objects(&mut self, first: u64, lines: &[u8]) {
-        // A source with types may have columns without rows.
-        if self.columns.is_empty() {
-            self.columns = self.reader.names().into_iter().map(|name| self.column(name)).collect();
+    fn see_header(&mut self) {
+        if self.positions.is_empty() {
+            self.positions = self.reader.names().iter().map(|name| self.position(name)).collect();
         }
+    }
+
+    /// The position of a column, which is added if it is new.
+    fn position(&mut self, name: &str) -> usize {
+        self.columns.iter().position(|column| column.name == name).unwrap_or_else(|| {
+            self.columns.push(self.column(name.into()));
+            self.columns.len() - 1
+        })
+    }
+
+    fn see_objects(&mut self, first: u64, lines: &[u8]) -> Result<(), Failure> {
+        // A source with types may have columns without rows.
+        self.see_header();
         let lines = (first..).zip(lines.split(|byte| *byte == b'\n'));
         for (line, object) in lines.filter(|(_, object)| object.starts_with(b"{")) {
             if let (None, Err(failure)) = (&self.bad, check_object(object)) {
@@ -201,12 +224,10 @@ impl Surveyor {
             self.largest = self.largest.max(object.len());
             let mut id = None;
             for (key, value) in entries(object) {
-                let name = String::from_utf8_lossy(key).into_owned();
-                let at = self.columns.iter().position(|column| column.name == name).unwrap_or_else(|| {
-                    let column = self.column(name.clone());
-                    self.columns.push(column);
-                    self.columns.len() - 1
-                });
+                let at = self.position(&String::from_utf8_lossy(key));
+                if at > MAX_COLUMNS {
+                    return Err(too_many_columns());
+                }
                 let text = String::from_utf8_lossy(value);
                 let text = serde_json::from_str::<String>(&text).unwrap_or_else(|_| text.into_owned());
                 if value != b"null" {
@@ -218,12 +239,13 @@ impl Surveyor {
             }
             self.see_id(id);
         }
+        Ok(())
     }
 
     fn see_id(&mut self, id: Option<String>) {
         let Some(id) = id.filter(|id| !id.is_empty()) else { return };
         self.with_id += 1;
-        if self.ids.len() < IDS_COMPARED && !self.ids.insert(id.clone()) {
+        if self.ids.len() < IDS_COMPARED && !self.ids.insert(xxhash_rust::xxh3::xxh3_128(id.as_bytes())) {
             self.repeated_id.get_or_insert(id);
         }
     }
@@ -270,7 +292,7 @@ impl Surveyor {
         self.check_rows()?;
         let renamed = self.reader.renamed();
         let mut remarks = self.reader.remarks();
-        let mut columns = Vec::new();
+        let (mut columns, mut warnings, mut decimals) = (Vec::new(), Vec::new(), Vec::new());
         let mut open: Vec<(String, Vec<&str>)> = Vec::new();
         // Texts in JSON stay texts.
         let is_strict = self.reader.format() == Some(LineFormat::Jsonl) && !self.options.typed;
@@ -295,32 +317,23 @@ impl Surveyor {
                     None => open.push((what, vec![&seen.name])),
                 }
             }
-            columns.push(ColumnSpec::plain(&seen.name, told.map_or(guess, |(_, kind)| *kind)));
+            let kind = told.map_or(guess, |(_, kind)| *kind);
+            warnings.extend(seen.spellings.warning(&seen.name, kind).filter(|_| told.is_none() && !is_strict));
+            match kind {
+                ColumnType::Int | ColumnType::Float => decimals.push((seen.name.as_str(), seen.decimal)),
+                ColumnType::Text => self.reader.declare_text(&seen.name),
+                _ => {}
+            }
+            columns.push(ColumnSpec::plain(&seen.name, kind));
         }
-        let numbers = self.columns.iter().filter(|seen| {
-            let is_number = |own: &&ColumnSpec| matches!(own.kind, ColumnType::Int | ColumnType::Float);
-            columns.iter().find(|own| own.name == seen.name).filter(is_number).is_some()
-        });
-        remarks.extend(guesses(numbers.map(|seen| (seen.name.as_str(), seen.decimal))));
+        remarks.extend(decimal_remark(&decimals));
+        warnings.extend(decimal_warnings(&decimals).into_iter().chain(self.reader.warnings()));
         for (what, names) in &open {
             let (columns, have) = if names.len() == 1 { ("column", "has") } else { ("columns", "have") };
             remarks.push(format!("{columns} {} {have} {what}", names.join(", ")));
         }
-        let known = |name: &String| {
-            columns.iter().any(|column| column.name == *name) || renamed.iter().any(|(from, _)| from == name)
-        };
+        self.check_named_columns(&columns, types, &renamed)?;
         let id = self.columns.iter().find(|column| column.is_id).map(|column| column.name.clone());
-        let missing_id = Some(self.reader.target_id()).filter(|name| *name != "id" && id.is_none());
-        let has = |name: &String| name.is_empty() || self.columns.iter().any(|column| column.name == *name);
-        let unmapped = self.options.map.iter().filter(|(_, to)| !has(to)).map(|(from, _)| from);
-        let unknown = types.iter().map(|(name, _)| name).filter(|name| !known(name)).chain(unmapped).next();
-        if let Some(name) = unknown.map(String::as_str).or(missing_id) {
-            let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
-            let message = format!("the file has no column \"{}\"", excerpt(name, 80));
-            return Err(
-                Failure::new(Code::UnknownColumn, message).hint(format!("its columns are: {}", names.join(", ")))
-            );
-        }
         let own = self.columns.iter().any(|column| column.name == "id" || column.name == "row_id");
         let numbered = !own && self.reader.target_id() == "id";
         if numbered {
@@ -332,162 +345,35 @@ impl Surveyor {
         let own = own.filter(|name| !renamed.iter().any(|(_, to)| to == *name));
         let map = own.map(|name| (name.clone(), name.clone())).chain(renamed.iter().cloned()).collect();
         let lacks_ids = id.is_some() && self.with_id < self.rows;
-        Ok(Survey { columns, map, numbered, remarks, first: self.first, id, repeated_id: self.repeated_id, lacks_ids })
+        let Surveyor { first, repeated_id, rows, .. } = self;
+        Ok(Survey { columns, map, numbered, remarks, warnings, rows, first, id, repeated_id, lacks_ids })
+    }
+
+    /// Refuses options that name a column which the file does not have.
+    fn check_named_columns(
+        &self,
+        columns: &[ColumnSpec],
+        types: &[(String, ColumnType)],
+        renamed: &[(String, String)],
+    ) -> Result<(), Failure> {
+        let known = |name: &String| {
+            columns.iter().any(|column| column.name == *name) || renamed.iter().any(|(from, _)| from == name)
+        };
+        let has_id = self.columns.iter().any(|column| column.is_id);
+        let missing_id = Some(self.reader.target_id()).filter(|name| *name != "id" && !has_id);
+        let has = |name: &String| name.is_empty() || self.columns.iter().any(|column| column.name == *name);
+        let unmapped = self.options.map.iter().filter(|(_, to)| !has(to)).map(|(from, _)| from);
+        let unknown = types.iter().map(|(name, _)| name).filter(|name| !known(name)).chain(unmapped).next();
+        if let Some(name) = unknown.map(String::as_str).or(missing_id) {
+            let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
+            let message = format!("the file has no column \"{}\"", excerpt(name, 80));
+            return Err(
+                Failure::new(Code::UnknownColumn, message).hint(format!("its columns are: {}", names.join(", ")))
+            );
+        }
+        Ok(())
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::DateForm;
-    use super::*;
-
-    fn survey(text: &str, types: &[(String, ColumnType)]) -> Survey {
-        let mut surveyor = Surveyor::new("t", None, &Options::default());
-        surveyor.push(text.as_bytes()).unwrap();
-        surveyor.push(&[]).unwrap();
-        surveyor.finish(types).unwrap()
-    }
-
-    fn columns(text: &str) -> String {
-        survey(text, &[]).columns.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
-    }
-
-    #[test]
-    fn a_column_is_what_all_its_values_are() {
-        for (text, wanted) in [
-            (
-                "id,n,price,ok,at\n1,7,9.50,yes,2024-03-05 09:30\n2,,3,n,2024-03-06\n",
-                "id:int n:int price:float ok:bool at:timestamp",
-            ),
-            (
-                "zip,phone,flag,born\n00501,+4912,0,2001-02-03\n10001,+31,1,2002-02-03\n",
-                "id:int zip:text phone:text flag:int born:date",
-            ),
-            ("Id;First Name;price\na;\"1\";12,50\n", "id:text First_Name:int price:float"),
-            ("row_id,name\n1,Ann\n", "name:text"),
-            ("id,n\n1,7\n2\n3,x\n", "id:int n:text"),
-            ("id,x\n1.0,1.0\n2.0,2.0\n", "id:int x:float"),
-            (
-                "id,x,y\n1,0.23837975086644292,0.12345678901234567890\n2,1.2345678901234567e-05,1\n",
-                "id:int x:float y:text",
-            ),
-            ("id,Price ($),Price (%),名前,住所\n1,2,3,a,b\n", "id:int Price:int Price_2:int column:text column_2:text"),
-            ("{\"id\":1,\"2020\":5,\"名前\":\"a\",\"住所\":\"b\"}", "id:int c2020:int column:text column_2:text"),
-            ("{\"id\":1,\"Name\":\"a\"}\n{\"id\":\"b\",\"NAME\":\"c\"}\n", "id Name:text NAME:text"),
-            (
-                "{\"id\":\"1\",\"n\":1,\"x\":1.5,\"tags\":[1]}\n{\"id\":\"2\",\"n\":\"a\",\"x\":2}\n",
-                "id:text n x:float tags:json",
-            ),
-            (
-                "{\"id\":1,\"a\":\"2001-02-03\",\"b\":\"2001-02-03T04:05:06Z\"}\n{\"id\":2,\"a\":null,\"b\":\"2001-02-03\"}\n",
-                "id:int a:date b:text",
-            ),
-        ] {
-            assert_eq!(columns(text), wanted, "{text}");
-        }
-    }
-
-    #[test]
-    fn numbers_with_commas_wait_for_a_word_on_them() {
-        let text = "id,n,x,all\n1,\"6,718\",.5,\"a,b\"\n2,776,-1.5,7\n";
-        let found = survey(text, &[]);
-        let said = found.remarks.iter().filter(|said| said.contains("--decimal")).collect::<Vec<_>>();
-        assert!(said.len() == 1 && said[0].starts_with("column n has numbers with commas"), "{said:?}");
-        assert_eq!(columns(text), "id:int n:text x:float all:text");
-        let mut surveyor = Surveyor::new("t", None, &Options { decimal: Some(b'.'), ..Options::default() });
-        surveyor.push(text.as_bytes()).unwrap();
-        surveyor.push(&[]).unwrap();
-        assert_eq!(surveyor.finish(&[]).unwrap().columns[1].to_string(), "n:int");
-    }
-
-    #[test]
-    fn a_column_with_another_word_for_null_is_text_until_somebody_says_so() {
-        let found = survey("id,age,ok,city\n1,30,yes,NA\n2,NA,-,Leeds\n", &[]);
-        let columns: Vec<String> = found.columns.iter().map(ToString::to_string).collect();
-        assert_eq!(columns, ["id:int", "age:text", "ok:text", "city:text"]);
-        let said = found.remarks.join("\n");
-        let wanted = [
-            "column age has NA besides other values, which makes a column text: --null NA reads",
-            "column ok has -",
-            "--null='-'",
-        ];
-        assert!(wanted.iter().all(|wanted| said.contains(wanted)) && !said.contains("city"), "{said}");
-        for (text, said) in [
-            ("id,start\n1,09:30:00\n", ""),
-            ("id,x\n1,0.12345678901234567890\n", ""),
-            (
-                "id,n\n1,\"1 200,50\"\n2,7\n",
-                "column n has numbers with commas, which stay text: --decimal , reads them",
-            ),
-            ("id;n\n1;336.465\n", "points were read as decimal points in column n: --decimal ,"),
-        ] {
-            let told = survey(text, &[]).remarks.into_iter().find(|told| !told.starts_with("read as"));
-            assert!(
-                told.as_deref().unwrap_or_default().starts_with(said) && told.is_some() != said.is_empty(),
-                "{told:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn no_table_is_made_for_rows_that_would_not_go_into_it() {
-        let large = format!("{{\"n\":1,\"rows\":[{{\"a\":\"{}\"}}]}}", "x".repeat(MAX_ROW_BYTES));
-        for (text, said) in [
-            (large.as_str(), "the file is one object, and larger than a row may be"),
-            ("{\"id\":{\"0\":1,\"1\":2},\"n\":{\"0\":1,\"1\":2}}", "an object of columns, as pandas writes it"),
-            ("{\"id\":{\"a\":1}}\n{\"id\":{\"a\":2}}", "column \"id\" has values that cannot be row ids"),
-            ("{\"id\":1.5}", "column \"id\" has values that cannot be row ids"),
-            ("id,row_id\n1,2\n", "the file has column \"row_id\" besides its row id"),
-        ] {
-            let mut surveyor = Surveyor::new("t", None, &Options::default());
-            surveyor.push(text.as_bytes()).and_then(|()| surveyor.push(&[])).unwrap();
-            let failure = surveyor.finish(&[]).unwrap_err();
-            assert!(failure.message.contains(said) && failure.hint.is_some(), "{failure:?}");
-        }
-    }
-
-    #[test]
-    fn an_object_that_nodes_refuse_is_found_before_there_is_a_table() {
-        for (text, said) in [
-            ("[{\"id\":1,\"n\":9223372036854775807},{\"id\":2,\"n\":10000000000000000000}]", None),
-            ("[{\"id\":1},{\"id\":2,\"n\":9223372036854775808}]", Some("object 2: ")),
-            ("{\"id\":1}\n\n{\"id\":2,\"n\":\"a\"\n", Some("line 3: it is not the expected JSON")),
-        ] {
-            let mut surveyor = Surveyor::new("t", None, &Options::default());
-            surveyor.push(text.as_bytes()).and_then(|()| surveyor.push(&[])).unwrap();
-            let bad = surveyor.bad().map(|bad| bad.message.clone());
-            assert_eq!(bad.is_some(), said.is_some(), "{text}: {bad:?}");
-            assert!(bad.unwrap_or_default().starts_with(said.unwrap_or_default()), "{text}");
-        }
-    }
-
-    #[test]
-    fn a_source_with_types_may_have_no_rows() {
-        let declared = vec![("n".to_string(), ColumnType::Int)];
-        let options = Options { typed: true, format: Some(LineFormat::Csv), declared, ..Options::default() };
-        let mut surveyor = Surveyor::new("t", None, &options);
-        surveyor.push(b"\"id\",\"n\"\n").and_then(|()| surveyor.push(&[])).unwrap();
-        let columns = surveyor.finish(&[]).unwrap().columns;
-        assert_eq!(columns.iter().map(ToString::to_string).collect::<Vec<_>>(), ["id:text", "n:int"]);
-    }
-
-    #[test]
-    fn dates_that_somebody_explains_make_columns_of_dates() {
-        let options = Options { dates: DateForm::parse("%d.%m.%Y").ok(), ..Options::default() };
-        let mut surveyor = Surveyor::new("t", None, &options);
-        surveyor.push(b"id,born,seen\n1,5.3.2001,5.3.2001 09:30\n2,,6.3.2001\n").unwrap();
-        surveyor.push(&[]).unwrap();
-        let made = surveyor.finish(&[]).unwrap().columns;
-        assert_eq!(made.iter().map(ToString::to_string).collect::<Vec<_>>(), ["id:int", "born:date", "seen:timestamp"]);
-    }
-
-    #[test]
-    fn what_was_decided_is_told_and_can_be_said_otherwise() {
-        let text = "First Name,born,n\nAnn,05/03/2001,1\n";
-        let found = survey(text, &[("n".into(), ColumnType::Text)]);
-        assert!(found.numbered && found.remarks.iter().any(|said| said.contains("column born has dates")), "{found:?}");
-        assert_eq!(found.map, [("First Name".to_string(), "First_Name".to_string())]);
-        assert_eq!(found.columns.last().map(ToString::to_string).as_deref(), Some("n:text"));
-        assert_eq!(found.first[0][0], ("First_Name".into(), Some("Ann".into())));
-    }
-}
+mod tests;

@@ -1,13 +1,13 @@
 //! Mapping of the column names in a file to the columns of a table.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use icu_normalizer::DecomposingNormalizerBorrowed;
 
 use super::decimal::Decimal;
 use super::options::{Options, Target};
-use crate::model::{Code, ColumnType, Failure, excerpt, nearest};
-use crate::protocol::write_csv_text;
+use crate::model::{Code, ColumnType, Failure, MAX_COLUMNS, excerpt, nearest};
+use crate::protocol::{missing_row_id, write_csv_text};
 
 /// The target of a column of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub(super) struct Column {
 }
 
 /// The mapping of a CSV file's columns.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Plan {
     pub(super) columns: Vec<Column>,
     /// Whether no column is ignored.
@@ -38,6 +38,8 @@ pub(super) struct Plan {
     pub(super) renamed: Vec<(String, String)>,
     /// Ignored names.
     pub(super) left: Vec<String>,
+    /// Names that only their position maps to a column.
+    pub(super) positional: Vec<(String, String)>,
 }
 
 /// A name without letter case, spaces, punctuation and accents.
@@ -100,8 +102,8 @@ impl Names {
             loose.entry(folded(name)).and_modify(|one| *one = None).or_insert(Some(at));
         }
         let unknown = |to: &&String| !target.open && !to.is_empty() && target.position(to).is_none();
-        let names = options.map.iter().map(|(_, to)| to).chain(&options.columns);
-        if let Some(to) = names.clone().find(unknown) {
+        let listed = options.columns.iter().filter(|name| target.position(&made(name)).is_none());
+        if let Some(to) = options.map.iter().map(|(_, to)| to).chain(listed).find(unknown) {
             let to = excerpt(to, 80);
             return Err(Failure::new(
                 Code::UnknownColumn,
@@ -112,23 +114,75 @@ impl Names {
         Ok(Names { target: target.clone(), map: options.map.clone(), loose })
     }
 
-    /// The column with exactly this name, or the one that the user mapped it to.
-    fn exact(&self, name: &str) -> Found {
-        let said = self.map.iter().find(|(from, _)| from == name).or_else(|| {
+    /// The target that the user mapped a name to.
+    pub(super) fn mapped(&self, name: &str) -> Option<Found> {
+        let (_, to) = self.map.iter().find(|(from, _)| from == name).or_else(|| {
             let name = folded(name);
             self.map.iter().find(|(from, _)| !name.is_empty() && folded(from) == name)
-        });
-        match said {
-            Some((_, to)) if to.is_empty() => Found::Left,
-            Some((_, to)) if self.target.open => Found::Made(to.clone()),
-            Some((_, to)) => self.target.position(to).map_or(Found::Nothing, Found::Column),
-            None => self.target.position(name).map_or(Found::Nothing, Found::Column),
-        }
+        })?;
+        Some(match to {
+            _ if to.is_empty() => Found::Left,
+            _ if self.target.open => Found::Made(to.clone()),
+            _ => self.column(to),
+        })
     }
 
-    /// Whether the user, or the table, says what exactly this name means.
-    pub(super) fn is_said(&self, name: &str) -> bool {
-        self.exact(name) != Found::Nothing
+    /// The column with exactly this name.
+    pub(super) fn column(&self, name: &str) -> Found {
+        self.target.position(name).map_or(Found::Nothing, Found::Column)
+    }
+
+    /// The column with exactly this name, or the one that the user mapped it to.
+    fn exact(&self, name: &str) -> Found {
+        self.mapped(name).unwrap_or_else(|| self.column(name))
+    }
+
+    /// The names of the columns that a new table gets for a header; `None` for a name that gets none.
+    fn new_columns(&self, names: &[String]) -> Vec<Option<String>> {
+        let (mut taken, mut known) = (HashSet::new(), HashMap::new());
+        let mut column = |name: &String| {
+            let column = match self.mapped(name) {
+                Some(Found::Made(to)) => to,
+                Some(Found::Column(at)) => self.target.columns[at].0.clone(),
+                None if !name.trim().is_empty() && taken.len() <= MAX_COLUMNS => {
+                    // The same name twice cannot be mended by a number.
+                    let free = || free_name(&made(name), |to| taken.contains(to));
+                    known.entry(name.clone()).or_insert_with(free).clone()
+                }
+                _ => return None,
+            };
+            taken.insert(column.clone());
+            Some(column)
+        };
+        names.iter().map(&mut column).collect()
+    }
+
+    /// The target of each name in a header. A header fits the table that was created from it, whatever else its names
+    /// resemble.
+    fn find_all(&self, names: &[String]) -> Vec<Found> {
+        let new = self.new_columns(names);
+        let is_column = |name: &String| self.target.position(name).is_some();
+        let is_own_table = new.iter().flatten().all(is_column) && !names.iter().all(is_column);
+        let header: HashSet<&String> = names.iter().collect();
+        let find = |(name, new): (&String, Option<String>)| match (self.mapped(name), new) {
+            (Some(found), _) => found,
+            (None, Some(new)) if self.target.open => Found::Made(new),
+            (None, Some(new)) if is_own_table && (!is_column(name) || made(name) == *name) => self.column(&new),
+            _ if is_column(name) => self.column(name),
+            (None, new) => match new.filter(is_column).map_or_else(|| self.find(name), |new| self.column(&new)) {
+                // A name that is only similar gives way to the exact one.
+                Found::Column(at) if !header.contains(&self.target.columns[at].0) => Found::Column(at),
+                _ => Found::Nothing,
+            },
+        };
+        names.iter().zip(new).map(find).collect()
+    }
+
+    /// Whether only the position of a name tells that it means `column` of an existing table.
+    pub(super) fn is_positional(&self, name: &str, column: &str) -> bool {
+        let is_numbered = column.rsplit_once('_').is_some_and(|(stem, _)| stem == made(name));
+        let is_placeholder = column == "column" && folded(name) != "column";
+        !self.target.open && self.mapped(name).is_none() && (is_numbered || is_placeholder)
     }
 
     /// The target of a name, on its own.
@@ -157,24 +211,20 @@ impl Names {
     /// A name is unknown, or two names map to the same column.
     pub(super) fn plan(&self, names: &[String], separator: u8, options: &Options) -> Result<Plan, Failure> {
         let decimal = Decimal::of(options, separator);
-        let mut plan = Plan { columns: Vec::new(), whole: true, renamed: Vec::new(), left: Vec::new() };
+        let mut plan = Plan { whole: true, ..Plan::default() };
         let mut unknown: Vec<&str> = Vec::new();
         let mut taken: Vec<(String, &str)> = Vec::new();
-        for name in names {
-            let (to, kind) = match self.find(name) {
-                _ if name.trim().is_empty() && self.exact(name) == Found::Nothing => (None, ColumnType::Any),
-                Found::Column(at) if !self.is_only_like(name, at, names) => {
+        for (name, found) in names.iter().zip(self.find_all(names)) {
+            let (to, kind) = match found {
+                Found::Nothing if name.trim().is_empty() => (None, ColumnType::Any),
+                Found::Nothing if self.target.open => return Err(too_many_columns()),
+                Found::Column(at) => {
                     let (to, kind) = self.target.columns[at].clone();
                     (Some(to), kind)
                 }
-                Found::Made(to) => {
-                    // The same name twice, and what the user said, cannot be mended by a number.
-                    let is_said = self.is_said(name) || names.iter().filter(|own| *own == name).count() > 1;
-                    let is_taken = |to: &str| !is_said && taken.iter().any(|(column, _)| column == to);
-                    (Some(free_name(&to, is_taken)), if options.typed { ColumnType::Any } else { ColumnType::Text })
-                }
+                Found::Made(to) => (Some(to), if options.typed { ColumnType::Any } else { ColumnType::Text }),
                 Found::Left => (Some(String::new()), ColumnType::Any),
-                Found::Nothing | Found::Column(_) => {
+                Found::Nothing => {
                     unknown.push(name);
                     (Some(String::new()), ColumnType::Any)
                 }
@@ -193,6 +243,9 @@ impl Names {
                     if *name != to {
                         plan.renamed.push((name.clone(), to.clone()));
                     }
+                    if self.is_positional(name, &to) {
+                        plan.positional.push((name.clone(), to.clone()));
+                    }
                     ColumnPlace::Kept(to)
                 }
             };
@@ -202,16 +255,19 @@ impl Names {
         if !unknown.is_empty() && !options.ignore_extra {
             return Err(self.unknown(&unknown));
         }
+        if !self.target.open && taken.is_empty() {
+            return Err(self.no_match());
+        }
         if !self.target.open && !options.numbered && !taken.iter().any(|(to, _)| *to == self.target.id) {
-            return Err(no_id(&self.target.id));
+            return Err(missing_row_id(&self.target.id));
         }
         Ok(plan)
     }
 
-    /// Whether another name in the file matches the column exactly, while this one is only similar.
-    fn is_only_like(&self, name: &str, at: usize, names: &[String]) -> bool {
-        let own = &self.target.columns[at].0;
-        name != own && names.contains(own) && self.exact(name) == Found::Nothing
+    /// The error for a file that has none of the table's columns, such as the error message of an API.
+    pub(super) fn no_match(&self) -> Failure {
+        let message = format!("no column of the file matches a column of table \"{}\"", self.target.table);
+        Failure::new(Code::UnknownColumn, message).hint(its_columns(&self.target))
     }
 
     /// The error for unknown names.
@@ -245,9 +301,9 @@ fn twice(name: &str, other: &str, column: &str) -> Failure {
     Failure::new(Code::BadLine, message).hint(format!("--map '{name}=' leaves one of them out"))
 }
 
-fn no_id(id: &str) -> Failure {
-    Failure::new(Code::BadLine, format!("it has no row id: column \"{id}\" is missing"))
-        .hint("name the column that is the row id: --id COLUMN, or let ids be made: --generate-ids")
+/// The error for a file that no new table can hold.
+pub(super) fn too_many_columns() -> Failure {
+    Failure::new(Code::BadLine, format!("the file has more than {MAX_COLUMNS} columns, the limit of a table"))
 }
 
 impl Plan {
@@ -311,7 +367,7 @@ mod tests {
             (&["id", "name"], &["id", "nam"], "did you mean \"name\"? --map 'nam=name' says so, and --ignore-extra"),
             (&["id", "name"], &["id", "name", "name"], "the header has column \"name\" twice"),
             (&["id", "a_b"], &["id", "A b", "a-b"], "\"A b\" and \"a-b\" of the file both map to column \"a_b\""),
-            (&["id", "a_b", "ab"], &["id", "a b"], "has no column \"a b\""),
+            (&["id", "a_b", "ab"], &["id", "A b"], "has no column \"A b\""),
             (&["id", "name"], &["name"], "it has no row id: column \"id\" is missing"),
         ] {
             let failure = plan(table, header, &plain).unwrap_err();

@@ -1,33 +1,5 @@
 //! The entries of JSON objects as positions in their text; the values themselves are not parsed.
 
-/// The position of an array inside an object.
-pub(super) enum Within {
-    /// It begins at this byte.
-    Array(usize),
-    /// The object is incomplete and may contain it.
-    Open,
-    /// The object does not contain it.
-    Nothing,
-}
-
-/// Searches the object at the start of `text` for the array with this name.
-pub(super) fn within(text: &[u8], name: &str) -> Within {
-    let mut at = text.len() - text.trim_ascii_start().len() + 1;
-    if text.get(at - 1) != Some(&b'{') {
-        return Within::Nothing;
-    }
-    loop {
-        let Some(value) = Entry::value(text, at) else { return Within::Open };
-        if text.get(value.1) == Some(&b'[') && &text[value.0.clone()] == name.as_bytes() {
-            return Within::Array(value.1);
-        }
-        match value_end(text, value.1) {
-            Some(end) if end < text.len() => at = end,
-            _ => return Within::Open,
-        }
-    }
-}
-
 /// An entry of an object, as positions.
 pub(super) struct Entry {
     /// The start, including the comma before it.
@@ -45,7 +17,7 @@ impl Entry {
     }
 
     /// The name of the entry at `begin`, and the start of its value.
-    fn value(object: &[u8], begin: usize) -> Option<(std::ops::Range<usize>, usize)> {
+    pub(super) fn value(object: &[u8], begin: usize) -> Option<(std::ops::Range<usize>, usize)> {
         let past = |at: usize| at + object[at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
         let mut at = past(begin);
         if object.get(at) == Some(&b',') {

@@ -3,12 +3,12 @@
 //!
 //! Only names and the ends of values are parsed. Whether a value is valid is checked by the node.
 
-use std::collections::HashMap;
-
 use super::csv_rows::Taken;
 use super::decode::unreadable;
-use super::header::{Found, Names, folded, free_name};
-use super::json_entries::{Entry, entries, value_end};
+use super::header::Names;
+use super::json_entries::{Entry, value_end};
+use super::json_names::{Meaning, ObjectNames};
+use super::json_pages::{Pages, Skipped};
 use super::options::{Options, Target};
 use super::output::Output;
 use crate::model::{Code, ColumnType, Failure, excerpt};
@@ -71,15 +71,9 @@ impl Frame {
 
 /// Reads the objects of a file.
 pub(super) struct Objects {
-    names: Names,
-    /// The mapping of names that are not exact column names.
-    meant: HashMap<String, Found>,
-    columns: Vec<String>,
+    pub(super) names: ObjectNames,
     /// The row id's column if its type is a number: some programs write large numbers as strings.
     number_id: Option<String>,
-    /// Whether exact column names always mean that column: the user did not map them.
-    plain: bool,
-    ignore_extra: bool,
     longest: usize,
     encoding: Option<&'static str>,
     shape: Shape,
@@ -87,16 +81,15 @@ pub(super) struct Objects {
     frame: Frame,
     /// The number of objects read.
     pub(super) count: u64,
-    /// Whether the array is inside another object.
-    within: bool,
+    /// The objects around the arrays, if there are any.
+    pages: Option<Pages>,
     /// The name of the largest array of objects inside the first object, and its size.
     pub(super) inner: Option<String>,
     inner_bytes: usize,
-    /// Whether the array has ended.
-    closed: bool,
-    /// Mapped and ignored names, to be reported.
-    pub(super) renamed: Vec<(String, String)>,
-    pub(super) left: Vec<String>,
+    /// How many arrays are open around the next object.
+    depth: usize,
+    /// Whether an object was left without any entry.
+    has_empty_row: bool,
 }
 
 fn bad(message: impl Into<String>) -> Failure {
@@ -116,6 +109,7 @@ impl Objects {
         let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
         let rest = &text[line.len()..];
         let shape = match line.first() {
+            _ if options.from.is_some() => Shape::Array,
             Some(b'[') => Shape::Array,
             // Lines may end in CR alone.
             Some(b'{') if value_end(line, 0).is_some_and(|end| line[end..].trim_ascii_start().starts_with(b"{")) => {
@@ -132,26 +126,20 @@ impl Objects {
             }
             _ => Shape::Lines,
         };
-        let columns = target.columns.iter().map(|(name, _)| name.clone()).collect();
         let number_id = target.columns.iter().find(|(name, kind)| *name == target.id && *kind == ColumnType::Int);
         Objects {
-            names,
-            meant: HashMap::new(),
-            columns,
+            names: ObjectNames::new(names, target, options),
             number_id: number_id.map(|(name, _)| name.clone()),
-            plain: options.map.is_empty(),
-            ignore_extra: options.ignore_extra,
             longest: options.longest,
             encoding,
             shape,
             frame: Frame::default(),
             count: 0,
-            within: options.from.is_some(),
+            pages: options.from.as_deref().map(Pages::new),
             inner: None,
             inner_bytes: 0,
-            closed: false,
-            renamed: Vec::new(),
-            left: Vec::new(),
+            depth: 0,
+            has_empty_row: false,
         }
     }
 
@@ -167,6 +155,11 @@ impl Objects {
     /// Whether the file has no JSON at all.
     pub(super) fn is_blank(&self) -> bool {
         self.shape == Shape::Lines && self.count == 0
+    }
+
+    /// Refuses a file whose rows so far have none of the table's columns.
+    pub(super) fn check_match(&self) -> Result<(), Failure> {
+        if self.has_empty_row && !self.names.has_columns { Err(self.names.names.no_match()) } else { Ok(()) }
     }
 
     /// Appends the object at the start of `text` to `out`; `None` if it is incomplete.
@@ -201,25 +194,33 @@ impl Objects {
     /// As `next`, for an object that may begin and end anywhere.
     fn spread(&mut self, text: &[u8], ended: bool, line: u64, out: &mut Output) -> Result<Option<Taken>, Failure> {
         let lines = |bytes: usize| memchr::memchr_iter(b'\n', &text[..bytes]).count() as u64;
-        let blank =
-            |byte: &u8| byte.is_ascii_whitespace() || (self.shape == Shape::Array && matches!(byte, b',' | b'['));
-        let open = self.count == 0 || self.shape == Shape::Spread;
-        let start = text.iter().take_while(|byte| blank(byte) && (open || **byte != b'[')).count();
+        if let Some(pages) = self.pages.as_mut().filter(|_| self.depth == 0) {
+            let bytes =
+                match pages.skip(text, ended, text.len() > self.longest).map_err(|failure| failure.at_line(line))? {
+                    Skipped::Bytes(bytes) => bytes,
+                    Skipped::ToRows(at) => {
+                        self.depth = 1;
+                        at + 1
+                    }
+                };
+            return Ok(Some(Taken { bytes, lines: lines(bytes) }));
+        }
+        let is_array = self.shape == Shape::Array;
+        let start = text.iter().take_while(|byte| byte.is_ascii_whitespace() || is_array && **byte == b',').count();
         let rest = &text[start..];
         let skipped = Ok(Some(Taken { bytes: start, lines: lines(start) }));
         match rest.first() {
-            None if ended && self.shape == Shape::Array && !self.closed => {
+            None if ended && self.depth > 0 => {
                 Err(bad("the array is not closed: the file may have been cut off").at_line(line + lines(start)))
             }
             None if start == 0 => Ok(None),
             None => skipped,
-            Some(b']') if self.shape == Shape::Array && !self.closed => {
-                self.closed = true;
+            // Each page of an API may be an array of its own.
+            Some(bracket @ (b'[' | b']')) if is_array && (self.depth > 0 || *bracket == b'[') => {
+                self.depth = if *bracket == b'[' { self.depth + 1 } else { self.depth - 1 };
                 Ok(Some(Taken { bytes: start + 1, lines: lines(start) }))
             }
-            // The rest after the array belongs to the surrounding object.
-            Some(_) if self.closed && self.within => Ok(Some(Taken { bytes: text.len(), lines: lines(text.len()) })),
-            Some(b'{') if !self.closed => match value_end(rest, 0) {
+            Some(b'{') if !is_array || self.depth > 0 => match value_end(rest, 0) {
                 Some(length) => {
                     self.count += 1;
                     let one_line = |byte: &u8| if matches!(byte, b'\n' | b'\r') { b' ' } else { *byte };
@@ -249,8 +250,10 @@ impl Objects {
         }
         match self.mapped(object) {
             Ok(made) => {
+                let row = made.as_deref().unwrap_or(object);
+                self.has_empty_row |= row.strip_prefix(b"{").is_some_and(|rest| rest.trim_ascii() == b"}");
                 out.begin(line);
-                out.bytes.extend_from_slice(made.as_deref().unwrap_or(object));
+                out.bytes.extend_from_slice(row);
                 out.bytes.push(b'\n');
                 out.wrote(1);
             }
@@ -267,14 +270,10 @@ impl Objects {
         self.frame.clear();
         let mut made: Option<Vec<u8>> = None;
         let mut unknown = Vec::new();
-        let (mut at, mut nth) = (1, 0);
+        let mut at = 1;
         while let Some(entry) = Entry::read(object, at) {
             let (key, value) = (&object[entry.key.clone()], &object[entry.value.clone()]);
             check_value(value)?;
-            // Most objects have their names in the order of the columns.
-            let is_column = self.columns.get(nth).is_some_and(|name| name.as_bytes() == key)
-                || self.columns.iter().any(|name| name.as_bytes() == key);
-            nth += 1;
             if self.count == 1 {
                 self.note_inner(key, value);
             }
@@ -284,15 +283,14 @@ impl Objects {
             // The first part of the frame includes the brace.
             self.frame.push(&object[if at == 1 { 0 } else { at }..entry.value.start]);
             at = entry.value.end;
-            let found = if is_column && self.plain { None } else { Some(self.meaning(key, object)) };
-            let name = match found {
-                None | Some(Meaning::Same) => None,
-                Some(Meaning::Column(name)) => Some(name),
-                Some(Meaning::Unknown(name)) => {
+            let name = match self.names.meaning(key, object)? {
+                Meaning::Same => None,
+                Meaning::Column(name) => Some(name),
+                Meaning::Unknown(name) => {
                     unknown.push(name);
                     None
                 }
-                Some(Meaning::Left) => {
+                Meaning::Left => {
                     made.get_or_insert_with(|| object[..entry.begin].to_vec());
                     continue;
                 }
@@ -314,7 +312,7 @@ impl Objects {
             self.frame.clear();
         }
         if !unknown.is_empty() {
-            let failure = self.names.unknown(&unknown.iter().map(String::as_str).collect::<Vec<_>>());
+            let failure = self.names.names.unknown(&unknown.iter().map(String::as_str).collect::<Vec<_>>());
             let inner = self.inner.as_ref().filter(|name| self.count == 1 && unknown.contains(name));
             return Err(match inner {
                 Some(name) => failure.hint(format!("--from {name} takes the rows in it")),
@@ -333,48 +331,6 @@ impl Objects {
             (self.inner, self.inner_bytes) = (Some(String::from_utf8_lossy(key).into_owned()), value.len());
         }
     }
-
-    /// The mapping of a name in an object, cached.
-    fn meaning(&mut self, key: &[u8], object: &[u8]) -> Meaning {
-        let raw = String::from_utf8_lossy(key);
-        let name = if raw.contains('\\') {
-            serde_json::from_str(&format!("\"{raw}\"")).unwrap_or_default()
-        } else {
-            raw.into_owned()
-        };
-        if !self.meant.contains_key(&name) {
-            let found = match self.names.find(&name) {
-                Found::Nothing if self.ignore_extra => Found::Left,
-                Found::Made(made) if !self.names.is_said(&name) => {
-                    // Objects may differ in the spelling of a name, unless one has both.
-                    let differs = |other: &str| {
-                        folded(other) != folded(&name) || entries(object).any(|(key, _)| key == other.as_bytes())
-                    };
-                    let is_taken =
-                        |to: &str| self.meant.iter().any(|(name, own)| *own == Found::Made(to.into()) && differs(name));
-                    Found::Made(free_name(&made, is_taken))
-                }
-                found => found,
-            };
-            match &found {
-                Found::Made(made) if *made != name => self.renamed.push((name.clone(), made.clone())),
-                Found::Column(at) if self.columns[*at] != name => {
-                    self.renamed.push((name.clone(), self.columns[*at].clone()));
-                }
-                Found::Left => self.left.push(name.clone()),
-                _ => {}
-            }
-            self.meant.insert(name.clone(), found);
-        }
-        match &self.meant[&name] {
-            Found::Column(at) if self.columns[*at].as_bytes() == key => Meaning::Same,
-            Found::Column(at) => Meaning::Column(self.columns[*at].clone()),
-            Found::Made(made) if made.as_bytes() == key => Meaning::Same,
-            Found::Made(made) => Meaning::Column(made.clone()),
-            Found::Left => Meaning::Left,
-            Found::Nothing => Meaning::Unknown(name),
-        }
-    }
 }
 
 /// Refuses `NaN` and `Infinity`, which Python writes but JSON does not allow.
@@ -389,12 +345,4 @@ fn number(value: &[u8]) -> &[u8] {
     let digits = value.strip_prefix(b"\"").and_then(|value| value.strip_suffix(b"\"")).unwrap_or_default();
     let plain = |text: &&str| text.parse::<i64>().is_ok_and(|number| number.to_string() == **text);
     std::str::from_utf8(digits).ok().filter(plain).map_or(value, str::as_bytes)
-}
-
-/// The treatment of an entry of an object.
-enum Meaning {
-    Same,
-    Column(String),
-    Left,
-    Unknown(String),
 }

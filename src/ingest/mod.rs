@@ -7,16 +7,19 @@
 //!
 //! `decompress` and `decode` give UTF-8, `detect_format` finds the format, `other_formats` refuses all but CSV and JSON,
 //! `header` maps column names, `csv_fields` splits CSV records into fields, `convert_cell`, `decimal`, `timestamps` and
-//! `date_form` convert values, `json_objects` and `json_entries` parse JSON, and `reader` runs them all with constant
-//! memory. `detect_schema` and `column_types` derive a new table from a file.
+//! `date_form` convert values, the files `json_*` parse JSON, and `reader` runs them all with constant memory.
+//! `detect_schema` and `column_types` derive a new table from a file. What may have been misread gets a warning
+//! (`csv_warnings`, `column_warnings`).
 //!
 //! This module opens no files and no sockets. Workbooks come through `workbook` and SQLite tables through `sql`, both
 //! as CSV in which texts are quoted and numbers are not (`Options::typed`).
 
 mod column_types;
+mod column_warnings;
 mod convert_cell;
 mod csv_fields;
 mod csv_rows;
+mod csv_warnings;
 mod date_form;
 mod decimal;
 mod decode;
@@ -25,7 +28,9 @@ mod detect_format;
 mod detect_schema;
 mod header;
 mod json_entries;
+mod json_names;
 mod json_objects;
+mod json_pages;
 mod options;
 mod other_formats;
 mod output;
@@ -35,6 +40,8 @@ mod tests;
 mod timestamps;
 #[cfg(feature = "workbooks")]
 mod workbook;
+#[cfg(feature = "workbooks")]
+mod workbook_cells;
 
 pub use convert_cell::plain_word;
 pub use date_form::DateForm;
@@ -42,7 +49,7 @@ pub use decompress::{Packing, unpacked};
 pub use detect_schema::{ShownRow, Survey, Surveyor, first_rows};
 pub use encoding_rs::Encoding;
 pub use header::{free_name, made as plain_name};
-pub use options::{Options, Target, delimiter, encoding};
+pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
 pub use reader::Reader;
 #[cfg(feature = "workbooks")]

@@ -19,6 +19,8 @@ pub struct Options {
     pub null: Vec<String>,
     /// The escape character before a quote inside a quoted field; a doubled quote always works.
     pub escape: Option<u8>,
+    /// Whether quotes are ordinary characters.
+    pub unquoted: bool,
     /// The encoding of a file that is neither UTF-8 nor begins with a byte-order mark.
     pub encoding: Option<&'static Encoding>,
     /// Names in the file and their columns; an empty column ignores the values.
@@ -31,7 +33,7 @@ pub struct Options {
     pub skip_lines: u64,
     /// The date format, if dates are ambiguous.
     pub dates: Option<DateForm>,
-    /// The name of the array that contains the rows.
+    /// The name of the array that contains the rows, or the path to it: `data.items`.
     pub from: Option<String>,
     /// Whether rows without an id get one.
     pub numbered: bool,
@@ -53,6 +55,7 @@ impl Default for Options {
             decimal: None,
             null: Vec::new(),
             escape: None,
+            unquoted: false,
             encoding: None,
             map: Vec::new(),
             columns: Vec::new(),
@@ -78,6 +81,30 @@ pub fn delimiter(word: &str) -> Result<u8, String> {
         ("tab" | "\\t", _) => Ok(b'\t'),
         (_, [one]) if !one.is_ascii_alphanumeric() && !matches!(one, b'"' | b'\n' | b'\r') => Ok(*one),
         _ => Err("use one character, such as ; or |, or the word tab".into()),
+    }
+}
+
+/// Parses a decimal separator.
+///
+/// # Errors
+/// The valid separators.
+pub fn decimal(word: &str) -> Result<u8, String> {
+    match word {
+        "." => Ok(b'.'),
+        "," => Ok(b','),
+        _ => Err("it is . or ,".into()),
+    }
+}
+
+/// Parses the name of a quote, and returns whether there is none.
+///
+/// # Errors
+/// The valid names.
+pub fn is_unquoted(word: &str) -> Result<bool, String> {
+    match word {
+        "none" => Ok(true),
+        "\"" => Ok(false),
+        _ => Err("it is \" or none".into()),
     }
 }
 

@@ -1,11 +1,12 @@
 //! The reader of a file: takes it in pieces and returns clean lines.
 
 use super::csv_rows::{Rows, Taken};
+use super::csv_warnings::compare_header_with_rows;
+use super::decimal::{decimal_remark, decimal_warnings};
 use super::decode::{Decoder, unreadable};
 use super::detect_format;
 use super::detect_format::{Begin, advice};
 use super::header::{ColumnPlace, Names, Plan};
-use super::json_entries::{Within, within};
 use super::json_objects::Objects;
 use super::options::{Options, Target};
 use super::other_formats::check_is_text;
@@ -39,6 +40,8 @@ pub struct Reader {
     out: Output,
     /// What was detected, to be reported.
     remarks: Vec<String>,
+    /// What may have been misread, to be reported.
+    warnings: Vec<String>,
     /// Why reading has stopped.
     stopped: Option<Failure>,
 }
@@ -65,6 +68,7 @@ impl Reader {
             head: Vec::new(),
             out: Output::new(LineFormat::Jsonl),
             remarks: Vec::new(),
+            warnings: Vec::new(),
             stopped: None,
         }
     }
@@ -96,7 +100,10 @@ impl Reader {
         if self.text.len() >= self.enough || self.ended {
             self.read();
         }
-        Ok(())
+        match &self.body {
+            Some(Body::Objects(objects)) if !self.target.open && self.options.numbered => objects.check_match(),
+            _ => Ok(()),
+        }
     }
 
     /// The format of the clean lines; `None` until it has been detected.
@@ -127,9 +134,13 @@ impl Reader {
         self.stopped.as_ref().filter(|_| self.out.bytes.is_empty())
     }
 
-    /// Whether the file has a header without the row id.
+    /// Whether the file has a header without the row id, or so far only objects without one.
     pub fn lacks_id(&self) -> bool {
-        matches!(&self.body, Some(Body::Rows(rows)) if !rows.names().any(|name| *name == self.target.id))
+        match &self.body {
+            Some(Body::Rows(rows)) => !rows.names().any(|name| *name == self.target.id),
+            Some(Body::Objects(objects)) => objects.count > 0 && !objects.names.has_ids,
+            None => false,
+        }
     }
 
     /// Whether reading stopped before the end of the file.
@@ -150,7 +161,7 @@ impl Reader {
     pub(super) fn renamed(&self) -> Vec<(String, String)> {
         match &self.body {
             Some(Body::Rows(rows)) => rows.renamed().to_vec(),
-            Some(Body::Objects(objects)) => objects.renamed.clone(),
+            Some(Body::Objects(objects)) => objects.names.renamed.clone(),
             None => Vec::new(),
         }
     }
@@ -188,6 +199,11 @@ impl Reader {
         }
     }
 
+    /// The table that it reads for.
+    pub(super) fn target(&self) -> &Target {
+        &self.target
+    }
+
     /// The name of the row id.
     pub(super) fn target_id(&self) -> &str {
         &self.target.id
@@ -198,7 +214,8 @@ impl Reader {
         let mut remarks = std::mem::take(&mut self.remarks);
         match &mut self.body {
             Some(Body::Objects(objects)) => {
-                let (renamed, left) = (std::mem::take(&mut objects.renamed), std::mem::take(&mut objects.left));
+                let (renamed, left) =
+                    (std::mem::take(&mut objects.names.renamed), std::mem::take(&mut objects.names.left));
                 remarks.extend(names_told(&renamed, &left));
                 if let Some(name) = objects.inner.take().filter(|_| self.target.open && objects.count == 1) {
                     remarks.push(format!("the file is one object, and so one row: --from {name} takes the rows in it"));
@@ -220,11 +237,39 @@ impl Reader {
                     remarks
                         .push(format!("spaces around row ids are kept, as in \"{}\"", crate::model::excerpt(&id, 60)));
                 }
-                remarks.extend(rows.decimals());
+                remarks.extend(decimal_remark(&rows.decimals()));
             }
             _ => {}
         }
         remarks
+    }
+
+    /// What may have been misread since the last call, for people.
+    pub fn warnings(&mut self) -> Vec<String> {
+        let mut warnings = std::mem::take(&mut self.warnings);
+        match &mut self.body {
+            Some(Body::Objects(objects)) => {
+                warnings.extend(positional_warning(&std::mem::take(&mut objects.names.positional)));
+            }
+            Some(Body::Rows(rows)) if self.ended => {
+                warnings.extend(rows.stray_quote.take());
+                warnings.extend(decimal_warnings(&rows.decimals()));
+                warnings.extend(std::mem::take(&mut rows.lost_zeros).iter().map(|column| {
+                    format!("column {column} loses the leading zeros that the sheet shows: a column declared text keeps them, unless it is the row id")
+                }));
+            }
+            _ => {}
+        }
+        warnings
+    }
+
+    /// Notes that a column of the new table is text, which loses no leading zeros.
+    pub(super) fn declare_text(&mut self, column: &str) {
+        if let Some(Body::Rows(rows)) = &mut self.body
+            && column != self.target.id
+        {
+            rows.lost_zeros.remove(column);
+        }
     }
 
     fn begin(&mut self) -> Result<(), Failure> {
@@ -233,22 +278,6 @@ impl Reader {
         let encoding = self.decoder.encoding();
         let mut told: Vec<String> = encoding.iter().map(|name| name.to_string()).collect();
         if detect_format::format(&self.text, &self.options) == LineFormat::Jsonl {
-            if let Some(name) = &self.options.from {
-                match within(&self.text, name) {
-                    Within::Array(at) => {
-                        self.line += memchr::memchr_iter(b'\n', &self.text[..at]).count() as u64;
-                        self.at = at;
-                    }
-                    Within::Open if !self.ended && self.text.len() < self.options.longest => {
-                        self.look = self.text.len() * 2;
-                        return Ok(());
-                    }
-                    Within::Open | Within::Nothing => {
-                        let message = format!("the file is not an object with an array \"{}\"", excerpt(name, 80));
-                        return Err(Failure::new(Code::BadLine, message));
-                    }
-                }
-            }
             let objects = Objects::new(&self.text[self.at..], &self.target, names, &self.options, encoding);
             told.extend(objects.told().1.map(String::from));
             self.body = Some(Body::Objects(Box::new(objects)));
@@ -268,9 +297,7 @@ impl Reader {
             let plan = match names.plan(&begin.names, separator, &self.options) {
                 Ok(plan) => plan,
                 // An empty file has no rows.
-                Err(_) if begin.names.is_empty() => {
-                    Plan { columns: Vec::new(), whole: true, renamed: vec![], left: vec![] }
-                }
+                Err(_) if begin.names.is_empty() => Plan { whole: true, ..Plan::default() },
                 Err(failure) => {
                     let hint = advice(&self.text, &begin, &names).or(failure.hint.clone());
                     return Err(Failure { hint, ..failure }.at_line(begin.lines.max(1)));
@@ -282,6 +309,7 @@ impl Reader {
             }
             told.extend(begin.dialect.padded.then(|| "spaces around values left out".into()));
             told.extend(names_told(&plan.renamed, &plan.left));
+            self.warnings.extend(positional_warning(&plan.positional));
             let nameless = plan.columns.iter().position(|column| matches!(column.place, ColumnPlace::Nameless(_)));
             told.extend(nameless.map(|at| format!("column {} has no name and is left out", at + 1)));
             self.head = if self.options.typed || begin.names.is_empty() { Vec::new() } else { plan.head() };
@@ -305,6 +333,7 @@ impl Reader {
         // The names in a database are what they are.
         if !self.options.typed || self.options.sheet {
             detect_format::check_header(begin)?;
+            self.warnings.extend(compare_header_with_rows(&self.text, begin)?);
         }
         if begin.names.len() == 1 && self.options.delimiter.is_none() {
             let what = "each line is one value: no , ; tab or | separates fields; --delimiter names another mark";
@@ -367,4 +396,10 @@ fn names_told(renamed: &[(String, String)], left: &[String]) -> Option<String> {
         told.push(format!("{} left out", names.join(", ")));
     }
     (!told.is_empty()).then(|| format!("column {}", told.join(", ")))
+}
+
+/// The warning about names that would go to other columns if their order changed.
+fn positional_warning(renamed: &[(String, String)]) -> Option<String> {
+    let told = names_told(renamed, &[])?;
+    Some(format!("only the order of the names tells to read {told}: --map 'NAME=COLUMN' makes it certain"))
 }

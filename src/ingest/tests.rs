@@ -88,7 +88,8 @@ fn guesses_about_commas_and_points_are_told() {
         let columns = PEOPLE.iter().map(|(name, kind)| (name.to_string(), *kind)).collect();
         let mut reader = Reader::new(Target::new("t", columns, None), Options::default());
         reader.push(file.as_bytes()).and_then(|()| reader.push(&[])).unwrap();
-        let told = reader.remarks().into_iter().find(|told| !told.starts_with("read as")).unwrap_or_default();
+        let told = [reader.remarks(), reader.warnings()].concat();
+        let told = told.into_iter().find(|told| !told.starts_with("read as")).unwrap_or_default();
         assert!(told.starts_with(said) && told.is_empty() == said.is_empty(), "{file}: {told}");
     }
 }

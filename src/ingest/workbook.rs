@@ -1,11 +1,13 @@
 //! Workbooks of Excel and OpenDocument: converts a sheet to CSV in which texts are quoted and numbers are not.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::io::{Cursor, Read};
+use std::ops::Range;
 
 use bytes::Bytes;
-use calamine::{Data, DataRef, ExcelDateTime, Range, Reader as _, Sheets, open_workbook_auto_from_rs};
+use calamine::{Data, DataRef, Reader as _, SheetVisible, Sheets, XlsxError, open_workbook_auto_from_rs};
 
+use super::workbook_cells::write_cell;
 use crate::model::{Code, Failure, excerpt};
 
 /// The largest workbook that is read: its sheet is held in memory.
@@ -13,6 +15,13 @@ const MAX_WORKBOOK_BYTES: usize = 256 << 20;
 
 /// How many rows are searched for formulas without a result.
 const FORMULA_ROWS: u32 = 1_000;
+
+/// The most rows and columns of a sheet, in any spreadsheet.
+const MAX_ROWS: u32 = 1 << 24;
+const MAX_COLUMNS: u32 = 1 << 14;
+
+/// The longest format of zeros: Excel takes no longer formats.
+const MAX_ZEROS: usize = 255;
 
 /// A sheet as CSV.
 pub struct Sheet {
@@ -22,6 +31,8 @@ pub struct Sheet {
     pub told: String,
     /// The hint if its rows are not those that were wanted; `None` if the workbook has no other sheets.
     pub others: Option<String>,
+    /// Why it may not be the sheet that was wanted.
+    pub warning: Option<String>,
 }
 
 /// Converts a sheet to CSV, by default the first.
@@ -38,14 +49,15 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
             bad(format!("the workbook has no sheet \"{shown}\"")).hint(format!("its sheets are: {}", names.join(", ")))
         );
     };
-    let range = workbook.worksheet_range(found).map_err(|error| bad(format!("the sheet cannot be read: {error}")))?;
-    let above = range.start().map_or(0, |(row, _)| row as usize);
+    let mut rows = Rows::default();
+    read_cells(&mut workbook, found, &mut rows).map_err(|error| bad(format!("the sheet cannot be read: {error}")))?;
+    rows.finish()?;
     let mut told = match names.len() {
         1 => "a workbook".into(),
         many => format!("sheet \"{}\" of a workbook with {many}", excerpt(found, 80)),
     };
     let open = uncalculated(&mut workbook, found);
-    let open = open.iter().filter_map(|column| range.get_value((above as u32, *column))).map(ToString::to_string);
+    let open = open.iter().filter_map(|column| rows.header(*column));
     let open = open.collect::<Vec<_>>().join(", ");
     if !open.is_empty() {
         let columns = excerpt(&open, 200);
@@ -56,8 +68,51 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
         let (found, others) = (excerpt(found, 80), excerpt(&others.join(", "), 200));
         format!("this is sheet \"{found}\"; --sheet NAME reads another: {others}")
     });
-    let rows = Box::new(Rows { range, row: 0, pending: Cursor::new(vec![b'\n'; above]) });
-    Ok(Sheet { rows, told, others })
+    let visible = workbook.sheets_metadata().iter().find(|sheet| sheet.visible == SheetVisible::Visible);
+    let warning = visible.filter(|visible| name.is_none() && visible.name != *found).map(|visible| {
+        let (found, visible) = (excerpt(found, 80), excerpt(&visible.name, 80));
+        format!("the first sheet, \"{found}\", is hidden: --sheet '{visible}' reads the first visible one")
+    });
+    Ok(Sheet { rows: Box::new(rows), told, others, warning })
+}
+
+/// Adds the cells of a sheet to `rows`, one by one where the format allows it: a range has all empty cells as well.
+fn read_cells(workbook: &mut Sheets<Cursor<Bytes>>, sheet: &str, rows: &mut Rows) -> Result<(), calamine::Error> {
+    match workbook {
+        Sheets::Xlsx(workbook) => {
+            let mut cells = match workbook.worksheet_cells_reader(sheet) {
+                Err(XlsxError::NotAWorksheet(_)) => return Ok(()),
+                cells => cells?,
+            };
+            let codes =
+                cells.styles().iter().map(|style| style.number_format.as_ref().map(|format| &format.format_code));
+            let zeros = |code: Option<&String>| {
+                code.filter(|code| code.bytes().all(|byte| byte == b'0')).map_or(0, String::len)
+            };
+            let widths: Vec<usize> = codes.map(|code| zeros(code).min(MAX_ZEROS)).collect();
+            while let Some((cell, style)) = cells.next_cell_with_style_id()? {
+                rows.add(
+                    cell.get_position(),
+                    &cell.get_value().clone().into(),
+                    widths.get(style).map_or(0, |width| *width),
+                );
+            }
+        }
+        Sheets::Xlsb(workbook) => {
+            let mut cells = workbook.worksheet_cells_reader(sheet)?;
+            while let Some(cell) = cells.next_cell()? {
+                rows.add(cell.get_position(), &cell.get_value().clone().into(), 0);
+            }
+        }
+        _ => {
+            let range = workbook.worksheet_range(sheet)?;
+            let (top, left) = range.start().unwrap_or_default();
+            for (row, column, cell) in range.used_cells() {
+                rows.add((top + row as u32, left + column as u32), cell, 0);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// The columns with formulas whose results are not stored, as programs write them that do not calculate.
@@ -97,92 +152,79 @@ fn bad(message: impl Into<String>) -> Failure {
     Failure::new(Code::BadLine, message)
 }
 
-/// Produces the rows of a sheet on demand.
+/// The cells of a sheet that are not empty. Produces its rows on demand.
+#[derive(Default)]
 struct Rows {
-    range: Range<Data>,
-    row: usize,
+    /// The row and column of each cell that is left, and its place in `fields`.
+    cells: VecDeque<((u32, u32), Range<usize>)>,
+    fields: Vec<u8>,
+    /// The first cell that is formatted as a date but is none: its row and its number.
+    bad_date: Option<(u32, f64)>,
+    columns: Range<u32>,
+    /// The next row.
+    row: u32,
     pending: Cursor<Vec<u8>>,
+}
+
+impl Rows {
+    fn add(&mut self, position: (u32, u32), cell: &Data, width: usize) {
+        let start = self.fields.len();
+        if let Err(number) = write_cell(&mut self.fields, cell, width) {
+            self.bad_date.get_or_insert((position.0, number));
+        }
+        if *cell != Data::Empty {
+            self.cells.push_back((position, start..self.fields.len()));
+        }
+    }
+
+    /// Prepares reading, after the last cell.
+    fn finish(&mut self) -> Result<(), Failure> {
+        if let Some((row, number)) = self.bad_date {
+            let message =
+                format!("row {}: the number {number} is formatted as a date, but is none", u64::from(row) + 1);
+            return Err(bad(message).hint("format the cell as a number or as text"));
+        }
+        if self.cells.iter().any(|((row, column), _)| *row >= MAX_ROWS || *column >= MAX_COLUMNS) {
+            return Err(bad("the sheet cannot be read: a cell is outside of it"));
+        }
+        self.cells.make_contiguous().sort_by_key(|(position, _)| *position);
+        let columns = || self.cells.iter().map(|((_, column), _)| *column);
+        self.columns = columns().min().unwrap_or(0)..columns().max().map_or(0, |last| last + 1);
+        Ok(())
+    }
+
+    /// The text in the first row of a column.
+    fn header(&self, column: u32) -> Option<String> {
+        let ((top, _), _) = self.cells.front()?;
+        let (_, field) =
+            self.cells.iter().take_while(|((row, _), _)| row == top).find(|((_, own), _)| *own == column)?;
+        Some(String::from_utf8_lossy(&self.fields[field.clone()]).trim_matches('"').into())
+    }
 }
 
 impl Read for Rows {
     fn read(&mut self, into: &mut [u8]) -> std::io::Result<usize> {
         loop {
             let got = self.pending.read(into)?;
-            if got > 0 || into.is_empty() || self.row >= self.range.height() {
+            let Some(((next, _), _)) = self.cells.front().filter(|_| got == 0 && !into.is_empty()) else {
                 return Ok(got);
-            }
+            };
             let mut line = std::mem::take(&mut self.pending).into_inner();
             line.clear();
-            for column in 0..self.range.width() {
-                if column > 0 {
+            for column in if *next == self.row { self.columns.clone() } else { 0..0 } {
+                if column > self.columns.start {
                     line.push(b',');
                 }
-                if let Some(cell) = self.range.get((self.row, column)) {
-                    write_cell(&mut line, cell);
-                }
+                // Of two cells in one place the last counts.
+                let here =
+                    std::iter::from_fn(|| self.cells.pop_front_if(|(position, _)| *position == (self.row, column)));
+                line.extend_from_slice(here.last().map_or(&[], |(_, field)| &self.fields[field]));
             }
             line.push(b'\n');
             self.row += 1;
             self.pending = Cursor::new(line);
         }
     }
-}
-
-fn write_cell(out: &mut Vec<u8>, cell: &Data) {
-    let word = match cell {
-        Data::Empty => return,
-        // The result of many formulas, which looks like an empty cell.
-        Data::String(text) if text.is_empty() => return,
-        Data::Int(number) => number.to_string(),
-        // Larger than any integer.
-        Data::Float(number) if number.abs() >= 2_f64.powi(63) => format!("{number:e}"),
-        Data::Float(number) => number.to_string(),
-        Data::Bool(truth) => truth.to_string(),
-        Data::DateTime(moment) => spelled(*moment),
-        Data::DateTimeIso(text) => text.clone(),
-        Data::DurationIso(text) => clock(text).unwrap_or_else(|| text.clone()),
-        Data::Error(error) => error.to_string(),
-        Data::String(text) => {
-            out.push(b'"');
-            out.extend_from_slice(text.replace('"', "\"\"").as_bytes());
-            out.push(b'"');
-            return;
-        }
-        #[expect(unreachable_patterns, reason = "future kinds of cells are read as their displayed text")]
-        other => other.to_string(),
-    };
-    out.extend_from_slice(word.as_bytes());
-}
-
-/// A duration in ISO 8601 as spreadsheets show it: `PT36H00M00S` is `36:00:00`.
-fn clock(text: &str) -> Option<String> {
-    let (sign, rest) = text.strip_prefix('-').map_or(("", text), |rest| ("-", rest));
-    let (hours, rest) = rest.strip_prefix("PT")?.split_once('H')?;
-    let (minutes, rest) = rest.split_once('M')?;
-    let seconds = rest.strip_suffix('S')?;
-    let seconds = if seconds.contains('.') { seconds.trim_end_matches('0').trim_end_matches('.') } else { seconds };
-    Some(format!("{sign}{hours:0>2}:{minutes:0>2}:{seconds:0>2}"))
-}
-
-/// A duration in days as spreadsheets show it: 1.5 is `36:00:00`.
-fn hours(days: f64) -> String {
-    let millis = (days.abs() * 86_400_000.0).round() as u64;
-    let (seconds, rest) = (millis / 1000, millis % 1000);
-    let fraction = if rest == 0 { String::new() } else { format!(".{rest:03}") };
-    let sign = if days < 0.0 && millis > 0 { "-" } else { "" };
-    format!("{sign}{:02}:{:02}:{:02}{fraction}", seconds / 3600, seconds / 60 % 60, seconds % 60)
-}
-
-/// A date and time in ISO 8601; without the time if it is a date.
-fn spelled(moment: ExcelDateTime) -> String {
-    if moment.is_duration() || moment.as_f64() < 1.0 {
-        return hours(moment.as_f64());
-    }
-    let (year, month, day, hour, minute, second, milli) = moment.to_ymd_hms_milli();
-    let fraction = if milli == 0 { String::new() } else { format!(".{milli:03}") };
-    let time = format!("{hour:02}:{minute:02}:{second:02}{fraction}");
-    let date = format!("{year:04}-{month:02}-{day:02}");
-    if (hour, minute, second, milli) == (0, 0, 0, 0) { date } else { format!("{date}T{time}Z") }
 }
 
 #[cfg(test)]
@@ -210,6 +252,11 @@ mod tests {
     }
 
     fn book() -> Vec<u8> {
+        book_with("")
+    }
+
+    /// A workbook with these rows after its own. Style 1 is a date, and style 2 five zeros.
+    fn book_with(more: &str) -> Vec<u8> {
         const MAIN: &str = "xmlns=\"http://schemas.openxmlformats.org/spreadsheetml/2006/main\"";
         const PARTS: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
         let text = |cell: &str, text: &str| format!("<c r=\"{cell}\" t=\"inlineStr\"><is><t>{text}</t></is></c>");
@@ -217,7 +264,7 @@ mod tests {
         let row = format!("<c r=\"A3\"><v>1</v></c>{}<c r=\"C3\" s=\"1\"><v>45356</v></c>", text("B3", "007"));
         let rows = format!(
             "<row r=\"2\">{head}</row><row r=\"3\">{row}</row><row r=\"4\"><c r=\"A4\"><v>2.5</v></c>\
-             <c r=\"B4\" t=\"b\"><v>1</v></c><c r=\"C4\" s=\"1\"><v>45356.5</v></c></row>"
+             <c r=\"B4\" t=\"b\"><v>1</v></c><c r=\"C4\" s=\"1\"><v>45356.5</v></c></row>{more}"
         );
         let parts = |kind: &str, target: &str| {
             format!(
@@ -238,7 +285,8 @@ mod tests {
             (
                 "xl/styles.xml",
                 &format!(
-                    "<styleSheet {MAIN}><cellXfs><xf numFmtId=\"0\"/><xf numFmtId=\"14\"/></cellXfs></styleSheet>"
+                    "<styleSheet {MAIN}><numFmts><numFmt numFmtId=\"164\" formatCode=\"00000\"/></numFmts>\
+                     <cellXfs><xf numFmtId=\"0\"/><xf numFmtId=\"14\"/><xf numFmtId=\"164\"/></cellXfs></styleSheet>"
                 ),
             ),
             ("xl/worksheets/sheet1.xml", &format!("<worksheet {MAIN}><sheetData>{rows}</sheetData></worksheet>")),
@@ -278,36 +326,22 @@ mod tests {
     }
 
     #[test]
-    fn a_text_without_letters_is_an_empty_cell_and_a_large_number_has_an_exponent() {
-        for (cell, wanted) in [
-            (Data::String(String::new()), ""),
-            (Data::String(" ".into()), "\" \""),
-            (Data::Float(6.022_140_76e23), "6.02214076e23"),
-            (Data::Float(1e18), "1000000000000000000"),
-        ] {
-            let mut line = Vec::new();
-            write_cell(&mut line, &cell);
-            assert_eq!(String::from_utf8(line).unwrap(), wanted);
-        }
+    fn a_stray_cell_takes_no_memory_for_the_empty_ones() {
+        let mut text = String::new();
+        let book = book_with(r#"<row r="1048576"><c r="XFD1048576"><v>7</v></c></row>"#);
+        sheet(book, None).unwrap().rows.read_to_string(&mut text).unwrap();
+        assert_eq!(text.lines().count(), 1 << 20);
+        assert!(text.len() < 2 << 20 && text.ends_with(",,7\n"));
     }
 
     #[test]
-    fn durations_keep_their_days() {
-        for (days, wanted) in [
-            (1.5, "36:00:00"),
-            (1.0, "24:00:00"),
-            (0.395_833_333_333_333_3, "09:30:00"),
-            (-0.25, "-06:00:00"),
-            (100.000_005_787_037, "2400:00:00.500"),
-        ] {
-            assert_eq!(hours(days), wanted);
-        }
-        for (text, wanted) in
-            [("PT09H30M00S", "09:30:00"), ("PT36H00M00S", "36:00:00"), ("-PT1H2M3.5000000S", "-01:02:3.5")]
-        {
-            assert_eq!(clock(text).as_deref(), Some(wanted));
-        }
-        assert_eq!(clock("P1D"), None);
+    fn formats_of_zeros_are_kept_and_numbers_that_are_no_dates_refused() {
+        let mut text = String::new();
+        let book = book_with(r#"<row r="5"><c r="A5" s="2"><v>501</v></c><c r="B5" s="2"><v>2.5</v></c></row>"#);
+        sheet(book, None).unwrap().rows.read_to_string(&mut text).unwrap();
+        assert!(text.ends_with("\n00501,2.5,\n"), "{text}");
+        let failure = sheet(book_with(r#"<row r="5"><c r="C5" s="1"><v>20240101</v></c></row>"#), None).err().unwrap();
+        assert!(failure.message.starts_with("row 5: the number 20240101"), "{failure:?}");
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //! applied. A cluster uses one edition, which `Write::RaiseEdition` raises; docs/developing.md describes how to add a
 //! rule.
 
-use super::{Alteration, ColumnSpec, RestoreStep, Write};
+use super::{Alteration, Cell, Change, ColumnSpec, OnConflict, Operation, RestoreStep, Write};
 
 /// The edition of release 0.1.
 pub const FIRST_EDITION: u32 = 1;
@@ -44,6 +44,8 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "--at shows the right columns before a transaction that altered a table several times",
             "the history keeps writes of more than 12 MiB, and finds times after quiet periods and wrong clocks",
             "users who get a right after a table was dropped cannot read its changes",
+            "counters: ddb update counters builds n+=1",
+            "imports that add and merge rows: ddb import --append, --on-conflict update",
         ],
         _ => &[],
     }
@@ -65,12 +67,20 @@ impl Write {
             Write::Continue { write, .. } => write.needs().max(SECOND_EDITION),
             Write::Restore(step) => step.needs(),
             Write::Access(step) => step.needs(),
+            Write::Put { cells, .. } => of_cells(cells),
+            Write::InsertNew { cells, .. } => of_cells(cells).max(SECOND_EDITION),
+            Write::Transaction { operations, .. } => newest(operations.iter().map(|operation| match operation {
+                Operation::Put { cells, .. } => of_cells(cells),
+                Operation::Delete { .. } | Operation::Get { .. } => FIRST_EDITION,
+            })),
+            Write::ChangeRows { change, .. } => of_change(change),
+            Write::TakeRows { change, .. } => of_change(change).max(SECOND_EDITION),
+            Write::PutRows { on_conflict, .. } => match on_conflict {
+                OnConflict::Error | OnConflict::Skip | OnConflict::Replace | OnConflict::Same => FIRST_EDITION,
+                OnConflict::Update => THIRD_EDITION,
+            },
             Write::DropTable { .. }
-            | Write::Put { .. }
             | Write::Delete { .. }
-            | Write::PutRows { .. }
-            | Write::Transaction { .. }
-            | Write::ChangeRows { .. }
             | Write::CreateIndex { .. }
             | Write::DropIndex { .. }
             | Write::BuildIndex { .. } => FIRST_EDITION,
@@ -79,10 +89,8 @@ impl Write {
             | Write::TrimHistory { .. }
             | Write::LimitHistory(_)
             | Write::Expire { .. }
-            | Write::InsertNew { .. }
-            | Write::TakeRows { .. }
             | Write::ReserveIds { .. } => SECOND_EDITION,
-            Write::Revert { .. } => THIRD_EDITION,
+            Write::Revert { .. } | Write::AppendRows { .. } => THIRD_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
         }
@@ -111,6 +119,20 @@ fn of_columns(columns: &[ColumnSpec]) -> u32 {
     newest(columns.iter().map(|column| column.kind.edition()))
 }
 
+fn of_cells(cells: &[(String, Cell)]) -> u32 {
+    newest(cells.iter().map(|(_, cell)| match cell {
+        Cell::Exact(_) | Cell::Text(_) => FIRST_EDITION,
+        Cell::Increment(_) => THIRD_EDITION,
+    }))
+}
+
+fn of_change(change: &Change) -> u32 {
+    match change {
+        Change::Update(cells) => of_cells(cells),
+        Change::Delete => FIRST_EDITION,
+    }
+}
+
 fn newest(editions: impl Iterator<Item = u32>) -> u32 {
     editions.max().unwrap_or(FIRST_EDITION)
 }
@@ -128,6 +150,23 @@ mod tests {
         assert_eq!(script(vec![newer.clone()], vec![]).into_write(vec![]).needs(), 9);
         assert_eq!(script(vec![], vec![choice]).into_write(vec![]).needs(), 9);
         assert_eq!(Write::Continue { command: 1, write: Box::new(newer) }.needs(), 9);
+    }
+
+    #[test]
+    fn increments_need_the_third_edition_in_every_write() {
+        let cells = vec![("n".to_string(), Cell::Increment(crate::model::Value::Int(1)))];
+        let (table, row_id, mode) = (String::new, String::new, crate::model::PutMode::Update);
+        let change = || Change::Update(cells.clone());
+        let operations = vec![Operation::Put { table: table(), row_id: row_id(), cells: cells.clone(), mode }];
+        let when = crate::model::Precondition::Always;
+        for write in [
+            Write::Put { table: table(), row_id: row_id(), cells: cells.clone(), mode, when },
+            Write::Transaction { checks: vec![], operations },
+            Write::ChangeRows { table: table(), row_ids: vec![], filters: vec![], change: change(), last: true },
+            Write::TakeRows { table: table(), row_ids: vec![], filters: vec![], change: change(), most: 1 },
+        ] {
+            assert_eq!(write.needs(), THIRD_EDITION, "{write:?}");
+        }
     }
 
     #[test]

@@ -21,6 +21,7 @@ mod failure;
 mod file_text;
 mod filter;
 mod history;
+mod increment;
 mod json;
 mod member;
 mod name;

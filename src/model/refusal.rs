@@ -461,6 +461,17 @@ reasons! {
     RolesTooDeep { user: String, most: u64 }
         BadRight "user \"{user}\" would be in a chain of more than {most} \"as:\" rights" nothing changed
         hint "grant a role from further down the chain";
+
+    // Increments, from edition 3 on.
+
+    /// Only a number can be incremented.
+    IncrementedNotNumber { table: String, column: String, value: Misfit }
+        TypeMismatch "cannot increment column \"{column}\" of table \"{table}\": {value} is not a number"
+        nothing written;
+    /// The sum is too large for its type.
+    IncrementOverflows { table: String, column: String }
+        TypeMismatch "cannot increment column \"{column}\" of table \"{table}\": the result is out of range"
+        nothing written;
 }
 
 #[cfg(test)]

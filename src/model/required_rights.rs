@@ -23,11 +23,13 @@ impl Write {
             Write::CreateIndex { table, .. } | Write::DropIndex { table, .. } => check(of(TableRight::Schema, table)),
             Write::Put { table, mode, when, .. } => check(of(of_put(*mode, *when), table)),
             Write::Delete { table, .. } | Write::ChangeRows { table, .. } => check(of(TableRight::Write, table)),
-            Write::PutRows { table, on_conflict, .. } => check(match hidden_parts(table) {
-                // It fills the rows that will replace those of the table.
-                Some((_, table)) => of(TableRight::Write, table),
-                None => of(on_conflict.right(), table),
-            }),
+            Write::PutRows { table, on_conflict, .. } | Write::AppendRows { table, on_conflict, .. } => {
+                check(match hidden_parts(table) {
+                    // It fills the rows that will replace those of the table.
+                    Some((_, table)) => of(TableRight::Write, table),
+                    None => of(on_conflict.right(), table),
+                })
+            }
             Write::Transaction { checks, operations } | Write::Revert { checks, operations, .. } => {
                 checks.iter().try_for_each(|own| check(of(TableRight::Read, &own.table)))?;
                 operations.iter().try_for_each(|operation| {
@@ -72,7 +74,7 @@ impl OnConflict {
     pub fn right(self) -> TableRight {
         match self {
             OnConflict::Error | OnConflict::Skip => TableRight::Insert,
-            OnConflict::Replace | OnConflict::Same => TableRight::Write,
+            OnConflict::Replace | OnConflict::Same | OnConflict::Update => TableRight::Write,
         }
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::json;
 use super::json::vanishes;
 use super::time::{instant, is_date, relative_time};
-use super::{ColumnType, excerpt};
+use super::{Code, ColumnType, Failure, excerpt};
 
 /// A value of a column: any JSON value, with full 64-bit integers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -68,6 +68,8 @@ pub enum Cell {
     Exact(Value),
     /// Text to be converted to the column's type, such as a shell argument.
     Text(String),
+    /// A number to add to the current value; only in updates. From edition 3 on.
+    Increment(Value),
 }
 
 impl Cell {
@@ -82,13 +84,25 @@ impl Cell {
         }
     }
 
+    /// The increment of `column` by `amount`.
+    ///
+    /// # Errors
+    /// `type_mismatch` unless the amount is a number.
+    pub fn increment(column: &str, amount: Option<Value>) -> Result<Cell, Failure> {
+        let number = amount.filter(|amount| matches!(amount, Value::Int(_) | Value::Float(_)));
+        number.map(Cell::Increment).ok_or_else(|| {
+            let column = excerpt(column, 80);
+            Failure::new(Code::TypeMismatch, format!("the increment of column \"{column}\" is not a 64-bit number"))
+        })
+    }
+
     /// Converts to a value of a column of this type.
     ///
     /// # Errors
     /// The value, for a message that reads "… does not fit".
     pub fn fit(self, kind: ColumnType) -> Result<Value, Misfit> {
         match self {
-            Cell::Exact(value) => fit_exact(value, kind),
+            Cell::Exact(value) | Cell::Increment(value) => fit_exact(value, kind),
             Cell::Text(text) => fit_text(text, kind),
         }
     }

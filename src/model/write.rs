@@ -42,19 +42,27 @@ pub enum OnConflict {
     Replace,
     /// It stays if it has the same values and is refused otherwise (`row_exists`): this resumes an interrupted import.
     Same,
+    /// It gets the values that are given, and keeps the others. From edition 3 on.
+    Update,
 }
 
 impl OnConflict {
     /// All of them with their names.
-    pub const NAMES: [(&'static str, OnConflict); 4] = [
+    pub const NAMES: [(&'static str, OnConflict); 5] = [
         ("error", OnConflict::Error),
         ("skip", OnConflict::Skip),
         ("replace", OnConflict::Replace),
         ("same", OnConflict::Same),
+        ("update", OnConflict::Update),
     ];
 
     /// The valid names, for messages.
-    pub const HINT: &'static str = "use error, skip, replace or same";
+    pub const HINT: &'static str = "use error, skip, replace, update or same";
+
+    /// Whether existing rows get new values.
+    pub fn overwrites(self) -> bool {
+        matches!(self, OnConflict::Replace | OnConflict::Update)
+    }
 
     /// Its name.
     pub fn as_str(self) -> &'static str {
@@ -282,6 +290,19 @@ pub enum Write {
         /// The operations, in order.
         operations: Vec<Operation>,
     },
+    /// As `PutRows`, but rows with an empty id get a generated one, as in `InsertNew`.
+    AppendRows {
+        /// The table's name.
+        table: String,
+        /// The names of the columns that the rows' cells refer to.
+        columns: Vec<String>,
+        /// The rows, in order.
+        rows: Vec<PutRow>,
+        /// How existing rows are treated.
+        on_conflict: OnConflict,
+        /// The ids to use in a table with text ids, one for each row without an id.
+        text_ids: Vec<String>,
+    },
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {
@@ -320,6 +341,7 @@ impl Write {
             | Write::Put { .. }
             | Write::Delete { .. }
             | Write::PutRows { .. }
+            | Write::AppendRows { .. }
             | Write::Transaction { .. }
             | Write::ChangeRows { .. }
             | Write::AlterTable { .. }
@@ -360,6 +382,7 @@ impl Write {
             | Write::Put { .. }
             | Write::Delete { .. }
             | Write::PutRows { .. }
+            | Write::AppendRows { .. }
             | Write::Transaction { .. }
             | Write::ChangeRows { .. }
             | Write::AlterTable { .. }

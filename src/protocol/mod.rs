@@ -45,14 +45,14 @@ pub use history::{
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{
-    EXCEL_MARK, LineFormat, RecordEnds, RowReader, check_object, excel_text, write_csv_field, write_csv_head,
-    write_csv_text, write_excel_head, write_excel_row, write_line,
+    APPEND_HINT, EXCEL_MARK, LineFormat, RecordEnds, RowReader, check_object, excel_text, missing_row_id,
+    write_csv_field, write_csv_head, write_csv_text, write_excel_head, write_excel_row, write_line,
 };
 pub use members::{Led, encode_request, parse_leader_request, parse_members_request};
 pub use moment::Moment;
 pub use request::{
-    encode_create_table, encode_insert, encode_row_body, parse_create_table, parse_create_table_v0, parse_delete,
-    parse_insert, parse_row_body, parse_update,
+    encode_create_table, encode_insert, encode_row_body, parse_cells, parse_create_table, parse_create_table_v0,
+    parse_delete, parse_insert, parse_row_body, parse_update,
 };
 pub use rows::{Explain, Page, RowObject, RowShape, parse_exported, write_row};
 pub use schema::{

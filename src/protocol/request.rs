@@ -30,6 +30,7 @@ struct PutV0 {
     row_id: RowId,
     data: Option<Columns<Exact>>,
     text: Option<Columns<String>>,
+    increment: Option<Columns<Exact>>,
 }
 
 #[derive(Deserialize)]
@@ -44,6 +45,7 @@ struct DeleteV0 {
 struct RowBody {
     data: Option<Columns<Exact>>,
     text: Option<Columns<String>>,
+    increment: Option<Columns<Exact>>,
 }
 
 /// `POST /create_table`: `{"table_name","columns":["id","name:type",{"name","type"}…]}`.
@@ -92,10 +94,16 @@ pub fn parse_update(body: &[u8]) -> Result<Write, Failure> {
 }
 
 fn put_v0(body: &[u8], mode: PutMode) -> Result<Write, Failure> {
-    let PutV0 { table_name, row_id: RowId(row_id), data, text } = read_object(body)?;
+    let PutV0 { table_name, row_id: RowId(row_id), data, text, increment } = read_object(body)?;
     check_name("table", &table_name)?;
     check_row_id(&row_id)?;
-    Ok(Write::Put { table: table_name, row_id, cells: join(data, text)?, mode, when: Precondition::Always })
+    Ok(Write::Put {
+        table: table_name,
+        row_id,
+        cells: join(data, text, increment, mode)?,
+        mode,
+        when: Precondition::Always,
+    })
 }
 
 /// `POST /delete`: `{"table_name","row_id"}`.
@@ -109,34 +117,59 @@ pub fn parse_delete(body: &[u8]) -> Result<Write, Failure> {
     Ok(Write::Delete { table: table_name, row_id, when: Precondition::Always })
 }
 
-/// The body of a row's PUT and PATCH: `{"data","text"?}`.
+/// The body of a whole row: `{"data","text"?}`.
 ///
 /// # Errors
 /// `bad_json`.
 pub fn parse_row_body(body: &[u8]) -> Result<Vec<(String, Cell)>, Failure> {
-    let RowBody { data, text } = read_object(body)?;
-    join(data, text)
+    parse_cells(body, PutMode::Replace)
 }
 
-/// The cells of a body: typed values from `data`, texts to be converted from `text`.
+/// As `parse_row_body`; an update may also have `"increment"`.
+///
+/// # Errors
+/// `bad_json`, or `type_mismatch` for an increment that is no number.
+pub fn parse_cells(body: &[u8], mode: PutMode) -> Result<Vec<(String, Cell)>, Failure> {
+    let RowBody { data, text, increment } = read_object(body)?;
+    join(data, text, increment, mode)
+}
+
+/// The cells of a body: typed values from `data`, texts to be converted from `text`, numbers to add from `increment`.
 pub(super) fn join(
     data: Option<Columns<Exact>>,
     text: Option<Columns<String>>,
+    increment: Option<Columns<Exact>>,
+    mode: PutMode,
 ) -> Result<Vec<(String, Cell)>, Failure> {
-    if data.is_none() && text.is_none() {
+    if increment.is_some() && mode != PutMode::Update {
+        return Err(bad_json("only an update takes the field `increment`"));
+    }
+    if data.is_none() && text.is_none() && increment.is_none() {
         return Err(bad_json("missing field `data`, an object of column names and values"));
     }
     let exact = data.map_or_else(Vec::new, |columns| columns.0).into_iter();
     let mut cells: Vec<(String, Cell)> = exact.map(|(name, value)| (name, Cell::Exact(value.0))).collect();
     if let Some(Columns(words)) = text {
-        let names: std::collections::HashSet<&str> = cells.iter().map(|(name, _)| name.as_str()).collect();
-        if let Some((name, _)) = words.iter().find(|(name, _)| names.contains(name.as_str())) {
-            let short = excerpt(name, 80);
-            return Err(bad_json(&format!("column \"{short}\" is given both in `data` and in `text`")));
-        }
+        check_distinct(&cells, &words, "in `data` and in `text`")?;
         cells.extend(words.into_iter().map(|(name, word)| (name, Cell::Text(word))));
     }
+    if let Some(Columns(amounts)) = increment {
+        check_distinct(&cells, &amounts, "a value and an increment")?;
+        for (name, Exact(amount)) in amounts {
+            let cell = Cell::increment(&name, Some(amount))?;
+            cells.push((name, cell));
+        }
+    }
     Ok(cells)
+}
+
+/// Refuses a column that is in two objects of a body.
+fn check_distinct<T>(cells: &[(String, Cell)], more: &[(String, T)], both: &str) -> Result<(), Failure> {
+    let names: std::collections::HashSet<&str> = cells.iter().map(|(name, _)| name.as_str()).collect();
+    match more.iter().find(|(name, _)| names.contains(name.as_str())) {
+        Some((name, _)) => Err(bad_json(&format!("column \"{}\" is given both {both}", excerpt(name, 80)))),
+        None => Ok(()),
+    }
 }
 
 /// The body for `parse_create_table`.
@@ -182,13 +215,17 @@ pub(super) fn write_cells(out: &mut Vec<u8>, cells: &[(String, Cell)]) {
             write_text(out, name);
             out.push(b':');
             match cell {
-                Cell::Exact(value) => write_value(out, value),
+                Cell::Exact(value) | Cell::Increment(value) => write_value(out, value),
                 Cell::Text(word) => write_text(out, word),
             }
         }
     };
     object("\"data\":{", |cell| matches!(cell, Cell::Exact(_)));
     object("},\"text\":{", |cell| matches!(cell, Cell::Text(_)));
+    // Earlier releases refuse the field, even if it is empty.
+    if cells.iter().any(|(_, cell)| matches!(cell, Cell::Increment(_))) {
+        object("},\"increment\":{", |cell| matches!(cell, Cell::Increment(_)));
+    }
     out.extend_from_slice(b"}}");
 }
 
@@ -216,7 +253,10 @@ mod tests {
             ("{\"data\":null}", "missing field `data`"),
             ("{\"data\":[]}", "expected an object of column names and values at line 1 column 8"),
             ("{\"data\":{}} x", "trailing characters at line 1 column 13"),
-            ("{\"data\":{},\n\"date\":1}", "unknown field `date`, expected `data` or `text` at line 2 column 6"),
+            (
+                "{\"data\":{},\n\"date\":1}",
+                "unknown field `date`, expected one of `data`, `text`, `increment` at line 2 column 6",
+            ),
             ("{\"data\":{},\n\"data\":{}}", "duplicate field `data` at line 2 column 6"),
             ("{\"data\":{\"a\":1,\n\"a\":2}}", "column \"a\" is given twice at line 2"),
             ("{\"data\":{\"a\":1},\"text\":{\"a\":\"1\"}}", "column \"a\" is given both in `data` and in `text`"),

@@ -58,6 +58,7 @@ struct PutBody {
     row_id: RowId,
     data: Option<Columns<Exact>>,
     text: Option<Columns<String>>,
+    increment: Option<Columns<Exact>>,
 }
 
 #[derive(Deserialize)]
@@ -142,9 +143,9 @@ impl ConditionBody {
 impl OperationBody {
     fn read(self) -> Result<Operation, Failure> {
         let put = |body: PutBody, mode| {
-            let PutBody { table, row_id: RowId(row_id), data, text } = body;
+            let PutBody { table, row_id: RowId(row_id), data, text, increment } = body;
             check_place(&table, &row_id)?;
-            Ok(Operation::Put { table, row_id, cells: join(data, text)?, mode })
+            Ok(Operation::Put { table, row_id, cells: join(data, text, increment, mode)?, mode })
         };
         match self {
             OperationBody::Insert(body) => put(body, PutMode::Insert),

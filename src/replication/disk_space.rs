@@ -68,6 +68,7 @@ fn write_frees(write: &Write) -> bool {
         Write::CreateTable { .. }
         | Write::Put { .. }
         | Write::PutRows { .. }
+        | Write::AppendRows { .. }
         | Write::AlterTable { .. }
         | Write::CreateIndex { .. }
         | Write::BuildIndex { .. }

@@ -174,10 +174,10 @@ impl App {
                     chunk.map(|mut chunk| chunk.copy_to_bytes(chunk.remaining())).map_err(|_| Disconnected)
                 }))
             });
-        if route.body == BodyKind::Lines {
-            Box::pin(import::import(session, context, &mut upload, &self.limits)).await
-        } else {
-            Box::pin(restore::restore(session, context, &mut upload, &self.limits)).await
+        match route.endpoint {
+            Endpoint::Import => Box::pin(import::import(session, context, &mut upload, &self.limits)).await,
+            Endpoint::PreviewImport => Box::pin(import::preview(session, context, &mut upload, &self.limits)).await,
+            _ => Box::pin(restore::restore(session, context, &mut upload, &self.limits)).await,
         }
     }
 
@@ -233,7 +233,9 @@ impl App {
             Endpoint::DeleteRows => Box::pin(bulk_change::delete(session, request)),
             Endpoint::Transaction => Box::pin(write::transaction(session, request)),
             // These read their own bodies: `handle`.
-            Endpoint::Import | Endpoint::Restore => at_once(Err(Failure::internal("a request came the wrong way"))),
+            Endpoint::Import | Endpoint::PreviewImport | Endpoint::Restore => {
+                at_once(Err(Failure::internal("a request came the wrong way")))
+            }
             Endpoint::BeginReplacement => Box::pin(replace_table::begin(session, request)),
             Endpoint::EndReplacement => Box::pin(replace_table::end(session, request)),
             Endpoint::DropReplacement => Box::pin(replace_table::drop(session, request)),

@@ -107,7 +107,7 @@ impl Params {
 
 /// Whether a parameter may stand more than once: filters, mapped names, and the tables of a feed.
 fn may_repeat(name: &str, own: &[&str]) -> bool {
-    matches!(name, "filter" | "map") || (name == "table" && own.contains(&"since"))
+    matches!(name, "filter" | "map" | "null") || (name == "table" && own.contains(&"since"))
 }
 
 fn bad(message: String) -> Failure {

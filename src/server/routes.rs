@@ -76,6 +76,7 @@ pub(super) enum Endpoint {
     RevokeToken,
     GetAuth,
     SetAuth,
+    PreviewImport,
     #[cfg(feature = "next-edition")]
     Truncate,
 }
@@ -116,8 +117,27 @@ const ROW: &str = "/v1/tables/{table}/rows/{id}";
 const ROWS: &str = "/v1/tables/{table}/rows";
 const CHANGE_PARAMS: &[&str] = &["filter", "all", "order", "limit", "dry_run"];
 const IMPORT: &str = "/v1/tables/{table}/import";
-const IMPORT_PARAMS: &[&str] =
-    &["format", "on_conflict", "id", "generate_ids", "map", "max_errors", "first_line", "dry_run", "replacement"];
+/// The parameters that say how to read a file, after these others.
+macro_rules! with_file_params {
+    ($($other:literal),*) => {
+        &[
+            $($other,)* "map", "columns", "ignore_extra", "skip_lines", "delimiter", "decimal", "null", "escape",
+            "quote", "encoding", "dates", "from",
+        ]
+    };
+}
+pub(super) const FILE_PARAMS: &[&str] = with_file_params!();
+const IMPORT_PARAMS: &[&str] = with_file_params!(
+    "format",
+    "on_conflict",
+    "id",
+    "generate_ids",
+    "append",
+    "max_errors",
+    "first_line",
+    "dry_run",
+    "replacement"
+);
 const CHANGES_PARAMS: &[&str] = &["filter", "columns", "since", "initial", "follow", "wait", "limit", "format"];
 const ALL_CHANGES_PARAMS: &[&str] =
     &["table", "since", "initial", "follow", "wait", "limit", "format", "report_replaced"];
@@ -140,7 +160,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(super) const RELEASED: usize = 70;
+pub(super) const RELEASED: usize = 71;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -232,6 +252,10 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     },
     get(Access::Admin, Endpoint::GetAuth, "/v1/auth", &[]),
     write(Access::Admin, Endpoint::SetAuth, "PUT", "/v1/auth", BodyKind::Json),
+    Route {
+        params: with_file_params!("partial"),
+        ..write(Access::Login, Endpoint::PreviewImport, "POST", "/v1/import/preview", BodyKind::Lines)
+    },
     #[cfg(feature = "next-edition")]
     write(WRITE, Endpoint::Truncate, "POST", "/v1/tables/{table}/truncate", BodyKind::Nothing),
 ];
@@ -241,7 +265,12 @@ impl Route {
     pub(super) fn is_write(&self) -> bool {
         let changes_nothing = matches!(
             self.endpoint,
-            Endpoint::Verify | Endpoint::Sql | Endpoint::Reload | Endpoint::Login | Endpoint::Logout
+            Endpoint::Verify
+                | Endpoint::Sql
+                | Endpoint::Reload
+                | Endpoint::Login
+                | Endpoint::Logout
+                | Endpoint::PreviewImport
         );
         self.method != "GET" && !changes_nothing
     }
@@ -269,7 +298,7 @@ impl Route {
         Some(match (self.endpoint, self.access) {
             (Login | Peer, _) => return None,
             (Backup, _) => AuditLevel::Changes,
-            _ if self.method == "GET" => AuditLevel::All,
+            _ if self.method == "GET" || self.endpoint == Endpoint::PreviewImport => AuditLevel::All,
             (CreateTable | CreateTableV0 | EndReplacement, _) | (_, SCHEMA | Access::Admin | Access::Login) => {
                 AuditLevel::Changes
             }

@@ -234,6 +234,7 @@ async fn a_resumed_import_does_not_join_the_last_command() {
         on_conflict,
         id_column: None,
         generate_ids: None,
+        append: false,
         max_errors: 0,
         limits: UploadLimits { row_bytes: 1 << 20, idle_timeout: TIMEOUT },
     };

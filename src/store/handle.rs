@@ -125,7 +125,10 @@ impl Store {
             Some(knowledge) => knowledge,
             None => (Catalog::load(&snapshot)?, ExistingKeyCache::default()),
         };
-        let rows = |proposal: &Proposal| if let Write::PutRows { rows, .. } = &proposal.write { rows.len() } else { 1 };
+        let rows = |proposal: &Proposal| match &proposal.write {
+            Write::PutRows { rows, .. } | Write::AppendRows { rows, .. } => rows.len(),
+            _ => 1,
+        };
         let mut batch = Batch::new(&snapshot, &mut known, proposals.clone().map(|(_, proposal)| rows(proposal)).sum());
         let count = proposals.size_hint().0;
         let (mut answers, mut checksums) = (Vec::with_capacity(count), Vec::with_capacity(count + 1));

@@ -48,7 +48,7 @@ pub(super) type Kind = (&'static str, Release, Scope, fn(&mut Generator<'_>) -> 
 pub(super) const GENERATED_IDS: Kind =
     ("SQL with generated ids", Release::Current, Scope::Rows, |g| g.sql_generated_ids());
 
-pub(super) const KINDS: [Kind; 27] = [
+pub(super) const KINDS: [Kind; 30] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -75,6 +75,9 @@ pub(super) const KINDS: [Kind; 27] = [
     ("SQL table rebuild", Release::Current, Scope::Schema, |g| g.sql_rebuild()),
     ("change type and expiry", Release::Current, Scope::Schema, |g| g.retype_and_change_ttl()),
     ("token rotation", Release::Current, Scope::Cluster, |g| g.rotate_token()),
+    ("increment", Release::Current, Scope::Rows, |g| g.increment()),
+    ("import that appends", Release::Current, Scope::Rows, |g| g.append()),
+    ("import that merges", Release::Current, Scope::Rows, |g| g.merge()),
     GENERATED_IDS,
 ];
 
@@ -269,6 +272,39 @@ impl Generator<'_> {
         }
         let request = self.request("POST", &format!("/import?on_conflict={mode}{parameters}"));
         operation(request.body("application/x-ndjson", lines), sql)
+    }
+
+    /// Adds to a column of one row, of the rows that pass a filter, or of the first of them.
+    fn increment(&mut self) -> Operation {
+        let (id, column, amount) = (self.used_id(), self.one_of(["n", "g"]), self.one_of([1, 2, -1]));
+        let (path, condition) = match self.below(3) {
+            0 => (format!("/rows/{id}"), self.is_row(&id)),
+            1 => ("/rows?filter=n.lt=3".into(), "n < 3".into()),
+            _ => ("/rows?all=true&order=k&limit=1".into(), format!("k = (SELECT min(k) FROM {})", self.table.name)),
+        };
+        let sql =
+            format!("UPDATE {} SET {column} = coalesce({column}, 0) + {amount} WHERE {condition}", self.table.name);
+        operation(self.request("PATCH", &path).json(json!({"increment": {column: amount}})), sql)
+    }
+
+    fn append(&mut self) -> Operation {
+        let rows: Vec<Cells> = (0..2 + self.below(3)).map(|_| self.cells(true)).collect();
+        let sql = rows.iter().map(|cells| format!("INSERT {};", into_values(self.table, None, cells))).collect();
+        let lines = rows.iter().map(|cells| format!("{}\n", json!(cells))).collect::<String>();
+        operation(self.request("POST", "/import?append=true").body("application/x-ndjson", lines), sql)
+    }
+
+    /// Imports CSV with some of the columns, one of which may be empty.
+    fn merge(&mut self) -> Operation {
+        let key = self.table.id_column();
+        let (mut lines, mut sql) = (format!("{key},k,s\n"), String::new());
+        for _ in 0..2 + self.below(4) {
+            let (id, k, s) = (self.any_id(), self.below(80), self.one_of([json!("m"), Value::Null]));
+            lines += &format!("{id},{k},{}\n", s.as_str().unwrap_or_default());
+            let into = into_values(self.table, Some(&id), &Cells::from_iter([("k".into(), json!(k)), ("s".into(), s)]));
+            sql += &format!("INSERT {into} ON CONFLICT ({key}) DO UPDATE SET k = excluded.k, s = excluded.s;");
+        }
+        operation(self.request("POST", "/import?on_conflict=update").body("text/csv", lines), sql)
     }
 
     fn replace_table(&mut self) -> Operation {

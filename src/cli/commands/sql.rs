@@ -108,7 +108,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         text.insert_str(0, "EXPLAIN QUERY PLAN ");
     }
     let given = values::cells(&args.params)?.into_iter().map(|(name, cell)| match cell {
-        Cell::Exact(value) => (name, value),
+        Cell::Exact(value) | Cell::Increment(value) => (name, value),
         Cell::Text(text) => (name, Value::Text(text)),
     });
     let given: Vec<(String, Value)> = given.collect();

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{
     Cell, Column, ColumnSpec, ColumnType, Ids, Index, IndexSpec, Reason, Refusal, Retype, Value, check_name, excerpt,
-    instant, nearest,
+    increment, instant, nearest,
 };
 
 /// The most columns a table may have.
@@ -159,6 +159,12 @@ impl Table {
         if name == "id" {
             return self.check_id_cell(id, cell);
         }
+        let cell = match cell {
+            Cell::Increment(amount) => {
+                Cell::Exact(increment::add(&self.name, &self.columns[index], &values[index], &amount)?)
+            }
+            cell => cell,
+        };
         values[index] = cell.fit(*kind).map_err(|value| {
             let (table, column) = (self.name.clone(), name.clone());
             Reason::ValueMisfit { table, column, kind: *kind, value }

@@ -26,6 +26,12 @@ pub struct RowReader {
     slots: HashMap<String, Slot>,
     /// The prefix of generated row ids, which is followed by the line number; `None` refuses rows without an id.
     generate: Option<String>,
+    /// The lines that got an id in this way, until they are taken.
+    numbered_lines: Vec<u64>,
+    /// Whether rows without an id are passed on with an empty one.
+    appends: bool,
+    /// Whether every empty field is passed on as null, because it replaces an existing value.
+    merges: bool,
     /// The columns of a CSV file, once its header has been read.
     header: Option<Vec<Slot>>,
 }
@@ -48,7 +54,26 @@ impl RowReader {
             // The column is the row id itself, which is not stored among the values.
             slot.column = None;
         }
-        RowReader { format, table, id, slots, generate: None, header: None }
+        let (generate, numbered_lines, appends, merges, header) = Default::default();
+        RowReader { format, table, id, slots, generate, numbered_lines, appends, merges, header }
+    }
+
+    /// Accepts rows without an id, and leaves it empty.
+    #[must_use]
+    pub fn appending(self, appends: bool) -> RowReader {
+        RowReader { appends, ..self }
+    }
+
+    /// Reads rows that are merged into existing ones.
+    #[must_use]
+    pub fn merging(self, merges: bool) -> RowReader {
+        RowReader { merges, ..self }
+    }
+
+    /// Takes the lines before `end` whose numbers became row ids.
+    pub fn take_numbered_lines(&mut self, end: u64) -> Vec<u64> {
+        let count = self.numbered_lines.partition_point(|line| *line < end);
+        self.numbered_lines.drain(..count).collect()
     }
 
     /// Generates an id for rows without one: the prefix and the line number. Text ids are padded with zeros, so that
@@ -59,7 +84,7 @@ impl RowReader {
     pub fn generate(mut self, prefix: &str) -> Result<RowReader, Failure> {
         if self.table.id_type() == Some(ColumnType::Int) && !prefix.is_empty() {
             let what = "generated row ids can have no prefix: in this table they are integers";
-            return Err(Failure::new(Code::BadRequest, what));
+            return Err(Failure::new(Code::BadRequest, what).hint(APPEND_HINT));
         }
         check_row_id(&generated(prefix, 1))?;
         self.generate = Some(prefix.into());
@@ -94,7 +119,7 @@ impl RowReader {
         row.map_err(|failure| failure.at_line(line))
     }
 
-    fn object(&self, line: u64, record: &[u8]) -> Result<PutRow, Failure> {
+    fn object(&mut self, line: u64, record: &[u8]) -> Result<PutRow, Failure> {
         let Columns::<Exact>(given) = read_line(record)?;
         let mut row_id = None;
         let mut cells = Vec::with_capacity(given.len());
@@ -116,7 +141,11 @@ impl RowReader {
             self.header = Some(self.read_header(record)?);
             return Ok(None);
         };
-        let fields = split(record)?;
+        let mut fields = split(record)?;
+        // An empty line is no row, so this is how a row is written whose only value is null.
+        if record == "," && header.len() == 1 {
+            fields.pop();
+        }
         if fields.len() != header.len() {
             return Err(bad(format!("it has {} fields, and the header has {}", fields.len(), header.len())));
         }
@@ -125,7 +154,7 @@ impl RowReader {
         for (slot, field) in header.iter().zip(fields) {
             let Some(field) = field else {
                 // Explicitly null: a default is only for columns that are left out.
-                let by_default = |column: &u32| self.table.columns[*column as usize].default.is_some();
+                let by_default = |column: &u32| self.merges || self.table.columns[*column as usize].default.is_some();
                 cells.extend(slot.column.filter(by_default).map(|column| (column, Cell::Exact(Value::Null))));
                 continue;
             };
@@ -150,7 +179,7 @@ impl RowReader {
             }
             names.push(name);
         }
-        if self.generate.is_none() && !slots.iter().any(|slot| slot.id) {
+        if self.generate.is_none() && !self.appends && !slots.iter().any(|slot| slot.id) {
             return Err(self.no_id());
         }
         Ok(slots)
@@ -177,9 +206,13 @@ impl RowReader {
         }
     }
 
-    fn row(&self, line: u64, row_id: Option<String>, cells: Vec<(u32, Cell)>) -> Result<PutRow, Failure> {
+    fn row(&mut self, line: u64, row_id: Option<String>, cells: Vec<(u32, Cell)>) -> Result<PutRow, Failure> {
+        if self.appends && row_id.is_none() {
+            return Ok(PutRow { line, row_id: String::new(), cells });
+        }
         let made = || {
             let prefix = self.generate.as_deref()?;
+            self.numbered_lines.push(line);
             let int = self.table.id_type() == Some(ColumnType::Int);
             Some(if int { line.to_string() } else { generated(prefix, line) })
         };
@@ -189,9 +222,17 @@ impl RowReader {
     }
 
     fn no_id(&self) -> Failure {
-        bad(format!("it has no row id: column \"{}\" is missing", self.id))
-            .hint("name the column that is the row id: --id COLUMN, or let ids be made: --generate-ids")
+        missing_row_id(&self.id)
     }
+}
+
+/// The hint for rows without ids that cannot get their line numbers.
+pub const APPEND_HINT: &str = "--append gives rows without ids new ones";
+
+/// The error for a line or a header without `column`, the row id.
+pub fn missing_row_id(column: &str) -> Failure {
+    bad(format!("it has no row id: column \"{column}\" is missing"))
+        .hint(format!("{APPEND_HINT}, --id COLUMN takes them from a column, and --generate-ids uses line numbers"))
 }
 
 /// Checks a line of JSON whose table does not exist yet.
@@ -370,7 +411,7 @@ mod tests {
         let row = reader.read(2, b"00M,\"\"\r\n").unwrap().unwrap();
         let text = |text: &str| Cell::Text(text.into());
         assert_eq!(row, PutRow { line: 2, row_id: "00M".into(), cells: vec![(0, text("00M")), (1, text(""))] });
-        let reader = RowReader::new(LineFormat::Jsonl, table(&["name"]), Some("iata"));
+        let mut reader = RowReader::new(LineFormat::Jsonl, table(&["name"]), Some("iata"));
         let row = reader.object(3, b"{\"name\":null,\"iata\":7}").unwrap();
         assert_eq!(row, PutRow { line: 3, row_id: "7".into(), cells: vec![(0, Cell::Exact(Value::Null))] });
     }

@@ -2,15 +2,15 @@
 
 use warp::reply::Response;
 
-use crate::model::{Change, Failure, MAX_OPERATIONS};
-use crate::protocol::{encode_taken, parse_row_body};
+use crate::model::{Change, Failure, MAX_OPERATIONS, PutMode};
+use crate::protocol::{encode_taken, parse_cells};
 use crate::server::reply::{at_revision, bulk_error, encoded, json, with_warnings};
 use crate::server::request::{RequestContext, bad};
 use crate::service::{Revisioned, Session, Take};
 
 /// `PATCH /v1/tables/{table}/rows?filter=&all=&order=&limit=&dry_run=`.
 pub(in crate::server) async fn update(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    change_rows(session, &request, Change::Update(parse_row_body(&request.body)?)).await
+    change_rows(session, &request, Change::Update(parse_cells(&request.body, PutMode::Update)?)).await
 }
 
 /// `DELETE /v1/tables/{table}/rows?filter=&all=&order=&limit=&dry_run=`.

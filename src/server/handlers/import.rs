@@ -1,13 +1,18 @@
-//! Imports over HTTP: the parameters, and the advice that names them.
+//! Imports over HTTP: the rows of a file, and a preview of them.
+
+use std::collections::BTreeMap;
 
 use hyper::header::CONTENT_TYPE;
+use serde_json::json;
 use warp::reply::Response;
 
+use super::file_options::{file_options, for_http};
 use crate::model::{Failure, OnConflict, excerpt};
 use crate::protocol::LineFormat;
 use crate::server::Limits;
 use crate::server::reply::{at_revision, bulk_error, encoded};
 use crate::server::request::{DDB_COMMAND, RequestContext, bad};
+use crate::server::routes::FILE_PARAMS;
 use crate::service::{Import, ImportFormat, Session, Upload, UploadLimits};
 
 /// The most bad lines that may be left out.
@@ -16,30 +21,7 @@ const MAX_ERRORS: u64 = 1_000;
 /// The highest allowed number of the first line.
 const MAX_FIRST_LINE: u64 = 1 << 32;
 
-/// The options of `ddb import` that the reader's hints name, and the parameters that do the same.
-const PARAMETERS: [(&str, &str); 5] = [
-    ("--map '", "map='"),
-    ("--ignore-extra", "map='NAME='"),
-    ("--id COLUMN", "id=COLUMN"),
-    ("--generate-ids", "generate_ids=PREFIX"),
-    ("--max-errors N", "max_errors=N"),
-];
-
-/// The options that have no parameter.
-const COMMAND_OPTIONS: [&str; 9] =
-    ["--columns", "--dates", "--decimal", "--delimiter", "--encoding", "--escape", "--from", "--null", "--skip-lines"];
-
-/// Advice of the reader with parameters in place of options; it names the command where only that helps.
-fn for_http(advice: &str) -> String {
-    let advice =
-        PARAMETERS.iter().fold(advice.to_string(), |text, (option, parameter)| text.replace(option, parameter));
-    match COMMAND_OPTIONS.iter().filter_map(|option| advice.find(option)).min() {
-        Some(at) => format!("{}ddb import {}", &advice[..at], &advice[at..]),
-        None => advice,
-    }
-}
-
-/// `POST /v1/tables/{table}/import?format=&on_conflict=&id=&generate_ids=&map=&max_errors=&first_line=&dry_run=`.
+/// `POST /v1/tables/{table}/import?format=&on_conflict=&id=&generate_ids=&append=&max_errors=&first_line=&dry_run=`.
 pub(in crate::server) async fn import(
     session: &Session,
     request: RequestContext,
@@ -53,17 +35,21 @@ pub(in crate::server) async fn import(
         replacement: params.get("replacement"),
         format: match format {
             Some(format) => ImportFormat::Lines(format, first_line),
-            None => ImportFormat::Auto(params.all("map").map(mapping).collect::<Result<_, _>>()?),
+            None => ImportFormat::Auto(Box::new(file_options(params)?)),
         },
         on_conflict,
         id_column: params.get("id"),
         generate_ids: params.get("generate_ids"),
+        append: params.flag("append")?,
         max_errors,
-        limits: UploadLimits { row_bytes: limits.body, idle_timeout: limits.progress },
+        limits: upload_limits(limits),
     };
+    if import.append && import.generate_ids.is_some() {
+        return Err(bad("parameters \"append\" and \"generate_ids\" cannot be used together"));
+    }
     let advise = |text: &mut String| {
         if format.is_none() {
-            *text = for_http(text);
+            for_http(text);
         }
     };
     match session.import(&import, body, &options).await {
@@ -85,16 +71,45 @@ pub(in crate::server) async fn import(
     }
 }
 
-fn mapping(pair: &str) -> Result<(String, String), Failure> {
-    let (name, column) = pair.rsplit_once('=').ok_or_else(|| bad("parameter \"map\" must be NAME=COLUMN"))?;
-    Ok((name.into(), column.into()))
+/// `POST /v1/import/preview?partial=`: the table that a file would become, and its first rows.
+pub(in crate::server) async fn preview(
+    session: &Session,
+    request: RequestContext,
+    body: &mut Upload<'_>,
+    limits: &Limits,
+) -> Result<Response, Failure> {
+    let (options, is_partial) = (file_options(&request.params)?, request.params.flag("partial")?);
+    let mut survey =
+        session.detect_schema(body, options, is_partial, upload_limits(limits)).await.map_err(|mut failure| {
+            failure.hint.iter_mut().for_each(for_http);
+            failure
+        })?;
+    survey.remarks.iter_mut().chain(&mut survey.warnings).for_each(for_http);
+    let columns = survey.columns.iter().map(|column| json!({ "name": column.name, "type": column.kind.as_str() }));
+    let rows = survey.first.into_iter().map(|row| row.into_iter().collect::<BTreeMap<_, _>>());
+    let answer = json!({
+        "columns": columns.collect::<Vec<_>>(),
+        "numbered": survey.numbered,
+        "map": survey.map.iter().map(|(name, column)| format!("{name}={column}")).collect::<Vec<_>>(),
+        "count": survey.rows,
+        "rows": rows.collect::<Vec<_>>(),
+        "remarks": survey.remarks,
+        "warnings": survey.warnings,
+    });
+    encoded(200, &answer)
+}
+
+fn upload_limits(limits: &Limits) -> UploadLimits {
+    UploadLimits { row_bytes: limits.body, idle_timeout: limits.progress }
 }
 
 /// The format in the request's parameter, else that of its content type; `None` to detect it from the body.
 fn format(request: &RequestContext) -> Result<Option<LineFormat>, Failure> {
     match request.params.get("format") {
-        name if name != Some("auto") && request.params.get("map").is_some() => {
-            return Err(bad("parameter \"map\" requires format=auto"));
+        name if name != Some("auto")
+            && let Some(option) = FILE_PARAMS.iter().find(|own| request.params.get(own).is_some()) =>
+        {
+            return Err(bad(format!("parameter \"{option}\" requires format=auto")));
         }
         Some("auto") if request.params.get("first_line").is_some() => {
             return Err(bad("format=auto counts lines from the start of a file and takes no \"first_line\""));

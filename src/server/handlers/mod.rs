@@ -8,6 +8,7 @@ pub(super) mod bulk_change;
 pub(super) mod change_feed;
 pub(super) mod cluster;
 pub(super) mod export;
+mod file_options;
 pub(super) mod history;
 pub(super) mod import;
 pub(super) mod login;

@@ -7,7 +7,7 @@ use crate::model::{
     Applied, Cell, Check, Code, Effect, Failure, Ids, Operation, Precondition, PutMode, Value, Write, check_name,
     check_row_id,
 };
-use crate::protocol::{Written, parse_alter_table, parse_create_index, parse_row_body, parse_transaction};
+use crate::protocol::{Written, parse_alter_table, parse_cells, parse_create_index, parse_row_body, parse_transaction};
 use crate::server::etags::EntityTags;
 use crate::server::reply::{at_revision, encoded_with, json, tagged, with_warnings};
 use crate::server::request::{RequestContext, bad};
@@ -36,7 +36,7 @@ pub(in crate::server) async fn put(
     request: RequestContext,
     mode: PutMode,
 ) -> Result<Response, Failure> {
-    let cells = parse_row_body(&request.body)?;
+    let cells = parse_cells(&request.body, mode)?;
     let (table, row_id) = (request.table.clone(), request.row_id.clone());
     let write = match condition(session, &request).await? {
         // Other writes of a row do not fail if it is missing, so this condition has to be checked.
@@ -59,7 +59,7 @@ pub(in crate::server) async fn put(
 pub(in crate::server) async fn insert_new(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let cells = parse_row_body(&request.body)?;
     let given = cells.iter().find(|(name, _)| name == "id").and_then(|(_, cell)| match cell {
-        Cell::Exact(Value::Null) => None,
+        Cell::Exact(Value::Null) | Cell::Increment(_) => None,
         Cell::Exact(Value::Text(id)) | Cell::Text(id) => Some(id.clone()),
         Cell::Exact(other) => {
             let mut id = String::new();

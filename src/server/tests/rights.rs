@@ -27,6 +27,7 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
         E::Livez | E::Readyz | E::Root | E::Asset | E::Peer | E::Login => (NOTHING, "", none),
         E::History | E::ListTables | E::Status | E::Nodes | E::Version | E::OpenApi => (LOGIN, "", none),
         E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
+        E::PreviewImport => (LOGIN, "", json!({"id": 8, "x": "a"})),
         E::GetRow | E::TableHistory | E::RowHistory | E::DescribeTable => ("read:t", "", none),
         E::Rows | E::Export => ("read:big", "", none),
         E::SearchV0 => ("read:big", "table=big", none),

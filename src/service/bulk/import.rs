@@ -15,10 +15,11 @@ use super::import_lines::Lines;
 use super::replace_table::hidden_copy;
 use super::upload::{Upload, UploadLimits};
 use crate::ingest::{Options, Reader, Target};
-use crate::model::{Answer, Applied, Counts, Effect, Failure, OnConflict, Table, Write, WriteOutcome};
-use crate::protocol::{BadLine, Imported, LineFormat, RowReader, idempotency_key};
+use crate::model::{Answer, Applied, Code, Counts, Effect, Failure, OnConflict, PutRow, Table, Write, WriteOutcome};
+use crate::protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, idempotency_key};
 use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
+use crate::world::time_uuid;
 
 /// The most bad lines that an error names.
 const MAX_ERRORS_SHOWN: usize = 20;
@@ -34,6 +35,8 @@ pub(crate) struct Import<'a> {
     pub(crate) id_column: Option<&'a str>,
     /// The prefix of row ids that are made from line numbers.
     pub(crate) generate_ids: Option<&'a str>,
+    /// Whether rows without an id get a generated one.
+    pub(crate) append: bool,
     /// How many bad lines may be left out.
     pub(crate) max_errors: usize,
     pub(crate) limits: UploadLimits,
@@ -42,8 +45,8 @@ pub(crate) struct Import<'a> {
 pub(crate) enum ImportFormat {
     /// Clean lines, and the number of the first row's line in its file.
     Lines(LineFormat, Option<u64>),
-    /// Whatever `ingest` can read, and the column for each name that differs.
-    Auto(Vec<(String, String)>),
+    /// Whatever `ingest` can read with these options.
+    Auto(Box<Options>),
 }
 
 impl Session {
@@ -78,8 +81,8 @@ impl Session {
             ImportFormat::Lines(format, first_line) => {
                 importer.run(import.batches(&table, Lines::new(upload, *format, import.limits, *first_line))?).await
             }
-            ImportFormat::Auto(map) => {
-                let mut clean = CleanLines::detect(upload, import.reader(&table, map), import.limits).await?;
+            ImportFormat::Auto(reading) => {
+                let mut clean = CleanLines::detect(upload, import.reader(&table, reading), import.limits).await?;
                 let format = clean.format();
                 let result =
                     importer.run(import.batches(&table, Lines::new(&mut clean, format, import.limits, None))?).await;
@@ -99,7 +102,9 @@ impl Session {
 
 impl Import<'_> {
     fn batches<'l>(&self, table: &Table, lines: Lines<'l>) -> Result<Batches<'l>, Failure> {
-        let mut reader = RowReader::new(lines.format, table.clone(), self.id_column);
+        let mut reader = RowReader::new(lines.format, table.clone(), self.id_column)
+            .appending(self.append)
+            .merging(self.on_conflict == OnConflict::Update);
         if let Some(prefix) = self.generate_ids {
             reader = reader.generate(prefix)?;
         }
@@ -107,10 +112,10 @@ impl Import<'_> {
     }
 
     /// The reader that detects the format.
-    fn reader(&self, table: &Table, map: &[(String, String)]) -> Reader {
+    fn reader(&self, table: &Table, reading: &Options) -> Reader {
         let columns = table.columns.iter().map(|column| (column.name.clone(), column.kind)).collect();
-        let (map, numbered, longest) = (map.to_vec(), self.generate_ids.is_some(), self.limits.row_bytes);
-        let options = Options { map, numbered, longest, ..Options::default() };
+        let (numbered, longest) = (self.generate_ids.is_some() || self.append, self.limits.row_bytes);
+        let options = Options { numbered, longest, ..reading.clone() };
         Reader::new(Target::new(&table.name, columns, self.id_column), options)
     }
 }
@@ -145,6 +150,7 @@ impl Importer<'_> {
             }
             let Some(write) = next.map_err(|failure| self.stopped_at(line, failure))? else { return Ok(()) };
             // One at a time, or a change of leader could reorder two of them.
+            let numbered = batches.take_numbered_lines();
             let mut applying = Box::pin(self.apply(write));
             let (applied, read) = match select(applying.as_mut(), Box::pin(batches.next(&table))).await {
                 Either::Left((result, reading)) => (Some(result), reading.await),
@@ -158,7 +164,7 @@ impl Importer<'_> {
                 },
             };
             drop(applying);
-            result.map_err(|failure| self.stopped_at(line, failure))?;
+            result.map_err(|failure| self.stopped_at(line, with_append_hint(failure, &numbered)))?;
             self.continued_at = None;
             next = read;
         }
@@ -189,8 +195,8 @@ impl Importer<'_> {
     async fn apply(&mut self, mut write: Write) -> Result<(), Failure> {
         self.batches += 1;
         for attempt in 0.. {
-            let replaces = self.import.on_conflict == OnConflict::Replace;
-            let retry = (replaces || self.rejected.len() < self.import.max_errors).then(|| write.clone());
+            let retry = (self.import.on_conflict.overwrites() || self.rejected.len() < self.import.max_errors)
+                .then(|| write.clone());
             let (written, bad_line) = match self.write(write, attempt).await {
                 Ok(Applied { revision, effect: Effect::Imported(counts) }) => {
                     if !self.dry_run {
@@ -228,13 +234,29 @@ impl Importer<'_> {
         }
         let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
         let batch = if attempt == 0 { self.batches.to_string() } else { format!("{}.{attempt}", self.batches) };
-        self.writer.write(batch, digest, write).await
+        self.writer.write(batch, digest, self.with_new_ids(write)).await
+    }
+
+    /// The write for a batch that may have rows without ids. Its text ids differ in each attempt, so no digest covers
+    /// them.
+    fn with_new_ids(&self, write: Write) -> Write {
+        let is_new = |row: &PutRow| row.row_id.is_empty();
+        match write {
+            Write::PutRows { table, columns, rows, on_conflict } if rows.iter().any(is_new) => {
+                let now_ms = self.writer.session.group().now_ms();
+                let mut text_ids: Vec<String> =
+                    rows.iter().filter(|row| is_new(row)).map(|_| time_uuid(now_ms)).collect();
+                text_ids.sort_unstable();
+                Write::AppendRows { table, columns, rows, on_conflict, text_ids }
+            }
+            write => write,
+        }
     }
 
     /// What a batch would do to the current table.
     async fn try_write(&self, write: Write) -> Answer {
         let session = &self.writer.session;
-        session.service.dry_run(session.read_latest(self.writer.deadline()).await?, write).await
+        session.service.dry_run(session.read_latest(self.writer.deadline()).await?, self.with_new_ids(write)).await
     }
 
     /// The error of an import that has stopped, with the lines that were left out before.
@@ -250,4 +272,10 @@ impl Importer<'_> {
         }
         BulkError::after(if self.dry_run { 0 } else { self.counts.rows() }, failure)
     }
+}
+
+/// A line number that is taken says nothing about the row that has it, so skipping or replacing would lose a row.
+fn with_append_hint(failure: Failure, numbered_lines: &[u64]) -> Failure {
+    let is_numbered = failure.line().is_some_and(|(line, _)| numbered_lines.contains(&line));
+    if failure.code == Code::RowExists && is_numbered { failure.hint(APPEND_HINT) } else { failure }
 }

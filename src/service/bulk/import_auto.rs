@@ -77,7 +77,7 @@ impl<'a> CleanLines<'a> {
 
     /// What was detected about the file.
     pub(super) fn remarks(&mut self) -> Vec<String> {
-        self.reader.remarks()
+        [self.reader.remarks(), self.reader.warnings()].concat()
     }
 
     /// Replaces the message about a rejected line by the reader's.

@@ -42,6 +42,11 @@ impl<'a> Batches<'a> {
         }
     }
 
+    /// The lines of the last batch whose numbers became row ids.
+    pub(super) fn take_numbered_lines(&mut self) -> Vec<u64> {
+        self.reader.take_numbered_lines(self.pending.as_ref().map_or(u64::MAX, |(row, _)| row.line))
+    }
+
     /// The write of the next batch into `table`.
     pub(super) async fn next(&mut self, table: &str) -> Result<Option<Write>, Failure> {
         let mut rows: Vec<PutRow> = Vec::new();

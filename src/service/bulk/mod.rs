@@ -3,6 +3,7 @@
 
 mod batch_writer;
 mod change_by_filter;
+mod detect_schema;
 mod import;
 mod import_auto;
 mod import_batches;

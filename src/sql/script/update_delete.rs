@@ -230,7 +230,7 @@ pub(super) fn delete(table: &Table, row_id: &str) -> Write {
 pub(super) fn row_id(table: &Table, value: Value) -> Option<String> {
     let kind = if table.ids() == Ids::Int { ColumnType::Int } else { ColumnType::Text };
     match convert_value::constant(kind, value) {
-        Cell::Exact(value) => text_of(&value),
+        Cell::Exact(value) | Cell::Increment(value) => text_of(&value),
         Cell::Text(text) => Some(text),
     }
 }

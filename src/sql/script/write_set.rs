@@ -111,7 +111,7 @@ fn plain(write: Write) -> Vec<Write> {
 /// The approximate size of a step's values in bytes.
 fn weight(step: &Write) -> usize {
     let cell = |(_, cell): &(String, Cell)| match cell {
-        Cell::Exact(value) => size(value),
+        Cell::Exact(value) | Cell::Increment(value) => size(value),
         Cell::Text(text) => 8 + text.len(),
     };
     match step {

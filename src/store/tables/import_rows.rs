@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::model::{
-    Counts, Effect, MAX_TRANSACTION_BYTES, OnConflict, Part, PutRow, Reason, Refusal, RowKey, THIRD_EDITION, Table,
-    Thresholds, Value, is_hidden,
+    Counts, Effect, Ids, MAX_TRANSACTION_BYTES, OnConflict, Part, PutRow, Reason, Refusal, RowKey, THIRD_EDITION,
+    Table, Thresholds, Value, is_hidden,
 };
 
 use super::apply::{ApplyError, WriteExecutor};
@@ -12,29 +12,39 @@ use super::change_row::{Found, Wanted};
 use super::keys;
 
 impl WriteExecutor<'_, '_> {
+    /// Writes the rows. As many of those without an id as there are `text_ids` get a generated one.
     pub(super) fn put_rows(
         &mut self,
         name: &str,
         columns: &[String],
         rows: &[PutRow],
         way: OnConflict,
+        text_ids: &[String],
     ) -> Result<Effect, ApplyError> {
         let table = if is_hidden(name) { self.hidden_table(name)? } else { self.table(name)? };
         let columns: Vec<Result<usize, Refusal>> = columns.iter().map(|column| table.column(column)).collect();
         let mut counts = Counts::default();
         // A row that is replaced whole, or left as it is, and is in no index, need not be decoded.
-        let wanted = if way != OnConflict::Same && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
+        let needs_values = matches!(way, OnConflict::Same | OnConflict::Update);
+        let wanted = if !needs_values && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
         let (file, logs) = (self.batch.file(), self.logs(&table));
         let unread = wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
-        let is_cut = way == OnConflict::Replace && self.catalog.edition >= THIRD_EDITION;
+        let is_cut = way.overwrites() && self.catalog.edition >= THIRD_EDITION;
+        let mut text_ids = text_ids.iter();
         for row in rows {
             // The size of the old rows is not known before. The counts tell the import where to continue.
             if is_cut && self.catalog.log.written() >= MAX_TRANSACTION_BYTES.min(Thresholds::current().record_bytes) {
                 break;
             }
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
-            let there = || (name.to_string(), row.row_id.clone());
-            let key = RowKey::new(&table, &row.row_id).map_err(at_line)?;
+            let row_id = match row.row_id.is_empty().then(|| text_ids.next()).flatten() {
+                Some(_) if table.ids() == Ids::Int => {
+                    &self.next_id(&table).map_err(|stop| stop.of(Part::Line(row.line)))?.to_string()
+                }
+                text_id => text_id.unwrap_or(&row.row_id),
+            };
+            let there = || (name.to_string(), row_id.clone());
+            let key = RowKey::new(&table, row_id).map_err(at_line)?;
             let place = keys::row(table.id, &key);
             let before = if unread {
                 self.batch.has_new(&place)?.then(Found::default)
@@ -43,13 +53,13 @@ impl WriteExecutor<'_, '_> {
             };
             match (&before, way) {
                 (None, _) => counts.inserted += 1,
-                (Some(_), OnConflict::Replace) => counts.replaced += 1,
+                (Some(_), OnConflict::Replace | OnConflict::Update) => counts.replaced += 1,
                 (Some(_), OnConflict::Skip) => {
                     counts.skipped += 1;
                     continue;
                 }
                 (Some(before), OnConflict::Same) => {
-                    if before.values != self.values(&table, &columns, &key, row).map_err(at_line)? {
+                    if before.values != self.values(&table, &columns, &key, row, None).map_err(at_line)? {
                         let (table, row_id) = there();
                         return Err(at_line(Reason::ImportedDiffers { table, row_id }.into()).into());
                     }
@@ -61,7 +71,8 @@ impl WriteExecutor<'_, '_> {
                     return Err(at_line(Reason::ImportedExists { table, row_id }.into()).into());
                 }
             }
-            let values = self.values(&table, &columns, &key, row).map_err(at_line)?;
+            let merged = before.as_ref().filter(|_| way == OnConflict::Update);
+            let values = self.values(&table, &columns, &key, row, merged).map_err(at_line)?;
             self.change_row(&table, &key, before.as_ref(), Some(&values))
                 .map_err(|stop| stop.of(Part::Line(row.line)))?;
         }
@@ -75,16 +86,17 @@ impl WriteExecutor<'_, '_> {
     }
 
     /// The values of a row in an import, in the table's column order; `columns` are the positions of the cells'
-    /// columns.
+    /// columns. Other columns have their defaults, or the values of the `merged` row.
     fn values(
         &self,
         table: &Table,
         columns: &[Result<usize, Refusal>],
         key: &RowKey,
         row: &PutRow,
+        merged: Option<&Found>,
     ) -> Result<Vec<Value>, Refusal> {
         let (id, now_ms) = (key.id(table), self.now_ms());
-        let mut values = table.defaults();
+        let mut values = merged.map_or_else(|| table.defaults(), |row| row.values.clone());
         for (column, cell) in &row.cells {
             let place = columns.get(*column as usize).ok_or(Reason::CellWithoutColumn {})?.clone()?;
             let mut cell = cell.clone();

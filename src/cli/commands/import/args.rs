@@ -1,7 +1,7 @@
 //! The arguments of `ddb import`, and the reading options made from them.
 
-use crate::cli::global::decimal;
-use crate::ingest::{DateForm, Encoding, Options, delimiter, encoding};
+use super::source::Source;
+use crate::ingest::{DateForm, Encoding, Options, decimal, delimiter, encoding, is_unquoted};
 use crate::model::{ColumnType, OnConflict};
 use crate::protocol::LineFormat;
 
@@ -23,7 +23,10 @@ With --replace-table the table keeps its schema, and at one revision gets
 exactly the rows of the file; until then everybody sees the old rows.
 
 The row id is the column id, or row_id if the table declares no id; --id names
-another column. With --generate-ids, rows without an id get their line number.
+another column. Rows without an id get a new one with --append, and their line
+number with --generate-ids, --create and --replace-table. Several files are one
+command for ddb undo.
+
 Rows are written in order, in batches that are all or nothing. At a bad line the
 import stops, and the error names the first line that was not imported.
 --max-errors N leaves out up to N bad lines, reports each with its reason, and
@@ -34,6 +37,8 @@ equal to the file, and stop the import if they differ.
 Examples:
   ddb import people people.xlsx --create
   ddb import prices december.csv --replace-table --yes
+  ddb import sales feb.csv mar.csv --append
+  ddb import prices new.csv --on-conflict update
   ddb import flights flights.csv --id flight
   ddb import sales umsatz.csv --map 'Umsatz=revenue' --decimal ,
   ddb import students students.jsonl --on-conflict replace
@@ -48,9 +53,12 @@ pub(crate) struct Args {
     /// The table
     #[arg(required_unless_present = "all")]
     pub(super) table: Option<String>,
-    /// The file, or - for stdin
-    #[arg(required_unless_present = "all")]
-    pub(super) file: Option<String>,
+    /// The files, or - for stdin
+    #[arg(value_name = "FILE", required_unless_present = "all")]
+    pub(super) files: Vec<String>,
+    /// Give rows without an id a new one, as insert --generate-id does
+    #[arg(long, conflicts_with_all = ["generate_ids", "resume"])]
+    pub(super) append: bool,
     /// Create the table from the file if it does not exist
     #[arg(long)]
     pub(super) create: bool,
@@ -63,7 +71,8 @@ pub(crate) struct Args {
     /// The type of a column of the new table: zip:text
     #[arg(long = "type", value_name = "COLUMN:TYPE", value_parser = typed, requires = "create")]
     pub(super) types: Vec<(String, ColumnType)>,
-    /// How to treat existing rows: error, skip, replace, or same: an error unless the row is equal
+    /// How to treat existing rows: error, skip, replace, update (only the columns of the file), or same (an error unless
+    /// the row is equal)
     #[arg(long, value_name = "WAY", value_parser = way, default_value = "error")]
     pub(super) on_conflict: OnConflict,
     /// The column that is the row id [default: id, or row_id where the table has no id]
@@ -119,6 +128,9 @@ pub(crate) struct Reading {
     /// The escape character before a quote inside quotes; a doubled quote always works: \
     #[arg(long, value_name = "CHAR", value_parser = delimiter)]
     escape: Option<u8>,
+    /// The quote around fields: ", or none if quotes are ordinary characters
+    #[arg(long, value_name = "CHAR", value_parser = is_unquoted)]
+    quote: Option<bool>,
     /// The encoding of a file that is not UTF-8: windows-1252
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
@@ -129,7 +141,7 @@ pub(crate) struct Reading {
     #[arg(long, value_name = "NAME")]
     pub(super) sheet: Option<String>,
     /// The table of an SQLite file [default: the one with the table's name], or the array in a JSON object that
-    /// contains the rows
+    /// contains the rows: items, data.items
     #[arg(long, value_name = "NAME")]
     pub(super) from: Option<String>,
     /// Create and fill every table of an SQLite file
@@ -139,7 +151,7 @@ pub(crate) struct Reading {
 
 impl Reading {
     /// The options; `typed` says that the source has types of its own.
-    pub(super) fn options(&self, typed: bool) -> Options {
+    fn options(&self, typed: bool) -> Options {
         let Reading { format, delimiter, decimal, escape, encoding, ignore_extra, skip_lines, .. } = *self;
         let (map, columns, null, dates) =
             (self.map.clone(), self.columns.clone(), self.null.clone(), self.dates.clone());
@@ -156,6 +168,7 @@ impl Reading {
             skip_lines,
             dates,
             from: self.from.clone().filter(|_| !typed),
+            unquoted: self.quote == Some(true) && !typed,
             typed,
             ..Options::default()
         };
@@ -164,6 +177,24 @@ impl Reading {
         }
         // This program writes the CSV.
         Options { format: Some(LineFormat::Csv), delimiter: Some(b','), escape: None, encoding: None, ..options }
+    }
+}
+
+impl Args {
+    /// Whether a file without ids gets them without an option for that.
+    pub(super) fn numbers_rows(&self) -> bool {
+        (self.create || self.replace_table) && self.id.is_none() && !self.append
+    }
+
+    /// The options for reading `source`.
+    pub(super) fn options(&self, source: &Source) -> Options {
+        let numbered = self.generate_ids.is_some() || self.append || self.numbers_rows();
+        Options {
+            sheet: source.sheet,
+            declared: source.declared.clone(),
+            numbered,
+            ..self.reading.options(source.typed)
+        }
     }
 }
 

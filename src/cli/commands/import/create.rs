@@ -3,14 +3,14 @@
 use std::io::{Cursor, Read as _};
 
 use super::args::Args;
-use super::source;
-use super::source::Source;
+use super::source::{Input, Source};
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, unreadable};
 use crate::cli::print::{Layout, View, text};
 use crate::client::{Client, ClientError};
 use crate::ingest::{Options, ShownRow, Survey, Surveyor};
 use crate::model::{Code, ColumnSpec, ColumnType, Failure, OnConflict, Value, excerpt};
+use crate::protocol::APPEND_HINT;
 
 /// How many rows, or bytes, of a pipe are read to detect the columns.
 const ROWS: u64 = 10_000;
@@ -19,18 +19,29 @@ const BYTES: usize = 64 << 20;
 /// How much is read at a time.
 const READ: usize = 256 << 10;
 
-/// Detects the schema of a file; afterwards the source can be read from its beginning.
+/// Detects the schema that fits all files; afterwards each can be read from its beginning.
 ///
 /// # Errors
-/// The file cannot be read.
-pub(super) fn survey(
-    source: &mut Source,
-    table: &str,
-    file: &str,
-    args: &Args,
-    options: &Options,
-) -> Result<Survey, CliError> {
-    let mut surveyor = Surveyor::new(table, args.id.as_deref(), options);
+/// A file cannot be read.
+pub(super) fn survey(inputs: &mut [Input<'_>], table: &str, args: &Args) -> Result<Survey, CliError> {
+    let (mut surveyor, mut others) = (Surveyor::new(table, args.id.as_deref(), &Options::default()), None);
+    for input in inputs.iter_mut() {
+        let mut source = input.take(table, &args.reading)?;
+        others.clone_from(&source.others);
+        surveyor.next_file(&args.options(&source));
+        read(&mut surveyor, &mut source, input.file, args).map_err(|error| input.map_error(error, others.clone()))?;
+        input.source = Some(source).filter(|source| !source.again);
+    }
+    let checked = surveyor.finish(&args.types).and_then(|survey| check(survey, args, others.is_some()));
+    checked.map_err(|failure| match inputs {
+        [only] => only.map_error(failure.into(), others),
+        _ => failure.into(),
+    })
+}
+
+/// Shows a file to the surveyor, or the beginning of a pipe, which is put back.
+fn read(surveyor: &mut Surveyor, source: &mut Source, file: &str, args: &Args) -> Result<(), CliError> {
+    let rows_before = surveyor.rows();
     let (mut seen, mut buffer) = (Vec::new(), vec![0; READ]);
     loop {
         let got = source.text.read(&mut buffer).map_err(|error| unreadable(file, &error))?;
@@ -46,31 +57,32 @@ pub(super) fn survey(
         if got == 0 {
             break;
         }
-        if !source.again && (surveyor.rows() >= ROWS || seen.len() >= BYTES) {
-            surveyor.push(&[])?;
+        if !source.again && (surveyor.rows() - rows_before >= ROWS || seen.len() >= BYTES) {
             break;
         }
     }
-    if source.again {
-        let told = std::mem::take(&mut source.told);
-        *source = Source { told, ..source::open(file, table, &args.reading)? };
-    } else {
-        let rest = std::mem::replace(&mut source.text, Box::new(std::io::empty()));
-        source.text = Box::new(Cursor::new(seen).chain(rest));
+    let rest = std::mem::replace(&mut source.text, Box::new(std::io::empty()));
+    source.text = Box::new(Cursor::new(seen).chain(rest));
+    Ok(())
+}
+
+/// Refuses rows that could not be imported, before there is a table.
+fn check(survey: Survey, args: &Args, has_other_sheets: bool) -> Result<Survey, Failure> {
+    if has_other_sheets && survey.first.is_empty() {
+        return Err(Failure::new(Code::BadLine, "the sheet has no rows below its first"));
     }
-    let survey = surveyor.finish(&args.types)?;
     let column = args.id.as_deref().unwrap_or("id");
     let rename = format!("--map '{column}=NAME' gives column \"{column}\" another name, and rows are numbered");
     if let Some(id) = &survey.repeated_id
         && (args.on_conflict, args.resume, args.max_errors) == (OnConflict::Error, false, 0)
     {
         let message = format!("several rows have the id \"{}\"; nothing was imported", excerpt(id, 60));
-        return Err(Failure::new(Code::RowExists, message).hint(rename).into());
+        return Err(Failure::new(Code::RowExists, message).hint(rename));
     }
-    if survey.lacks_ids && args.generate_ids.is_none() && args.max_errors == 0 {
+    if survey.lacks_ids && args.generate_ids.is_none() && !args.append && args.max_errors == 0 {
         let message = format!("some rows have no value in column \"{column}\", the row id; nothing was imported");
-        let hint = format!("--generate-ids numbers these rows; {rename}");
-        return Err(Failure::new(Code::BadLine, message).hint(hint).into());
+        let hint = format!("{APPEND_HINT}, and --generate-ids uses line numbers; {rename}");
+        return Err(Failure::new(Code::BadLine, message).hint(hint));
     }
     Ok(survey)
 }

@@ -1,7 +1,7 @@
 //! `--replace-table`: rows are imported into a hidden table, which replaces the old one at the end.
 
 use super::args::Args;
-use super::run::PIECE_TIME;
+use super::send::PIECE_TIME;
 use crate::cli::context::Context;
 use crate::cli::error::CliError;
 use crate::cli::print::plural;
@@ -16,7 +16,7 @@ use crate::protocol::{Imported, TableInfo};
 pub(super) async fn begin(
     args: &Args,
     table: &TableInfo,
-    file: &str,
+    files: &[String],
     client: &Client,
     context: &Context,
 ) -> Result<Option<String>, CliError> {
@@ -25,7 +25,10 @@ pub(super) async fn begin(
     }
     if table.rows > 0 && !args.dry_run {
         let rows = plural(table.rows, "row");
-        context.confirm(&format!("replace {rows} of table {} by those of \"{file}\"", table.name), args.yes)?;
+        context.confirm(
+            &format!("replace {rows} of table {} by those of \"{}\"", table.name, files.join("\", \"")),
+            args.yes,
+        )?;
     }
     Ok(Some(client.begin_replacement(&table.name).await?))
 }
@@ -62,7 +65,8 @@ fn unchanged(error: CliError, table: &str) -> CliError {
     match error {
         CliError::Client(ClientError::Failed { mut failure, write, tried }) => {
             failure.fate = WriteOutcome::NotApplied;
-            failure.hint = Some(format!("table {table} has the rows that it had"));
+            let hint = failure.hint.take().map_or(String::new(), |hint| format!("{hint}; "));
+            failure.hint = Some(format!("{hint}table {table} has the rows that it had"));
             ClientError::Failed { failure, write, tried }.into()
         }
         other => other,

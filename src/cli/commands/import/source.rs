@@ -9,7 +9,7 @@ use std::rc::Rc;
 use super::args::Reading;
 use crate::cli::error::{CliError, unreadable, usage};
 use crate::ingest::{Packing, unpacked};
-use crate::model::ColumnType;
+use crate::model::{Code, ColumnType};
 use crate::sql::SqliteFile;
 
 /// How many bytes are needed to recognize a file type.
@@ -35,6 +35,8 @@ pub(super) struct Source {
     pub(super) told: Vec<String>,
     /// The hint if its rows are not those that were wanted.
     pub(super) others: Option<String>,
+    /// Why they may not be.
+    pub(super) warning: Option<String>,
 }
 
 /// Counts the bytes read.
@@ -61,6 +63,51 @@ fn begin(mut source: Box<dyn Read>) -> io::Result<Begun> {
     Ok((begin, BufReader::with_capacity(64 << 10, whole)))
 }
 
+/// The size of a file; `None` for a pipe or a device.
+///
+/// # Errors
+/// It does not exist, or is a directory.
+pub(super) fn check_file(file: &str) -> Result<Option<u64>, CliError> {
+    let about = std::fs::metadata(file).map_err(|error| unreadable(file, &error))?;
+    if about.is_dir() {
+        return Err(usage(format!("\"{file}\" is a directory"), "name a file of rows, or - for stdin"));
+    }
+    Ok(about.is_file().then_some(about.len()))
+}
+
+/// A file of an import. It is only open while it is read, unless it cannot be opened again.
+pub(super) struct Input<'a> {
+    pub(super) file: &'a str,
+    /// Whether errors have to name it, as there are others.
+    pub(super) has_siblings: bool,
+    pub(super) source: Option<Source>,
+}
+
+impl Input<'_> {
+    /// Its contents from the beginning.
+    ///
+    /// # Errors
+    /// As `open`.
+    pub(super) fn take(&mut self, table: &str, how: &Reading) -> Result<Source, CliError> {
+        self.source.take().map_or_else(|| open(self.file, table, how), Ok).map_err(|error| self.map_error(error, None))
+    }
+
+    /// Adds to an error which file it concerns, and the hint at `others` sheets.
+    pub(super) fn map_error(&self, error: CliError, others: Option<String>) -> CliError {
+        error.map_failure(|failure| {
+            if let (Some(others), Code::UnknownColumn | Code::BadLine) = (others, failure.code) {
+                failure.hint = Some(others + &failure.hint.take().map_or(String::new(), |hint| format!("; {hint}")));
+            }
+            failure.message = self.named(&failure.message);
+        })
+    }
+
+    /// A message about this file.
+    pub(super) fn named(&self, message: &str) -> String {
+        if self.has_siblings { format!("{}: {message}", self.file) } else { message.into() }
+    }
+}
+
 /// Opens a file, or stdin for `-`; `table` is the target of the rows.
 ///
 /// # Errors
@@ -70,12 +117,8 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
     let (opened, size): (Box<dyn Read>, _) = if file == "-" {
         (Box::new(io::stdin()), None)
     } else {
-        let opened = File::open(file).map_err(|error| unreadable(file, &error))?;
-        let about = opened.metadata().map_err(|error| unreadable(file, &error))?;
-        if about.is_dir() {
-            return Err(usage(format!("\"{file}\" is a directory"), "name a file of rows, or - for stdin"));
-        }
-        (Box::new(opened), about.is_file().then_some(about.len()))
+        let size = check_file(file)?;
+        (Box::new(File::open(file).map_err(|error| unreadable(file, &error))?), size)
     };
     let counted = Box::new(Counted { source: opened, read: read.clone() });
     let failed = |error: io::Error| unreadable(file, &error);
@@ -85,13 +128,13 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
         told.push(packing.as_str().to_string());
         (magic, whole) = begin(unpacked(whole, packing)).map_err(failed)?;
     }
-    let (mut declared, mut others) = (Vec::new(), None);
+    let (mut declared, mut others, mut warning) = (Vec::new(), None, None);
     let sheet = matches!(magic.as_slice(), [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..]);
     let (text, typed): (Box<dyn Read>, bool) = match magic.as_slice() {
         _ if sheet => {
-            let (rows, which, rest) = workbook(whole, file, how.sheet.as_deref())?;
+            let (rows, which, rest, doubt) = workbook(whole, file, how.sheet.as_deref())?;
             told.push(which);
-            others = rest;
+            (others, warning) = (rest, doubt);
             (rows, true)
         }
         b"SQLite format 3\0" => {
@@ -106,18 +149,18 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
         }
         _ => (Box::new(whole), false),
     };
-    Ok(Source { text, size, read, typed, sheet, declared, again: size.is_some(), told, others })
+    Ok(Source { text, size, read, typed, sheet, declared, again: size.is_some(), told, others, warning })
 }
 
-/// The rows of a sheet, its description, and the hint if another one was wanted.
-type SheetRows = (Box<dyn Read>, String, Option<String>);
+/// The rows of a sheet, its description, the hint if another one was wanted, and a warning.
+type SheetRows = (Box<dyn Read>, String, Option<String>, Option<String>);
 
 #[cfg(feature = "workbooks")]
 fn workbook(mut source: impl Read, file: &str, sheet: Option<&str>) -> Result<SheetRows, CliError> {
     let mut whole = Vec::new();
     source.read_to_end(&mut whole).map_err(|error| unreadable(file, &error))?;
-    let crate::ingest::Sheet { rows, told, others } = crate::ingest::sheet(whole, sheet)?;
-    Ok((rows, told, others))
+    let crate::ingest::Sheet { rows, told, others, warning } = crate::ingest::sheet(whole, sheet)?;
+    Ok((rows, told, others, warning))
 }
 
 #[cfg(not(feature = "workbooks"))]

@@ -1,0 +1,204 @@
+//! Sends the files of an import piece by piece, and reports how they were read.
+
+use std::collections::HashSet;
+use std::io::Read;
+use std::time::Duration;
+
+use super::args::Args;
+use super::create;
+use super::source::{Input, Source};
+use crate::cli::context::Context;
+use crate::cli::error::{CliError, exit, exit_code, unreadable};
+use crate::cli::print::escape;
+use crate::cli::progress::Progress;
+use crate::client::{Client, ClientError, Import, Piece, PieceError, Pieces};
+use crate::ingest::{Reader, Survey, Target, first_rows};
+use crate::model::{Code, Counts, Failure, WriteOutcome};
+use crate::protocol::{BadLine, Imported};
+
+/// The timeout of each piece, if none was given for the whole.
+pub(super) const PIECE_TIME: Duration = Duration::from_secs(60);
+
+/// An import in progress.
+pub(super) struct Sender<'a> {
+    client: Client,
+    pub(super) import: Import,
+    args: &'a Args,
+    context: &'a Context,
+    /// The columns of names in the file, if the table was just created from it.
+    map: Vec<(String, String)>,
+    /// Remarks and warnings that were already shown.
+    shown: HashSet<String>,
+    counts: Counts,
+    rejected: Vec<BadLine>,
+    revision: u64,
+}
+
+impl<'a> Sender<'a> {
+    pub(super) fn new(client: Client, import: Import, args: &'a Args, context: &'a Context) -> Sender<'a> {
+        let (map, shown, counts, rejected, revision) = Default::default();
+        Sender { client, import, args, context, map, shown, counts, rejected, revision }
+    }
+
+    /// Shows what was found out about the files, and reads them accordingly.
+    pub(super) fn use_survey(&mut self, survey: &Survey) {
+        // How a file was read is reported when it is imported.
+        for remark in survey.remarks.iter().filter(|remark| self.args.dry_run || !remark.starts_with("read as: ")) {
+            self.context.note(remark);
+            self.shown.insert(remark.clone());
+        }
+        survey.warnings.iter().for_each(|warning| self.context.warn(warning));
+        self.shown.extend(survey.warnings.iter().cloned());
+        self.map.clone_from(&survey.map);
+        if self.args.id.is_some() {
+            self.import.id.clone_from(&survey.id);
+        }
+    }
+
+    /// Sends all files.
+    ///
+    /// # Errors
+    /// A file cannot be read, or its rows are refused.
+    pub(super) async fn send(mut self, inputs: &mut [Input<'_>], target: &Target) -> Result<Imported, CliError> {
+        for input in inputs {
+            let source = input.take(&self.import.table, &self.args.reading).map_err(|error| self.stopped(error))?;
+            let (others, mut progress) = (source.others.clone(), Progress::new(self.context, source.size));
+            let sent = self.send_file(input, source, target, &mut progress).await;
+            progress.end();
+            sent.map_err(|error| input.map_error(self.stopped(error), others))?;
+        }
+        Ok(Imported::new(&self.import.table, self.counts, self.rejected, self.revision))
+    }
+
+    async fn send_file(
+        &mut self,
+        input: &Input<'_>,
+        source: Source,
+        target: &Target,
+        progress: &mut Progress,
+    ) -> Result<(), CliError> {
+        let mut options = self.args.options(&source);
+        // With several files the survey has the names of the last one.
+        options.map.extend(self.map.iter().filter(|_| !input.has_siblings).cloned());
+        let Source { text, read, mut told, mut warning, .. } = source;
+        let (mut pieces, rows_before) = (Pieces::new(text, Reader::new(target.clone(), options)), self.counts.rows());
+        loop {
+            let piece = self.next(&mut pieces, input.file)?;
+            let remarks = remarks(&std::mem::take(&mut told), pieces.remarks());
+            self.show(input, remarks, warning.take().into_iter().chain(pieces.warnings()), progress);
+            let Some(piece) = piece else { break };
+            if self.args.numbers_rows() && pieces.lacks_id() && self.import.generate_ids.is_none() {
+                // The line numbers of several files would collide.
+                self.import.append = input.has_siblings;
+                self.import.generate_ids = (!input.has_siblings).then(String::new);
+            }
+            if self.counts.rows() == 0 && self.import.dry_run {
+                create::show_rows(&first_rows(piece.format, &piece.body), self.context)?;
+            }
+            let unit = piece.unit;
+            for BadLine { line, message, .. } in self.send_piece(piece).await? {
+                progress.remark(&format!("{}\n", input.named(&format!("{unit} {line} left out: {message}"))));
+            }
+            progress.rows(self.counts.rows() - rows_before, read.get());
+        }
+        // An export or a download that failed leaves an empty file.
+        if self.import.replacement.is_some() && pieces.is_blank() {
+            return Err(refused(Failure::new(Code::BadLine, format!("\"{}\" is empty", input.file))));
+        }
+        Ok(())
+    }
+
+    /// Prints the remarks and warnings that are new.
+    fn show(
+        &mut self,
+        input: &Input<'_>,
+        remarks: Vec<String>,
+        warnings: impl Iterator<Item = String>,
+        progress: &Progress,
+    ) {
+        let remarks = remarks.into_iter().filter(|_| !self.context.quiet).map(|remark| ("", remark));
+        for (label, text) in remarks.chain(warnings.map(|warning| ("warning: ", warning))) {
+            let text = input.named(&text);
+            if self.shown.insert(text.clone()) {
+                progress.remark(&format!("{label}{}\n", escape(&text)));
+            }
+        }
+    }
+
+    /// Sends a piece, and returns its lines that were left out.
+    async fn send_piece(&mut self, piece: Piece) -> Result<Vec<BadLine>, CliError> {
+        // A given timeout applies to the whole; otherwise each piece has its own.
+        let client = if self.context.timeout.is_some() { self.client.clone() } else { self.client.until(PIECE_TIME) };
+        let Imported { inserted, replaced, skipped, rejected, revision, command, .. } =
+            client.import(&self.import, piece).await?;
+        if command.is_some() {
+            self.client = self.client.continuing(command);
+        }
+        self.counts.add(Counts { inserted, replaced, skipped });
+        // A file without rows is answered with the latest revision, which may be somebody else's.
+        if inserted + replaced + skipped > 0 || self.counts.rows() == 0 {
+            self.revision = revision;
+        }
+        self.import.max_errors -= rejected.len().min(self.import.max_errors);
+        self.rejected.extend(rejected.iter().cloned());
+        Ok(rejected)
+    }
+
+    /// The next piece of a file.
+    fn next(&self, pieces: &mut Pieces<impl Read>, file: &str) -> Result<Option<Piece>, CliError> {
+        pieces.next_piece().map_err(|error| match error {
+            PieceError::Unreadable(error) => unreadable(file, &error),
+            PieceError::Refused(failure) => {
+                let is_partial = self.counts.rows() > 0 && self.import.replacement.is_none();
+                let rest = if is_partial { "the rest was not imported" } else { "nothing was imported" };
+                refused(Failure { message: format!("{}; {rest}", failure.message), ..failure })
+            }
+        })
+    }
+
+    /// The error that ends the import. After earlier pieces, "not applied" would be wrong for the whole.
+    fn stopped(&self, error: CliError) -> CliError {
+        if self.import.replacement.is_some() {
+            return error;
+        }
+        error.map_failure(|failure| {
+            if self.counts.rows() > 0 && !self.import.dry_run {
+                failure.fate = WriteOutcome::Unknown;
+            }
+            if failure.fate != WriteOutcome::Unknown {
+                return;
+            }
+            if self.import.append {
+                let table = &self.import.table;
+                let undo = format!(
+                    "appending the same rows again adds them twice: ddb history {table} shows what to undo first"
+                );
+                failure.hint = Some(failure.hint.take().map_or(String::new(), |hint| hint + "; ") + &undo);
+            }
+            let same = "import the same file again with --resume: rows that are already in the table are skipped";
+            let bad = "--resume --max-errors 1 imports the rest without this line";
+            let is_refused = exit_code(failure, true) == exit::REFUSED;
+            failure.hint.get_or_insert_with(|| if is_refused { bad } else { same }.into());
+        })
+    }
+}
+
+/// The error for a file that was refused before it was sent.
+fn refused(failure: Failure) -> CliError {
+    ClientError::Failed { failure, write: true, tried: Vec::new() }.into()
+}
+
+/// The remarks about the file; the first line combines its type and how it was read.
+fn remarks(told: &[String], mut guessed: Vec<String>) -> Vec<String> {
+    if !told.is_empty() {
+        let what = told.join(", ");
+        match guessed
+            .iter_mut()
+            .find_map(|remark| remark.strip_prefix("read as: ").map(String::from).map(|rest| (remark, rest)))
+        {
+            Some((remark, rest)) => *remark = format!("read as: {what}; {rest}"),
+            None => guessed.insert(0, format!("read as: {what}")),
+        }
+    }
+    guessed
+}

@@ -1,0 +1,116 @@
+//! Signs that the type which fits all values of a new column is not the one that was meant.
+
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeSet, HashMap};
+
+use crate::model::{ColumnType, excerpt};
+
+/// How many distinct numbers of a column are remembered. Versions and codes have few.
+const MAX_NUMBERS: usize = 1_500;
+
+/// The pairs of words that certainly mean true and false, each in alphabetical order.
+const PAIRS: [[&str; 2]; 3] = [["no", "yes"], ["n", "y"], ["f", "t"]];
+
+const CURRENCY_SIGNS: [char; 12] = ['$', '€', '£', '¥', '₹', '₽', '₩', '₺', '₪', '₴', '₦', '￥'];
+
+/// What an amount has besides its digits.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Amount {
+    has_currency: bool,
+    has_plus: bool,
+    /// A minus or cents, which no phone number has.
+    is_quantity: bool,
+}
+
+/// Recognizes a number that may have a sign, a currency sign and separators.
+pub(super) fn amount(word: &str) -> Option<Amount> {
+    let digits = word.trim_matches(|c: char| CURRENCY_SIGNS.contains(&c) || matches!(c, '+' | '-' | ' ' | '\u{a0}'));
+    let is_number = digits.starts_with(|c: char| c.is_ascii_digit())
+        && digits.chars().all(|c| c.is_ascii_digit() || matches!(c, '.' | ',' | '\'' | ' ' | '\u{a0}'));
+    is_number.then(|| Amount {
+        has_currency: word.contains(CURRENCY_SIGNS),
+        has_plus: word.starts_with('+'),
+        is_quantity: word.starts_with('-')
+            || digits.rfind(['.', ',']).is_some_and(|at| digits.len() - at <= 3 && at < 10),
+    })
+}
+
+/// How the values of a column were spelled.
+pub(super) struct Spellings {
+    /// Its words for true and false, in lower case.
+    booleans: BTreeSet<String>,
+    /// A checksum of the first text of each number.
+    numbers: HashMap<u64, u32>,
+    /// A text whose number another text has as well, and that number.
+    collision: Option<(String, f64)>,
+    /// What its amounts have; `None` once a value is something else.
+    amounts: Option<Amount>,
+}
+
+impl Spellings {
+    pub(super) fn new() -> Spellings {
+        Spellings {
+            booleans: BTreeSet::new(),
+            numbers: HashMap::new(),
+            collision: None,
+            amounts: Some(Amount::default()),
+        }
+    }
+
+    /// Notes a word that means true or false.
+    pub(super) fn see_boolean(&mut self, word: &str) {
+        self.booleans.insert(word.trim().to_ascii_lowercase());
+    }
+
+    /// Notes a word that means `number`.
+    pub(super) fn see_number(&mut self, word: &str, number: f64) {
+        let (checksum, has_room) = (crc32fast::hash(word.trim().as_bytes()), self.numbers.len() < MAX_NUMBERS);
+        match self.numbers.entry(number.to_bits()) {
+            Entry::Occupied(first) if *first.get() != checksum => {
+                self.collision.get_or_insert_with(|| (excerpt(word, 40), number));
+            }
+            Entry::Vacant(free) if has_room => drop(free.insert(checksum)),
+            Entry::Occupied(_) | Entry::Vacant(_) => {}
+        }
+    }
+
+    /// Notes any word.
+    pub(super) fn see_text(&mut self, word: &str) {
+        self.amounts = self.amounts.and_then(|all| {
+            amount(word).map(|own| Amount {
+                has_currency: all.has_currency || own.has_currency,
+                has_plus: all.has_plus || own.has_plus,
+                is_quantity: all.is_quantity || own.is_quantity,
+            })
+        });
+    }
+
+    /// The warning for a column that gets this type.
+    pub(super) fn warning(&self, name: &str, kind: ColumnType) -> Option<String> {
+        let keeps = format!("--type {name}:text keeps the texts");
+        match kind {
+            ColumnType::Bool => {
+                let words: Vec<&str> = self.booleans.iter().map(String::as_str).collect();
+                let is_certain = words.iter().all(|word| matches!(*word, "true" | "false"))
+                    || PAIRS.iter().any(|pair| words == pair);
+                (!is_certain)
+                    .then(|| format!("column {name} is read as bool, as it has only {}: {keeps}", words.join(", ")))
+            }
+            ColumnType::Int | ColumnType::Float => self.collision.as_ref().map(|(word, number)| {
+                format!(
+                    "different texts in column {name} become the same number, such as \"{word}\" for {number}: {keeps}"
+                )
+            }),
+            ColumnType::Text => match self.amounts? {
+                Amount { has_currency: true, .. } => Some(format!(
+                    "column {name} has amounts with a currency sign, which stay text: SQL cannot add them up"
+                )),
+                Amount { has_plus: true, is_quantity: true, .. } => Some(format!(
+                    "column {name} has amounts with a plus sign, which stay text: --type {name}:float reads them as numbers"
+                )),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+}

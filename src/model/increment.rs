@@ -1,0 +1,23 @@
+//! Adds a number to the value of a column. Replicas apply these rules, so they never change.
+
+use super::value::Misfit;
+use super::{Column, ColumnType, Reason, Value, json};
+
+/// The sum of a column's value and `amount`. Null counts as 0. A column of type `any` keeps what is typed in the shell
+/// as text, so there the text of a number counts as that number.
+pub(super) fn add(table: &str, column: &Column, value: &Value, amount: &Value) -> Result<Value, Reason> {
+    let parsed = match value {
+        Value::Null => Some(Value::Int(0)),
+        Value::Text(text) if column.kind == ColumnType::Any => json::parse(text).ok(),
+        _ => None,
+    };
+    let (table, column) = (table.to_string(), column.name.clone());
+    let finite = |sum: f64| sum.is_finite().then_some(Value::Float(sum));
+    let sum = match (parsed.as_ref().unwrap_or(value), amount) {
+        (Value::Int(value), Value::Int(amount)) => value.checked_add(*amount).map(Value::Int),
+        (Value::Int(int), Value::Float(float)) | (Value::Float(float), Value::Int(int)) => finite(*int as f64 + float),
+        (Value::Float(value), Value::Float(amount)) => finite(value + amount),
+        _ => return Err(Reason::IncrementedNotNumber { table, column, value: Misfit::new(value.clone()) }),
+    };
+    sum.ok_or(Reason::IncrementOverflows { table, column })
+}
