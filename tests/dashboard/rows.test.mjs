@@ -270,6 +270,43 @@ test('a file with any header becomes a table, by drop, at the second try too', a
   assert.equal((await fetch(`${cluster.address(1)}/v1/tables/anywhere`)).status, 404);
 });
 
+test('a file gets the types that the command gives it, and the options that its hints name', async () => {
+  const lines = Array.from({ length: 20_000 }, (_, at) => `${at + 1},10115,${at},Ann`);
+  const buffer = Buffer.from(['id,zip,n,name', ...lines, '20001,00501,NA,Zo\xeb'].join('\n'), 'latin1');
+  await page.getByRole('button', { name: 'Import a file' }).click();
+  await page.locator('input[type=file]').setInputFiles({ name: 'zips.csv', mimeType: 'text/csv', buffer });
+  await page.getByRole('alert').getByText(/encoding=/).waitFor();
+  await page.getByText('How to read the file').click();
+  await page.getByLabel('encoding').fill('windows-1252');
+  await page.getByText(/null=NA reads it as null/).waitFor();
+  await page.getByLabel('null', { exact: true }).fill('NA');
+  await until('n is a number', async () => (await page.getByLabel('Type of n', { exact: true }).inputValue()) === 'int');
+  await accessible(page);
+  await page.getByRole('button', { name: 'Import', exact: true }).click();
+  await page.getByText(/Imported 20.001 rows into zips/).waitFor();
+  assert.deepEqual(JSON.parse(await exact(`${rows('zips')}/20001`)).data, { id: 20001, zip: '00501', n: null, name: 'Zoë' });
+});
+
+test('filters are typed as in the placeholder or the shell, and a bare word gets a message', async () => {
+  await cluster.send('POST', '/v1/tables', { name: 'ages', columns: ['id:int', 'name:text', 'age:int'] });
+  for (const [name, age] of [['Ahmed', 21], ['Ahmed', 19], ['Al Amin', 30], ['x age=1', 5]]) await cluster.send('POST', '/v1/tables/ages/rows', { data: { name, age } });
+  const filter = page.getByRole('combobox', { name: 'Filter' });
+  for (const [text, chips] of [
+    ['name=Ahmed, age.gt=20', ['name=Ahmed', 'age.gt=20']], ['name=Al Amin age.gt=20', ['name=Al Amin', 'age.gt=20']],
+    ['age > 20 and age<=21', ['age.gt=20', 'age.le=21']], ['age.in=19,20', ['age.in=19,20']], ['name="x age=1"', ['name=x age=1']],
+  ]) {
+    await page.goto(`${cluster.address(2)}/#/tables/ages`);
+    await page.getByText('of 4 rows').waitFor();
+    await filter.fill(text);
+    await filter.press('Enter');
+    await page.getByText(/of 1 row$/).waitFor();
+    assert.deepEqual(await page.getByTitle('Change this filter').allTextContents(), chips);
+  }
+  await filter.fill('Ahmed');
+  await filter.press('Enter');
+  await page.getByRole('alert').getByText('name.contains=Ahmed').waitFor();
+});
+
 test('a bad line of a file is told with its number', async () => {
   await cluster.send('POST', '/v1/tables', { name: 'strict', columns: ['id:int', 'n:int'] });
   await page.goto(`${cluster.address(2)}/#/tables/strict`);

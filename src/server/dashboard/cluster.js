@@ -141,9 +141,12 @@ const STEPS = 60;
 
 /** Puts what came later behind what is known. @param {Load[]} known @param {Load[]} news @returns {Load[]} */
 export function joined(known, news) {
-  return news.map((node) => {
+  // A node that does not answer keeps its curves, until they are an hour old.
+  const now = Math.max(...news.flatMap((node) => node.time.slice(-1)));
+  const silent = known.filter((old) => !news.some((node) => node.id === old.id) && old.time[old.time.length - 1] > now - HOUR);
+  return [...silent, ...news].sort((a, b) => a.id - b.id).map((node) => {
     const old = known.find((other) => other.id === node.id);
-    if (!old) return node;
+    if (!old || old === node) return node;
     const from = old.time.findIndex((time) => time >= node.time[0]);
     const kept = from < 0 ? old.time.length : from;
     const first = old.time.findIndex((time) => time > node.time[node.time.length - 1] - HOUR);
@@ -177,7 +180,7 @@ function LastHour({ leader }) {
     known.current = joined(known.current, news);
     return known.current;
   }, [], 5_000);
-  const all = nodes.reduce((/** @type {number[]} */ longest, node) => (node.time.length > longest.length ? node.time : longest), []);
+  const all = [...new Set(nodes.flatMap((node) => node.time))].sort((a, b) => a - b).filter((time, _, sorted) => time > sorted[sorted.length - 1] - HOUR);
   if (!all.length) return null;
   // A new cluster has less than an hour of data.
   const begin = Math.min(...nodes.map((node) => node.time[node.cpu.findIndex((value) => value !== null)] ?? Infinity));

@@ -31,6 +31,21 @@ export function offers(text, columns) {
   return found.map((known) => ({ text: known.name, about: known.type }));
 }
 
+/** The operators that people type, as filters have them. @type {Record<string, string>} */
+const SIGNS = { '>=': '.ge=', '<=': '.le=', '<>': '!=', '==': '=', '>': '.gt=', '<': '.lt=' };
+
+/**
+ * The filters in a text, between spaces or commas; none if it does not begin with one. Quotes keep a value together.
+ * @param {string} text @param {Column[]} columns
+ */
+function parse(text, columns) {
+  const sign = String.raw`(?:\.\w+=|!=|[<>=]=|<>|[<>=])`;
+  const known = columns.map((column) => column.name).join('|');
+  const next = String.raw`(?:,?\s+(?=\w+${sign})|(?:,\s*|\s+(?:(?:and|AND)\s+)?)(?=(?:${known})\s*${sign})|$)`;
+  const found = text.trim().matchAll(new RegExp(String.raw`(\w+)\s*(${sign}) *(?:"([^"]*)"|'([^']*)'|(.*?))${next}`, 'gsy'));
+  return [...found].map(([, name, operator, ...value]) => name + (SIGNS[operator] ?? operator) + value.join(''));
+}
+
 /**
  * @param {{columns: Column[], filters: string[], set: (filters: string[]) => void}} props
  */
@@ -38,14 +53,15 @@ export function Filters({ columns, filters, set }) {
   const [text, type] = useState('');
   const [open, show] = useState(false);
   const [at, move] = useState(-1);
+  const [wrong, refuse] = useState('');
   const input = useRef(/** @type {HTMLInputElement | null} */ (null));
   const list = open ? offers(text, columns).slice(0, 12) : [];
   useEffect(() => move(-1), [text]);
-  /** @param {string} filter */
-  const add = (filter) => {
+  /** @param {string[]} more */
+  const add = (...more) => {
     type('');
     show(false);
-    set([...filters, filter]);
+    set([...new Set([...filters, ...more])]);
   };
   /** @param {Offer} offer */
   const take = (offer) => {
@@ -60,9 +76,11 @@ export function Filters({ columns, filters, set }) {
       show(true);
       move(Math.max(-1, Math.min(list.length - 1, at + step)));
     } else if (event.key === 'Enter') {
+      const typed = parse(text, columns);
       if (list[at]) take(list[at]);
-      else if (text.includes('=')) add(text.trim());
+      else if (typed.length) add(...typed);
       else if (list[0]) take(list[0]);
+      else refuse(text);
     } else if (event.key === 'Escape' && open) show(false);
     else if (event.key === 'Backspace' && !text && filters.length) {
       type(filters[filters.length - 1]);
@@ -85,5 +103,6 @@ export function Filters({ columns, filters, set }) {
           onMouseDown=${(/** @type {Event} */ e) => { e.preventDefault(); take(offer); }}>${offer.text} <small>${offer.about}</small></li>`)}
       </ul>
     </span>
+    ${text && wrong === text && html`<small role="alert">Name a column: ${columns.find((column) => column.type === 'text' && !column.name.endsWith('id'))?.name ?? 'name'}.contains=${text}</small>`}
   </div>`;
 }

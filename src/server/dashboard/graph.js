@@ -105,6 +105,7 @@ function Graph({ title, lines: all, times: moments, show, peak, at, point }) {
       </svg>
       <small class="most">${show(most)}</small>
     </div>
+    <div class="axis">${[0, last].map((end) => html`<small key=${end}>${clock(times[end])}</small>`)}</div>
   </figure>`;
 }
 

@@ -4,143 +4,57 @@
 
 import { credentials, Failure, failure, write } from './api.js';
 import { curl, ddb, quote, tablePath } from './copy.js';
-import { endOfValue, members } from './exact.js';
 import { undoOf } from './history.js';
 import { changes, Copy, count, counted, Dialog, Failed, size, span, tell } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
 import { go } from './route.js';
 import { dropEmpty, TYPES } from './schema.js';
 import { dropped, useDrop } from './table.js';
-import { distinct, plain } from './values.js';
 
 /**
  * @typedef {import('./values.js').Table} Table
  *
- * @typedef {object} Sample The beginning of a file.
- * @property {'csv' | 'json'} kind
- * @property {string[]} names
- * @property {string[][]} rows as text
- * @property {string[]} types
+ * @typedef {object} Sample The table that a file would become, as a node finds it.
+ * @property {{name: string, type: string}[]} columns
+ * @property {boolean} numbered
+ * @property {string[]} map
+ * @property {Record<string, string | null>[]} rows the first ones
+ * @property {string[]} remarks
+ * @property {string[]} warnings
  * @property {number} perRow the approximate bytes per row
  *
  * @typedef {{sent: number, since: number}} Progress
  */
 
-/** How many bytes of a file are read for the preview. */
-const BEGINNING = 65_536;
+/** How many bytes of a file are shown for a table that exists. The types of a new one depend on all rows. */
+const BEGINNING = 262_144;
 
-/** How other kinds of files begin, which only the command line reads. @type {[string, string][]} */
-const OTHERS = [['PK', 'a workbook'], ['SQLite format 3', 'an SQLite file'], ['\u001f', 'packed'], ['(\ufffd/\ufffd', 'packed']];
+/** The options that hints name, each with an example. Those of `REPEATED` take several values, between commas. */
+const OPTIONS = {
+  null: 'NA', encoding: 'windows-1252', decimal: ',', dates: '%d/%m/%Y', delimiter: 'tab', quote: 'none', escape: '\\', skip_lines: '2',
+  columns: 'a,b,c', map: 'Umsatz=revenue', from: 'data.items', ignore_extra: 'true',
+};
+const REPEATED = ['null', 'map'];
 
-/** Fields of CSV, line by line. @param {string} text @param {string} separator */
-export function fields(text, separator) {
-  const rows = [];
-  let row = [''];
-  let quoted = false;
-  for (let at = 0; at < text.length; at++) {
-    const sign = text[at];
-    if (quoted && sign === '"' && text[at + 1] === '"') row[row.length - 1] += text[at++];
-    else if (sign === '"' && (quoted || row[row.length - 1] === '')) quoted = !quoted;
-    else if (quoted) row[row.length - 1] += sign;
-    else if (sign === separator) row.push('');
-    else if (sign === '\n') {
-      rows.push(row);
-      row = [''];
-    } else if (sign !== '\r') row[row.length - 1] += sign;
-  }
-  if (row.length > 1 || row[0]) rows.push(row);
-  return rows.filter((one) => one.some(Boolean));
+/** A name that a table may have. @param {string} text */
+function nameOf(text) {
+  const plain = text.normalize('NFD').replace(/\p{M}/gu, '').replace(/[^A-Za-z0-9]+/g, '_').replace(/^_+|_+$/g, '');
+  return (/^[A-Za-z]/.test(plain) ? plain : `t${plain}`).slice(0, 63);
 }
 
-/** The type that all these texts have. @param {string[]} texts */
-export function typeOf(texts) {
-  const known = texts.filter(Boolean);
-  const all = (/** @type {RegExp} */ form) => known.length > 0 && known.every((text) => form.test(text));
-  if (all(/^-?(0|[1-9]\d{0,17})$/)) return 'int';
-  if (all(/^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/) && known.every((text) => text.replace(/\D/g, '').length < 16)) return 'float';
-  if (all(/^(true|false)$/)) return 'bool';
-  if (all(/^\d{4}-\d\d-\d\d$/)) return 'date';
-  if (all(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/)) return 'timestamp';
-  return 'text';
-}
-
-/** Only the letters and digits of a name: a node finds the column with the same ones. @param {string} text */
-const folded = (text) => text.normalize('NFD').replace(/[^\p{Alphabetic}\p{N}]/gu, '').toLowerCase();
-
-/** A name that a column or table may have, as `ddb import --create` makes it. @param {string} text */
-export function nameOf(text) {
-  if (folded(text) === 'id') return 'id';
-  const plain = text.normalize('NFD').replace(/[\u0300-\u036f]/g, '').replace(/[^A-Za-z0-9]+/g, '_').replace(/^_+|_+$/g, '');
-  const name = /^[A-Za-z]/.test(plain) ? plain : plain ? `c${plain}` : 'column';
-  // Names have up to 63 characters, and a number may follow.
-  return name.slice(0, 60);
-}
-
-/**
- * The columns of a new table for a file, and where the node would not find the column of a name by itself, all that differ.
- * A column without a name numbers the rows or is empty, and `row_id` is the id of the row.
- * @param {Sample} sample @param {string[]} types
- */
-export function planOf({ names }, types) {
-  const own = distinct(names.map(nameOf));
-  const all = names.map((name, at) => ({ name, own: own[at], type: types[at] })).filter(({ name }) => name.trim());
-  const columns = all.filter((column) => column.own !== 'row_id').map((column) => `${column.own}:${column.type}`);
-  const known = all.every((column) => folded(column.name) === folded(column.own));
-  return {
-    columns: own.includes('id') || own.includes('row_id') ? columns : ['id:int', ...columns],
-    map: known ? [] : all.filter((column) => column.name !== column.own).map((column) => `${column.name}=${column.own}`),
-  };
-}
-
-/** Looks at the beginning of a file. @param {string} text @param {boolean} whole @returns {Sample} */
-export function sampleOf(text, whole) {
-  const begin = text.trimStart()[0];
-  // The last line may be incomplete.
-  const lines = whole ? text : text.slice(0, text.lastIndexOf('\n') + 1);
-  if (begin === '{' || begin === '[') return jsonSample(text.trimStart(), lines.length);
-  const first = lines.split('\n')[0];
-  const separator = [',', ';', '\t', '|'].sort((a, b) => first.split(b).length - first.split(a).length)[0];
-  const [names = [], ...rows] = fields(lines, separator);
-  const types = names.map((_, at) => typeOf(rows.map((row) => row[at] ?? '')));
-  return { kind: 'csv', names, rows, types, perRow: lines.length / Math.max(1, rows.length) };
-}
-
-/** @param {string} text @param {number} length @returns {Sample} */
-function jsonSample(text, length) {
-  /** @type {Map<string, string>[]} */
-  const objects = [];
-  try {
-    for (let at = text.indexOf('{'); at >= 0;) {
-      const end = endOfValue(text, at);
-      objects.push(members(text.slice(at, end)));
-      at = text.indexOf('{', end);
-    }
-  } catch {
-    // The last object is incomplete.
-  }
-  const names = [...new Set(objects.flatMap((object) => [...object.keys()]))];
-  const types = names.map((name) => {
-    const values = objects.map((object) => object.get(name) ?? 'null').filter((raw) => raw !== 'null');
-    if (values.some((raw) => raw[0] === '{' || raw[0] === '[')) return 'json';
-    const texts = values.filter((raw) => raw[0] === '"').length;
-    if (texts && texts < values.length) return 'any';
-    const type = typeOf(values.map((raw) => plain(raw)));
-    return texts && !['date', 'timestamp'].includes(type) ? 'text' : type;
-  });
-  const rows = objects.map((object) => names.map((name) => plain(object.get(name) ?? '""')));
-  return { kind: 'json', names, rows, types, perRow: length / Math.max(1, objects.length) };
-}
+/** @param {string[][]} pairs */
+const queryOf = (pairs) => pairs.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&');
 
 /**
  * Sends a file and reports the progress, which only XMLHttpRequest supports.
- * @param {string} url @param {File} file @param {string} type @param {(sent: number) => void} tell @param {AbortSignal} stop
+ * @param {string} url @param {Blob} file @param {(sent: number) => void} tell @param {AbortSignal} stop
  * @returns {Promise<any>}
  */
-function sendFile(url, file, type, tell, stop) {
+function sendFile(url, file, tell, stop) {
   return new Promise((done, failed) => {
     const request = new XMLHttpRequest();
     request.open('POST', url);
-    for (const [name, value] of Object.entries({ ...credentials(), 'content-type': type })) request.setRequestHeader(name, value);
+    for (const [name, value] of Object.entries({ ...credentials(), 'content-type': 'text/csv' })) request.setRequestHeader(name, value);
     request.upload.onprogress = (event) => tell(event.loaded);
     request.onload = () => (request.status < 300 ? done(JSON.parse(request.responseText)) : failed(failure(request.status, request.responseText)));
     request.onerror = () => failed(failure(0, '{"error":{"code":"unreachable","message":"the node went away; the rows of whole batches are in the table"}}'));
@@ -157,7 +71,8 @@ function sendFile(url, file, type, tell, stop) {
 export function Import({ table, close }) {
   const [file, take] = useState(/** @type {File | null} */ (null));
   const [sample, see] = useState(/** @type {Sample | null} */ (null));
-  const [other, refuse] = useState('');
+  const [options, choose] = useState(/** @type {Record<string, string>} */ ({}));
+  const [reading, read] = useState(false);
   const [name, call] = useState(table?.name ?? '');
   const [types, set] = useState(/** @type {string[]} */ ([]));
   const [conflict, decide] = useState('error');
@@ -174,44 +89,58 @@ export function Import({ table, close }) {
     made.current = '';
   };
   /** @param {File | null | undefined} chosen */
-  const open = async (chosen) => {
+  const open = (chosen) => {
     if (!chosen) return;
-    const text = (await chosen.slice(0, BEGINNING).text()).replace(/^\ufeff/, '');
     take(chosen);
-    fail(null);
     if (!table) call(nameOf(chosen.name.replace(/\.\w+$/, '')));
-    const kind = OTHERS.find(([begin]) => text.startsWith(begin));
-    refuse(kind ? kind[1] : '');
-    const sample = kind ? null : sampleOf(text, chosen.size <= BEGINNING);
-    see(sample);
-    // Row ids are numbers or texts.
-    set((sample?.types ?? []).map((type, at) => (type !== 'int' && nameOf(sample?.names[at] ?? '') === 'id' ? 'text' : type)));
   };
+  const given = Object.entries(options).flatMap(([option, text]) => (REPEATED.includes(option) ? text.split(',') : [text]).filter(Boolean).map((value) => [option, value]));
+  useEffect(() => {
+    if (!file) return undefined;
+    const ended = new AbortController();
+    const part = table ? file.slice(0, BEGINNING) : file;
+    see(null);
+    fail(null);
+    read(true);
+    const send = () => sendFile(`/v1/import/preview?${queryOf([['partial', String(part.size < file.size)], ...given])}`, part, () => {}, ended.signal).then((found) => {
+      see({ ...found, perRow: part.size / Math.max(1, found.count) });
+      set(/** @type {Sample} */ (found).columns.map((column) => column.type));
+      // A file that makes no new table may still fit this one.
+    }, (error) => ended.signal.aborted || table || fail(error)).finally(() => ended.signal.aborted || read(false));
+    // An option that is being typed does not send the file with each letter.
+    const timer = setTimeout(send, given.length ? 400 : 0);
+    return () => {
+      clearTimeout(timer);
+      ended.abort();
+    };
+  }, [file, queryOf(given)]);
   useDrop(true, () => {
-    if (!progress) void open(dropped.file);
+    if (!progress) open(dropped.file);
     dropped.file = null;
   });
   useEffect(() => {
-    void open(dropped.file);
+    open(dropped.file);
     dropped.file = null;
     return () => stop.current?.abort();
   }, []);
   const path = tablePath(name || 'TABLE');
-  const plan = sample && !table ? planOf(sample, types) : { columns: [], map: [] };
-  const create = JSON.stringify({ name, columns: plan.columns });
-  const generate = sample && !sample.names.some((column) => ['id', 'row_id'].includes(nameOf(column).toLowerCase()));
-  const maps = plan.map.map((pair) => `&map=${encodeURIComponent(pair)}`).join('');
-  const query = `format=auto&on_conflict=${conflict}&timeout=60s${generate ? '&generate_ids=' : ''}${maps}`;
-  const chosen = (sample?.names ?? []).flatMap((column, at) => (types[at] === sample?.types[at] ? [] : ['--type', `${nameOf(column)}:${types[at]}`]));
+  const columns = sample?.columns ?? [];
+  const create = JSON.stringify({ name, columns: columns.map((column, at) => `${column.name}:${types[at]}`) });
+  const append = Boolean(table && sample?.numbered);
+  const own = table ? [['append', String(append)]] : [...(sample?.numbered ? [['generate_ids', '']] : []), ...(sample?.map ?? []).map((pair) => ['map', pair])];
+  const query = queryOf([['format', 'auto'], ['on_conflict', conflict], ['timeout', '60s'], ...given, ...own]);
+  const chosen = columns.flatMap((column, at) => (types[at] === column.type ? [] : ['--type', `${column.name}:${types[at]}`]));
+  const words = given.map(([option, value]) => `--${option.replace('_', '-')}${option === 'ignore_extra' ? '' : `=${value}`}`);
   const sent = curl('POST', `${path}/import?${query}`, { headers: { 'content-type': 'text/csv' } }) + ` --data-binary ${quote(`@${file?.name ?? 'FILE'}`)}`;
   const shell = {
-    ddb: ddb('import', name || 'TABLE', file?.name ?? 'FILE', ...(table ? [] : ['--create', ...chosen]), ...(conflict === 'error' ? [] : ['--on-conflict', conflict])),
+    ddb: ddb('import', name || 'TABLE', file?.name ?? 'FILE', ...(table ? [] : ['--create', ...chosen]), ...(append ? ['--append'] : []), ...(conflict === 'error' ? [] : ['--on-conflict', conflict]), ...words),
     curl: table ? sent : `${curl('POST', '/v1/tables', { body: create })} && ${sent}`,
   };
+  const isReady = file && !reading && (table || sample);
   /** @param {Event} event */
   const submit = async (event) => {
     event.preventDefault();
-    if (!file || !sample) return;
+    if (!isReady) return;
     stop.current = new AbortController();
     const since = Date.now();
     fail(null);
@@ -222,8 +151,7 @@ export function Import({ table, close }) {
         await write('POST', '/v1/tables', { body: create });
         made.current = name;
       }
-      const type = sample.kind === 'csv' ? 'text/csv' : 'application/x-ndjson';
-      const told = await sendFile(`${path}/import?${query}`, file, type, (sent) => advance({ sent, since }), stop.current.signal);
+      const told = await sendFile(`${path}/import?${query}`, file, (sent) => advance({ sent, since }), stop.current.signal);
       made.current = '';
       const back = told.rows ? undoOf(told.revision) : undefined;
       const undo = table ? back : async () => {
@@ -250,17 +178,20 @@ export function Import({ table, close }) {
     <form onSubmit=${submit}>
       <label class="file">${file ? html`<b>${file.name}</b> ${size(file.size)}` : html`Choose a file, or drop it on the page <small>CSV or JSON of any size</small>`}
         <input type="file" accept=".csv,.tsv,.txt,.json,.jsonl,.ndjson" onChange=${(/** @type {any} */ e) => open(e.target.files[0])} /></label>
-      ${other && html`<p class="note">This file is ${other}, which the command line reads: <code>${shell.ddb}</code></p>`}
+      ${reading && html`<p role="status">Reading the file …</p>`}
       ${sample && !progress && html`
         ${!table && html`<label>Name of the table <input value=${name} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => call(e.target.value)} /></label>`}
         <${Preview} sample=${sample} types=${types} set=${table ? null : set} />
-        ${table && html`<label>A row that is there already <select value=${conflict} onChange=${(/** @type {any} */ e) => decide(e.target.value)}>
-          <option value="error">ends the import</option><option value="skip">stays as it is</option><option value="replace">is replaced</option></select></label>`}`}
-      ${progress && file && sample && html`<${Bar} ...${progress} total=${file.size} perRow=${sample.perRow} />`}
+        ${!table && html`${sample.warnings.map((text) => html`<p class="note" key=${text}>${text}</p>`)}<p class="soft">${sample.remarks.join('; ')}</p>`}`}
+      ${table && isReady && !progress && !append && html`<label>A row that is there already <select value=${conflict} onChange=${(/** @type {any} */ e) => decide(e.target.value)}>
+        <option value="error">ends the import</option><option value="skip">stays as it is</option><option value="replace">is replaced</option><option value="update">gets the columns of the file</option></select></label>`}
+      ${file && !progress && html`<details><summary>How to read the file</summary><div class="options">${Object.entries(OPTIONS).map(([option, example]) => html`<label key=${option}>${option}
+        <input value=${options[option] ?? ''} placeholder=${`such as ${example}`} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => choose({ ...options, [option]: e.target.value })} /></label>`)}</div></details>`}
+      ${progress && file && html`<${Bar} ...${progress} total=${file.size} perRow=${sample?.perRow ?? 100} />`}
       <${Failed} of=${wrong} />
       <footer>${sample && html`<${Copy} ...${shell} />`}
         ${progress ? html`<button type="button" onClick=${() => stop.current?.abort()}>Stop</button>` : html`<button type="button" onClick=${close}>Cancel</button>`}
-        <button class="primary" disabled=${!sample || !name || progress !== null}>Import</button></footer>
+        <button class="primary" disabled=${!isReady || !name || progress !== null}>Import</button></footer>
     </form>
   </${Dialog}>`;
 }
@@ -268,10 +199,10 @@ export function Import({ table, close }) {
 /** The first rows of a file; the types can be chosen where `set` is there. @param {{sample: Sample, types: string[], set: ((types: string[]) => void) | null}} props */
 function Preview({ sample, types, set }) {
   return html`<div class="scroll preview" tabindex="0" role="region" aria-label="The first rows"><table class="data">
-    <thead><tr>${sample.names.map((name, at) => html`<th scope="col" key=${at}>${name}
+    <thead><tr>${sample.columns.map(({ name }, at) => html`<th scope="col" key=${at} hidden=${!set && sample.numbered && !at}>${name}
       ${set && html`<select aria-label=${`Type of ${name}`} value=${types[at]} onChange=${(/** @type {any} */ e) => set(types.map((type, other) => (other === at ? e.target.value : type)))}>
         ${TYPES.map((type) => html`<option key=${type} value=${type}>${type}</option>`)}</select>`}</th>`)}</tr></thead>
-    <tbody>${sample.rows.slice(0, 8).map((row, at) => html`<tr key=${at}>${sample.names.map((_, column) => html`<td key=${column}>${row[column] ?? ''}</td>`)}</tr>`)}</tbody>
+    <tbody>${sample.rows.map((row, at) => html`<tr key=${at}>${sample.columns.map(({ name }, column) => html`<td key=${name} hidden=${!set && sample.numbered && !column}>${Object.hasOwn(row, name) && row[name]}</td>`)}</tr>`)}</tbody>
   </table></div>`;
 }
 
