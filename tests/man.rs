@@ -72,7 +72,7 @@ fn help_tells_about_topics_and_commands() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (words, said) in [
         (&["help"][..], "ddb help exit-codes|environment|filters|values|output|config|consistency"),
-        (&["help", "exit-codes"], "  7    timed out; the outcome is unknown\n"),
+        (&["help", "exit-codes"], "  7    timed out; the outcome is unknown; a lock was lost\n"),
         (&["help", "environment"], "DDB_ENDPOINTS"),
         (&["help", "filters"], "  column=value"),
         (&["help", "values"], "  age:=29"),

@@ -2,16 +2,15 @@
 
 use std::ffi::OsString;
 
-use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use super::commands::{
-    auth, backup, bench, cert, completions, config, dashboard, delete, demo, doctor, export, generate, get, help,
-    history, import, init, insert, login, node, recover, restore, search, serve, shell, slow, sql, status, table,
-    token, txn, undo, update, upgrade, user, verify, wait, watch,
+    auth, backup, bench, cert, completions, config, contexts, dashboard, delete, demo, doctor, export, generate, get,
+    help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve, shell, slow, sql,
+    status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
 };
 use super::global::{Explicit, Global, passing_over_empty};
-use super::help::EXIT_CODES;
+use super::help::{EXIT_CODES, with_groups};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -47,6 +46,9 @@ pub(crate) enum Command {
     Demo(demo::Args),
     #[command(flatten)]
     Client(ClientCommand),
+    Lock(lock::Args),
+    #[command(subcommand)]
+    Context(contexts::Command),
     Shell(shell::Args),
     Doctor(doctor::Args),
     Bench(bench::Args),
@@ -84,6 +86,7 @@ pub(crate) enum ClientCommand {
     Txn(txn::Args),
     Import(Box<import::Args>),
     Export(export::Args),
+    Migrate(migrate::Args),
     Backup(backup::Args),
     Restore(restore::Args),
     #[command(subcommand)]
@@ -101,7 +104,7 @@ pub(crate) enum ClientCommand {
 
 /// The grammar of the program.
 pub(crate) fn grammar() -> clap::Command {
-    passing_over_empty(Cli::command())
+    with_groups(passing_over_empty(Cli::command()))
 }
 
 /// Parses a command line, whose first word is the program's name.
@@ -114,7 +117,6 @@ pub(crate) fn parse<T: Into<OsString> + Clone>(words: impl IntoIterator<Item = T
     let matches = grammar().try_get_matches_from(words)?;
     let mut cli = Cli::from_arg_matches(&matches)?;
     cli.global.literal = literal.unwrap_or_default();
-    cli.global.output_given = deepest(&matches).value_source("output") == Some(ValueSource::CommandLine);
     cli.global.explicit = Explicit::of(deepest(&matches));
     Ok(cli)
 }

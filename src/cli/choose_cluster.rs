@@ -1,19 +1,21 @@
-//! Chooses the cluster of a command from its options, the variables, the configuration and the last login.
+//! Chooses the cluster of a command. The first of these counts: an option, a variable, the configuration of the
+//! directory, on a terminal the context of `ddb context use`, the configuration of the machine, a local node, and on a
+//! terminal the last login.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io::{IsTerminal as _, stderr};
 use std::net::TcpStream;
 use std::path::PathBuf;
-use std::sync::{Mutex, Once, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
-use super::context::warn;
-use super::error::CliError;
+use super::error::{CliError, usage};
 use super::global::{Explicit, Global};
 use super::print::escape;
+use super::saved_contexts::{SavedContext, SavedContexts};
 use super::{local_socket, logins, output};
 use crate::client::Endpoint;
-use crate::config::{Config, LOCAL};
+use crate::config::{Config, ConfigError, LOCAL};
 use crate::model::without_scheme;
 
 /// Everything that may name the cluster of one command.
@@ -22,97 +24,183 @@ pub(super) struct ClusterChoice {
     given: Vec<String>,
     /// From `--local` or `DDB_LOCAL`.
     local: bool,
+    /// From `--context` or `DDB_CONTEXT`.
+    context_name: Option<String>,
     config: Option<PathBuf>,
     explicit: Explicit,
-    /// Decided once, so that a change goes where its confirmation said, even if the local node stops in between.
+    /// Whether `-e` was typed without any node, as from a variable that is not set.
+    has_empty_endpoints: bool,
+    /// Whether a person sees what the command says.
+    is_on_terminal: bool,
+    /// These are decided once, so that a change goes where its confirmation said, whatever happens in between.
+    context: OnceCell<Option<SavedContext>>,
     last_login: OnceCell<Option<Vec<String>>>,
 }
 
 impl ClusterChoice {
     pub(super) fn new(global: &Global) -> ClusterChoice {
-        let given = global.endpoints.iter().map(|word| word.trim()).filter(|word| !word.is_empty());
+        let given: Vec<String> = global.endpoints.iter().filter(|word| !word.trim().is_empty()).cloned().collect();
+        let explicit = Explicit { endpoints: global.explicit.endpoints && !given.is_empty(), ..global.explicit };
+        // An option overrides the variables of the others.
+        let is_overridden = |is_typed: bool| explicit.context && !is_typed;
         ClusterChoice {
-            given: given.map(String::from).collect(),
-            local: global.local,
+            given: if is_overridden(explicit.endpoints) { Vec::new() } else { given },
+            local: global.local && !is_overridden(explicit.local),
+            context_name: global.context.clone().filter(|_| explicit.context || !explicit.endpoints && !explicit.local),
             config: global.config.clone(),
-            explicit: global.explicit,
+            explicit,
+            has_empty_endpoints: global.explicit.endpoints && !explicit.endpoints,
+            is_on_terminal: global.is_completing || stderr().is_terminal(),
+            context: OnceCell::new(),
             last_login: OnceCell::new(),
         }
     }
 
     /// The endpoints. Warns, once for each, of options whose nodes are not used.
     pub(super) fn endpoints(&self) -> Result<Vec<Endpoint>, CliError> {
-        static WARNED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-        if let Some(warning) = self.overridden_option()
-            && WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(warning)
-        {
-            warn(warning);
+        let endpoints = match (self.context()?, self.last_login()) {
+            (Some(context), _) => parse_endpoints(&context.endpoints)?,
+            _ if self.is_local() => vec![local_socket::socket(self.config.as_deref())?],
+            (_, Some(addresses)) => parse_endpoints(addresses)?,
+            _ if self.given.is_empty() => parse_endpoints(&self.configured()?)?,
+            _ => parse_endpoints(&self.given)?,
+        };
+        if let Some(warning) = self.overridden_option() {
+            say_once(format!("warning: {warning}"));
         }
-        if self.is_local() {
-            return local_socket::socket(self.config.as_deref()).map(|endpoint| vec![endpoint]);
+        if self.has_empty_endpoints {
+            let addresses: Vec<&str> = endpoints.iter().map(Endpoint::as_str).collect();
+            say_once(format!("warning: -e is empty, so the cluster at {} is used", addresses.join(",")));
         }
-        match self.last_login() {
-            Some(addresses) => parse(addresses),
-            None if self.given.is_empty() => parse(&Config::endpoints(self.config.as_deref())?),
-            None => parse(&self.given),
-        }
+        Ok(endpoints)
     }
 
-    /// Whether an option or a variable names the endpoints.
+    /// The nodes of the configuration, which may belong to another program unless it was named.
+    fn configured(&self) -> Result<Vec<String>, CliError> {
+        Config::endpoints(self.config.as_deref()).map_err(|error| match error {
+            ConfigError::Malformed { .. } if self.config.is_none() => CliError::FoundConfig(error),
+            error => error.into(),
+        })
+    }
+
+    /// The context that the command uses, if any. That of `ddb context use` is printed once, also with `--quiet`.
+    ///
+    /// # Errors
+    /// It does not exist, or something of the same rank names a cluster as well.
+    pub(super) fn context(&self) -> Result<Option<&SavedContext>, CliError> {
+        if let Some(context) = self.context.get() {
+            return Ok(context.as_ref());
+        }
+        let context = match &self.context_name {
+            Some(_) if self.local || !self.given.is_empty() => return Err(self.ambiguous()),
+            Some(name) => Some(SavedContexts::load()?.get(name)?.clone()),
+            None if self.is_named() || !self.is_on_terminal || self.has_own_config() => None,
+            None => {
+                let all = SavedContexts::load()?;
+                let current = all.current.as_deref().map(|name| all.get(name)).transpose()?;
+                current
+                    .inspect(|own| say_once(format!("using context {}: {}", own.name, own.endpoints.join(","))))
+                    .cloned()
+            }
+        };
+        Ok(self.context.get_or_init(|| context).as_ref())
+    }
+
+    fn ambiguous(&self) -> CliError {
+        let names = match (self.explicit.context, self.local) {
+            (true, true) => "--context and --local",
+            (true, false) => "--context and -e",
+            (false, true) => "DDB_CONTEXT and DDB_LOCAL",
+            (false, false) => "DDB_CONTEXT and DDB_ENDPOINTS",
+        };
+        usage(format!("{names} both name a cluster"), "keep only one of them")
+    }
+
+    /// Whether a configuration is named, or in the current directory.
+    fn has_own_config(&self) -> bool {
+        Config::found(self.config.as_deref()).is_some() && (self.config.is_some() || !Config::is_of_the_machine(None))
+    }
+
+    /// Whether an option or a variable names the cluster.
     pub(super) fn is_named(&self) -> bool {
-        self.local || !self.given.is_empty()
+        self.local || !self.given.is_empty() || self.context_name.is_some()
+    }
+
+    /// Whether an option does.
+    pub(super) fn is_typed(&self) -> bool {
+        let Explicit { endpoints, local, context, config, .. } = self.explicit;
+        endpoints || local || context || config
     }
 
     /// Whether the command uses the socket of a node on this machine. `-e` with other nodes overrides `DDB_LOCAL`.
     pub(super) fn is_local(&self) -> bool {
-        self.local && (self.explicit.local || !self.explicit.endpoints || !self.names_other_nodes())
+        self.local && (self.explicit.local || !self.explicit.endpoints || !self.are_other_nodes(&self.given))
+    }
+
+    /// Whether the cluster comes from an earlier command, so that whoever wrote this one may have meant another.
+    pub(super) fn is_remembered(&self) -> bool {
+        self.last_login().is_some() || self.context_name.is_none() && self.context().is_ok_and(|own| own.is_some())
     }
 
     /// The addresses of the last login, if the command goes there: for a person on a machine without a configuration
     /// and without a node. They are printed once, also with `--quiet`.
     pub(super) fn last_login(&self) -> Option<&[String]> {
-        static TOLD: Once = Once::new();
         let find = || {
-            if self.is_named() || !stderr().is_terminal() || Config::found(self.config.as_deref()).is_some() {
+            let is_chosen = self.is_named() || !matches!(self.context(), Ok(None));
+            if is_chosen || !self.is_on_terminal || Config::found(self.config.as_deref()).is_some() {
                 return None;
             }
             let login = logins::last().filter(|_| TcpStream::connect(without_scheme(LOCAL)).is_err())?;
-            let addresses = escape(&login.endpoints.join(",")).to_string();
-            TOLD.call_once(|| output::remark(&format!("using the cluster of the last login: {addresses}\n")));
+            say_once(format!("using the cluster of the last login: {}", login.endpoints.join(",")));
             Some(login.endpoints)
         };
         self.last_login.get_or_init(find).as_deref()
     }
 
-    /// Whether there are given endpoints, and none of them is a node of the configuration.
-    fn names_other_nodes(&self) -> bool {
+    /// Whether there are addresses, and none of them is a node of the configuration.
+    fn are_other_nodes(&self, addresses: &[String]) -> bool {
         let configured = Config::endpoints(self.config.as_deref()).unwrap_or_default();
         let configured: Vec<Endpoint> = configured.iter().filter_map(|word| Endpoint::parse(word).ok()).collect();
-        let is_configured = |word: &String| Endpoint::parse(word).is_ok_and(|endpoint| configured.contains(&endpoint));
-        !self.given.is_empty() && !self.given.iter().any(is_configured)
+        let is_configured = |word: &String| Endpoint::parse(word.trim()).is_ok_and(|own| configured.contains(&own));
+        !addresses.is_empty() && !addresses.iter().any(is_configured)
     }
 
     /// The warning about a typed option whose nodes are not used.
-    fn overridden_option(&self) -> Option<&'static str> {
-        let Explicit { endpoints, local, config } = self.explicit;
+    fn overridden_option(&self) -> Option<String> {
+        let Explicit { endpoints, local, config, .. } = self.explicit;
+        let (name, addresses) = match self.context() {
+            Ok(Some(context)) => (format!("context {}", context.name), &context.endpoints),
+            _ => (if endpoints { "-e" } else { "DDB_ENDPOINTS" }.into(), &self.given),
+        };
         // A socket does not say which node it belongs to.
-        let has_socket = || self.given.iter().any(|word| Endpoint::parse(word).is_ok_and(|own| own.socket().is_some()));
-        let warning = match (self.is_local(), endpoints) {
-            (true, true) if local => "-e is ignored, because --local is given",
-            (false, true) if config && !has_socket() => "the nodes in --config are ignored, because -e names others",
-            (false, false) if config && !has_socket() => {
-                "the nodes in --config are ignored, because DDB_ENDPOINTS names others"
+        let has_socket = || addresses.iter().any(|word| Endpoint::parse(word).is_ok_and(|own| own.socket().is_some()));
+        let warning = match self.is_local() {
+            true if endpoints && local => "-e is ignored, because --local is given".into(),
+            false if config && !has_socket() => {
+                format!("the nodes in --config are ignored, because {name} names others")
             }
             _ => return None,
         };
-        self.names_other_nodes().then_some(warning)
+        self.are_other_nodes(addresses).then_some(warning)
+    }
+}
+
+/// Prints a line to stderr, unless this process has printed it before.
+fn say_once(line: String) {
+    static SAID: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let text = format!("{}\n", escape(&line));
+    if SAID.lock().unwrap_or_else(PoisonError::into_inner).insert(line) {
+        output::remark(&text);
     }
 }
 
 /// The endpoints that these words name, each once.
-fn parse(words: &[String]) -> Result<Vec<Endpoint>, CliError> {
+///
+/// # Errors
+/// A word is no address.
+pub(super) fn parse_endpoints(words: &[String]) -> Result<Vec<Endpoint>, CliError> {
     let mut endpoints: Vec<Endpoint> = Vec::with_capacity(words.len());
-    for word in words {
+    for word in words.iter().map(|word| word.trim()).filter(|word| !word.is_empty()) {
         let endpoint = Endpoint::parse(word).map_err(|bad| CliError::Usage { message: bad.to_string(), hint: None })?;
         if !endpoints.contains(&endpoint) {
             endpoints.push(endpoint);

@@ -2,27 +2,28 @@
 
 use std::cell::RefCell;
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::{BufRead as _, BufReader, IsTerminal as _, stderr, stdin, stdout};
-use std::path::PathBuf;
+use std::io::{IsTerminal as _, stderr, stdout};
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
 use super::choose_cluster::ClusterChoice;
-use super::error::{CliError, exit, unreadable, usage};
-use super::global::{ColorChoice, Global};
+use super::error::{CliError, exit, unreadable};
+use super::global::{ColorChoice, Explicit, Global};
 use super::pager::Pages;
-use super::print::{Format, Style, View, escape, plural};
+use super::print::{Format, Layout, Style, View, escape, plural};
+use super::saved_contexts::SavedContext;
 use super::{local_socket, logins, output};
 use crate::client::{Client, Credential, Endpoint};
 use crate::config::Config;
-use crate::model::Level;
+use crate::model::{Level, Value};
 
 /// The default timeout of a command.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client of the previous command, and its parameters.
-pub(crate) type Pool = Rc<RefCell<Option<(Vec<Endpoint>, Level, Client)>>>;
+pub(crate) type Pool = Rc<RefCell<Option<(PoolKey, Client)>>>;
+type PoolKey = (Vec<Endpoint>, Level, Option<SavedContext>);
 
 /// The context of a command.
 pub(crate) struct Context {
@@ -50,7 +51,8 @@ pub(crate) struct Context {
     pool: Option<Pool>,
     /// Whether these connections are used for long, so that their client learns the members of the cluster.
     lasting: bool,
-    cluster: ClusterChoice,
+    pub(super) cluster: ClusterChoice,
+    explicit: Explicit,
     token_file: Option<PathBuf>,
     ca: Option<String>,
     config: Option<PathBuf>,
@@ -62,18 +64,23 @@ impl Context {
     pub(crate) fn new(global: &Global) -> Context {
         Context {
             format: global.output,
-            style: Style { decimal_comma: global.decimal == Some(b','), ..style(global.color) },
+            style: Style {
+                decimal_comma: global.decimal == Some(b','),
+                no_header: global.no_header,
+                ..style(global.color)
+            },
             verbose: global.verbose,
             timeout: global.timeout,
             quiet: global.quiet,
             level: global.level,
-            format_given: global.output_given,
+            format_given: global.explicit.output,
             literal: global.literal,
             paged: !global.no_pager,
             in_script: false,
             pool: None,
             lasting: false,
             cluster: ClusterChoice::new(global),
+            explicit: global.explicit,
             token_file: global.token_file.clone(),
             ca: global.ca.clone(),
             config: global.config.clone(),
@@ -110,16 +117,15 @@ impl Context {
         let new = || self.reach(&endpoints, timeout, self.level).map(|client| self.telling(client));
         let Some(pool) = &self.pool else { return new() };
         let mut pool = pool.borrow_mut();
+        let key = (endpoints.clone(), self.level, self.cluster.context()?.cloned());
         match &*pool {
-            Some((for_whom, level, client)) if *for_whom == endpoints && *level == self.level => {
-                Ok(client.until(timeout))
-            }
+            Some((known, client)) if *known == key => Ok(client.until(timeout)),
             _ => {
                 let client = new()?;
                 if self.lasting {
                     client.follow_members(self.reach(&endpoints, timeout, self.level)?);
                 }
-                *pool = Some((endpoints, self.level, client.clone()));
+                *pool = Some((key, client.clone()));
                 Ok(client)
             }
         }
@@ -145,7 +151,26 @@ impl Context {
     pub(crate) fn reach(&self, endpoints: &[Endpoint], timeout: Duration, level: Level) -> Result<Client, CliError> {
         let login = self.login(endpoints)?;
         let trusted = self.trusted(endpoints)?;
-        Ok(Client::trusting(trusted.as_deref(), endpoints, timeout, level)?.with_login(login))
+        let read_only = self.cluster.context()?.filter(|context| context.read_only);
+        let client = Client::trusting(trusted.as_deref(), endpoints, timeout, level)?.with_login(login);
+        Ok(client.read_only(read_only.map(|context| context.name.as_str())))
+    }
+
+    /// The name of the context that the command uses, if any.
+    pub(crate) fn context_name(&self) -> Option<&str> {
+        self.cluster.context().ok()?.map(|context| context.name.as_str())
+    }
+
+    /// The file with the token: that of the option, else of the context, else of the variable.
+    fn token_file(&self) -> Option<&Path> {
+        let saved = self.cluster.context().ok().flatten().filter(|_| !self.explicit.token_file);
+        saved.and_then(|context| context.token_file.as_deref()).or(self.token_file.as_deref())
+    }
+
+    /// The same for the certificates to trust.
+    fn ca(&self) -> Option<&str> {
+        let saved = self.cluster.context().ok().flatten().filter(|_| !self.explicit.ca);
+        saved.and_then(|context| context.ca.as_deref()).or(self.ca.as_deref())
     }
 
     /// The certificates from `--ca`, which is a file or the text itself; else those in `cluster.crt` beside the
@@ -157,7 +182,7 @@ impl Context {
         if !endpoints.iter().any(Endpoint::is_tls) {
             return Ok(None);
         }
-        match self.ca.as_deref().filter(|ca| !ca.is_empty()) {
+        match self.ca().filter(|ca| !ca.is_empty()) {
             Some(text) if text.contains("-----BEGIN") => Ok(Some(text.into())),
             Some(file) => std::fs::read(file).map(Some).map_err(|error| unreadable(file, &error)),
             None => {
@@ -174,20 +199,28 @@ impl Context {
     /// # Errors
     /// The token cannot be read.
     pub(crate) fn login(&self, endpoints: &[Endpoint]) -> Result<Option<Credential>, CliError> {
-        logins::credential(self.token_file.as_deref(), endpoints)
+        logins::credential(self.token_file(), endpoints)
     }
 
-    /// The variables that give another `ddb` the same certificates and token, in whatever directory it runs.
-    pub(crate) fn credential_variables(&self) -> impl Iterator<Item = (&'static str, PathBuf)> {
+    /// Sets the variables that give another `ddb` the same cluster, certificates and token, in whatever directory it
+    /// runs. `endpoints` are the nodes as known now.
+    pub(crate) fn pass_cluster(&self, command: &mut tokio::process::Command, endpoints: &str) {
+        match self.context_name() {
+            Some(name) => command.env("DDB_CONTEXT", name).env_remove("DDB_ENDPOINTS"),
+            None => command.env("DDB_ENDPOINTS", endpoints).env_remove("DDB_CONTEXT"),
+        };
+        if !self.is_local() {
+            command.env_remove("DDB_LOCAL");
+        }
         let absolute = |path: PathBuf| std::path::absolute(&path).ok().filter(|full| full.exists()).unwrap_or(path);
         let (ca, config) = (self.ca.clone().map(PathBuf::from), self.config.clone());
         let all = [("DDB_CA", ca), ("DDB_TOKEN_FILE", self.token_file.clone()), ("DDB_CONFIG", config)];
-        all.into_iter().filter_map(move |(name, path)| Some((name, absolute(path?))))
+        command.envs(all.into_iter().filter_map(|(name, path)| Some((name, absolute(path?)))));
     }
 
     /// Whether commands use a login that `ddb login` stored.
     pub(crate) fn has_stored_login(&self) -> bool {
-        let given = self.token_file.is_some() || std::env::var_os("DDB_TOKEN").is_some_and(|token| !token.is_empty());
+        let given = self.token_file().is_some() || std::env::var_os("DDB_TOKEN").is_some_and(|token| !token.is_empty());
         !given && self.endpoints().is_ok_and(|endpoints| logins::find(&endpoints).is_some())
     }
 
@@ -205,9 +238,14 @@ impl Context {
         self.cluster.endpoints()
     }
 
-    /// Whether the command line names the endpoints, or a variable does.
+    /// Whether an option, a variable or a context names the endpoints.
     pub(crate) fn names_endpoints(&self) -> bool {
-        self.cluster.is_named()
+        self.cluster.is_named() || self.context_name().is_some()
+    }
+
+    /// Whether an option chooses the cluster, which another `ddb` would not know of.
+    pub(crate) fn has_cluster_option(&self) -> bool {
+        self.cluster.is_typed()
     }
 
     /// Whether the command uses the socket of a node on this machine.
@@ -231,6 +269,21 @@ impl Context {
         let mut pages = self.pages();
         pages.write(&view.render(self.format, self.style))?;
         pages.end()
+    }
+
+    /// Whether ids and single values are printed plainly. They are for programs, so the variable for people does not
+    /// change them.
+    pub(crate) fn wants_plain_values(&self) -> bool {
+        self.format == Format::Table || !self.format_given
+    }
+
+    /// Shows ids or names, one per line unless a format is given.
+    ///
+    /// # Errors
+    /// They could not be written.
+    pub(crate) fn show_keys(&self, column: &str, keys: impl Iterator<Item = Value>) -> Result<(), CliError> {
+        let view = View::list(&[column], keys.map(|key| vec![key]).collect()).layout(Layout::Bare);
+        output::result(&view.render(if self.wants_plain_values() { Format::Table } else { self.format }, self.style))
     }
 
     /// The output for a result that may be longer than the screen.
@@ -284,67 +337,10 @@ impl Context {
             output::remark(&format!("{}\n", escape(text)));
         }
     }
-
-    /// Refuses an operation that requires confirmation if there is nobody to ask.
-    ///
-    /// # Errors
-    /// A usage error.
-    pub(crate) fn check_confirmable(&self, what: &str) -> Result<(), CliError> {
-        if stdin().is_terminal() && stderr().is_terminal() {
-            return Ok(());
-        }
-        Err(usage(format!("confirmation is needed to {}", escape(what)), "add --yes"))
-    }
-
-    /// Whether a person can be asked a question that scripts of earlier releases do not expect.
-    pub(crate) fn is_interactive(&self) -> bool {
-        stdin().is_terminal() && stderr().is_terminal() && std::env::var_os("CI").is_none() && !self.in_script
-    }
-
-    /// Whether a change needs no question. `--yes` does not count for a cluster that the command only reaches because
-    /// no local node answers: whoever wrote it may have meant that node.
-    pub(crate) fn is_confirmed(&self, yes: bool) -> bool {
-        yes && self.cluster.last_login().is_none()
-    }
-
-    /// Asks for confirmation of an irreversible operation, unless it `is_confirmed`.
-    ///
-    /// # Errors
-    /// There is nobody to ask, or the answer is no.
-    pub(crate) fn confirm(&self, what: &str, yes: bool) -> Result<(), CliError> {
-        if self.is_confirmed(yes) {
-            return Ok(());
-        }
-        if !yes {
-            self.check_confirmable(what)?;
-        }
-        let mut question = what.to_string();
-        if let Some(addresses) = self.cluster.last_login() {
-            question += &format!(", in the cluster at {}", addresses.join(","));
-        }
-        let no_terminal =
-            |_| usage(format!("confirmation is needed to {}", escape(&question)), "name the cluster with -e");
-        // A pipe has the command's data, not the answer.
-        let terminal = (!stdin().is_terminal()).then(|| File::open("/dev/tty")).transpose().map_err(no_terminal)?;
-        let why = if yes { " (--yes applies only if you name it with -e)" } else { "" };
-        output::remark(&format!("{}{why}? [y/N] ", escape(&question)));
-        let mut answer = String::new();
-        let read = match terminal {
-            Some(terminal) => BufReader::new(terminal).read_line(&mut answer),
-            None => stdin().read_line(&mut answer),
-        };
-        match answer.trim() {
-            "y" | "Y" | "yes" if read.is_ok() => Ok(()),
-            _ => {
-                output::remark("nothing was done\n");
-                Err(CliError::Said(exit::USAGE))
-            }
-        }
-    }
 }
 
 /// Prints a warning to stderr.
-pub(super) fn warn(text: &str) {
+fn warn(text: &str) {
     output::remark(&format!("warning: {}\n", escape(text)));
 }
 

@@ -41,6 +41,9 @@ pub(crate) enum CliError {
     /// The configuration is not valid.
     #[error(transparent)]
     Config(#[from] ConfigError),
+    /// A `config.json` that nobody named is not valid; it may belong to another program.
+    #[error(transparent)]
+    FoundConfig(ConfigError),
     /// The input breaks a rule that is checked without a node.
     #[error(transparent)]
     Refused(#[from] Failure),
@@ -146,7 +149,7 @@ pub(crate) fn exit_code(failure: &Failure, write: bool) -> u8 {
 impl CliError {
     /// Whether the cluster did not accept the login, or there was none.
     pub(crate) fn wants_login(&self) -> bool {
-        matches!(self, CliError::Client(error) if error.failure().is_some_and(|it| it.code == Code::Unauthenticated))
+        self.has_code(Code::Unauthenticated)
     }
 
     /// Changes the failure in it, if it has one.
@@ -158,10 +161,20 @@ impl CliError {
         self
     }
 
+    /// Whether the cluster refused the request with this code.
+    pub(crate) fn has_code(&self, code: Code) -> bool {
+        matches!(self, CliError::Client(error) if error.has_code(code))
+    }
+
+    /// Whether the request had no effect for lack of a node or a leader, which may come back.
+    pub(crate) fn is_outage(&self) -> bool {
+        matches!(self.exit(), exit::UNREACHABLE | exit::NO_QUORUM)
+    }
+
     /// The exit code.
     pub(crate) fn exit(&self) -> u8 {
         match self {
-            CliError::Usage { .. } | CliError::Config(_) => exit::USAGE,
+            CliError::Usage { .. } | CliError::Config(_) | CliError::FoundConfig(_) => exit::USAGE,
             CliError::Refused(failure) => exit_code(failure, false),
             CliError::Client(ClientError::Unreachable(_)) => exit::UNREACHABLE,
             CliError::Client(ClientError::Failed { failure, write, .. }) => exit_code(failure, *write),
@@ -219,6 +232,9 @@ impl CliError {
             CliError::Config(ConfigError::Unreadable { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
                 Some("ddb init writes one, for this machine or for several; --config names another file".into())
             }
+            CliError::FoundConfig(_) => {
+                Some("if the file belongs to another program, name the nodes: -e http://host:port".into())
+            }
             CliError::Serve(ServeError::Listen(_, error)) if error.kind() == io::ErrorKind::AddrInUse => {
                 Some("the node runs already (see: ddb status), or another program has its port".into())
             }
@@ -237,11 +253,12 @@ impl CliError {
             CliError::Refused(failure) => return encoded(failure, false),
             CliError::Client(ClientError::Unreachable(_)) => ("unreachable", true),
             CliError::Usage { .. } => ("usage", false),
-            CliError::Config(_) => ("bad_config", false),
+            CliError::Config(_) | CliError::FoundConfig(_) => ("bad_config", false),
             CliError::Stopped { .. } => ("stopped", false),
             CliError::Result { exit: exit::UNKNOWN, .. } => ("timeout", true),
             CliError::Result { exit: exit::NO_QUORUM, .. } => ("unhealthy", true),
             CliError::Result { exit: exit::NOT_FOUND, .. } => ("empty", false),
+            CliError::Result { exit: exit::CONFLICT, .. } => ("condition_failed", false),
             _ => ("internal", false),
         };
         let unreachable = code == "unreachable";

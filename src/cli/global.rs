@@ -33,12 +33,16 @@ pub(crate) struct Global {
     #[arg(value_name = "URL", value_delimiter = ',')]
     pub(crate) endpoints: Vec<String>,
 
-    /// Talk to a node on this machine by its local socket, which needs no login; the node's own user and root may
+    /// Talk to a node on this machine by its local socket, which needs no login; only for the node's user and root
     #[arg(long, global = true, env = "DDB_LOCAL", hide_env_values = true)]
     #[arg(value_parser = FalseyValueParser::new())]
     pub(crate) local: bool,
 
-    /// The file with the token to log in with [default: DDB_TOKEN, else what ddb login left]
+    /// The cluster with this name, from ddb context add
+    #[arg(long, global = true, env = "DDB_CONTEXT", hide_env_values = true, value_name = "NAME")]
+    pub(crate) context: Option<String>,
+
+    /// The file with the token to log in with [default: DDB_TOKEN, else the login stored by ddb login]
     #[arg(long, global = true, env = "DDB_TOKEN_FILE", hide_env_values = true, value_name = "FILE")]
     pub(crate) token_file: Option<PathBuf>,
 
@@ -46,16 +50,20 @@ pub(crate) struct Global {
     #[arg(long, global = true, env = "DDB_CA", hide_env_values = true, value_name = "FILE")]
     pub(crate) ca: Option<String>,
 
-    /// How results are written: table, json, jsonl, csv, excel, tsv, line or markdown
+    /// How results are written: table, json, jsonl, csv, excel, tsv, raw, line or markdown
     #[arg(short, long, global = true, env = "DDB_OUTPUT", hide_env_values = true)]
     #[arg(value_name = "FORMAT", value_enum, default_value = "table", hide_possible_values = true)]
     pub(crate) output: Format,
+
+    /// Leave out the header of -o csv and -o tsv
+    #[arg(long, global = true)]
+    pub(crate) no_header: bool,
 
     /// The decimal separator of -o excel: . or ,; with a comma, fields are separated by ; [default: .]
     #[arg(long, global = true, value_name = "CHAR", value_parser = decimal)]
     pub(crate) decimal: Option<u8>,
 
-    /// The timeout of the whole command: 500ms, 5s, 2m [default: 5s]
+    /// The timeout of the whole command: 500ms, 5s, 2m [default: 5s; 30s for wait and migrate; longer for bulk work]
     #[arg(long, global = true, env = "DDB_TIMEOUT", hide_env_values = true)]
     #[arg(value_name = "TIME", value_parser = timeout)]
     pub(crate) timeout: Option<Duration>,
@@ -89,11 +97,11 @@ pub(crate) struct Global {
     #[arg(value_parser = FalseyValueParser::new())]
     pub(crate) no_pager: bool,
 
-    /// Whether the output format was given on the command line, and not by a variable.
+    /// Whether the options are those of a line that is being completed, which is typed on a terminal.
     #[arg(skip)]
-    pub(crate) output_given: bool,
+    pub(crate) is_completing: bool,
 
-    /// Which of the options that choose the cluster were typed.
+    /// Which options were typed.
     #[arg(skip)]
     pub(crate) explicit: Explicit,
 
@@ -114,19 +122,45 @@ impl Global {
     }
 }
 
-/// For each option that chooses the cluster, whether it is on the command line and not from its variable.
+/// For each option whose variable counts for less, whether it is on the command line.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Explicit {
     pub(crate) endpoints: bool,
     pub(crate) local: bool,
+    pub(crate) context: bool,
     pub(crate) config: bool,
+    pub(crate) ca: bool,
+    pub(crate) token_file: bool,
+    pub(crate) output: bool,
 }
 
 impl Explicit {
     /// Reads it from the matches of the innermost command.
     pub(crate) fn of(matches: &ArgMatches) -> Explicit {
         let is_typed = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
-        Explicit { endpoints: is_typed("endpoints"), local: is_typed("local"), config: is_typed("config") }
+        Explicit {
+            endpoints: is_typed("endpoints"),
+            local: is_typed("local"),
+            context: is_typed("context"),
+            config: is_typed("config"),
+            ca: is_typed("ca"),
+            token_file: is_typed("token_file"),
+            output: is_typed("output"),
+        }
+    }
+
+    /// Whether the option with this name is one of them, and was not typed.
+    pub(crate) fn lacks(self, name: &str) -> bool {
+        match name {
+            "endpoints" => !self.endpoints,
+            "local" => !self.local,
+            "context" => !self.context,
+            "config" => !self.config,
+            "ca" => !self.ca,
+            "token-file" => !self.token_file,
+            "output" => !self.output,
+            _ => false,
+        }
     }
 }
 
@@ -142,11 +176,12 @@ fn level(text: &str) -> Result<Level, String> {
     parse_level(text).map_err(|failure| failure.hint.unwrap_or(failure.message))
 }
 
+/// Parses a duration.
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+    parse_duration(text).map_err(|failure| failure.hint.unwrap_or(failure.message))
+}
+
 /// Parses a duration greater than zero.
 pub(crate) fn timeout(text: &str) -> Result<Duration, String> {
-    match parse_duration(text) {
-        Ok(Duration::ZERO) => Err("it must be more than 0".into()),
-        Ok(time) => Ok(time),
-        Err(failure) => Err(failure.hint.unwrap_or(failure.message)),
-    }
+    Some(duration(text)?).filter(|time| !time.is_zero()).ok_or_else(|| "it must be more than 0".into())
 }

@@ -81,13 +81,19 @@ pub(crate) fn save(endpoints: &[String], login: Option<SavedLogin>) -> Result<Pa
     Ok(path)
 }
 
-/// Writes a new file that replaces the old one, and that other users can never read.
-fn write(path: &Path, document: &Document) -> io::Result<()> {
-    let directory = path.parent().unwrap_or(Path::new("."));
+/// Creates the private directory of a file if it is missing, and returns it.
+pub(super) fn create_directory(file: &Path) -> io::Result<&Path> {
+    let directory = file.parent().unwrap_or(Path::new("."));
     if !directory.is_dir() {
         fs::create_dir_all(directory)?;
         fs::set_permissions(directory, Permissions::from_mode(0o700))?;
     }
+    Ok(directory)
+}
+
+/// Writes a new file that replaces the old one, and that other users can never read.
+pub(super) fn write(path: &Path, document: &impl Serialize) -> io::Result<()> {
+    create_directory(path)?;
     let temporary = path.with_extension(format!("new-{}", std::process::id()));
     let mut file: File = File::options().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
     file.write_all(&serde_json::to_vec_pretty(document)?)?;

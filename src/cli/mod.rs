@@ -12,9 +12,12 @@
 //! `shell` runs the same commands line by line; `pager` shows results longer than the screen.
 
 mod args;
+mod assertions;
+mod child_process;
 mod choose_cluster;
 mod commands;
 mod complete;
+mod confirm;
 mod context;
 mod error;
 mod filter_hints;
@@ -34,6 +37,7 @@ mod progress;
 mod rows;
 mod run;
 mod runtime;
+mod saved_contexts;
 mod session_options;
 mod shell;
 mod signals;

@@ -15,12 +15,14 @@ pub(crate) struct Options {
 
 impl Options {
     /// The names, as after `--`.
-    pub(crate) const NAMES: [&'static str; 13] = [
+    pub(crate) const NAMES: [&'static str; 15] = [
         "endpoints",
         "local",
+        "context",
         "token-file",
         "ca",
         "output",
+        "no-header",
         "decimal",
         "timeout",
         "level",
@@ -39,6 +41,8 @@ impl Options {
         let value = |option: &str| match option {
             "endpoints" => Some(endpoints.clone()).filter(|text| !text.is_empty()),
             "local" => flag(global.local),
+            "context" => global.context.clone(),
+            "no-header" => flag(global.no_header),
             "token-file" => global.token_file.as_ref().map(|path| path.display().to_string()),
             "ca" => global.ca.clone(),
             "output" => name(global.output.to_possible_value()),
@@ -70,7 +74,13 @@ impl Options {
             let hint = hint.unwrap_or_else(|| format!("there are {}", Options::NAMES.join(", ")));
             return Err(usage(format!("there is no option \"{name}\""), hint));
         };
-        let mut values: Vec<_> = self.values.iter().filter(|(own, _)| *own != known).cloned().collect();
+        // A context takes the place of other names of the cluster, and they take its place.
+        let is_replaced = |own: &str| {
+            own == known
+                || value != "off"
+                    && matches!((known, own), ("context", "endpoints" | "local") | ("endpoints" | "local", "context"))
+        };
+        let mut values: Vec<_> = self.values.iter().filter(|(own, _)| !is_replaced(own)).cloned().collect();
         match (is_flag(known), value) {
             (true, "off") => {}
             (true, "on") | (false, _) => values.push((known, value.into())),
@@ -78,33 +88,19 @@ impl Options {
                 return Err(usage(format!("{known} is on or off, not \"{value}\""), format!("\\set {known} on")));
             }
         }
-        let given = values.iter().filter(|(name, _)| *name == known || !self.is_from_variable(name));
-        let mut global = Global::read(words(given)).map_err(|error| {
+        let given = values.iter().filter(|(name, _)| *name == known || !self.global.explicit.lacks(name));
+        let global = Global::read(words(given)).map_err(|error| {
             let said = error.render().to_string();
             let first = said.lines().next().unwrap_or_default().trim_start_matches("error: ").to_string();
             usage(first, format!("ddb help lists what --{known} takes"))
         })?;
-        // The words include the format from the variable, which was not given explicitly.
-        global.output_given = self.global.output_given || known == "output";
         *self = Options { values, global };
         Ok(())
     }
 
-    /// The options as words of a command line.
+    /// The options as words of a command line; not those that would override more as a word than as a variable.
     pub(crate) fn words(&self) -> Vec<String> {
-        let given = |(name, _): &&(&str, String)| *name != "output" || self.global.output_given;
-        words(self.values.iter().filter(given).filter(|(name, _)| !self.is_from_variable(name)))
-    }
-
-    /// Whether an option that chooses the cluster was not typed. As a word it would override more than its variable.
-    fn is_from_variable(&self, name: &str) -> bool {
-        let explicit = self.global.explicit;
-        match name {
-            "endpoints" => !explicit.endpoints,
-            "local" => !explicit.local,
-            "config" => !explicit.config,
-            _ => false,
-        }
+        words(self.values.iter().filter(|(name, _)| !self.global.explicit.lacks(name)))
     }
 
     /// The parsed options.
@@ -114,7 +110,7 @@ impl Options {
 }
 
 fn is_flag(name: &str) -> bool {
-    matches!(name, "local" | "quiet" | "verbose" | "no-pager")
+    matches!(name, "local" | "quiet" | "verbose" | "no-pager" | "no-header")
 }
 
 fn words<'a>(values: impl IntoIterator<Item = &'a (&'static str, String)>) -> Vec<String> {

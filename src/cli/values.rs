@@ -22,6 +22,20 @@ type Read<'a> = &'a mut dyn FnMut(&str) -> std::io::Result<String>;
 /// # Errors
 /// The invalid argument.
 pub(crate) fn cells(words: &[String]) -> Result<Vec<(String, Cell)>, CliError> {
+    let cells = changes(words)?;
+    match cells.iter().find(|(_, cell)| matches!(cell, Cell::Increment(_))) {
+        Some((name, _)) => {
+            Err(usage(format!("only ddb update can increment \"{name}\""), format!("write {name}=VALUE")))
+        }
+        None => Ok(cells),
+    }
+}
+
+/// As `cells`, with increments: `n+=1`, `n-=1`.
+///
+/// # Errors
+/// The invalid argument.
+pub(crate) fn changes(words: &[String]) -> Result<Vec<(String, Cell)>, CliError> {
     let mut stdin_read = false;
     parse(words, &mut |source| {
         if source == "-" && std::mem::replace(&mut stdin_read, true) {
@@ -51,6 +65,15 @@ fn cell(word: &str, read: Read<'_>) -> Result<(String, Cell), CliError> {
             "write COLUMN=VALUE, or COLUMN:=JSON",
         ));
     };
+    if let Some(column) = name.strip_suffix(['+', '-']) {
+        check_name("column", column).map_err(Failure::from)?;
+        let (is_negative, digits) =
+            value.strip_prefix('-').map_or((false, value.trim_start_matches('+')), |rest| (true, rest));
+        let sign = if is_negative == name.ends_with('-') { "" } else { "-" };
+        let amount =
+            digits.starts_with(|c: char| c.is_ascii_digit()).then(|| Value::parse_json(&format!("{sign}{digits}")));
+        return Ok((column.into(), Cell::increment(column, amount.and_then(Result::ok))?));
+    }
     let (name, json) = name.strip_suffix(':').map_or((name, false), |name| (name, true));
     check_name("column", name).map_err(Failure::from)?;
     let text = match value.strip_prefix('@') {
@@ -118,6 +141,16 @@ mod tests {
             ("i", Cell::Exact(Value::Text("7".into()))),
         ];
         assert_eq!(read(&words).unwrap(), wanted.map(|(name, cell)| (name.to_string(), cell)));
+    }
+
+    #[test]
+    fn increments_are_signed_numbers() {
+        let amounts = [Value::Int(1), Value::Int(-2), Value::Int(3), Value::Float(-0.5), Value::Int(i64::MIN)];
+        let cells = read(&["a+=1", "b-=2", "c-=-3", "d+=-0.5", "e-=9223372036854775808"]).unwrap();
+        assert_eq!(cells.into_iter().map(|(_, cell)| cell).collect::<Vec<_>>(), amounts.map(Cell::Increment));
+        for word in ["a+=", "a+=x", "a+=null", "a-=--1", "a+=9223372036854775808"] {
+            assert_eq!(read(&[word]).unwrap_err().exit(), 8, "{word}");
+        }
     }
 
     #[test]

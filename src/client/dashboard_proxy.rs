@@ -29,7 +29,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 use super::http::Http;
-use super::{Client, Endpoint};
+use super::{Client, Endpoint, read_only_failure};
 
 /// The largest body that is buffered, so that it can be sent to another node.
 const MAX_BUFFERED: u64 = 1 << 20;
@@ -133,6 +133,9 @@ impl DashboardProxy {
         } else if has_body {
             stream = Some(reqwest::Body::wrap(body));
         }
+        if let Some(context) = self.client.read_only.as_deref().filter(|_| !only_reads(&head, &kept)) {
+            return refusal(StatusCode::FORBIDDEN, "forbidden", &read_only_failure(context).message);
+        }
         let endpoints = self.client.endpoints();
         let (nodes, first) = (endpoints.len(), self.client.first.load(Ordering::Relaxed));
         let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
@@ -220,6 +223,14 @@ fn refusal(status: StatusCode, code: &str, message: &str) -> Response<reqwest::B
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response
+}
+
+/// Whether a POST certainly changes nothing.
+fn only_reads(head: &Parts, body: &[u8]) -> bool {
+    match head.uri.path() {
+        "/v1/sql" => serde_json::from_slice::<serde_json::Value>(body).is_ok_and(|query| query["write"] != true),
+        path => matches!(path, "/v1/verify" | "/v1/import/preview"),
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The errors of a call.
 
 use super::Endpoint;
-use crate::model::Failure;
+use crate::model::{Code, Failure};
 
 /// An endpoint that was tried without success, with the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +37,12 @@ impl From<Failure> for ClientError {
     }
 }
 
+/// The refusal of a change by the client of a read-only context.
+pub(crate) fn read_only_failure(context: &str) -> Failure {
+    Failure::new(Code::Forbidden, format!("context \"{context}\" is read-only; nothing was changed"))
+        .hint("name the cluster with another context, or with -e")
+}
+
 impl ClientError {
     /// The failure, unless nothing was sent.
     pub fn failure(&self) -> Option<&Failure> {
@@ -44,6 +50,11 @@ impl ClientError {
             ClientError::Unreachable(_) => None,
             ClientError::Failed { failure, .. } => Some(failure),
         }
+    }
+
+    /// Whether it is a failure with this code.
+    pub fn has_code(&self, code: Code) -> bool {
+        self.failure().is_some_and(|failure| failure.code == code)
     }
 
     /// The endpoints that were tried without success.

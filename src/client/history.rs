@@ -168,5 +168,7 @@ impl Client {
 }
 
 fn undo_request(undo: &Undo) -> Request {
-    Request::write(Method::POST, "/v1/undo", serde_json::to_vec(undo).unwrap_or_default())
+    let mut request = Request::write(Method::POST, "/v1/undo", serde_json::to_vec(undo).unwrap_or_default());
+    request.is_dry_run = undo.dry_run;
+    request
 }

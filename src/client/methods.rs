@@ -52,6 +52,8 @@ pub struct Client {
     pub(super) command: Option<u64>,
     /// The past moment at which rows are read.
     pub(super) moment: Option<String>,
+    /// The name of the context that forbids changes, if one does.
+    pub(super) read_only: Option<Arc<str>>,
 }
 
 /// The answer to a put.
@@ -105,6 +107,7 @@ impl Client {
             warn: None,
             command: None,
             moment: None,
+            read_only: None,
         })
     }
 
@@ -112,6 +115,12 @@ impl Client {
     #[must_use]
     pub fn with_login(self, credential: Option<Credential>) -> Client {
         Client { http: self.http.with(credential), ..self }
+    }
+
+    /// The same client, which refuses every change if the name of a read-only context is given.
+    #[must_use]
+    pub(crate) fn read_only(self, context: Option<&str>) -> Client {
+        Client { read_only: context.map(Arc::from), ..self }
     }
 
     /// The same client. It calls `tell` once for each call that takes long, with the reason.

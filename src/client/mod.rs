@@ -33,6 +33,7 @@ mod tests;
 
 pub use dashboard_proxy::DashboardProxy;
 pub use endpoint::{BadEndpoint, Endpoint};
+pub(crate) use error::read_only_failure;
 pub use error::{ClientError, FailedAttempt};
 pub use export::Export;
 pub use feed::{Feed, Watch};

@@ -39,7 +39,7 @@ impl Client {
     }
 
     /// A row id as nodes expect it: without leading zeros, if the table's ids are integers.
-    pub(super) async fn canonical_id<'i>(&self, table: &str, row_id: &'i str) -> Cow<'i, str> {
+    pub(crate) async fn canonical_id<'i>(&self, table: &str, row_id: &'i str) -> Cow<'i, str> {
         let has_zeros = row_id.len() > 1 && row_id.trim_start_matches('-').starts_with('0');
         let Some(number) = row_id.parse::<i64>().ok().filter(|_| has_zeros) else { return row_id.into() };
         // A missing table is reported by the request itself.
@@ -73,6 +73,10 @@ impl Client {
                 Ok(plain) => {
                     changed |= plain != *word;
                     *cell = Cell::Text(plain);
+                }
+                Err(_) if word.eq_ignore_ascii_case("null") => {
+                    failure.hint = Some(format!("for no value write {name}:=null"));
+                    return Err(refusal);
                 }
                 Err(why) => {
                     let why = why.filter(|why| why.ends_with('?')).map_or(String::new(), |why| format!("{why} "));

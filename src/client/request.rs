@@ -18,6 +18,8 @@ pub(super) struct Request {
     pub(super) body: Bytes,
     /// Whether it is a write, which has an idempotency key.
     pub(super) write: bool,
+    /// Whether it only asks what a write would do.
+    pub(super) is_dry_run: bool,
 }
 
 /// The answer of a node.
@@ -32,7 +34,15 @@ pub(super) struct Answer {
 impl Request {
     /// A request that changes nothing.
     pub(super) fn read(method: Method, path: impl Into<String>) -> Request {
-        Request { method, path: path.into(), asks: false, headers: Vec::new(), body: Bytes::new(), write: false }
+        Request {
+            method,
+            path: path.into(),
+            asks: false,
+            headers: Vec::new(),
+            body: Bytes::new(),
+            write: false,
+            is_dry_run: false,
+        }
     }
 
     /// A write with a new idempotency key.
@@ -52,6 +62,7 @@ impl Request {
     pub(super) fn param(mut self, name: &str, value: &str) -> Request {
         self.path.push(if self.asks { '&' } else { '?' });
         self.asks = true;
+        self.is_dry_run |= name == "dry_run";
         // Writing to a String cannot fail.
         let _ = write!(self.path, "{name}={}", encode_segment(value));
         self

@@ -71,6 +71,9 @@ impl Client {
         for (name, _) in [("no_ttl", restore.no_ttl), ("users", restore.users)].iter().filter(|(_, is_set)| *is_set) {
             request = request.param(name, "true");
         }
+        if let Some(Err(error)) = (!restore.dry_run).then(|| self.check_allowed(&request)) {
+            return Ok(Err(error));
+        }
         // Without a file, the request finds a node that can do it, and is refused for the same reasons: a refusal may be
         // lost while a file is being sent. If there are none, the node misses the file.
         let mut empty = request.clone().param("dry_run", "true");

@@ -12,7 +12,7 @@ use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 
 use super::attempt::{AttemptResult, attempt, open};
-use super::error::{ClientError, FailedAttempt};
+use super::error::{ClientError, FailedAttempt, read_only_failure};
 use super::request::{Answer, Request};
 use super::{Client, Endpoint};
 use crate::model::{Code, Failure, WriteOutcome};
@@ -46,6 +46,7 @@ struct AttemptHistory {
 impl Client {
     /// Sends `request` until there is a final answer or the deadline passes.
     pub(super) async fn call(&self, request: &Request) -> Result<Answer, ClientError> {
+        self.check_allowed(request)?;
         let continued = self.command.filter(|_| request.write);
         let continued = continued.map(|command| request.clone().header("ddb-command", command.to_string()));
         let request = continued.as_ref().unwrap_or(request);
@@ -60,6 +61,7 @@ impl Client {
 
     /// As `call`, for an answer that is read as it arrives; it has to begin before the deadline.
     pub(super) async fn begin(&self, request: &Request) -> Result<(reqwest::Response, Endpoint), ClientError> {
+        self.check_allowed(request)?;
         let open = async |endpoint: &Endpoint, left| match open(&self.http, request, endpoint, left).await {
             AttemptResult::Done(response) => AttemptResult::Done((response, endpoint.clone())),
             AttemptResult::Refused(failure) => AttemptResult::Refused(failure),
@@ -67,6 +69,16 @@ impl Client {
             AttemptResult::Lost(reason) => AttemptResult::Lost(reason),
         };
         self.each(request.write, open).await
+    }
+
+    /// Refuses a change if the client is read-only.
+    pub(super) fn check_allowed(&self, request: &Request) -> Result<(), ClientError> {
+        match self.read_only.as_deref().filter(|_| request.write && !request.is_dry_run) {
+            Some(context) => {
+                Err(ClientError::Failed { failure: read_only_failure(context), write: true, tried: Vec::new() })
+            }
+            None => Ok(()),
+        }
     }
 
     /// Tries one endpoint after the other until the result is final or the deadline passes.

@@ -38,15 +38,19 @@ impl Client {
         operations: &[Operation],
         dry_run: bool,
     ) -> Result<Transacted, ClientError> {
-        if let [Operation::Put { table, cells, .. }] = operations {
+        if let [Operation::Put { table, cells, .. }] | [Operation::Put { table, cells, .. }, Operation::Get { .. }] =
+            operations
+        {
             self.check_digits(table, cells).await?;
         }
         match (self.transact_exactly(checks, operations, dry_run).await, operations) {
-            (Err(refusal), [Operation::Put { table, row_id, cells, mode }]) => {
+            (Err(refusal), [Operation::Put { table, row_id, cells, mode }, rest @ ..])
+                if matches!(rest, [] | [Operation::Get { .. }]) =>
+            {
                 let (table, row_id) = (table.clone(), row_id.clone());
                 let cells = self.respelled(&table, cells, refusal).await?;
                 let operation = Operation::Put { table, row_id, cells, mode: *mode };
-                self.transact_exactly(checks, &[operation], dry_run).await
+                self.transact_exactly(checks, &[&[operation], rest].concat(), dry_run).await
             }
             (done, _) => done,
         }
@@ -81,8 +85,17 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn take_rows(&self, rows: &ChangeRows, order: Option<&str>, limit: u64) -> Result<Page, ClientError> {
-        let request = self.change_request(rows).await?.param("limit", &limit.to_string());
-        self.ask(&order.map_or(request.clone(), |order| request.param("order", order))).await
+        let take = async |rows: &ChangeRows| {
+            let request = self.change_request(rows).await?.param("limit", &limit.to_string());
+            self.ask(&order.map_or(request.clone(), |order| request.param("order", order))).await
+        };
+        match (take(rows).await, &rows.change) {
+            (Err(refusal), Change::Update(cells)) => {
+                let change = Change::Update(self.respelled(&rows.table, cells, refusal).await?);
+                take(&ChangeRows { change, ..rows.clone() }).await
+            }
+            (taken, _) => taken,
+        }
     }
 
     async fn change_rows_exactly(&self, rows: &ChangeRows) -> Result<Changed, ClientError> {

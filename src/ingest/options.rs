@@ -47,6 +47,32 @@ pub struct Options {
     pub longest: usize,
 }
 
+impl Options {
+    /// Sets an option that has a text as its value, by its name in `ddb import`. Other names are ignored.
+    ///
+    /// # Errors
+    /// What the value should be.
+    pub fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
+        match name {
+            "map" => {
+                let (name, column) = value.rsplit_once('=').ok_or("write NAME=COLUMN")?;
+                self.map.push((name.into(), column.into()));
+            }
+            "columns" => self.columns = value.split(',').map(String::from).collect(),
+            "delimiter" => self.delimiter = Some(delimiter(value)?),
+            "decimal" => self.decimal = Some(decimal(value)?),
+            "null" => self.null.push(value.into()),
+            "escape" => self.escape = Some(delimiter(value)?),
+            "quote" => self.unquoted = is_unquoted(value)?,
+            "encoding" => self.encoding = Some(encoding(value)?),
+            "dates" => self.dates = Some(DateForm::parse(value)?),
+            "from" => self.from = Some(value.into()),
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
 impl Default for Options {
     fn default() -> Options {
         Options {

@@ -78,6 +78,33 @@ fn texts_come_without_the_traces_of_other_programs() {
 }
 
 #[test]
+fn leading_zeros_of_a_sheet_stay_only_in_columns_declared_text() {
+    let kinds = [("id", ColumnType::Text), ("zip", ColumnType::Text), ("code", ColumnType::Any)];
+    let target = Target::new("t", kinds.map(|(name, kind)| (name.to_string(), kind)).into(), None);
+    let mut reader = Reader::new(target, Options { typed: true, sheet: true, ..Options::default() });
+    reader.push(b"\"id\",\"zip\",\"code\"\n007,00501,00501\n").and_then(|()| reader.push(&[])).unwrap();
+    assert_eq!(reader.take().bytes, b"{\"id\":\"7\",\"zip\":\"00501\",\"code\":501}\n");
+    let warnings = reader.warnings();
+    assert!(matches!(&warnings[..], [code, id] if code.starts_with("column code ") && id.starts_with("column id ")));
+}
+
+#[test]
+fn pages_are_read_however_they_are_cut() {
+    let page = |id: usize| {
+        format!("{{\"a\":\"]}}\\\"\",\"data\":{{\"rows\":[{{\"id\":{id}}}],\"z\":[{{\"b\":\"}}\"}}]}},\"n\":12}}\n")
+    };
+    let (file, options) =
+        ((1..=2_000).map(page).collect::<String>(), Options { from: Some("data.rows".into()), ..Options::default() });
+    let rows: String = (1..=2_000).map(|id| format!("{{\"id\":{id}}}\n")).collect();
+    for step in [1, 7, 4_096] {
+        assert_eq!(read(&PEOPLE, file.as_bytes(), &options, step).unwrap().0, rows);
+    }
+    for cut in 2..page(2_000).len() {
+        assert!(read(&PEOPLE, &file.as_bytes()[..file.len() - cut], &options, 1 << 20).is_err(), "{cut}");
+    }
+}
+
+#[test]
 fn guesses_about_commas_and_points_are_told() {
     for (file, said) in [
         ("id;price\n1;250\n2;336.465\n3;12.000\n", "points were read as decimal points in column price: --decimal ,"),

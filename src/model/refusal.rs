@@ -100,7 +100,8 @@ reasons! {
         hint "a name is 1 to 63 letters, digits and underscores, and starts with a letter";
     /// A name does not start with a letter.
     NameStart { what: String, name: String }
-        BadName "\"{name}\" is not a {what} name: it does not start with a letter"
+        BadName "\"{name}\" is not a {what} name: it does not start with a letter from A to Z"
+        was "\"{name}\" is not a {what} name: it does not start with a letter"
         hint "a name is 1 to 63 letters, digits and underscores, and starts with a letter";
     /// A name is too long.
     NameTooLong { what: String, name: String }
@@ -240,7 +241,8 @@ reasons! {
     /// The row to insert already exists.
     RowExists { table: String, row_id: String }
         RowExists "row \"{row_id}\" already exists in table \"{table}\"" nothing written
-        hint "change it with update, or replace it with PUT (--upsert)";
+        hint "ddb update changes it, and ddb insert --upsert replaces it"
+        was "change it with update, or replace it with PUT (--upsert)";
     /// A row of an import already exists.
     ImportedExists { table: String, row_id: String }
         RowExists "row \"{row_id}\" already exists in table \"{table}\"" nothing written

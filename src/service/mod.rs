@@ -49,6 +49,7 @@ mod transaction_retry;
 mod wait_for_index;
 mod warnings;
 
+pub use crate::ingest::Options as FileOptions;
 pub use crate::sql::Statements;
 pub(crate) use accounts::UserChange;
 pub use audit_log::AuditLevel;

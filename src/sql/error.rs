@@ -213,7 +213,7 @@ fn at(mut failure: Failure, line: usize, column: Option<usize>, text: &str) -> F
 
 fn only_reading(what: &str) -> Failure {
     if what.starts_with(SCHEMA) || what.starts_with("run the PRAGMA") {
-        return bad_sql(SqlErrorKind::Unsupported, format!("the query would {}", shown(what)))
+        return bad_sql(SqlErrorKind::Unsupported, format!("a query cannot {}", shown(what)))
             .hint("ddb table list shows the tables, and ddb table show NAME the columns of one");
     }
     let message = format!("SQL only reads, and the query would {}; nothing was changed", shown(what));

@@ -1,11 +1,12 @@
 //! Completion in real shells, each with a pseudo-terminal and a real cluster.
 
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::harness::Cluster;
+use crate::scripts::at_home;
 use crate::terminal::Terminal;
 use serde_json::json;
 
@@ -22,16 +23,6 @@ fn is_there(shell: &str) -> bool {
         writeln!(std::io::stderr(), "{shell} is not there: completion with it is not tested").expect("stderr");
     }
     found
-}
-
-/// The environment of a user in the cluster's directory, with ddb in the PATH.
-fn at_home(command: &mut Command, cluster: &Cluster) {
-    let bin = Path::new(env!("CARGO_BIN_EXE_ddb")).parent().expect("a directory");
-    let paths = std::env::var_os("PATH").unwrap_or_default();
-    let paths: Vec<PathBuf> = std::iter::once(bin.into()).chain(std::env::split_paths(&paths)).collect();
-    command.env_clear().env("PATH", std::env::join_paths(paths).expect("a path"));
-    command.envs([("HOME", cluster.path().as_os_str()), ("TERM", "dumb".as_ref()), ("LC_ALL", "C.UTF-8".as_ref())]);
-    command.env("PS1", "ready> ").current_dir(cluster.path());
 }
 
 async fn students(size: u64) -> Cluster {
@@ -63,6 +54,16 @@ async fn type_an_insert(shell: &str, args: &[&str], setup: &str) {
     terminal.wait_for("ready> ");
     terminal.type_keys("ddb ins\tstu\t7 na\tAhmed gr\t'A b' act\tt\t--outp\tjsonl\r");
     terminal.wait_for("\"revision\":");
+    // The variable is not exported, and no other cluster can be found from there.
+    let assign = if shell == "fish" { "set STAGING " } else { "STAGING=" };
+    terminal.type_keys(&format!("{assign}{}; cd /; echo mov'e'd\r", cluster.endpoints()));
+    terminal.wait_for("moved");
+    terminal.wait_for("ready> ");
+    terminal.type_keys("ddb -e $STAGING update stu\t--where grade.pre\tA --limit 1 act\tf\t-o csv\r");
+    terminal.wait_for("7,Ahmed,A b,false");
+    terminal.wait_for("ready> ");
+    terminal.type_keys("ddb --config ~/config.json update stu\t\tact\tt\t\r");
+    terminal.wait_for("updated row 7");
     terminal.type_keys("exit\r");
     let row = cluster.get(1, "/v1/tables/students/rows/7").await.expect(200).json;
     assert_eq!(row["data"], json!({ "id": "7", "name": "Ahmed", "grade": "A b", "active": true }));
@@ -85,7 +86,7 @@ async fn zsh_completes_commands_tables_columns_and_options() {
 
 #[tokio::test]
 async fn zsh_completes_after_the_script_was_sourced() {
-    let setup = "autoload -Uz compinit; compinit -u -D; source <(ddb completions zsh); echo set'-'up";
+    let setup = "source <(ddb completions zsh); echo set'-'up";
     type_an_insert("zsh", &["-f", "-i"], setup).await;
 }
 

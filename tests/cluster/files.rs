@@ -236,7 +236,7 @@ async fn a_new_table_has_the_columns_that_the_file_has() {
     for (file, said) in [
         (long.as_str(), "line 2: it has 3 fields, and the header has 2; nothing was imported"),
         ("5.1,3.5,setosa\n4.9,3.0,setosa\n", "--columns A,B,C"),
-        ("id,name\n1,Ann\n,Bob\n", "--generate-ids numbers these rows; --map 'id=NAME'"),
+        ("id,name\n1,Ann\n,Bob\n", "--generate-ids uses line numbers; --map 'id=NAME'"),
         ("\"id\" \"name\"\n\"1\" \"Ann\"\n", "--delimiter ' '"),
         ("i\0d\0,\0n\0\n\0", "--encoding utf-16le"),
         ("<html><body><table><tr><td>id</td></tr></table></body></html>", "this is HTML"),

@@ -40,7 +40,7 @@ fn sh(cluster: &Cluster, script: &str) -> Output {
 async fn every_recipe_works_as_it_stands_on_the_page() {
     let cluster = Cluster::start(3).await;
     let recipes = recipes();
-    assert_eq!(recipes.len(), 10);
+    assert_eq!(recipes.len(), 16);
     for (heading, script) in recipes {
         assert!(!script.is_empty(), "{heading} has no script");
         let output = sh(&cluster, &script);
@@ -54,7 +54,8 @@ async fn every_recipe_works_as_it_stands_on_the_page() {
 }
 
 /// The pages whose blocks of shell are tried, each from its beginning to its end on a new cluster.
-const PAGES: [&str; 9] = ["changes", "files", "tables", "rows", "search", "sql", "shell", "http", "security"];
+const PAGES: [&str; 10] =
+    ["changes", "files", "tables", "rows", "search", "sql", "scripts", "shell", "http", "security"];
 
 #[tokio::test]
 async fn every_page_works_as_it_stands() {
@@ -90,8 +91,13 @@ fn help(words: &[&str]) -> String {
 /// All subcommands of `above`, from the list in its help.
 fn commands(above: &[String]) -> Vec<Vec<String>> {
     let text = help(&above.iter().map(String::as_str).collect::<Vec<_>>());
-    let listed = text.split("\nCommands:\n").nth(1).unwrap_or_default();
-    let names = listed.lines().take_while(|line| !line.is_empty()).filter_map(|line| {
+    // The program lists its commands in groups.
+    let listed = text
+        .split(if above.is_empty() { "\nEveryday commands:\n" } else { "\nCommands:\n" })
+        .nth(1)
+        .unwrap_or_default();
+    let is_listed = |line: &&str| if above.is_empty() { *line != "Global options:" } else { !line.is_empty() };
+    let names = listed.lines().take_while(is_listed).filter_map(|line| {
         let name = line.strip_prefix("  ")?;
         (!name.starts_with(' ')).then(|| name.split(' ').next().unwrap_or_default().to_string())
     });
@@ -132,6 +138,11 @@ fn is_runnable(example: &str) -> bool {
         "december.csv",
         "school.db",
         "--backup",
+        "feb.csv",
+        "import prices",
+        "ddb context",
+        "--context",
+        "deploy",
         // They want a person, or others to have been there; the page on security is run as a whole.
         "ddb user",
         "ddb token",
@@ -155,6 +166,7 @@ async fn the_examples_of_every_command_work_against_a_cluster() {
         printf '{\"id\":\"13\",\"name\":\"Zaid\"}\\n' > students.jsonl
         printf 'status\\ntable list\\n' | tee setup.ddb > statements.ddb
         printf '{\"update\":{\"table\":\"students\",\"row_id\":\"1\",\"data\":{\"grade\":\"B\"}}}\\n' > transfer.jsonl
+        mkdir migrations; echo 'CREATE TABLE notes (body TEXT)' > migrations/1_notes.sql
         printf 'SELECT count(*) FROM students\\n' > report.sql
         printf 'UPDATE students SET grade = 1 WHERE id = 1;\\n' > migration.sql
     ";

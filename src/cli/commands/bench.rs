@@ -97,6 +97,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
 }
 
 async fn bench(args: &Args, context: &Context) -> Result<(), CliError> {
+    context.check_writable()?;
     let mut signals = Signals::listen().map_err(CliError::Runtime)?;
     let plan = plan(args, context);
     let Run { client, status, nodes, access } = tokio::select! {

@@ -47,7 +47,7 @@ pub(crate) struct Args {
     #[arg(value_name = "ROW_ID", required_unless_present_any = ["filters", "all"], conflicts_with_all = ["filters", "all"])]
     row_ids: Vec<String>,
     /// Ignore rows that do not exist
-    #[arg(long, conflicts_with_all = ["filters", "all", "conditions", "if_revision"])]
+    #[arg(long, conflicts_with_all = ["filters", "all", "conditions", "if_revision", "returning"])]
     if_exists: bool,
     #[command(flatten)]
     condition: If,
@@ -62,10 +62,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     which.check_single()?;
     let from_stdin = matches!(row_ids.as_slice(), [dash] if dash == "-");
-    if condition.is_given() {
+    if condition.is_given() || !which.returning.is_empty() {
         return match row_ids.as_slice() {
-            [row_id] if !from_stdin => one(&table, row_id, condition, context).await,
-            _ => Err(usage("--if and --if-revision require a single row", "name one row id")),
+            [row_id] if !from_stdin => one(&table, row_id, condition, &which.returning, context).await,
+            _ => Err(usage("--if, --if-revision and --returning require a single row", "name one row id")),
         };
     }
     if !from_stdin {
@@ -79,15 +79,19 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 /// Deletes one row if the conditions hold.
-async fn one(table: &str, row_id: &str, condition: If, context: &Context) -> Result<(), CliError> {
-    let written = if condition.has_filters() {
+async fn one(
+    table: &str,
+    row_id: &str,
+    condition: If,
+    returning: &[String],
+    context: &Context,
+) -> Result<(), CliError> {
+    if condition.has_filters() || !returning.is_empty() {
         let operation = Operation::Delete { table: table.into(), row_id: row_id.into(), if_exists: false };
-        condition.transact(operation, context).await?
-    } else {
-        let deleted = context.client()?.delete(table, row_id, condition.when()).await;
-        deleted.map_err(|error| unmet(error, context))?
-    };
-    context.done(&written::row("deleted", "from", &written))
+        return condition.transact(operation, returning, context).await;
+    }
+    let deleted = context.client()?.delete(table, row_id, condition.when()).await;
+    context.done(&written::row("deleted", "from", &deleted.map_err(|error| unmet(error, context))?))
 }
 
 /// Deletes the rows one by one and reports each.

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::history::as_of;
+use crate::cli::confirm::confirm_locally;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, usage};
 use crate::cli::filter_hints::filters;
@@ -71,14 +72,15 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Format::Excel if args.backup.is_none() && args.at.is_none() => {
             return printed(&args.table, &words, context).await;
         }
-        Format::Excel | Format::Json | Format::Tsv | Format::Line | Format::Markdown => {
+        Format::Excel | Format::Json | Format::Tsv | Format::Raw | Format::Line | Format::Markdown => {
             return Err(usage(
                 "export writes JSON Lines or CSV",
                 "add -o jsonl, -o csv or -o excel; other formats: ddb search",
             ));
         }
     };
-    let mut lines = Lines { terminal: context.style.terminal, held: Vec::new() };
+    let skips_header = format == LineFormat::Csv && context.style.no_header;
+    let mut lines = Lines { terminal: context.style.terminal, held: Vec::new(), skips_header };
     if let Some(file) = &args.backup {
         offline_backup::export(file, &args.table, &filters, format, |bytes| lines.write(bytes))?;
         return lines.end();
@@ -110,8 +112,14 @@ async fn into(file: &str, args: &Args, filters: &[String], context: &Context) ->
     let (client, table, path) = (context.client()?, &args.table, Path::new(file));
     let info = client.table(table).await?;
     let is_there = path.exists() && SqliteFile::open(path)?.tables()?.iter().any(|own| own.eq_ignore_ascii_case(table));
-    if is_there && !args.yes {
-        context.confirm(&format!("replace table {table} of {file}"), false)?;
+    if is_there {
+        confirm_locally(&format!("replace table {table} of {file}"), args.yes)?;
+    }
+    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+    if ["csv", "tsv", "xlsx", "xls", "ods", "json", "jsonl"].iter().any(|other| extension == *other) {
+        context.warn(&format!(
+            "--into writes {file} as an SQLite file; for a spreadsheet use -o csv or -o excel, with > FILE"
+        ));
     }
     let columns = columns(&info);
     let id = columns.iter().map(|(name, _)| name).find(|name| *name == ROW_ID || *name == "id").cloned();
@@ -180,10 +188,16 @@ struct Lines {
     terminal: bool,
     /// An incomplete line for the terminal.
     held: Vec<u8>,
+    /// Whether the rest of the first line is left out.
+    skips_header: bool,
 }
 
 impl Lines {
-    fn write(&mut self, bytes: &[u8]) -> Result<(), CliError> {
+    fn write(&mut self, mut bytes: &[u8]) -> Result<(), CliError> {
+        if self.skips_header {
+            let Some(end) = memchr::memchr(b'\n', bytes) else { return Ok(()) };
+            (bytes, self.skips_header) = (&bytes[end + 1..], false);
+        }
         if !self.terminal {
             return output::result_bytes(bytes);
         }

@@ -1,13 +1,10 @@
 //! `ddb get`: shows one row.
 
 use super::history::as_of;
+use super::rows::show::{check_columns, show_rows};
 use super::rows::written::meant_by;
 use crate::cli::context::Context;
 use crate::cli::error::CliError;
-use crate::cli::print::{Format, View, escape, value_text};
-use crate::cli::rows::{JsonColumns, REVISION, ROW_ID, Shape};
-use crate::model::{Code, Failure, suggestion};
-use crate::protocol::RowObject;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -40,38 +37,11 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let row =
         row.map_err(|error| meant_by(&args.row_id, error, |filter| format!("ddb search {} {filter}", args.table)))?;
     let revision = row.revision;
-    let shape = if args.columns.is_empty() { Shape::of(&row) } else { chosen(&args, &row)? };
-    let mut rows = vec![shape.flat(row)];
-    let is_value = args.columns.len() == 1 && (context.format == Format::Table || !context.format_given);
-    if !is_value {
-        JsonColumns::of(&client, &args.table, context.format, &shape).await?.quote(&mut rows);
-    }
-    let view = View { columns: shape.columns().to_vec(), rows, single: true, ..View::default() };
-    // As with a list of keys, the variable for people does not change what scripts read.
-    if is_value {
-        let value: String = view.rows.iter().flatten().map(value_text).collect();
-        let value = if context.style.terminal { escape(&value).into_owned() } else { value };
-        let mut pages = context.pages();
-        pages.write(&format!("{value}\n"))?;
-        pages.end()?;
-    } else {
-        context.show(&view)?;
-    }
+    let columns: Vec<&str> = row.data.iter().map(|(name, _)| name.as_str()).collect();
+    check_columns(&args.table, &args.columns, &columns)?;
+    show_rows(&client, &args.table, vec![row], &args.columns, true, context).await?;
     if context.verbose {
         context.note(&format!("revision {revision}"));
     }
     Ok(())
-}
-
-/// The requested columns, which the row must have.
-fn chosen(args: &Args, row: &RowObject) -> Result<Shape, Failure> {
-    let known = || row.data.iter().map(|(name, _)| name.as_str());
-    let missing = args
-        .columns
-        .iter()
-        .find(|name| ![ROW_ID, REVISION].contains(&name.as_str()) && !known().any(|own| own == *name));
-    let Some(name) = missing else { return Ok(Shape::only(&args.columns)) };
-    let failure = Failure::new(Code::UnknownColumn, format!("table \"{}\" has no column \"{name}\"", args.table));
-    let hint = suggestion(name, known());
-    Err(failure.hint(hint.unwrap_or_else(|| format!("its columns are: {}", known().collect::<Vec<_>>().join(", ")))))
 }

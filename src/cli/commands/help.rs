@@ -1,8 +1,8 @@
 //! `ddb help`: the help of a topic or a command.
 
-use clap::{Command, CommandFactory as _};
+use clap::Command;
 
-use crate::cli::args::Cli;
+use crate::cli::args::grammar;
 use crate::cli::error::{CliError, usage};
 use crate::cli::help::{TOPICS, topic};
 use crate::cli::output;
@@ -32,7 +32,7 @@ pub(crate) fn run(args: &Args) -> Result<(), CliError> {
     {
         return output::result(&topic.text());
     }
-    let mut root = Cli::command();
+    let mut root = grammar();
     root.build();
     let mut command = &root;
     for (at, word) in args.topic.iter().enumerate() {

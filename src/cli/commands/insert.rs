@@ -121,7 +121,7 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
     };
     let row_id = value_text(written.row_id.as_ref().unwrap_or(&Value::Null));
     // This is a result, so it is shown even with --quiet.
-    context.show(&written::row("inserted", "into", &written).layout(Layout::Sentence(row_id)))
+    context.show(&written::row("inserted", "into", &written).layout(Layout::Value(row_id)))
 }
 
 fn has_int_ids(table: &TableInfo) -> bool {

@@ -1,5 +1,6 @@
 //! `ddb login`, `ddb logout` and `ddb whoami`.
 
+use crate::cli::confirm::confirm_locally;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, usage};
 use crate::cli::logins::{self, SavedLogin};
@@ -44,8 +45,9 @@ pub(crate) struct WhoamiArgs {}
 
 pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError> {
     let endpoints = context.endpoints()?;
-    if let Some(open) = endpoints.iter().find(|endpoint| !args.yes && !is_private(endpoint)) {
-        context.confirm(&format!("send the password to {open} unencrypted"), false)?;
+    if let Some(open) = endpoints.iter().find(|endpoint| !is_private(endpoint)) {
+        let of_context = context.context_name().map_or(String::new(), |name| format!(" of context {name}"));
+        confirm_locally(&format!("send the password to {open}{of_context} unencrypted"), args.yes)?;
     }
     let known = logins::find(&endpoints).map(|login| login.user);
     let user = args.user.or(known).or_else(|| std::env::var("USER").ok()).filter(|user| !user.is_empty());

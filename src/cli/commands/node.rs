@@ -239,6 +239,7 @@ async fn change(request: MembersRequest, how: ChangeOptions, context: &Context) 
         let left = ends.saturating_duration_since(Instant::now());
         let answer = match client.until(left.min(CHECK_INTERVAL * 10)).change_members(&call).await {
             Err(error) if error.failure().is_some_and(|failure| failure.code == Code::ConfirmationNeeded) => {
+                context.check_writable()?;
                 if !how.yes && context.check_confirmable("change the members").is_err() {
                     return Err(error.into());
                 }

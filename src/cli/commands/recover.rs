@@ -7,6 +7,7 @@ use futures::future::try_join_all;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use crate::cli::confirm::confirm_locally;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit, usage};
 use crate::cli::global::Global;
@@ -152,9 +153,7 @@ async fn recover(args: &Args, config: &Config, name: &str, context: &Context) ->
     let said = if args.dry_run {
         "nothing was changed".to_string()
     } else {
-        if !args.yes {
-            context.confirm("make it a cluster of one, which refuses all former members", false)?;
-        }
+        confirm_locally("make it a cluster of one, which refuses all former members", args.yes)?;
         let kept = recovery.finish().map_err(CliError::Output)?;
         format!("node {} is a cluster of one; start it. Its old data is kept in {}", args.id, kept.display())
     };

@@ -1,8 +1,9 @@
 //! `ddb search`: shows the rows that pass all filters, as they arrive.
 
 use super::history::as_of;
+use crate::cli::assertions::Assertions;
 use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
+use crate::cli::error::{CliError, usage};
 use crate::cli::filter_hints::filters;
 use crate::cli::pager::Pages;
 use crate::cli::print::{Format, Layout, Printer, View, number, text};
@@ -63,9 +64,8 @@ pub(crate) struct Args {
     /// Show only how the rows are found: by point, range, index or scan, and how many are examined and returned
     #[arg(long, conflicts_with_all = ["count", "keys_only"])]
     explain: bool,
-    /// Exit with 4 if there is no such row
-    #[arg(long)]
-    fail_empty: bool,
+    #[command(flatten)]
+    assertions: Assertions,
     /// Answer as of this moment of the past: a revision, a time, or a span back from now
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     at: Option<String>,
@@ -89,19 +89,16 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let is_past = args.at.is_some();
     let client = as_of(context.client()?, args.at.as_deref(), context).await?;
     let found = if args.explain {
-        explain(&client, &search, context).await?
+        explain(&client, &search, context).await
     } else if args.count {
-        count(&client, &search, is_past, context).await?
+        count(&client, &search, is_past, context).await
     } else if args.keys_only {
-        Listing::new(context, Some(Shape::only(&[ROW_ID.into()])), true).run(&client, &search).await?
+        Listing::new(context, Some(Shape::only(&[ROW_ID.into()])), true).run(&client, &search).await
     } else {
         let shape = (!args.columns.is_empty()).then(|| Shape::only(&args.columns));
-        Listing::new(context, shape, false).run(&client, &search).await?
+        Listing::new(context, shape, false).run(&client, &search).await
     };
-    match found {
-        0 if args.fail_empty => Err(CliError::Result { exit: exit::NOT_FOUND, message: "no row found".into() }),
-        _ => Ok(()),
-    }
+    args.assertions.check(found)
 }
 
 /// Refuses an order in SQL syntax: column names have no spaces.
@@ -127,7 +124,7 @@ async fn count(client: &Client, search: &Search, is_past: bool, context: &Contex
     };
     context.show(
         &View::single(&["table", "count"], vec![text(&search.table), number(count)])
-            .layout(Layout::Sentence(count.to_string())),
+            .layout(Layout::Value(count.to_string())),
     )?;
     Ok(count)
 }
@@ -167,8 +164,7 @@ struct Listing<'a> {
 
 impl<'a> Listing<'a> {
     fn new(context: &'a Context, shape: Option<Shape>, bare: bool) -> Listing<'a> {
-        // A list of keys is for programs, so the variable for people does not change it.
-        let bare = bare && (context.format == Format::Table || !context.format_given);
+        let bare = bare && context.wants_plain_values();
         Listing { context, shape, bare, printer: None, json: None, found: 0, pages: context.pages() }
     }
 

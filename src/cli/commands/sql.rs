@@ -1,9 +1,10 @@
-//! `ddb sql`: runs one read-only SQL query and shows its rows as they arrive.
+//! `ddb sql`: runs an SQL query and shows its rows as they arrive.
 
 use std::collections::HashSet;
 
 use super::history::as_of;
 use super::sql_write;
+use crate::cli::assertions::Assertions;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, usage};
 use crate::cli::offline_backup;
@@ -16,9 +17,9 @@ use crate::model::{Cell, SqlParams, SqlQuery, Value};
 use crate::sql::Statements;
 
 const AFTER: &str = "\
-The query is one SELECT (or WITH, VALUES, EXPLAIN) in the SQL of SQLite, with
-joins, aggregates, window functions and json_extract. It sees all tables as of
-one revision and changes nothing.
+A query (SELECT, WITH, VALUES or EXPLAIN) is in the SQL of SQLite, with joins,
+aggregates, window functions and json_extract. It sees all tables as of one
+revision and changes nothing.
 
 With --write there may be INSERT, UPDATE, DELETE (with ON CONFLICT, RETURNING,
 FROM), CREATE, ALTER and DROP as well, several with ; between them: one
@@ -49,6 +50,8 @@ Examples:
   ddb sql 'SELECT grade, count(*) FROM students GROUP BY grade'
   ddb sql 'SELECT s.name, t.name FROM students s JOIN teachers t ON s.teacher = t.id' -o csv
   ddb sql 'SELECT * FROM students WHERE name = :name' --param name=Ahmed
+  ddb sql 'SELECT count(*) FROM students' -o raw
+  ddb sql 'SELECT * FROM students WHERE id IS NULL' --fail-found
   ddb sql -f report.sql --timeout 60s -o json
   ddb sql --explain 'SELECT * FROM students WHERE age BETWEEN 20 AND 25'
   ddb sql --write 'UPDATE students SET grade = :g WHERE id = 7' --param g=A
@@ -59,7 +62,7 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER)]
 pub(crate) struct Args {
-    /// The query: one SELECT
+    /// The query, or with --write the statements
     #[arg(conflicts_with = "file")]
     query: Option<String>,
     /// Read the query from a file, or from - for stdin
@@ -77,7 +80,7 @@ pub(crate) struct Args {
     /// With --write: say what would come of it, and write nothing
     #[arg(long, requires = "write")]
     dry_run: bool,
-    /// Do not ask before a table is dropped, or all of its rows are changed
+    /// Do not ask before a table or a column is dropped, or all rows are changed
     #[arg(long, requires = "write")]
     yes: bool,
     /// Look into this backup, without a cluster
@@ -86,9 +89,17 @@ pub(crate) struct Args {
     /// Answer as of this moment of the past: a revision, a time, or a span back from now
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true, conflicts_with = "backup")]
     at: Option<String>,
+    #[command(flatten)]
+    assertions: Assertions,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    let assertions = args.assertions;
+    assertions.check(execute(args, context).await)
+}
+
+/// Returns the number of rows that were shown, or else changed.
+async fn execute(args: Args, context: &Context) -> Result<u64, CliError> {
     let mut text = match (args.query, args.file) {
         (Some(query), _) => query,
         (None, Some(file)) => text_file::lines(&file)?,
@@ -140,7 +151,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let count = shown.end()?;
     warnings.iter().for_each(|warning| context.warn(warning));
     context.counted(count);
-    Ok(())
+    Ok(count)
 }
 
 /// The output of an answer.

@@ -9,18 +9,20 @@ use crate::protocol::{SqlResults, StatementResult};
 use crate::sql::Statements;
 
 /// Runs the statements, after a confirmation if they require one, and shows their results. `flags` are --yes and
-/// --dry-run.
+/// --dry-run. Returns the number of rows that were shown, or else changed.
 pub(super) async fn run(
     query: &SqlQuery,
     all: &Statements,
     (yes, dry_run): (bool, bool),
     context: &Context,
-) -> Result<(), CliError> {
+) -> Result<u64, CliError> {
     if let Some(what) = all.careless().filter(|_| !dry_run) {
         context.confirm(&what, yes).map_err(|error| match error {
             CliError::Usage { message, .. } if context.is_in_shell() => usage(message, "begin with: ddb shell --yes"),
             error => error,
         })?;
+    } else if let Some((table, column)) = all.dropped_column().filter(|_| !dry_run) {
+        context.confirm_if_interactive(&format!("drop column {column} of {table} with its values"), yes)?;
     }
     let (SqlResults { results, revision, warnings }, json) = context.client()?.sql_write(query, dry_run).await?;
     warnings.iter().for_each(|warning| context.warn(warning));
@@ -34,10 +36,11 @@ pub(super) async fn run(
     let shows_rows = results.iter().any(|result| !result.columns.is_empty());
     if !shows_rows {
         let view = View::single(&["changed", "revision"], vec![number(changed), number(revision)]);
-        return context.done(&view.layout(Layout::Sentence(sentence)));
+        return context.done(&view.layout(Layout::Sentence(sentence))).map(|()| changed);
     }
+    let shown = results.iter().map(|result| result.rows.len() as u64).sum();
     if context.format.is_json() && results.len() > 1 {
-        return context.show(&View { json: Some(json), ..View::default() });
+        return context.show(&View { json: Some(json), ..View::default() }).map(|()| shown);
     }
     for StatementResult { mut columns, rows, .. } in results.into_iter().filter(|result| !result.columns.is_empty()) {
         if context.format.is_json() {
@@ -46,5 +49,5 @@ pub(super) async fn run(
         context.show(&View { columns, rows, ..View::default() })?;
     }
     context.note(&sentence);
-    Ok(())
+    Ok(shown)
 }

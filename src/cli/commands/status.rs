@@ -39,7 +39,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             match client.status().await {
                 Ok(status) => {
                     answered = Instant::now();
-                    screen.show(&view(&status, context.format))?;
+                    screen.show(&view_in(&status, context))?;
                 }
                 Err(error) => {
                     let silent = answered.elapsed().as_secs();
@@ -52,7 +52,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     let status = context.client()?.status().await?;
     if !(args.check && context.quiet) {
-        context.show(&view(&status, context.format))?;
+        context.show(&view_in(&status, context))?;
     }
     if args.check && !status.healthy {
         let problems = status.problems.join("; ");
@@ -119,6 +119,19 @@ pub(crate) fn view(status: &ClusterStatus, format: Format) -> View {
         rows.iter_mut().zip(&status.nodes).for_each(|(row, node)| row[1] = short(&node.address));
     }
     View::list(&columns, rows).layout(Layout::Titled(title(status))).json(status).sparing(&SPARE)
+}
+
+/// As `view`, with the name of the context that the command uses.
+fn view_in(status: &ClusterStatus, context: &Context) -> View {
+    #[derive(serde::Serialize)]
+    struct Named<'a> {
+        context: &'a str,
+        #[serde(flatten)]
+        status: &'a ClusterStatus,
+    }
+    let view = view(status, context.format);
+    let Some(name) = context.context_name() else { return view };
+    view.layout(Layout::Titled(format!("context {name}: {}", title(status)))).json(&Named { context: name, status })
 }
 
 fn title(status: &ClusterStatus) -> String {
@@ -316,12 +329,12 @@ mod tests {
         for width in [200, 120, 80, 60, 40] {
             let shown = narrow(width);
             assert!(widest(&shown) <= usize::from(width), "{shown}");
-            assert_eq!(shown.contains("(no room for"), width < 120, "{shown}");
+            assert_eq!(shown.contains("(not shown:"), width < 120, "{shown}");
             assert!(shown.contains("│  2 ┆") && shown.contains("down for 3 s"), "{shown}");
         }
         let shown = narrow(80);
         assert!(shown.contains("lag") && shown.contains("fsync p99"), "{shown}");
-        assert!(shown.ends_with("(no room for free, version, term, disk)\n"), "{shown}");
+        assert!(shown.ends_with("(not shown: free, version, term, disk)\n"), "{shown}");
         assert!(narrow(40).contains("as node 1 sees it: node 1\nleads"), "{}", narrow(40));
     }
 

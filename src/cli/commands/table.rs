@@ -40,6 +40,7 @@ const LIST_EXAMPLES: &str = "\
 Examples:
   ddb table list
   ddb table list --sizes
+  ddb table list --keys-only
   ddb table list -o jsonl";
 
 const SHOW_EXAMPLES: &str = "\
@@ -80,6 +81,9 @@ pub(crate) enum Command {
         /// Show the sizes of rows and indexes in bytes, counted within the last minute
         #[arg(long)]
         sizes: bool,
+        /// Show only the names, one per line unless -o is given
+        #[arg(long, conflicts_with = "sizes")]
+        keys_only: bool,
     },
     /// Show the columns, constraints and indexes of a table, and its size
     #[command(after_help = SHOW_EXAMPLES)]
@@ -112,8 +116,10 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
         Command::Create { name, columns, if_not_exists, ttl } => {
             create(&name, &columns, if_not_exists, ttl.as_deref(), context).await
         }
-        Command::List { sizes: false } => list(context).await,
-        Command::List { sizes: true } => sizes(context).await,
+        Command::List { keys_only: true, .. } => context
+            .show_keys("name", context.client()?.tables().await?.tables.into_iter().map(|table| text(table.name))),
+        Command::List { sizes: false, .. } => list(context).await,
+        Command::List { sizes: true, .. } => sizes(context).await,
         Command::Show { name } => show(&name, context).await,
         Command::Alter(args) => alter::run(args, context).await,
         Command::Index(args) => index::run(args, context).await,

@@ -8,15 +8,17 @@ use crate::cli::complete::escape;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, usage};
 use crate::cli::values;
-use crate::model::{Change, Operation, PutMode};
+use crate::model::{Cell, Change, ColumnType, Operation, PutMode};
 
 const EXAMPLES: &str = "\
+  n+=1, n-=1     adds to a number in one step; null counts as 0
+
 Many rows:
   --where and --all change all rows that pass, up to 1,024 at a time: all of
   these or none. Each row is looked at again before it is changed. Without --yes
   you are asked.
   With --limit 1 it takes the next row of a queue and prints it: of many who ask
-  at once no two get the same row.
+  at once no two get the same row. With --wait it waits until there is one.
 
 Examples:
   ddb update students 1 grade=B
@@ -24,12 +26,14 @@ Examples:
   ddb update accounts 7 balance:=90 --if balance=100
   ddb update students --where grade=F --where age.lt=12 grade=E --dry-run
   ddb update students --all checked:=true --yes
-  ddb update jobs --where state=queued --order created --limit 1 state=running";
+  ddb update jobs --where state=queued --order created --limit 1 state=running
+  ddb update jobs --where state=queued --limit 1 state=running --wait 1m --keys-only
+  ddb update accounts 7 balance+=10 --returning balance";
 
 /// Change columns of an existing row, or of all rows that pass a filter.
 #[derive(Debug, clap::Args)]
 #[command(override_usage = "ddb update [OPTIONS] <TABLE> <ROW_ID> [COLUMN=VALUE]...")]
-#[command(allow_negative_numbers = true, after_help = format!("{}\n\n{EXAMPLES}", values::HELP))]
+#[command(allow_negative_numbers = true, after_help = format!("{}\n  {EXAMPLES}", values::HELP))]
 pub(crate) struct Args {
     /// The table
     table: String,
@@ -61,19 +65,50 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
                 format!("a row id (\"{first}\") and --where or --all cannot be used together"),
                 "name the rows by one of them",
             )),
-            Some(_) => which.change(&table, Change::Update(values::cells(&words)?), context).await,
+            Some(_) => {
+                let cells = values::changes(&words)?;
+                hint_at_operators(&table, &cells, context).await;
+                which.change(&table, Change::Update(cells), context).await
+            }
         };
     }
     which.check_single()?;
     let Some(row_id) = row_id.filter(|_| !values.is_empty()) else { return Err(nothing()) };
-    let cells = values::cells(&values)?;
-    let written = if condition.has_filters() {
-        condition.transact(Operation::Put { table, row_id, cells, mode: PutMode::Update }, context).await?
-    } else {
-        let put = context.client()?.put(&table, &row_id, &cells, PutMode::Update, condition.when()).await;
-        let words: Vec<String> = values.iter().map(|word| escape(word)).collect();
-        let many = |filter| format!("ddb update {table} --where {filter} {}", words.join(" "));
-        put.map_err(|error| unmet(meant_by(&row_id, error, many), context))?.written
-    };
+    let cells = values::changes(&values)?;
+    hint_at_operators(&table, &cells, context).await;
+    if condition.has_filters() || !which.returning.is_empty() {
+        let operation = Operation::Put { table, row_id, cells, mode: PutMode::Update };
+        return condition.transact(operation, &which.returning, context).await;
+    }
+    let put = context.client()?.put(&table, &row_id, &cells, PutMode::Update, condition.when()).await;
+    let words: Vec<String> = values.iter().map(|word| escape(word)).collect();
+    let many = |filter| format!("ddb update {table} --where {filter} {}", words.join(" "));
+    let written = put.map_err(|error| unmet(meant_by(&row_id, error, many), context))?.written;
     context.done(&written::row("updated", "in", &written))
+}
+
+/// Points out values that were probably meant as `+=` or `:=null`. They are still written as they are.
+async fn hint_at_operators(table: &str, cells: &[(String, Cell)], context: &Context) {
+    let amount = |word: &'_ str| word.strip_prefix('+').is_some_and(|digits| digits.parse::<f64>().is_ok());
+    let doubtful = cells.iter().filter_map(|(name, cell)| match cell {
+        Cell::Text(word) if word == "null" || amount(word) => Some((name, word)),
+        _ => None,
+    });
+    for (name, word) in doubtful.filter(|_| !context.quiet && !context.format.is_json()) {
+        // Errors are reported by the update itself.
+        let Ok(client) = context.client() else { return };
+        let Ok(info) = client.table(table).await else { return };
+        let kind = info.columns.iter().find(|column| column.name == *name).map(|column| column.kind);
+        match (word.strip_prefix('+'), kind) {
+            (None, Some(ColumnType::Text | ColumnType::Any)) => {
+                context.note(&format!("hint: {name}=null writes the text \"null\"; for no value write {name}:=null"));
+            }
+            // Longer ones are phone numbers.
+            (Some(amount), Some(ColumnType::Any)) if amount.len() > 6 => {}
+            (Some(amount), Some(ColumnType::Int | ColumnType::Float | ColumnType::Any)) => {
+                context.note(&format!("hint: {name}={word} sets the value; to add to it write {name}+={amount}"));
+            }
+            _ => {}
+        }
+    }
 }

@@ -23,6 +23,8 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 const CAUGHT_UP_ENTRIES: u64 = 64;
 
 const EXAMPLES: &str = "\
+It gives up after 30s, or after --timeout, with exit code 7.
+
 Examples:
   ddb wait --for leader --timeout 30s
   ddb wait --for leader --for nodes=3
@@ -30,7 +32,7 @@ Examples:
   ddb wait --for table=students
   ddb wait builds id=7 state.in=passed,failed --timeout 30m";
 
-/// Wait until the cluster is as it should be, or until a row is.
+/// Wait until the cluster is ready, or until a row matches.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {

@@ -7,7 +7,20 @@ use clap::{Arg, Command};
 use super::cluster_names::ClusterNames;
 use super::cursor_context::{CursorContext, takes_value};
 use crate::cli::help::TOPICS;
-use crate::model::ColumnType;
+use crate::cli::saved_contexts::SavedContexts;
+use crate::model::{ColumnType, OnConflict};
+
+/// The operators of filters that follow a dot.
+const OPERATORS: [(&str, &str); 8] = [
+    ("gt", "above"),
+    ("ge", "at least"),
+    ("lt", "below"),
+    ("le", "at most"),
+    ("prefix", "begins with"),
+    ("contains", "contains"),
+    ("in", "one of A,B,C"),
+    ("null", "has no value: true or false"),
+];
 
 /// A candidate at the cursor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,10 +112,24 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
         (_, "table") | ("show" | "drop" | "alter", "name") => tables(cluster),
         ("create", "columns") => typed_column(current),
         ("alter", "changes") => changes(place, table, current, cluster),
-        (_, "index") => cluster.indexes(table).into_iter().map(|index| Candidate::new(index, "")).collect(),
+        (_, "index") => names(cluster.indexes(table)),
         (_, "values") => assigned(place, table, current, cluster),
-        (_, "filters" | "wheres") => filtered(table, current, cluster),
-        (_, "columns" | "order") => listed(table, current, cluster),
+        ("insert", "row_id") => Vec::new(),
+        (_, "row_id" | "row_ids") => names(cluster.row_ids(table, current)),
+        ("create", "user") if place.option(|arg| arg.get_id() == "user").is_none() => Vec::new(),
+        (_, "user") => names(cluster.users()),
+        (_, "context" | "saved") => {
+            let contexts = SavedContexts::load().unwrap_or_default().contexts;
+            contexts.into_iter().map(|context| Candidate::new(context.name, context.endpoints.join(","))).collect()
+        }
+        (_, "on_conflict") if place.command.get_name() == "import" => {
+            names(OnConflict::NAMES.map(|(name, _)| name.into()).into())
+        }
+        ("transfer" | "remove" | "replace" | "promote", "id" | "ids") => {
+            cluster.members().into_iter().map(|(id, address)| Candidate::new(id.to_string(), address)).collect()
+        }
+        (_, "filters" | "wheres") | ("update" | "delete", "conditions") => filtered(table, current, cluster),
+        (_, "columns" | "order" | "returning") => listed(table, current, cluster),
         ("serve", "id") | (_, "node") => {
             cluster.nodes().into_iter().map(|(id, address)| Candidate::new(id.to_string(), address)).collect()
         }
@@ -118,7 +145,12 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
 }
 
 fn tables(cluster: &dyn ClusterNames) -> Vec<Candidate> {
-    cluster.tables().into_iter().map(|table| Candidate::new(table, "")).collect()
+    names(cluster.tables())
+}
+
+/// Candidates without a description. The shells take one per line, so those with control characters are left out.
+fn names(all: Vec<String>) -> Vec<Candidate> {
+    all.into_iter().filter(|name| !name.contains(char::is_control)).map(|name| Candidate::new(name, "")).collect()
 }
 
 fn typed_column(current: &str) -> Vec<Candidate> {
@@ -174,8 +206,17 @@ fn assigned(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn
 /// `name=` for each column; a column may have several filters.
 fn filtered(table: &str, current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
     if let Some((name, _)) = current.split_once('=') {
-        let words = words_of(table, name.trim_end_matches('!'), cluster);
+        let words = match name.ends_with(".null") {
+            true => names(vec!["true".into(), "false".into()]),
+            false => words_of(table, name.trim_end_matches('!'), cluster),
+        };
         return words.into_iter().map(|word| word.behind(&format!("{name}="))).collect();
+    }
+    if let Some((name, _)) = current.split_once('.') {
+        return OPERATORS
+            .iter()
+            .map(|(operator, help)| Candidate::new(format!("{name}.{operator}="), help).open())
+            .collect();
     }
     with_row_id(cluster.columns(table))
         .into_iter()

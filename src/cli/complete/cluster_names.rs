@@ -2,14 +2,19 @@
 
 use std::time::Duration;
 
+use super::line::expand;
 use crate::cli::context::Context;
 use crate::cli::global::Global;
-use crate::client::{Client, ClientError};
+use crate::cli::print::value_text;
+use crate::client::{Client, ClientError, Search};
 use crate::config::Config;
-use crate::model::{ColumnType, Level};
+use crate::model::{ColumnType, Filter, Level, Op};
 
 /// The timeout: the user is waiting for the completion.
 const TIMEOUT: Duration = Duration::from_millis(250);
+
+/// The most row ids that are offered.
+const MAX_ROW_IDS: u64 = 50;
 
 /// Names that only the cluster or the configuration knows.
 pub(super) trait ClusterNames {
@@ -21,6 +26,12 @@ pub(super) trait ClusterNames {
     fn indexes(&self, table: &str) -> Vec<String>;
     /// The nodes of the configuration: id and address.
     fn nodes(&self) -> Vec<(u64, String)>;
+    /// The members of the cluster, likewise.
+    fn members(&self) -> Vec<(u64, String)>;
+    /// The first row ids of a table that begin with `prefix`.
+    fn row_ids(&self, table: &str, prefix: &str) -> Vec<String>;
+    /// The names of the users.
+    fn users(&self) -> Vec<String>;
 }
 
 /// The cluster that the command would use.
@@ -31,9 +42,16 @@ pub(super) struct Cluster {
 impl Cluster {
     /// The cluster that is given by the options in `given`, else by the variables, else by the configuration.
     pub(super) fn of(given: &[(&str, String)]) -> Cluster {
-        let wanted = given.iter().filter(|(id, _)| matches!(*id, "endpoints" | "config"));
-        let words = wanted.map(|(id, value)| format!("--{id}={value}"));
-        Cluster { global: Global::read(words).ok() }
+        let word = |name: &str| {
+            let (_, value) = given.iter().rfind(|(id, _)| id.replace('_', "-") == name)?;
+            Some(if name == "local" {
+                "--local".into()
+            } else {
+                format!("--{name}={}", expand(value, |name| std::env::var(name).ok()))
+            })
+        };
+        let words = ["endpoints", "local", "context", "config", "ca", "token-file"].into_iter().filter_map(word);
+        Cluster { global: Global::read(words).ok().map(|global| Global { is_completing: true, ..global }) }
     }
 
     fn ask<T>(&self, question: impl AsyncFnOnce(Client) -> Result<T, ClientError>) -> Option<T> {
@@ -71,6 +89,41 @@ impl ClusterNames for Cluster {
     fn indexes(&self, table: &str) -> Vec<String> {
         let table = self.ask(async |client| client.table(table).await);
         table.map(|table| table.indexes.into_iter().map(|index| index.name).collect()).unwrap_or_default()
+    }
+
+    fn members(&self) -> Vec<(u64, String)> {
+        let status = self.ask(async |client| client.status().await);
+        status.map_or_else(
+            || self.nodes(),
+            |status| status.nodes.into_iter().map(|node| (node.id, node.address)).collect(),
+        )
+    }
+
+    fn row_ids(&self, table: &str, prefix: &str) -> Vec<String> {
+        let page = self.ask(async |client| {
+            let columns = client.table(table).await?.columns;
+            let id = columns.iter().find(|column| column.name == "id");
+            // Integers have no prefix, but the first ones that begin with these digits are next to them.
+            let op = if id.is_some_and(|id| id.kind == ColumnType::Int) { Op::Ge } else { Op::Prefix };
+            let filters = Filter::new("row_id", op, prefix).into_iter().filter(|_| !prefix.is_empty()).collect();
+            let columns = id.or(columns.first()).map(|column| column.name.clone()).into_iter().collect();
+            client
+                .search(&Search {
+                    table: table.into(),
+                    filters,
+                    columns,
+                    limit: Some(MAX_ROW_IDS),
+                    ..Search::default()
+                })
+                .next()
+                .await
+        });
+        page.flatten().into_iter().flat_map(|page| page.rows).map(|row| value_text(&row.id)).collect()
+    }
+
+    fn users(&self) -> Vec<String> {
+        let list = self.ask(async |client| client.users().await);
+        list.map(|list| list.users.into_iter().map(|user| user.name).collect()).unwrap_or_default()
     }
 
     fn nodes(&self) -> Vec<(u64, String)> {

@@ -83,7 +83,10 @@ impl<'a> CursorContext<'a> {
 
     /// The positional argument that the next word would be.
     pub(super) fn next_positional(&self) -> Option<&'a Arg> {
-        let free = |arg: &&Arg| self.literal || !arg.is_last_set();
+        // These options take the place of the row id.
+        let has_no_id = ["filters", "all", "generate_id"].iter().any(|id| self.value(id).is_some());
+        let is_replaced = |arg: &Arg| has_no_id && matches!(arg.get_id().as_str(), "row_id" | "row_ids");
+        let free = |arg: &&Arg| (self.literal || !arg.is_last_set()) && !is_replaced(arg);
         let all: Vec<&Arg> = self.command.get_positionals().filter(free).collect();
         match all.get(self.positionals) {
             None => all.last().copied().filter(|arg| is_repeated(arg)),

@@ -52,6 +52,20 @@ pub(crate) fn split(text: &str, breaks: &str) -> Line {
     line
 }
 
+/// A word with `~`, `$NAME` and `${NAME}` replaced, as the shell will do it. Nothing is executed.
+pub(super) fn expand(word: &str, variable: impl Fn(&str) -> Option<String>) -> String {
+    let word = word.strip_prefix("~/").map_or(word.into(), |rest| format!("$HOME/{rest}"));
+    let mut parts = word.split('$');
+    let mut out = parts.next().unwrap_or_default().to_string();
+    for part in parts {
+        let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(part.len());
+        let (name, rest) = part.strip_prefix('{').and_then(|inner| inner.split_once('}')).unwrap_or(part.split_at(end));
+        out += &variable(name).unwrap_or_else(|| format!("${name}"));
+        out += rest;
+    }
+    out
+}
+
 /// `text` escaped as one word for bash.
 pub(crate) fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -103,6 +117,13 @@ mod tests {
             assert_eq!(split(text, BREAKS).kept, kept, "{text}");
         }
         assert_eq!(split("ddb get a=b", " ").kept, 0);
+    }
+
+    #[test]
+    fn variables_and_the_home_directory_are_expanded() {
+        let variable = |name: &str| matches!(name, "HOME" | "A").then(|| format!("<{name}>"));
+        assert_eq!(expand("~/c.json", variable), "<HOME>/c.json");
+        assert_eq!(expand("$A:1,${A}b,$B,$(x)~", variable), "<A>:1,<A>b,$B,$(x)~");
     }
 
     #[test]

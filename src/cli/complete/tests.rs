@@ -29,6 +29,18 @@ impl ClusterNames for Said {
         if table == "people" { vec!["active".into(), "by_name".into()] } else { Vec::new() }
     }
 
+    fn members(&self) -> Vec<(u64, String)> {
+        vec![(1, "http://a:1".into()), (4, "http://d:4".into())]
+    }
+
+    fn row_ids(&self, _: &str, _: &str) -> Vec<String> {
+        vec!["1".into(), "2".into()]
+    }
+
+    fn users(&self) -> Vec<String> {
+        vec!["omar".into(), "sara".into()]
+    }
+
     fn nodes(&self) -> Vec<(u64, String)> {
         vec![(1, "http://a:1".into()), (2, "http://b:2".into())]
     }
@@ -51,7 +63,18 @@ fn what_may_follow_is_offered_and_nothing_else() {
         ("ddb table l", &["list"]),
         ("ddb -q table dr", &["drop"]),
         ("ddb get p", &["people", "plain"]),
-        ("ddb get people ", &[]),
+        ("ddb get people ", &["1", "2"]),
+        ("ddb insert people ", &[]),
+        ("ddb insert people --generate-id ac", &["active=…"]),
+        ("ddb update people --where id=1 ac", &["active=…"]),
+        ("ddb update people --all ac", &["active=…"]),
+        ("ddb update people 1 --returning ac", &["active…"]),
+        ("ddb node transfer ", &["1", "4"]),
+        ("ddb node remove ", &["1", "4"]),
+        ("ddb search people active.g", &["active.gt=…", "active.ge=…"]),
+        ("ddb user grant sa", &["sara"]),
+        ("ddb user create sa", &[]),
+        ("ddb import people x.csv --on-conflict u", &["update"]),
         ("ddb get people 1 ", &["--columns"]),
         ("ddb delete people 1 2 --y", &["--yes"]),
         ("ddb delete people 1 --yes --y", &[]),

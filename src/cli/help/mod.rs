@@ -3,9 +3,11 @@
 //! The text of a topic is in `topics/`; `ddb help TOPIC` prints it, and the man pages include it. `page` converts a
 //! command to a man page, `roff` converts plain text to its markup.
 
+mod groups;
 mod page;
 mod roff;
 mod topics;
 
+pub(crate) use groups::with_groups;
 pub(crate) use page::pages;
 pub(crate) use topics::{EXIT_CODES, TOPICS, Topic, topic};

@@ -20,6 +20,8 @@ const SOURCE: &str = concat!("ddb ", env!("CARGO_PKG_VERSION"));
 const FILES: &str = "  ./config.json     the configuration, where nothing names another
   DATA_DIR/node-N/  the data of node N";
 
+const SEE_PROGRAM: &str = "The variables, and the options that all commands take, are in ddb(1).";
+
 /// A man page: its file name and its contents.
 pub(crate) struct Page {
     pub(crate) file: String,
@@ -60,9 +62,8 @@ fn page(command: &Command, path: &[&str]) -> io::Result<String> {
         text.extend(["values", "filters", "output", "consistency"].map(|name| section(name, &about(name))));
     }
     text += &section("exit status", EXIT_CODES);
-    text += &section("environment", &about("environment"));
+    text += &section("environment", &if path.len() == 1 { about("environment") } else { SEE_PROGRAM.into() });
     text += &section("files", FILES);
-    text.extend(sections.iter().filter(|(heading, _)| *heading == EXAMPLES).map(|(_, body)| section("examples", body)));
     Ok(wrap(&(text + &see_also(command, path))))
 }
 
@@ -71,6 +72,7 @@ fn grammar(command: &Command, path: &[&str], sections: &[(&str, &str)]) -> io::R
     let name = path.join("-");
     let usage = command.clone().render_usage().to_string();
     let plain = command.clone().override_usage(usage.trim_start_matches("Usage: ").to_string()).display_name(&name);
+    let plain = plain.mut_args(|arg| if path.len() > 1 && arg.is_global_set() { arg.hide(true) } else { arg });
     let man = Man::new(plain).title(name.to_uppercase()).section("1").date(DATE).source(SOURCE).manual(MANUAL);
     let mut out = Vec::new();
     man.render_title(&mut out)?;
@@ -79,6 +81,9 @@ fn grammar(command: &Command, path: &[&str], sections: &[(&str, &str)]) -> io::R
     man.render_description_section(&mut out)?;
     for (_, body) in sections.iter().filter(|(heading, _)| *heading == DESCRIPTION) {
         out.extend_from_slice(format!(".PP\n{}", text(body)).as_bytes());
+    }
+    for (_, body) in sections.iter().filter(|(heading, _)| *heading == EXAMPLES) {
+        out.extend_from_slice(section("examples", body).as_bytes());
     }
     man.render_options_section(&mut out)?;
     // Every section defines the apostrophe; once is enough.
@@ -124,7 +129,7 @@ fn commands(command: &Command, path: &[&str]) -> String {
 fn see_also(command: &Command, path: &[&str]) -> String {
     let mut names: Vec<String> = Vec::new();
     if path.len() > 1 {
-        names.push(format!("{}(1)", path[..path.len() - 1].join("-")));
+        names.extend((1..path.len()).rev().map(|length| format!("{}(1)", path[..length].join("-"))));
     }
     let subs = command.get_subcommands().filter(|sub| !sub.is_hide_set());
     names.extend(subs.map(|sub| format!("{}-{}(1)", path.join("-"), sub.get_name())));

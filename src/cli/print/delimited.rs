@@ -85,3 +85,11 @@ pub(super) fn tsv(out: &mut String, rows: &[Vec<Value>]) {
         out.push('\n');
     }
 }
+
+/// Appends rows as plain values with tabs between them.
+pub(super) fn raw(out: &mut String, rows: &[Vec<Value>]) {
+    for row in rows {
+        out.push_str(&row.iter().map(value_text).collect::<Vec<_>>().join("\t"));
+        out.push('\n');
+    }
+}

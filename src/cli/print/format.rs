@@ -15,6 +15,8 @@ pub(crate) enum Format {
     Excel,
     /// Tab-separated values with a header; tabs, line breaks and backslashes are escaped.
     Tsv,
+    /// Plain values separated by tabs, without a header; nothing is quoted or escaped.
+    Raw,
     /// One column per line.
     Line,
     /// A Markdown table.
@@ -39,4 +41,6 @@ pub(crate) struct Style {
     pub(crate) width: Option<u16>,
     /// Whether spreadsheets get numbers with a decimal comma.
     pub(crate) decimal_comma: bool,
+    /// Whether CSV and TSV have no header.
+    pub(crate) no_header: bool,
 }

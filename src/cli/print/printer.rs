@@ -32,11 +32,12 @@ impl Printer {
     /// The text before the first row.
     pub(crate) fn head(&self) -> String {
         match self.format {
+            Format::Csv | Format::Tsv if self.style.no_header => String::new(),
             Format::Csv => delimited::csv_head(&self.columns),
             Format::Excel => delimited::excel_head(&self.columns, self.style),
             Format::Tsv => delimited::tsv_head(&self.columns),
             Format::Markdown => prose::markdown_head(&self.columns),
-            Format::Table | Format::Json | Format::Jsonl | Format::Line => String::new(),
+            Format::Table | Format::Json | Format::Jsonl | Format::Raw | Format::Line => String::new(),
         }
     }
 
@@ -52,6 +53,7 @@ impl Printer {
             Format::Csv => delimited::csv(&mut out, &self.columns, &rows, self.style.terminal),
             Format::Excel => delimited::excel(&mut out, &rows, self.style),
             Format::Tsv => delimited::tsv(&mut out, &rows),
+            Format::Raw => delimited::raw(&mut out, &rows),
             Format::Line => prose::lines(&mut out, &self.columns, &rows, self.null, first),
             Format::Markdown => prose::markdown(&mut out, &rows, self.null),
         }

@@ -34,6 +34,8 @@ pub(crate) enum Layout {
     Text(String),
     /// A sentence instead of the rows.
     Sentence(String),
+    /// A single value instead of the rows, also in the format `raw`.
+    Value(String),
 }
 
 impl View {
@@ -72,16 +74,19 @@ impl View {
         {
             return format!("{document}\n");
         }
+        if let (Format::Raw, Layout::Value(value)) = (format, &self.layout) {
+            return format!("{value}\n");
+        }
         if format == Format::Table {
             match &self.layout {
-                Layout::Sentence(sentence) => return format!("{}\n", escape(sentence)),
+                Layout::Sentence(sentence) | Layout::Value(sentence) => return format!("{}\n", escape(sentence)),
                 Layout::Text(lines) => return lines.clone(),
                 Layout::Bare => return self.rows.iter().map(|row| bare(row)).collect(),
                 Layout::Titled(title) => {
                     let title: String = title.lines().map(|line| wrapped(line, style.width)).collect();
                     let fits = self.fitting(style.width);
                     let gone: Vec<&str> = self.spare.iter().copied().filter(|name| !fits.has(name)).collect();
-                    let note = if gone.is_empty() { "".into() } else { format!("(no room for {})", gone.join(", ")) };
+                    let note = if gone.is_empty() { "".into() } else { format!("(not shown: {})", gone.join(", ")) };
                     let note: String = note.lines().map(|line| wrapped(line, style.width)).collect();
                     return title + &fits.print(format, style) + &note;
                 }

@@ -17,12 +17,12 @@ use rustyline::history::FileHistory;
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{Behavior, CompletionType, Editor};
 
-use super::meta;
 use super::prompt::Prompt;
 use super::session::{After, Session};
-use super::statement::{Next, is_sql, next};
+use super::statement::{Next, command_in_transaction, is_sql, next};
+use super::{complete_sql, meta};
 use crate::cli::complete::{Candidate, candidates, escape, split};
-use crate::cli::error::CliError;
+use crate::cli::error::{CliError, usage};
 
 /// The size of the history.
 const HISTORY_LINES: usize = 10_000;
@@ -40,12 +40,21 @@ pub(crate) fn interact(session: &mut Session) -> Result<(), CliError> {
     }
     let version = env!("CARGO_PKG_VERSION");
     session.context().note(&format!("ddb {version}; help lists the commands, \\q leaves"));
-    let mut prompt = Prompt::start();
+    // The lines of an open transaction are typed again after a line that cannot be part of it.
+    let (mut prompt, mut transaction) = (Prompt::start(), String::new());
     loop {
         if let Some(helper) = editor.helper_mut() {
             helper.options = session.options.words();
         }
-        match editor.readline(prompt.text(session.options.global())) {
+        let initial = std::mem::take(&mut transaction);
+        match editor.readline_with_initial(&prompt.text(session.options.global()), (&initial, "")) {
+            Ok(text) if let Some(start) = command_in_transaction(&text) => {
+                session.refuse(usage(
+                    "only SQL can be part of a transaction; the last line was left out",
+                    "write it in SQL, or end the transaction with COMMIT; or ROLLBACK;",
+                ));
+                transaction = text[..start].into();
+            }
             Ok(text) => {
                 let added = editor.add_history_entry(text.trim_end()).map_err(failed)?;
                 if let Some(file) = history.as_ref().filter(|_| added) {
@@ -142,6 +151,9 @@ impl Hinter for Helper {
 impl Validator for Helper {
     fn validate(&self, context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
         let mut rest = context.input();
+        if command_in_transaction(rest).is_some() {
+            return Ok(ValidationResult::Valid(None));
+        }
         loop {
             match next(rest, false) {
                 Next::Whole { rest: at, .. } => rest = &rest[at..],
@@ -179,16 +191,18 @@ fn last_statement(text: &str) -> &str {
 impl Helper {
     /// The completions, as the rest of the word at the cursor.
     fn offers(&self, statement: &str) -> Vec<Pair> {
+        if let Some(table) = statement.strip_prefix("\\d ") {
+            return self.offers(&format!("table show {table}"));
+        }
         if let Some(word) = statement.strip_prefix('\\') {
             let known = meta::WORDS.iter().map(|(name, _)| &name[1..]).filter(|name| name.starts_with(word));
             return known.map(|name| pair(name, &name[word.len()..], " ")).collect();
         }
+        let last = complete_sql::last_word(statement);
+        let whole = |words: Vec<String>| words.iter().map(|word| pair(word, &word[last.len()..], " ")).collect();
         if is_sql(statement) {
-            let name = statement
-                .rfind(|c: char| !c.is_alphanumeric() && c != '_')
-                .map_or(statement, |at| &statement[at + 1..]);
-            let tables = self.ask(&["table", "show"], name);
-            return tables.iter().map(|table| pair(&table.value, &table.value[name.len()..], " ")).collect();
+            let columns = |table: &str| self.names(&["get", table, "1", "--columns"]);
+            return whole(complete_sql::complete(statement, || self.names(&["table", "show"]), columns));
         }
         let line = split(statement, "");
         let words: Vec<&str> = line.words.iter().map(String::as_str).skip_while(|word| *word == "ddb").collect();
@@ -199,7 +213,15 @@ impl Helper {
                 None => pair(value, &escape(rest), if *open { "" } else { " " }),
             }
         };
-        self.ask(&words, &line.current).iter().map(offer).collect()
+        match self.ask(&words, &line.current).as_slice() {
+            [] if last == statement => whole(complete_sql::keywords(last)),
+            found => found.iter().map(offer).collect(),
+        }
+    }
+
+    /// All that may follow these words.
+    fn names(&self, words: &[&str]) -> Vec<String> {
+        self.ask(words, "").into_iter().map(|candidate| candidate.value).collect()
     }
 
     fn ask(&self, words: &[&str], current: &str) -> Vec<Candidate> {
@@ -229,6 +251,7 @@ mod tests {
         assert_eq!(offered("status -o 'js"), ["on' ", "onl' "]);
         assert_eq!(offered("table create t a:tim"), ["estamp "]);
         assert_eq!(offered("\\ti"), ["ming "]);
+        assert_eq!(offered("SEL"), ["ECT "]);
         assert!(offered("select * from t").is_empty());
     }
 }

@@ -91,7 +91,7 @@ fn help() -> String {
     let about = |command: &clap::Command| command.get_about().map(ToString::to_string).unwrap_or_default();
     let mut lines = vec!["Commands, as after ddb (NAME --help tells all):".to_string()];
     let shown = root.get_subcommands().filter(|command| !command.is_hide_set());
-    let usable = shown.filter(|command| !matches!(command.get_name(), "serve" | "demo" | "shell"));
+    let usable = shown.filter(|command| !matches!(command.get_name(), "serve" | "demo" | "shell" | "lock"));
     lines.extend(usable.map(|command| format!("  {:<12} {}", command.get_name(), about(command))));
     lines.push("A query (SELECT …) ends with a semicolon and may have many lines.".into());
     lines.push("Of the shell:".into());

@@ -7,6 +7,7 @@
 //! A failed statement never ends an interactive session. A script ends at its first failure, unless it is told to
 //! continue.
 
+mod complete_sql;
 mod editor;
 mod meta;
 mod prompt;

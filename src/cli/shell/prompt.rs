@@ -1,4 +1,4 @@
-//! The prompt: the cluster and its leader, if known in time.
+//! The prompt: the context, the cluster and its leader, if known in time.
 
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -31,15 +31,17 @@ impl Prompt {
     }
 
     /// The prompt for the next statement, which has these options.
-    pub(super) fn text(&mut self, global: &Global) -> &str {
+    pub(super) fn text(&mut self, global: &Global) -> String {
         // An answer that was too late for the previous prompt.
         self.text = self.told.try_iter().last().unwrap_or(std::mem::take(&mut self.text));
+        // A late answer must not leave another context on the screen.
+        let name = Context::new(global).context_name().map_or(String::new(), |name| format!("[{name}] "));
         // Without the thread, the prompt does not change.
         let _ = self.ask.send(global.clone());
         if let Ok(text) = self.told.recv_timeout(PROMPT_WAIT) {
             self.text = text;
         }
-        &self.text
+        name + &self.text
     }
 }
 

@@ -130,6 +130,9 @@ impl Session {
             Command::Serve(_) | Command::Demo(_) => {
                 Err(usage("nodes are not started from within the shell", "run it in another terminal"))
             }
+            Command::Lock(_) => {
+                Err(usage("commands are not locked from within the shell", "run: ddb lock NAME -- ddb shell"))
+            }
             _ => local(cli, &context),
         };
         let login_ended = matches!(&result, Err(error) if error.wants_login()) && context.has_stored_login();

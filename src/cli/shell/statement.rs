@@ -3,6 +3,7 @@
 use std::iter::Peekable;
 use std::str::CharIndices;
 
+use crate::cli::args::grammar;
 use crate::cli::complete::split;
 use crate::cli::pasted::{is_curly, is_no_break};
 use crate::sql::{Unterminated, find_semicolon};
@@ -84,6 +85,25 @@ pub(super) fn next_after(text: &str, all: bool, progress: &mut Progress) -> Next
         }
         Err(why) => Next::Open(why),
     }
+}
+
+/// The start of a command on the last line of an open transaction, where it would swallow the COMMIT that follows.
+pub(super) fn command_in_transaction(text: &str) -> Option<usize> {
+    let (mut start, mut progress) = (0, Progress::default());
+    while let Next::Whole { rest, .. } = next_after(&text[start..], false, &mut progress) {
+        start += rest;
+    }
+    start += skip_blanks(&text[start..]) + progress.last;
+    let line = text[start..].trim_start();
+    let first =
+        line.split_whitespace().next().filter(|_| progress.last > 0 && !line.contains('\n') && !is_sql(line))?;
+    let is_command = match first {
+        // The rest of the SQL may follow on the next line.
+        "update" => line.contains('=') && !has_word(line, "set"),
+        "insert" | "delete" => line.split_whitespace().count() > 1,
+        _ => first == "ddb" || first.starts_with('\\') || grammar().find_subcommand(first).is_some(),
+    };
+    is_command.then_some(text.len() - line.len())
 }
 
 /// Whether a statement that begins like this is SQL.
@@ -273,6 +293,17 @@ mod tests {
 
     fn command(words: &[&str]) -> Statement {
         Statement::Command(words.iter().map(ToString::to_string).collect())
+    }
+
+    #[test]
+    fn a_command_is_found_in_an_open_transaction() {
+        for line in ["delete students 3", "update t 1 a=2", "status", "\\d"] {
+            assert_eq!(command_in_transaction(&format!("get t 1; begin;\n{line}")), Some(16), "{line}");
+            assert_eq!(command_in_transaction(line), None, "{line}");
+        }
+        for line in ["delete", "delete from t", "update t", "update t set a=1", "select\nstatus", "rollback;", ""] {
+            assert_eq!(command_in_transaction(&format!("begin;\n{line}")), None, "{line}");
+        }
     }
 
     #[test]

@@ -41,7 +41,7 @@ export function verdict(status) {
     return { tone: 'bad', head: 'Nothing can be written', text: `${disks} full. Rows can be read and deleted.` };
   }
   const spare = nodes.length === 1 ? 'It is a cluster of one: there is no other copy of the tables.'
-    : tolerates ? `${tolerates === 1 ? 'One node' : `${tolerates} nodes`} may fail without anybody noticing.` : 'If one more node fails, nothing can be written.';
+    : tolerates ? `The cluster tolerates the loss of ${tolerates === 1 ? 'one node' : `${tolerates} nodes`}.` : 'If one more node fails, nothing can be written.';
   if (up < nodes.length) return { tone: 'warn', head: `${up} of ${nodes.length} nodes are up`, text: `Reads and writes go on. ${spare}` };
   if (status.alarms.length || !nodes.every((node) => node.healthy)) return { tone: 'warn', head: 'Serving, and somebody should look', text: spare };
   return { tone: 'good', head: 'All is well', text: spare };

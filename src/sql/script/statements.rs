@@ -10,7 +10,7 @@ use super::split_statements::{Names, Piece, numbered, split};
 use super::translate_ddl::Declared;
 use super::unsupported::refused_as;
 use super::write_set::size;
-use crate::model::{Failure, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
+use crate::model::{Alteration, Failure, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::{at_statement, ended};
 use crate::sql::functions::has_slow_pattern;
@@ -203,6 +203,19 @@ impl Statements {
             SqlAction { action, name: Some(name.clone()), all_rows }
         };
         if self.rolls_back { Vec::new() } else { self.all.iter().map(action).collect() }
+    }
+
+    /// The first column that they drop: its table and its name.
+    pub fn dropped_column(&self) -> Option<(&str, &str)> {
+        self.all.iter().find_map(|statement| match statement.declared()? {
+            Declared::Alter { table, change: Alteration::Drop { column } } => Some((table.as_str(), column.as_str())),
+            _ => None,
+        })
+    }
+
+    /// The line and column, from 1, at which the statement with this index begins. BEGIN and PRAGMA do not count.
+    pub fn start_of(&self, index: usize) -> Option<(usize, usize)> {
+        self.places.get(index).copied()
     }
 
     /// An operation that is often a mistake: dropping a table, or changing all of its rows.

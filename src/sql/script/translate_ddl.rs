@@ -319,7 +319,10 @@ fn alteration(body: &AlterTableBody<'_>, foreign_keys: bool) -> Result<Alteratio
         AlterTableBody::RenameColumn { old, new } => Alteration::Rename { from: plain(old), to: plain(new) },
         AlterTableBody::DropColumn(name) => Alteration::Drop { column: plain(name) },
         AlterTableBody::RenameTo(_) => {
-            return Err(refused("a table keeps its name", "create another, then INSERT INTO … SELECT and DROP TABLE"));
+            return Err(refused(
+                "tables cannot be renamed",
+                "create another, then INSERT INTO … SELECT and DROP TABLE",
+            ));
         }
         _ => return Err(refused("ALTER TABLE adds, renames and drops columns", "create the table anew")),
     })

@@ -175,7 +175,9 @@ fn was_written_after(view: &View, row: &LoggedRow<'_>, start: u64, has_deletions
 
 fn schema_changed(revision: u64) -> Failure {
     let message = format!("revision {revision} changed a table itself, which cannot be reverted");
-    let hint = "--table NAME reverts the rows of another table; a backup may have this one: ddb restore --table";
+    let before = revision.saturating_sub(1);
+    let hint =
+        format!("ddb export TABLE --at {before} shows it as it was; --table NAME reverts the rows of another table");
     Failure::new(Code::BadRequest, message).hint(hint)
 }
 

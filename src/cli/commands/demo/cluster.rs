@@ -1,5 +1,6 @@
 //! The temporary cluster of a demo: its directory, configuration and node processes.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
@@ -12,6 +13,27 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
+
+/// How the name of a demo's directory begins.
+pub(super) const DIRECTORY_PREFIX: &str = "ddb-demo-";
+
+/// The variables that would keep a command from the nodes of a demo.
+const OVERRIDING_VARIABLES: [&str; 2] = ["DDB_LOCAL", "DDB_CONTEXT"];
+
+/// Those of them that are set.
+pub(super) fn overriding_variables() -> impl Iterator<Item = &'static str> {
+    OVERRIDING_VARIABLES.into_iter().filter(|name| std::env::var_os(name).is_some())
+}
+
+/// A command that uses the demo at these endpoints, and ends with it.
+pub(super) fn command_for(program: impl AsRef<OsStr>, endpoints: &str) -> tokio::process::Command {
+    let mut command = tokio::process::Command::new(program);
+    command.env("DDB_ENDPOINTS", endpoints).kill_on_drop(true);
+    for name in OVERRIDING_VARIABLES {
+        command.env_remove(name);
+    }
+    command
+}
 
 /// The nodes of a demo. Dropping it ends them and removes their data.
 pub(super) struct Cluster {
@@ -27,8 +49,8 @@ struct Node {
 impl Cluster {
     /// Starts `size` nodes on free ports of the loopback address; node 1 is the master.
     pub(super) async fn start(size: usize) -> Result<Cluster> {
-        let name = format!("ddb-demo-{}", uuid::Uuid::new_v4().simple());
-        let dir = std::env::temp_dir().join(name);
+        let name = format!("{DIRECTORY_PREFIX}{}", uuid::Uuid::new_v4().simple());
+        let dir = std::path::absolute(std::env::temp_dir().join(name))?;
         fs::DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot make {}", dir.display()))?;
         let mut cluster = Cluster { dir, nodes: Vec::new() };
         // All are open at the same time, so that the system assigns different ports.

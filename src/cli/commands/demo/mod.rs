@@ -1,9 +1,12 @@
 //! `ddb demo`: a temporary cluster on this machine, to try ddb or to run a command.
 //!
 //! `cluster` has the nodes and their directory, which is removed with the demo; `tour` shows the main features with
-//! real commands; `run` controls the demo and its end.
+//! real commands; `load` fills the cluster from files; `detach` leaves it running in the background; `run` controls the
+//! demo and its end.
 
 mod cluster;
+mod detach;
+mod load;
 mod run;
 mod tour;
 

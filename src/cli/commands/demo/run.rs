@@ -1,16 +1,16 @@
 //! Running a demo: start the nodes, show the tour or run a command, and end everything.
 
-use std::io::{ErrorKind, IsTerminal as _, stdin};
-use std::os::unix::process::ExitStatusExt as _;
-use std::path::Path;
-use std::process::ExitStatus;
+use std::io::{IsTerminal as _, stdin};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::process::Command;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, command_for, overriding_variables};
+use super::detach;
+use super::load::{Fixture, find_fixtures, load};
 use super::tour::{Tour, failed, until};
+use crate::cli::child_process::{code_of, not_run};
 use crate::cli::commands::status::{Screen, view};
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
@@ -24,11 +24,18 @@ use crate::model::{ClusterStatus, Level};
 const PAUSE: Duration = Duration::from_millis(500);
 
 const EXAMPLES: &str = "\
+--load takes an SQL file, a backup, an SQLite file, a file of rows for the table
+of its name, or a directory of these. Of a directory, backups are restored
+first, then SQL files run as by ddb migrate, then rows are imported.
+
 Examples:
   ddb demo                       a tour, then a live status until Ctrl-C
   ddb demo --once                only the tour
   ddb demo --nodes 5 -- bash     a shell with DDB_ENDPOINTS set
-  ddb demo -- ./my-test.sh       a test with its own cluster";
+  ddb demo -- ./my-test.sh       a test with its own cluster
+  ddb demo --load migrations/ --load fixtures/ -- make test
+  ddb demo --detach --load schema.sql > demo.env
+  ddb demo --stop                ends the cluster that DDB_DEMO names";
 
 /// Run a temporary cluster on this machine, to try ddb or to run a command.
 #[derive(Debug, clap::Args)]
@@ -40,36 +47,59 @@ pub(crate) struct Args {
     /// End after the tour
     #[arg(long, conflicts_with = "command")]
     once: bool,
+    /// Fill the cluster from this file or directory, instead of showing the tour; it can be repeated
+    #[arg(long, value_name = "FILE")]
+    load: Vec<PathBuf>,
+    /// Leave the cluster running in the background, and print DDB_ENDPOINTS and DDB_DEMO once it is ready
+    #[arg(long, conflicts_with_all = ["command", "once"])]
+    detach: bool,
+    /// End the detached cluster that DDB_DEMO names, and remove its files
+    #[arg(long, conflicts_with_all = ["command", "once", "load", "detach", "nodes"])]
+    stop: bool,
+    /// Be the process that keeps a detached cluster
+    #[arg(long, hide = true)]
+    keeper: bool,
     /// The command to run, with DDB_ENDPOINTS set; its exit code is returned
     #[arg(value_name = "CMD", last = true)]
     command: Vec<String>,
 }
 
 pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    if args.stop {
+        return detach::stop(context);
+    }
+    let fixtures = find_fixtures(&args.load)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Runtime)?;
     runtime.block_on(async {
         // Handled from the start, so that a signal leaves nothing behind.
         let mut signals = Signals::listen().map_err(CliError::Runtime)?;
+        if args.detach {
+            return detach::detach(args.nodes, &fixtures, &mut signals, context).await;
+        }
         let started = tokio::select! {
-            started = start(usize::from(args.nodes)) => started,
+            started = start(usize::from(args.nodes), &fixtures, context) => started,
             code = signals.next() => Err(CliError::Said(code)),
         };
         let (mut cluster, client) = started?;
+        if args.keeper {
+            return detach::keep(cluster, &mut signals).await;
+        }
         if let [program, words @ ..] = args.command.as_slice() {
             return command(program, words, &cluster, &mut signals).await;
         }
         tokio::select! {
-            shown = show(&mut cluster, &client, context, args.once) => shown,
+            shown = show(&mut cluster, &client, context, &args) => shown,
             code = signals.next() => Err(CliError::Said(code)),
         }
     })
 }
 
-/// Starts a cluster and waits until it is healthy.
-async fn start(size: usize) -> Result<(Cluster, Client), CliError> {
+/// Starts a cluster, waits until it is healthy, and fills it.
+async fn start(size: usize, fixtures: &[Fixture], context: &Context) -> Result<(Cluster, Client), CliError> {
     let cluster = Cluster::start(size).await.map_err(failed)?;
     let client = client(&cluster)?;
     until(&client, "the cluster is up", |status| status.healthy).await?;
+    load(fixtures, &cluster.endpoints(), context).await?;
     Ok((cluster, client))
 }
 
@@ -81,13 +111,16 @@ fn client(cluster: &Cluster) -> Result<Client, CliError> {
 }
 
 /// Shows the tour, and then the status of the cluster until the user ends it.
-async fn show(cluster: &mut Cluster, client: &Client, context: &Context, once: bool) -> Result<(), CliError> {
-    let somebody_reads = !once && context.style.terminal && stdin().is_terminal();
-    Tour { context, client, cluster, somebody_reads }.run().await?;
-    if once {
+async fn show(cluster: &mut Cluster, client: &Client, context: &Context, args: &Args) -> Result<(), CliError> {
+    let (has_tour, somebody_reads) =
+        (args.load.is_empty(), !args.once && context.style.terminal && stdin().is_terminal());
+    if has_tour {
+        Tour { context, client, cluster, somebody_reads }.run().await?;
+    }
+    if args.once {
         return Ok(());
     }
-    output::result(&what_next(cluster))?;
+    output::result(&what_next(cluster, has_tour))?;
     let mut screen = Screen::new(context);
     let mut shown = None;
     let mut ticks = tokio::time::interval(PAUSE);
@@ -114,25 +147,30 @@ fn essence(status: &ClusterStatus) -> (Option<u64>, Vec<bool>, bool) {
     (status.leader.as_ref().map(|leader| leader.id), up, status.healthy)
 }
 
-fn what_next(cluster: &Cluster) -> String {
+fn what_next(cluster: &Cluster, has_students: bool) -> String {
     let pid = cluster.pid(1).unwrap_or_default();
     let ddb = program();
-    let unset = if std::env::var_os("DDB_LOCAL").is_some() { "  unset DDB_LOCAL\n" } else { "" };
+    let unset: String = overriding_variables().map(|name| format!("  unset {name}\n")).collect();
+    let first = match has_students {
+        true => format!("search students\n  {ddb} insert students 4 name=Omar grade=B"),
+        false => "table list".into(),
+    };
     format!(
         "
 The cluster runs until Ctrl-C, which also ends a node that you start, and leaves
 nothing behind. Try, in another terminal:
 
 {unset}  export DDB_ENDPOINTS={}
-  {ddb} search students
-  {ddb} insert students 4 name=Omar grade=B
+  {ddb} {first}
   kill -9 {pid}
   {ddb} serve --id 1 --config {}
 
+The dashboard is at {}
 Logs and data are in {}
 ",
         cluster.endpoints(),
         word(&cluster.config()),
+        cluster.endpoints().rsplit(',').next().unwrap_or_default(),
         cluster.dir().display(),
     ) + "\n"
 }
@@ -155,9 +193,8 @@ fn word(path: &Path) -> String {
 
 /// Runs a command against the cluster. Signals are passed on to it, and its exit code is returned.
 async fn command(program: &str, words: &[String], cluster: &Cluster, signals: &mut Signals) -> Result<(), CliError> {
-    let mut command = Command::new(program);
-    command.args(words).env("DDB_ENDPOINTS", cluster.endpoints()).env_remove("DDB_LOCAL").kill_on_drop(true);
-    let mut child = command.spawn().map_err(|error| not_run(program, &error))?;
+    let mut child =
+        command_for(program, &cluster.endpoints()).args(words).spawn().map_err(|error| not_run(program, &error))?;
     tokio::select! {
         ended = child.wait() => Err(CliError::Said(code_of(ended.map_err(failed)?))),
         code = signals.next() => {
@@ -170,16 +207,4 @@ async fn command(program: &str, words: &[String], cluster: &Cluster, signals: &m
             Err(CliError::Said(code))
         }
     }
-}
-
-/// The exit code that a shell would report.
-fn code_of(ended: ExitStatus) -> u8 {
-    let code = ended.code().or_else(|| ended.signal().map(|signal| 128 + signal)).unwrap_or(1);
-    u8::try_from(code).unwrap_or(exit::ERROR)
-}
-
-fn not_run(program: &str, error: &std::io::Error) -> CliError {
-    // As in shells.
-    let exit = if error.kind() == ErrorKind::NotFound { 127 } else { 126 };
-    CliError::Result { exit, message: format!("cannot run {program}: {error}") }
 }

@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use tokio::process::Command;
 use tokio::sync::oneshot;
 use tokio::time::{interval, timeout};
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, command_for};
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
 use crate::cli::output;
@@ -98,12 +97,8 @@ impl Tour<'_> {
     /// Runs `ddb` with these arguments and shows the command line.
     async fn ddb(&self, words: &str) -> Result<(), CliError> {
         output::result(&format!("$ ddb {words}\n"))?;
-        let mut command = Command::new(std::env::current_exe().map_err(failed)?);
-        command
-            .args(words.split(' '))
-            .env("DDB_ENDPOINTS", self.cluster.endpoints())
-            .env_remove("DDB_LOCAL")
-            .kill_on_drop(true);
+        let mut command = command_for(std::env::current_exe().map_err(failed)?, &self.cluster.endpoints());
+        command.args(words.split(' '));
         command.env_remove("DDB_OUTPUT").env("DDB_COLOR", if self.context.style.color { "always" } else { "never" });
         let ended = command.status().await.map_err(failed)?;
         if ended.success() {
@@ -124,7 +119,7 @@ pub(super) async fn until(
     holds: impl Fn(&ClusterStatus) -> bool,
 ) -> Result<ClusterStatus, CliError> {
     let look = async {
-        let mut ticks = interval(Duration::from_millis(50));
+        let mut ticks = interval(Duration::from_millis(20));
         loop {
             ticks.tick().await;
             match client.until(REQUEST_TIMEOUT).status().await {

@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use super::show::{check_returning, show_rows};
+use super::take::take;
 use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
+use crate::cli::error::{CliError, usage};
 use crate::cli::filter_hints::filters;
+use crate::cli::global::duration;
 use crate::cli::print::{Layout, View, number, plural, text};
-use crate::cli::rows::Shape;
+use crate::cli::rows::{ROW_ID, Shape};
 use crate::client::{ChangeRows, Client, Search};
 use crate::model::Change;
 use crate::protocol::Changed;
@@ -32,6 +35,15 @@ pub(crate) struct RowSelector {
     /// With --limit: by which columns the rows are ordered, as in created,-priority; else by row id
     #[arg(long, value_name = "COLUMNS", requires = "limit", allow_hyphen_values = true)]
     order: Option<String>,
+    /// With --limit: wait this long for a row, instead of exiting with 4 at once; --timeout then applies to each request
+    #[arg(long, value_name = "TIME", requires = "limit", conflicts_with = "dry_run", value_parser = duration)]
+    wait: Option<Duration>,
+    /// With --limit: print only the ids of the rows, one per line unless -o is given
+    #[arg(long, requires = "limit", conflicts_with = "returning")]
+    keys_only: bool,
+    /// Print these columns of the changed row, as get --columns does; for many rows it needs --limit
+    #[arg(long, value_name = "A,B", value_delimiter = ',')]
+    pub(crate) returning: Vec<String>,
     /// With --where or --all: show how many rows it would be, and the first ten, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -61,6 +73,16 @@ impl RowSelector {
         }
     }
 
+    /// Takes the first rows, and shows them as `ddb get` does.
+    async fn take(&self, rows: &ChangeRows, limit: u64, context: &Context) -> Result<(), CliError> {
+        check_returning(&context.client()?, &rows.table, &self.returning).await?;
+        let taken = take(rows, (self.order.as_deref(), limit), self.wait, context).await?;
+        if self.keys_only {
+            return context.show_keys(ROW_ID, taken.into_iter().map(|row| row.id));
+        }
+        show_rows(&context.client()?, &rows.table, taken, &self.returning, limit == 1, context).await
+    }
+
     /// Makes the change after it was confirmed.
     pub(crate) async fn change(self, table: &str, change: Change, context: &Context) -> Result<(), CliError> {
         let filters = filters(&self.filters, context)?;
@@ -70,7 +92,13 @@ impl RowSelector {
         };
         if let Some(limit) = self.limit {
             let rows = ChangeRows { table: table.into(), filters, change, dry_run: self.dry_run };
-            return take(&rows, self.order.as_deref(), limit, context).await;
+            return self.take(&rows, limit, context).await;
+        }
+        if !self.returning.is_empty() {
+            return Err(usage(
+                "--returning needs a row id or --limit",
+                "for more rows: ddb sql --write '… RETURNING …'",
+            ));
         }
         if !self.yes && !self.dry_run {
             context.check_confirmable(&format!("{verb} rows of {table}"))?;
@@ -91,19 +119,6 @@ impl RowSelector {
         let sentence = format!("{done} {rows} of {table} (in {parts}, revision {revision})");
         context.done(&result_view(&changed).layout(Layout::Sentence(sentence)))
     }
-}
-
-/// Takes the first rows, and shows them as `ddb get` does.
-async fn take(rows: &ChangeRows, order: Option<&str>, limit: u64, context: &Context) -> Result<(), CliError> {
-    let taken = context.client()?.take_rows(rows, order, limit).await?.rows;
-    let Some(first) = taken.first() else {
-        let message = format!("no row of {} passes; nothing was changed", rows.table);
-        return Err(CliError::Result { exit: exit::NOT_FOUND, message });
-    };
-    let shape = Shape::of(first);
-    let columns = shape.columns().to_vec();
-    let rows = taken.into_iter().map(|row| shape.flat(row)).collect();
-    context.show(&View { columns, rows, single: limit == 1, ..View::default() })
 }
 
 /// Counts the rows, and shows people the first of them.

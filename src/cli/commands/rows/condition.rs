@@ -1,5 +1,7 @@
 //! `--if` and `--if-revision` of update and delete: conditions on the row.
 
+use super::show::{check_returning, show_rows};
+use super::written;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
 use crate::cli::filter_hints::filters;
@@ -35,19 +37,42 @@ impl If {
         self.if_revision.map_or(Precondition::Always, Precondition::Revision)
     }
 
-    /// Runs the operation if all conditions hold.
-    pub(crate) async fn transact(self, operation: Operation, context: &Context) -> Result<Written, CliError> {
-        let filters = filters(&self.conditions, context)?;
-        let (table, row_id) = operation.place();
-        let (table, row_id) = (table.to_string(), row_id.to_string());
-        let check = Check { table: table.clone(), row_id, exists: None, revision: self.if_revision, filters };
-        match context.client()?.transact(&[check], &[operation], false).await {
-            Ok(done) => {
-                let row_id = done.results.into_iter().next().map(|outcome| outcome.row_id);
-                Ok(Written { table, row_id, revision: done.revision })
-            }
-            Err(error) => Err(unmet(bare(error), context)),
+    /// Runs the operation if all conditions hold, and reports it. With `returning` it shows these columns instead: of
+    /// the new row, or of the one that was deleted.
+    pub(crate) async fn transact(
+        self,
+        mut operation: Operation,
+        returning: &[String],
+        context: &Context,
+    ) -> Result<(), CliError> {
+        let (client, filters) = (context.client()?, filters(&self.conditions, context)?);
+        let (Operation::Put { table, row_id, .. }
+        | Operation::Delete { table, row_id, .. }
+        | Operation::Get { table, row_id }) = &mut operation;
+        *row_id = client.canonical_id(table, row_id).await.into_owned();
+        let (table, row_id) = (table.clone(), row_id.clone());
+        check_returning(&client, &table, returning).await?;
+        let is_delete = matches!(operation, Operation::Delete { .. });
+        let mut operations = vec![operation];
+        if !returning.is_empty() {
+            operations.insert(usize::from(!is_delete), Operation::Get { table: table.clone(), row_id: row_id.clone() });
         }
+        let check = self.is_given().then(|| Check {
+            table: table.clone(),
+            row_id,
+            exists: None,
+            revision: self.if_revision,
+            filters,
+        });
+        let done =
+            client.transact(check.as_slice(), &operations, false).await.map_err(|error| unmet(bare(error), context))?;
+        if !returning.is_empty() {
+            let rows = done.results.into_iter().filter_map(|outcome| outcome.row).collect();
+            return show_rows(&context.client()?, &table, rows, returning, true, context).await;
+        }
+        let row_id = done.results.into_iter().next().map(|outcome| outcome.row_id);
+        let (did, within) = if is_delete { ("deleted", "from") } else { ("updated", "in") };
+        context.done(&written::row(did, within, &Written { table, row_id, revision: done.revision }))
     }
 }
 

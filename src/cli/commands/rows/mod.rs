@@ -2,4 +2,6 @@
 
 pub(super) mod bulk;
 pub(super) mod condition;
+pub(super) mod show;
+mod take;
 pub(super) mod written;

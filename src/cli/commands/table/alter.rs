@@ -37,7 +37,7 @@ pub(crate) struct Args {
     /// The changes: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl; there may be several
     #[arg(value_name = "CHANGE", required = true)]
     changes: Vec<String>,
-    /// Do not ask if rows would expire at once
+    /// Do not ask before a column is dropped, or rows expire at once
     #[arg(long)]
     yes: bool,
 }
@@ -47,6 +47,15 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let asks = if args.yes { !context.is_confirmed(true) } else { context.is_interactive() };
     if asks {
         confirm_expiry(&args.table, &changes, args.yes, context).await?;
+    }
+    let dropped = changes.iter().filter_map(|change| match change {
+        Alteration::Drop { column } => Some(column.as_str()),
+        _ => None,
+    });
+    let dropped = dropped.collect::<Vec<_>>().join(", ");
+    if !dropped.is_empty() {
+        context
+            .confirm_if_interactive(&format!("drop column {dropped} of {} with its values", args.table), args.yes)?;
     }
     let mut altered = context.client()?.alter_table(&args.table, &changes).await?;
     if altered.type_change.is_some() {

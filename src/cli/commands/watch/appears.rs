@@ -1,4 +1,4 @@
-//! `ddb wait TABLE FILTER…`: waits for a row that passes the filters, and shows it.
+//! Waiting on the change feed: for a row that passes filters, as `ddb wait TABLE FILTER…` does, or for a change.
 
 use std::time::Duration;
 
@@ -10,8 +10,9 @@ use crate::cli::error::{CliError, exit};
 use crate::cli::filter_hints::filters;
 use crate::cli::print::View;
 use crate::cli::rows::Shape;
-use crate::client::Watch;
-use crate::protocol::{FeedLine, RowObject};
+use crate::client::{Client, Watch};
+use crate::model::{Code, Filter};
+use crate::protocol::{ChangeLine, FeedLine, RowObject};
 
 pub(crate) async fn wait_for_row(
     table: &str,
@@ -41,6 +42,34 @@ pub(crate) async fn wait_for_row(
         single: true,
         ..View::default()
     })
+}
+
+/// Returns after the first `wanted` change since `revision` among the rows that pass the filters, or when the table
+/// was dropped or replaced.
+///
+/// # Errors
+/// The feed is refused.
+pub(crate) async fn wait_for_change(
+    client: &Client,
+    table: &str,
+    filters: &[Filter],
+    revision: u64,
+    wanted: fn(&ChangeLine) -> bool,
+    context: &Context,
+) -> Result<(), CliError> {
+    let (filters, since) = (filters.iter().map(ToString::to_string).collect(), Some(revision.to_string()));
+    let watch = Watch { table: Some(table.into()), filters, since, ..Watch::default() };
+    let mut follower = Follower::resuming(context, watch, client);
+    loop {
+        match follower.next().await {
+            Ok(Some((_, FeedLine::Changes(record)))) if record.changes.iter().any(wanted) => return Ok(()),
+            Ok(Some(_)) => {}
+            Err(error) if !error.has_code(Code::Compacted) && !error.has_code(Code::TableNotFound) => {
+                return Err(error);
+            }
+            Ok(None) | Err(_) => return Ok(()),
+        }
+    }
 }
 
 /// The first row that passes; `None` if the table was dropped.

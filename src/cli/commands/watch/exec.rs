@@ -142,11 +142,8 @@ impl<'c> Exec<'c> {
             message: format!("the command cannot be run: {error}"),
         };
         let mut command = Command::new("sh");
-        command.arg("-c").arg(&self.command).stdin(Stdio::piped()).env("DDB_ENDPOINTS", endpoints);
-        if !self.context.is_local() {
-            command.env_remove("DDB_LOCAL");
-        }
-        command.envs(self.context.credential_variables());
+        command.arg("-c").arg(&self.command).stdin(Stdio::piped());
+        self.context.pass_cluster(&mut command, endpoints);
         command.env("DDB_WATCH_REVISION", task.revision.to_string());
         for (name, value) in [("TIME", &task.time), ("OP", &task.op), ("TABLE", &task.table), ("ROW_ID", &task.row_id)]
         {

@@ -34,6 +34,11 @@ impl<'c> Follower<'c> {
         Follower { context, watch, client: None, feed: None, began: false, lost: None, known: None }
     }
 
+    /// A follower that uses a client which has reached the cluster, and so tries on if no node answers.
+    pub(super) fn resuming(context: &'c Context, watch: Watch, client: &Client) -> Follower<'c> {
+        Follower { client: Some(client.clone()), began: true, ..Follower::new(context, watch) }
+    }
+
     /// The addresses of the nodes, as known now.
     pub(crate) fn endpoints(&self) -> Vec<String> {
         let known = self.client.iter().flat_map(|client| client.endpoints().to_vec());

@@ -7,5 +7,5 @@ mod follow;
 mod run;
 mod show;
 
-pub(crate) use appears::wait_for_row;
+pub(crate) use appears::{wait_for_change, wait_for_row};
 pub(crate) use run::{Args, run};

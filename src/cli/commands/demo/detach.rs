@@ -1,0 +1,122 @@
+//! `--detach` and `--stop`: a demo that outlives its command.
+//!
+//! A second process, the keeper, owns the nodes. It holds a lock on a file with its process id in the demo's directory,
+//! so `--stop` never signals a process that has only inherited that id.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process, setsid};
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::Command;
+use tokio::sync::oneshot;
+
+use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables};
+use super::load::{Fixture, load};
+use super::tour::failed;
+use crate::cli::context::Context;
+use crate::cli::error::{CliError, exit, usage};
+use crate::cli::output;
+use crate::cli::print::{Layout, View, text};
+use crate::cli::signals::Signals;
+
+const PID_FILE: &str = "keeper.pid";
+
+/// What the keeper writes to stdout once the cluster is ready.
+#[derive(Serialize, Deserialize)]
+struct Ready {
+    endpoints: String,
+    directory: String,
+}
+
+/// Starts a keeper, loads the files, and prints the variables that name the demo.
+pub(super) async fn detach(
+    nodes: u8,
+    fixtures: &[Fixture],
+    signals: &mut Signals,
+    context: &Context,
+) -> Result<(), CliError> {
+    let mut command = Command::new(std::env::current_exe().map_err(failed)?);
+    command.args(["demo", "--keeper", "--nodes", &nodes.to_string()]).env("DDB_OUTPUT", "table");
+    // It holds none of the caller's pipes, whose readers wait for their end.
+    let mut keeper =
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(failed)?;
+    let (stdin, stdout) = (keeper.stdin.take(), keeper.stdout.take());
+    let prepare = async {
+        let (mut stdin, stdout) = stdin.zip(stdout).ok_or_else(|| failed(io::Error::from(ErrorKind::BrokenPipe)))?;
+        let line = BufReader::new(stdout).lines().next_line().await.map_err(failed)?;
+        let ready: Ready = serde_json::from_str(&line.ok_or(CliError::Said(exit::ERROR))?).map_err(failed)?;
+        load(fixtures, &ready.endpoints, context).await?;
+        show(&ready, context)?;
+        stdin.write_all(b"\n").await.map_err(failed)
+    };
+    let prepared = tokio::select! {
+        prepared = prepare => prepared,
+        code = signals.next() => Err(CliError::Said(code)),
+    };
+    if prepared.is_err() {
+        // Its stdin has closed without a line, so it removes the cluster.
+        output::remark_bytes(&keeper.wait_with_output().await.map_err(failed)?.stderr);
+    }
+    prepared
+}
+
+fn show(Ready { endpoints, directory }: &Ready, context: &Context) -> Result<(), CliError> {
+    let cleared: String = overriding_variables().map(|name| format!("{name}=\n")).collect();
+    let lines = format!("DDB_ENDPOINTS={endpoints}\nDDB_DEMO={directory}\n{cleared}");
+    if context.wants_plain_values() {
+        return output::result(&lines);
+    }
+    context.show(&View::single(&["endpoints", "demo"], vec![text(endpoints), text(directory)]))
+}
+
+/// Keeps a cluster until a signal arrives, or until stdin closes before its parent has written to it.
+pub(super) async fn keep(cluster: Cluster, signals: &mut Signals) -> Result<(), CliError> {
+    // Away from the terminal and the process group of its parent.
+    setsid().map_err(failed)?;
+    let mut file = File::create(cluster.dir().join(PID_FILE)).map_err(failed)?;
+    file.lock().and_then(|()| write!(file, "{}", std::process::id())).map_err(failed)?;
+    let ready = Ready { endpoints: cluster.endpoints(), directory: cluster.dir().display().to_string() };
+    output::result(&format!("{}\n", serde_json::json!(ready)))?;
+    let (sender, is_wanted) = oneshot::channel();
+    // On a thread that is not joined: a signal may end the demo in the meantime.
+    std::thread::spawn(move || sender.send(io::stdin().read(&mut [0]).is_ok_and(|length| length > 0)));
+    tokio::select! {
+        Ok(false) = is_wanted => {}
+        _ = signals.next() => {}
+    }
+    // The lock is released last, as `stop` waits for it.
+    drop(cluster);
+    Ok(())
+}
+
+/// Ends the demo that `DDB_DEMO` names, and removes its files.
+pub(super) fn stop(context: &Context) -> Result<(), CliError> {
+    let Some(directory) = std::env::var_os("DDB_DEMO").filter(|name| !name.is_empty()).map(PathBuf::from) else {
+        return Err(usage("DDB_DEMO is not set", "export the variables that ddb demo --detach has printed"));
+    };
+    let is_demo = directory.file_name().is_some_and(|name| name.to_string_lossy().starts_with(DIRECTORY_PREFIX));
+    let shown = directory.display().to_string();
+    match File::open(directory.join(PID_FILE)) {
+        Ok(file) if is_demo => end_keeper(&file, &directory).map_err(failed)?,
+        Err(error) if is_demo && error.kind() != ErrorKind::NotFound => return Err(failed(error)),
+        _ => return Err(CliError::Result { exit: exit::NOT_FOUND, message: format!("there is no demo in {shown}") }),
+    }
+    context.done(&View::single(&["demo"], vec![text(&shown)]).layout(Layout::Sentence("stopped the demo".into())))
+}
+
+fn end_keeper(file: &File, directory: &Path) -> io::Result<()> {
+    if file.try_lock().is_err() {
+        let pid = io::read_to_string(file)?.parse().ok().filter(|pid| *pid > 1).and_then(Pid::from_raw);
+        kill_process(pid.ok_or(ErrorKind::InvalidData)?, Signal::TERM)?;
+        file.lock()?;
+    }
+    // A keeper that was killed has left its files behind.
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}

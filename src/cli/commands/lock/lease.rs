@@ -1,0 +1,193 @@
+//! The row of a lock. Each attempt to take it has a random holder id, on which renewal and release are conditional.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use uuid::Uuid;
+
+use crate::cli::commands::own_tables::create_if_missing;
+use crate::cli::commands::watch::wait_for_change;
+use crate::cli::context::Context;
+use crate::cli::error::{CliError, exit};
+use crate::cli::print::value_text;
+use crate::client::{Client, ClientError, Search};
+use crate::model::{Cell, Check, Code, Filter, Op, Operation, Precondition, PutMode};
+
+const TABLE: &str = "ddb_locks";
+const COLUMNS: [&str; 5] = ["id:text", "holder:text", "owner:text", "since:timestamp", "until:timestamp"];
+
+/// The pause after a request that reached no leader.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// A lock, from the view of one process that wants it.
+pub(super) struct Lock<'a> {
+    client: Client,
+    name: &'a str,
+    ttl: Duration,
+    context: &'a Context,
+    /// The holder id of an attempt that has, or may have, succeeded.
+    holder: RefCell<Option<String>>,
+}
+
+/// A lock that is held.
+pub(super) struct Lease {
+    /// The revision at which it was taken.
+    pub(super) revision: u64,
+    /// When the last successful request for it was sent. It cannot expire before `ttl` after that.
+    pub(super) renewed_at: Instant,
+}
+
+impl<'a> Lock<'a> {
+    pub(super) fn new(name: &'a str, ttl: Duration, context: &'a Context) -> Result<Lock<'a>, CliError> {
+        Ok(Lock { client: context.lasting_client()?, name, ttl, context, holder: RefCell::new(None) })
+    }
+
+    /// The addresses of the nodes, as known now.
+    pub(super) fn endpoints(&self) -> String {
+        self.client.endpoints().iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+    }
+
+    /// A client for one request.
+    fn client(&self) -> Client {
+        self.client.until(self.client.timeout())
+    }
+
+    fn until(&self) -> (String, Cell) {
+        ("until".into(), Cell::Text(format!("+{}ms", self.ttl.as_millis())))
+    }
+
+    /// Takes the lock, and waits up to `wait` for its holders.
+    ///
+    /// # Errors
+    /// Exit code 5 if it is still held then.
+    pub(super) async fn acquire(&self, wait: Option<Duration>) -> Result<Lease, CliError> {
+        let deadline = wait.map(|wait| Instant::now() + wait);
+        let is_late = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
+        let filters = vec![Filter::new("id", Op::Eq, self.name)?];
+        let mut has_waited = false;
+        loop {
+            let held = match self.try_acquire().await {
+                Ok(Some(lease)) => return Ok(lease),
+                Ok(None) => self.current_holder(&filters).await,
+                Err(error) => Err(error),
+            };
+            let (holder, revision) = match held {
+                Ok(Some(held)) => held,
+                Ok(None) => continue,
+                Err(error) if has_waited && (error.is_outage() || error.exit() == exit::UNKNOWN) && !is_late() => {
+                    sleep(PAUSE).await;
+                    continue;
+                }
+                Err(error) => return Err(error),
+            };
+            let message = format!("lock \"{}\" is held by {holder}", self.name);
+            if is_late() {
+                return Err(CliError::Result { exit: exit::CONFLICT, message });
+            }
+            if !std::mem::replace(&mut has_waited, true) && !self.context.format.is_json() {
+                self.context.note(&format!("{message}; waiting"));
+            }
+            let freed =
+                wait_for_change(&self.client, TABLE, &filters, revision, |change| change.after.is_none(), self.context);
+            match deadline {
+                Some(deadline) => timeout_at(deadline, freed)
+                    .await
+                    .map_err(|_| CliError::Result { exit: exit::CONFLICT, message })??,
+                None => freed.await?,
+            }
+        }
+    }
+
+    /// Inserts the row; `None` if that has to be tried again.
+    async fn try_acquire(&self) -> Result<Option<Lease>, CliError> {
+        let (holder, renewed_at) = (Uuid::new_v4().simple().to_string(), Instant::now());
+        let texts = [("holder", holder.clone()), ("owner", owner()), ("since", "now".into())];
+        let cells: Vec<_> =
+            texts.map(|(name, text)| (name.into(), Cell::Text(text))).into_iter().chain([self.until()]).collect();
+        self.holder.replace(Some(holder));
+        let result = match self.client().put(TABLE, self.name, &cells, PutMode::Insert, Precondition::Always).await {
+            // Too little of its time would be left to start the command.
+            Ok(_) if renewed_at.elapsed() > self.ttl / 2 => Ok(None),
+            Ok(put) => return Ok(Some(Lease { revision: put.written.revision, renewed_at })),
+            Err(error) => Err(CliError::from(error)),
+        };
+        if result.as_ref().is_err_and(|error| error.exit() != exit::UNKNOWN) {
+            self.holder.take();
+        }
+        // If this fails as well, the row expires.
+        let _ = self.release().await;
+        match result {
+            Err(error) if error.has_code(Code::RowExists) => Ok(None),
+            Err(error) if error.has_code(Code::TableNotFound) => {
+                create_if_missing(&self.client(), TABLE, &COLUMNS, Some("until")).await.map(|()| None)
+            }
+            result => result,
+        }
+    }
+
+    /// Who has the lock since when, and the revision at which that was so; `None` if it is free.
+    async fn current_holder(&self, filters: &[Filter]) -> Result<Option<(String, u64)>, CliError> {
+        let search = Search { table: TABLE.into(), filters: filters.to_vec(), ..Search::default() };
+        let Some(page) = self.client().search(&search).next().await? else { return Ok(None) };
+        Ok(page.rows.first().map(|row| {
+            let text =
+                |column: &str| row.data.iter().find(|(name, _)| name == column).map(|(_, value)| value_text(value));
+            (
+                format!("{} since {}", text("owner").unwrap_or_default(), text("since").unwrap_or_default()),
+                page.revision,
+            )
+        }))
+    }
+
+    /// Renews the lock a quarter of its time after the last renewal, and tries until that succeeds.
+    ///
+    /// # Errors
+    /// Why it never will.
+    pub(super) async fn renew(&self, renewed_at: Instant) -> Result<Instant, String> {
+        sleep_until(renewed_at + self.ttl / 4).await;
+        let (table, row_id, cells) = (TABLE.into(), self.name.into(), vec![self.until()]);
+        let renewal = Operation::Put { table, row_id, cells, mode: PutMode::Update };
+        loop {
+            let sent = Instant::now();
+            match self.if_holder(renewal.clone()).await {
+                Ok(()) => return Ok(sent),
+                Err(error) if is_gone(&error) => return Err("its row was deleted".into()),
+                Err(error) if error.has_code(Code::Forbidden) => return Err(error.to_string()),
+                Err(_) => sleep(PAUSE).await,
+            }
+        }
+    }
+
+    /// Deletes the row if it is this process's.
+    ///
+    /// # Errors
+    /// The cluster did not answer.
+    pub(super) async fn release(&self) -> Result<(), ClientError> {
+        if self.holder.borrow().is_none() {
+            return Ok(());
+        }
+        let deleted =
+            self.if_holder(Operation::Delete { table: TABLE.into(), row_id: self.name.into(), if_exists: false }).await;
+        self.holder.take();
+        deleted.or_else(|error| if is_gone(&error) { Ok(()) } else { Err(error) })
+    }
+
+    async fn if_holder(&self, operation: Operation) -> Result<(), ClientError> {
+        let holder = self.holder.borrow().clone().unwrap_or_default();
+        let filters = vec![Filter::new("holder", Op::Eq, &holder)?];
+        let check = Check { table: TABLE.into(), row_id: self.name.into(), exists: None, revision: None, filters };
+        self.client().transact(&[check], &[operation], false).await.map(drop)
+    }
+}
+
+/// Whether the row does not exist, or is somebody else's.
+fn is_gone(error: &ClientError) -> bool {
+    error.has_code(Code::ConditionFailed) || error.has_code(Code::TableNotFound)
+}
+
+/// This process, for people.
+fn owner() -> String {
+    let user = std::env::var("USER").map_or(String::new(), |user| format!("{user}@"));
+    format!("{user}{} (pid {})", rustix::system::uname().nodename().to_string_lossy(), std::process::id())
+}

@@ -1,0 +1,169 @@
+//! Runs the command of `ddb lock`: passes signals on to it, and stops it before the lock can expire.
+
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use futures::future::select_all;
+use rustix::process::{Signal, getpgrp, kill_process_group};
+use tokio::process::{Child, Command};
+use tokio::signal::unix::{self, SignalKind};
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::lease::{Lease, Lock};
+use super::process_group::ProcessGroup;
+use crate::cli::child_process::{code_of, not_run};
+use crate::cli::context::Context;
+use crate::cli::error::{CliError, exit};
+use crate::cli::global::duration;
+use crate::model::{Failure, check_row_id};
+
+/// How long before the lock can expire the command gets SIGTERM, and SIGKILL; less if the time to live is short.
+const TERM_MARGIN: Duration = Duration::from_secs(5);
+const KILL_MARGIN: Duration = Duration::from_secs(1);
+
+/// The range of `--ttl`.
+const MIN_TTL: Duration = Duration::from_secs(1);
+const MAX_TTL: Duration = Duration::from_secs(24 * 3600);
+
+const EXAMPLES: &str = "\
+The lock is a row of the table ddb_locks. It is renewed while the command runs,
+and released when it ends; the exit code is the command's. If the lock cannot be
+renewed, or its row is deleted, the command and its children get SIGTERM and
+then SIGKILL, and the exit code is 7. If ddb is killed, so are they.
+
+The command gets DDB_LOCK_REVISION, a number that rises with each holder, and
+the cluster that -e, --local or --context names. --timeout applies to each
+request.
+
+Examples:
+  ddb lock deploy -- ./deploy.sh
+  ddb lock deploy --wait 10m --ttl 1m -- make deploy
+  ddb lock nightly --wait 0s -- echo nobody else runs this now";
+
+/// Run a command while holding a lock, so that only one runs at a time.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// The name of the lock
+    name: String,
+    /// How long the lock outlives a holder that has died, from 1s to 24h
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = ttl)]
+    ttl: Duration,
+    /// Exit with 5 if the lock is not free within this time; 0s does not wait [default: no limit]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    wait: Option<Duration>,
+    /// The command to run
+    #[arg(value_name = "CMD", last = true, required = true)]
+    command: Vec<String>,
+}
+
+fn ttl(text: &str) -> Result<Duration, String> {
+    Some(duration(text)?).filter(|ttl| (MIN_TTL..=MAX_TTL).contains(ttl)).ok_or_else(|| "it is from 1s to 24h".into())
+}
+
+pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
+    check_row_id(&args.name).map_err(Failure::from)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Runtime)?;
+    let result = runtime.block_on(hold(args, context));
+    // Dropping it would wait for pending name lookups.
+    runtime.shutdown_background();
+    result
+}
+
+async fn hold(args: &Args, context: &Context) -> Result<(), CliError> {
+    let (mut signals, lock) =
+        (Signals::listen().map_err(CliError::Runtime)?, Lock::new(&args.name, args.ttl, context)?);
+    let acquired = tokio::select! {
+        lease = lock.acquire(args.wait) => lease,
+        signal = signals.next() => Err(CliError::Said(128 + signal.as_raw() as u8)),
+    };
+    let ended = match acquired {
+        Ok(lease) => run_command(args, &lock, &lease, &mut signals, context).await,
+        Err(error) => Err(error),
+    };
+    tokio::select! {
+        released = lock.release() => if let (Err(error), Ok(_)) = (released, &ended) {
+            context.warn(&format!("lock \"{}\" could not be released, and expires by itself: {error}", args.name));
+        },
+        _ = signals.next() => {}
+    }
+    let (status, had_terminal) = ended?;
+    if had_terminal && status.signal() == Some(Signal::INT.as_raw()) {
+        // Ctrl-C went to the command alone, and was meant for the script around it as well.
+        let _ = kill_process_group(getpgrp(), Signal::INT);
+    }
+    if status.success() { Ok(()) } else { Err(CliError::Said(code_of(status))) }
+}
+
+/// Returns how the command ended, and whether it had the terminal.
+async fn run_command(
+    args: &Args,
+    lock: &Lock<'_>,
+    lease: &Lease,
+    signals: &mut Signals,
+    context: &Context,
+) -> Result<(ExitStatus, bool), CliError> {
+    let group = ProcessGroup::new().map_err(|error| not_run("/bin/sh", &error))?;
+    let mut command = Command::new(&args.command[0]);
+    command.args(&args.command[1..]).env("DDB_LOCK_REVISION", lease.revision.to_string());
+    if context.has_cluster_option() {
+        context.pass_cluster(&mut command, &lock.endpoints());
+    }
+    command.process_group(group.id().as_raw_nonzero().get());
+    let mut child = command.spawn().map_err(|error| not_run(&args.command[0], &error))?;
+    let (term_margin, kill_margin) = (TERM_MARGIN.min(args.ttl / 4), KILL_MARGIN.min(args.ttl / 10));
+    let mut renewed_at = lease.renewed_at;
+    let mut renewal = Box::pin(lock.renew(renewed_at));
+    let why = loop {
+        tokio::select! {
+            // After a pause of this process the lock may be lost, even if the command has ended since.
+            biased;
+            () = sleep_until(renewed_at + args.ttl - term_margin) => break "it could not be renewed in time".into(),
+            status = child.wait() => return Ok((status.map_err(CliError::Runtime)?, group.has_terminal)),
+            renewed = &mut renewal => match renewed {
+                Ok(sent) => (renewed_at, renewal) = (sent, Box::pin(lock.renew(sent))),
+                Err(why) => break why,
+            },
+            signal = signals.next() => group.signal(signal),
+        }
+    };
+    stop(&group, &mut child, (renewed_at + args.ttl - kill_margin).min(Instant::now() + term_margin)).await;
+    let message = format!("lock \"{}\" was lost: {why}; the command was stopped", args.name);
+    Err(CliError::Result { exit: exit::UNKNOWN, message })
+}
+
+/// Asks the command to end, and kills what is left of it then, or at the deadline.
+async fn stop(group: &ProcessGroup, child: &mut Child, deadline: Instant) {
+    group.signal(Signal::TERM);
+    // Its exit code no longer matters.
+    let _ = timeout_at(deadline, child.wait()).await;
+    group.signal(Signal::KILL);
+    // It may have left the group, as an interactive shell does.
+    let _ = child.kill().await;
+}
+
+/// The signals that are passed on to the command.
+struct Signals(Vec<(Signal, unix::Signal)>);
+
+impl Signals {
+    fn listen() -> io::Result<Signals> {
+        let hangup = Some(Signal::HUP).filter(|signal| !is_ignored(*signal));
+        let all = [Signal::INT, Signal::TERM, Signal::QUIT, Signal::USR1, Signal::USR2].into_iter().chain(hangup);
+        let listen = |signal: Signal| Ok((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));
+        all.map(listen).collect::<io::Result<_>>().map(Signals)
+    }
+
+    async fn next(&mut self) -> Signal {
+        let (_, at, _) = select_all(self.0.iter_mut().map(|(_, stream)| Box::pin(stream.recv()))).await;
+        self.0[at].0
+    }
+}
+
+/// Whether this process was started with a signal ignored, as by `nohup`. The command inherits that.
+fn is_ignored(signal: Signal) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask >> (signal.as_raw() - 1) & 1 == 1)
+}

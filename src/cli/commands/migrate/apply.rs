@@ -1,0 +1,207 @@
+//! Applies one migration, once among all jobs that try: whoever inserts its row has it.
+
+use std::collections::HashMap;
+
+use tokio::time::{Instant, timeout_at};
+
+use super::files::Migration;
+use crate::cli::commands::own_tables::create_if_missing;
+use crate::cli::commands::watch::wait_for_change;
+use crate::cli::complete::escape;
+use crate::cli::context::Context;
+use crate::cli::error::{CliError, exit, usage};
+use crate::cli::print::value_text;
+use crate::client::{Client, Search};
+use crate::model::{Cell, Code, Failure, Filter, Op, Part, Precondition, PutMode, SqlParams, SqlQuery, WriteOutcome};
+use crate::sql::Statements;
+
+const TABLE: &str = "ddb_migrations";
+const COLUMNS: [&str; 4] = ["id:text", "sha256:text", "applied_at:timestamp", "state:text:not-null:default=done"];
+
+/// The state of a file that a job has claimed, and may have sent.
+const STARTED: &str = "started";
+
+/// The row of a migration.
+pub(super) struct Record {
+    sha256: String,
+    pub(super) is_done: bool,
+    revision: u64,
+}
+
+impl Record {
+    /// Refuses a file that is not the one which was applied.
+    pub(super) fn check(&self, file: &Migration) -> Result<(), CliError> {
+        if self.sha256 == file.sha256 {
+            return Ok(());
+        }
+        let failure = Failure::new(Code::ConditionFailed, format!("{} has changed since it was applied", file.path));
+        Err(failure.hint("restore the file, and make the change in a new one").into())
+    }
+}
+
+/// The migrations of one cluster.
+pub(super) struct Migrator<'a> {
+    pub(super) client: Client,
+    pub(super) context: &'a Context,
+}
+
+impl Migrator<'_> {
+    /// A client for one request.
+    fn client(&self) -> Client {
+        self.client.until(self.client.timeout())
+    }
+
+    /// The rows that pass the filters, by name; `None` if there is no table yet.
+    pub(super) async fn records(&self, filters: &[Filter]) -> Result<Option<HashMap<String, Record>>, CliError> {
+        let (client, search) =
+            (self.client(), Search { table: TABLE.into(), filters: filters.to_vec(), ..Search::default() });
+        let (mut pages, mut records) = (client.search(&search), HashMap::new());
+        loop {
+            let page = match pages.next().await {
+                Ok(Some(page)) => page,
+                Ok(None) => return Ok(Some(records)),
+                Err(error) if error.has_code(Code::TableNotFound) => return Ok(None),
+                Err(error) => return Err(error.into()),
+            };
+            for row in page.rows {
+                let text =
+                    |column: &str| row.data.iter().find(|(name, _)| name == column).map(|(_, value)| value_text(value));
+                let (sha256, is_done) = (text("sha256").unwrap_or_default(), text("state").as_deref() != Some(STARTED));
+                records.insert(value_text(&row.id), Record { sha256, is_done, revision: page.revision });
+            }
+        }
+    }
+
+    pub(super) async fn create_table(&self) -> Result<(), CliError> {
+        create_if_missing(&self.client(), TABLE, &COLUMNS, None).await
+    }
+
+    /// Applies a file, and returns the revision; `None` if another job has applied it.
+    ///
+    /// # Errors
+    /// The file is refused, has changed, or another job does not finish it.
+    pub(super) async fn apply(&self, file: &Migration) -> Result<Option<u64>, CliError> {
+        let filters = [Filter::new("id", Op::Eq, &file.name)?];
+        let mut deadline = None;
+        loop {
+            match self.records(&filters).await?.and_then(|mut records| records.remove(&file.name)) {
+                Some(record) if record.is_done => return record.check(file).map(|()| None),
+                Some(record) => {
+                    let deadline = *deadline.get_or_insert_with(|| Instant::now() + self.client.timeout());
+                    let changed =
+                        wait_for_change(&self.client, TABLE, &filters, record.revision, |_| true, self.context);
+                    timeout_at(deadline, changed).await.map_err(|_| unfinished(file))??;
+                }
+                None => {
+                    if let Some(revision) = self.try_apply(file).await? {
+                        return Ok(Some(revision));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Applies a file together with its row; `None` if the row exists.
+    async fn try_apply(&self, file: &Migration) -> Result<Option<u64>, CliError> {
+        let statements = Statements::parse(&query(file.text.clone()))
+            .map_err(|failure| in_file(failure.clone().into(), file, failure.position().line))?;
+        if statements.roll_back() {
+            return Err(usage(format!("{} ends with ROLLBACK, so it cannot be applied", file.path), "write COMMIT"));
+        }
+        let error = match self.send(with_record(file, &statements)).await {
+            Ok(revision) => return Ok(Some(revision)),
+            Err(error) => error,
+        };
+        let failure = failure_of(&error);
+        let index = match failure.and_then(|failure| failure.position().part) {
+            Some(Part::Statement(index)) => index,
+            _ if statements.count() == 1 && !error.is_outage() && error.exit() != exit::UNKNOWN => 1,
+            _ => 0,
+        };
+        if index == 0 && error.has_code(Code::RowExists) {
+            return Ok(None);
+        }
+        // An index over existing rows is only built for a statement that is sent alone.
+        if error.has_code(Code::BadSql) && statements.created_index().is_some() {
+            return self.apply_alone(file, &statements).await;
+        }
+        let line = index.checked_sub(1).and_then(|index| statements.start_of(index)).map(|(line, _)| line);
+        Err(in_file(error, file, line))
+    }
+
+    /// Claims a file by its row, sends it, and marks it done; `None` if the row exists.
+    async fn apply_alone(&self, file: &Migration, statements: &Statements) -> Result<Option<u64>, CliError> {
+        let cells = |state: &str| {
+            [("sha256", file.sha256.as_str()), ("applied_at", "now"), ("state", state)]
+                .map(|(name, text)| (name.to_string(), Cell::Text(text.into())))
+        };
+        let open =
+            |error: CliError| in_file(error, file, None).map_failure(|failure| failure.hint = Some(repair_hint(file)));
+        let claim =
+            match self.client().put(TABLE, &file.name, &cells(STARTED), PutMode::Insert, Precondition::Always).await {
+                Err(error) if error.has_code(Code::RowExists) => return Ok(None),
+                claim => Precondition::Revision(claim.map_err(|error| open(error.into()))?.written.revision),
+            };
+        match self.send(file.text.clone()).await {
+            Ok(revision) => {
+                let marked =
+                    self.client().put(TABLE, &file.name, &cells("done"), PutMode::Replace, Precondition::Always).await;
+                marked.map(|_| Some(revision)).map_err(|error| open(error.into()))
+            }
+            Err(error) if failure_of(&error).is_some_and(|failure| failure.fate == WriteOutcome::Unknown) => {
+                Err(open(error))
+            }
+            Err(error) => match self.client().delete(TABLE, &file.name, claim).await {
+                Ok(_) => Err(in_file(error, file, statements.start_of(0).map(|(line, _)| line))),
+                Err(_) => Err(open(error)),
+            },
+        }
+    }
+
+    async fn send(&self, text: String) -> Result<u64, CliError> {
+        let (results, _) = self.client().sql_write(&query(text), false).await?;
+        results.warnings.iter().for_each(|warning| self.context.warn(warning));
+        Ok(results.revision)
+    }
+}
+
+fn query(text: String) -> SqlQuery {
+    SqlQuery { text, params: SqlParams::Listed(Vec::new()) }
+}
+
+fn failure_of(error: &CliError) -> Option<&Failure> {
+    if let CliError::Client(error) = error { error.failure() } else { None }
+}
+
+/// The text of a file with the insert of its row before the first statement: after BEGIN, and on the same line, so that
+/// errors have the lines of the file.
+fn with_record(file: &Migration, statements: &Statements) -> String {
+    let (name, sha256) = (file.name.replace('\'', "''"), &file.sha256);
+    let insert = format!("INSERT INTO {TABLE} (id, sha256, applied_at) VALUES ('{name}', '{sha256}', 'now');");
+    let Some((line, column)) = statements.start_of(0) else { return insert };
+    let start: usize = file.text.split_inclusive('\n').take(line - 1).map(str::len).sum();
+    let at = start + file.text[start..].chars().take(column - 1).map(char::len_utf8).sum::<usize>();
+    [&file.text[..at], &insert, &file.text[at..]].concat()
+}
+
+/// An error with the file and the line that it concerns.
+fn in_file(error: CliError, file: &Migration, line: Option<usize>) -> CliError {
+    error.map_failure(|failure| {
+        *failure = failure.clone().without_part();
+        let line = line.map_or(String::new(), |line| format!(", line {line}"));
+        failure.message = format!("{}{line}: {}", file.path, failure.message);
+    })
+}
+
+/// The error for a file that another job has started.
+fn unfinished(file: &Migration) -> CliError {
+    let message = format!("{} was started by another job, which has not finished it", file.path);
+    Failure::new(Code::ConditionFailed, message).hint(repair_hint(file)).into()
+}
+
+fn repair_hint(file: &Migration) -> String {
+    let row = format!("{TABLE} {}", escape(&file.name));
+    format!(
+        "if no job runs it any more, check whether it took effect; if so: ddb update {row} state=done; if not: ddb delete {row}"
+    )
+}

@@ -1,0 +1,91 @@
+//! `--limit` of update and delete: takes the next rows of a queue, and with `--wait` follows the change feed until it
+//! has got one.
+
+use std::time::{Duration, SystemTime};
+
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::cli::commands::watch::wait_for_change;
+use crate::cli::context::Context;
+use crate::cli::error::{CliError, exit};
+use crate::client::{ChangeRows, Client, Search};
+use crate::model::{Filter, Op, Value, instant, relative_time};
+use crate::protocol::{RowObject, format_duration};
+
+/// The pause after a request that found no leader, and the least one before a row that seems due is tried again.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Takes up to `limit` rows, and at least one.
+///
+/// # Errors
+/// Exit code 4 if there was none within `wait`.
+pub(super) async fn take(
+    rows: &ChangeRows,
+    (order, limit): (Option<&str>, u64),
+    wait: Option<Duration>,
+    context: &Context,
+) -> Result<Vec<RowObject>, CliError> {
+    let client = if wait.is_some() { context.lasting_client()? } else { context.client()? };
+    let deadline = Instant::now() + wait.unwrap_or_default();
+    let mut has_answered = false;
+    loop {
+        // The wait never cuts a request short: it may have taken a row.
+        let taken = match client.until(client.timeout()).take_rows(rows, order, limit).await.map_err(CliError::from) {
+            Err(error) if error.is_outage() && has_answered && Instant::now() < deadline => {
+                sleep(PAUSE).await;
+                continue;
+            }
+            taken => taken?,
+        };
+        if !taken.rows.is_empty() {
+            return Ok(taken.rows);
+        }
+        has_answered = true;
+        if Instant::now() >= deadline {
+            break;
+        }
+        match timeout_at(deadline, wait_for_candidate(&client, rows, taken.revision, context)).await {
+            Ok(waited) => waited?,
+            Err(_) => break,
+        }
+    }
+    let waited = wait.map_or(String::new(), |wait| format!(" after {}", format_duration(wait)));
+    let message = format!("no row of {} passes{waited}; nothing was changed", rows.table);
+    Err(CliError::Result { exit: exit::NOT_FOUND, message })
+}
+
+/// Returns when a row may pass that did not at `revision`: it was changed, or its time has come (`due.le=now`).
+async fn wait_for_candidate(
+    client: &Client,
+    rows: &ChangeRows,
+    revision: u64,
+    context: &Context,
+) -> Result<(), CliError> {
+    let now_ms = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64);
+    let bound = |filter: &Filter| instant(&relative_time(&filter.text, now_ms)?);
+    let is_timed = |filter: &Filter| matches!(filter.op, Op::Lt | Op::Le) && bound(filter).is_some();
+    let (timed, fixed): (Vec<Filter>, Vec<Filter>) = rows.filters.iter().cloned().partition(is_timed);
+    let due = async {
+        // No row is due before the earliest one has passed each of these filters.
+        let mut longest = None;
+        for filter in &timed {
+            let (table, filters, order) = (rows.table.clone(), fixed.clone(), Some(filter.column.clone()));
+            let search = Search { table, filters, order, limit: Some(1), ..Search::default() };
+            let Ok(page) = client.until(client.timeout()).search(&search).next().await else {
+                return sleep(PAUSE).await;
+            };
+            let mut values = page.into_iter().flat_map(|page| page.rows).flat_map(|row| row.data);
+            let Some((_, Value::Text(earliest))) = values.find(|(name, _)| *name == filter.column) else { continue };
+            longest = longest.max(instant(&earliest).zip(bound(filter)).map(|(earliest, bound)| earliest - bound));
+        }
+        match longest {
+            Some(nanos) => sleep(Duration::from_nanos(nanos.clamp(0, u64::MAX.into()) as u64).max(PAUSE)).await,
+            None => std::future::pending().await,
+        }
+    };
+    let changed = wait_for_change(client, &rows.table, &fixed, revision, |change| change.after.is_some(), context);
+    tokio::select! {
+        changed = changed => changed,
+        () = due => Ok(()),
+    }
+}

@@ -1,0 +1,112 @@
+//! Questions before something is done that is hard to take back.
+
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, IsTerminal as _, stderr, stdin};
+
+use super::context::Context;
+use super::error::{CliError, exit, usage};
+use super::output;
+use super::print::escape;
+use crate::client::read_only_failure;
+
+impl Context {
+    /// Refuses a change of the cluster through a read-only context.
+    ///
+    /// # Errors
+    /// `forbidden`, or the context does not exist.
+    pub(crate) fn check_writable(&self) -> Result<(), CliError> {
+        match self.cluster.context()? {
+            Some(context) if context.read_only => Err(read_only_failure(&context.name).into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses a change that requires confirmation if there is nobody to ask.
+    ///
+    /// # Errors
+    /// A usage error, or as `check_writable`.
+    pub(crate) fn check_confirmable(&self, what: &str) -> Result<(), CliError> {
+        self.check_writable()?;
+        check_terminal(&self.with_cluster(what)?)
+    }
+
+    /// Whether a person can be asked a question that scripts of earlier releases do not expect.
+    pub(crate) fn is_interactive(&self) -> bool {
+        stdin().is_terminal() && stderr().is_terminal() && std::env::var_os("CI").is_none() && !self.in_script
+    }
+
+    /// Whether a change needs no question. `--yes` does not count for a cluster that an earlier command has chosen:
+    /// whoever wrote this one may have meant a local node.
+    pub(crate) fn is_confirmed(&self, yes: bool) -> bool {
+        yes && !self.cluster.is_remembered()
+    }
+
+    /// Asks for confirmation of a change of the cluster, unless it `is_confirmed`.
+    ///
+    /// # Errors
+    /// There is nobody to ask, or the answer is no.
+    pub(crate) fn confirm(&self, what: &str, yes: bool) -> Result<(), CliError> {
+        self.check_writable()?;
+        let question = self.with_cluster(what)?;
+        if !yes {
+            return confirm_locally(&question, false);
+        }
+        let option = if self.cluster.context()?.is_some() { "--context or -e" } else { "-e" };
+        if self.is_confirmed(yes) {
+            Ok(())
+        } else {
+            ask(&format!("{question} (--yes applies only if you name it with {option})"))
+        }
+    }
+
+    /// As `confirm`, for a change that earlier releases made without a question: only a person is asked.
+    ///
+    /// # Errors
+    /// The answer is no.
+    pub(crate) fn confirm_if_interactive(&self, what: &str, yes: bool) -> Result<(), CliError> {
+        if yes || self.is_interactive() { self.confirm(what, yes) } else { Ok(()) }
+    }
+
+    /// A question with the cluster that it concerns, unless the command line or the directory tells.
+    fn with_cluster(&self, what: &str) -> Result<String, CliError> {
+        Ok(match (self.cluster.context()?, self.cluster.last_login()) {
+            (Some(context), _) => format!("{what}, in context {} at {}", context.name, context.endpoints.join(",")),
+            (None, Some(addresses)) => format!("{what}, in the cluster at {}", addresses.join(",")),
+            (None, None) => what.into(),
+        })
+    }
+}
+
+/// Asks for confirmation of something that changes no cluster, unless `yes` is given.
+///
+/// # Errors
+/// There is nobody to ask, or the answer is no.
+pub(crate) fn confirm_locally(what: &str, yes: bool) -> Result<(), CliError> {
+    if yes { Ok(()) } else { check_terminal(what).and_then(|()| ask(what)) }
+}
+
+fn check_terminal(what: &str) -> Result<(), CliError> {
+    if stdin().is_terminal() && stderr().is_terminal() {
+        return Ok(());
+    }
+    Err(usage(format!("confirmation is needed to {}", escape(what)), "add --yes"))
+}
+
+fn ask(question: &str) -> Result<(), CliError> {
+    let no_terminal = |_| usage(format!("confirmation is needed to {}", escape(question)), "name the cluster with -e");
+    // A pipe has the command's data, not the answer.
+    let terminal = (!stdin().is_terminal()).then(|| File::open("/dev/tty")).transpose().map_err(no_terminal)?;
+    output::remark(&format!("{}? [y/N] ", escape(question)));
+    let mut answer = String::new();
+    let read = match terminal {
+        Some(terminal) => BufReader::new(terminal).read_line(&mut answer),
+        None => stdin().read_line(&mut answer),
+    };
+    match answer.trim() {
+        "y" | "Y" | "yes" if read.is_ok() => Ok(()),
+        _ => {
+            output::remark("nothing was done\n");
+            Err(CliError::Said(exit::USAGE))
+        }
+    }
+}

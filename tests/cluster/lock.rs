@@ -1,0 +1,87 @@
+//! `ddb lock`: one holder at a time, whatever happens to holders and leaders.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use rustix::process::Signal;
+
+use crate::harness::Cluster;
+use crate::scripts::{Script, at_home, lines_of, run_under_leader_kills, stderr_of, stdout_of, wait_for_lines};
+use crate::terminal::Terminal;
+
+/// Starts a holder whose command has a child. Both keep its stdout open, so `finish` proves that they have ended.
+async fn hold(cluster: &Cluster, options: &str, prelude: &str) -> Script {
+    let _ = std::fs::remove_file(cluster.path().join("held"));
+    let command = format!("{prelude} sleep 600 & echo > held; wait; wait");
+    let script = Script::start(cluster, &format!("exec ddb lock deploy {options} -- sh -c '{command}'"));
+    wait_for_lines(cluster, "held", 1).await;
+    script
+}
+
+#[tokio::test]
+async fn eight_scripts_never_overlap_while_leaders_are_killed() {
+    let mut cluster = Cluster::start(3).await;
+    let section = "echo in $DDB_LOCK_REVISION >> log; ddb table list > /dev/null; echo out $DDB_LOCK_REVISION >> log";
+    let script =
+        format!("export DDB_TIMEOUT=60s; for _ in 1 2 3 4 5; do ddb lock deploy -q -- sh -ec '{section}'; done");
+    run_under_leader_kills(&mut cluster, &script, 8, "log", &[9, 31, 55]).await;
+    let (log, mut last) = (lines_of(&cluster, "log"), 0);
+    assert_eq!(log.len(), 80);
+    for pair in log.chunks(2) {
+        let token: u64 = pair[0].strip_prefix("in ").unwrap().parse().unwrap();
+        assert!(token > last && pair[1] == format!("out {token}"), "{log:?}");
+        last = token;
+    }
+    assert_eq!(stdout_of(&cluster, "ddb search ddb_locks --count --timeout 60s"), "0\n");
+}
+
+#[tokio::test]
+async fn exit_codes_and_signals_pass_through_and_the_lock_is_released() {
+    let cluster = Cluster::start(1).await;
+    stderr_of(&cluster, "ddb lock deploy -- sh -c 'exit 42'", 42);
+    stderr_of(&cluster, "ddb lock deploy --wait 0s -- ./missing", 127);
+    assert_eq!(stdout_of(&cluster, "echo data | ddb lock deploy --wait 0s -- cat"), "data\n");
+    let holder = hold(&cluster, "", "").await;
+    for wait in ["0s", "200ms"] {
+        let said = stderr_of(&cluster, &format!("ddb lock deploy --wait {wait} -- touch ran"), 5);
+        assert!(said.contains("error: lock \"deploy\" is held by ") && said.contains("(pid "), "{said}");
+    }
+    holder.signal(Signal::TERM);
+    holder.finish(143);
+    assert!(!cluster.path().join("ran").exists());
+    stdout_of(&cluster, "ddb lock deploy --wait 0s -- true");
+}
+
+#[tokio::test]
+async fn a_killed_holder_takes_its_command_along_and_its_lock_expires() {
+    let cluster = Cluster::start(1).await;
+    let holder = hold(&cluster, "--ttl 4s", "").await;
+    holder.signal(Signal::KILL);
+    holder.finish(-1);
+    stdout_of(&cluster, "ddb lock deploy --wait 60s -- true");
+}
+
+#[tokio::test]
+async fn a_lost_lock_stops_the_command_with_exit_code_7() {
+    let mut cluster = Cluster::start(1).await;
+    let holder = hold(&cluster, "--ttl 6s", "trap \"echo asked; exit\" TERM;").await;
+    stdout_of(&cluster, "ddb delete ddb_locks deploy; ddb insert ddb_locks deploy holder=another");
+    let (stdout, stderr) = holder.finish(7);
+    assert!(stdout == "asked\n" && stderr.contains("its row was deleted"), "{stdout}{stderr}");
+    assert_eq!(stdout_of(&cluster, "ddb delete ddb_locks deploy --returning holder"), "another\n");
+
+    let holder = hold(&cluster, "--ttl 4s", "trap \"\" TERM;").await;
+    cluster.kill(1);
+    assert!(holder.finish(7).1.contains("could not be renewed"));
+}
+
+#[tokio::test]
+async fn the_command_can_read_the_terminal_and_gives_it_back() {
+    let cluster = Cluster::start(1).await;
+    let line = "ddb lock deploy -- sh -c 'echo first?; read a; echo got $a'; read b; echo then $b";
+    let mut terminal = Terminal::start("sh", &["-c", line], |command| at_home(command, &cluster));
+    terminal.wait_for("first?");
+    terminal.type_keys("one\n");
+    terminal.wait_for("got one");
+    terminal.type_keys("two\n");
+    terminal.wait_for("then two");
+}
