@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: verify verify-long workload upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
+.PHONY: verify verify-long workload upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-scripts bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
 
 verify: fmt lint test doc
 
@@ -228,3 +228,9 @@ bench-cli:
 	$(CARGO) build --profile dist --locked
 	@test -x "$(ETCD)" || contrib/bench/fetch-etcd "$(or $(CARGO_TARGET_DIR),target)/etcd" || true
 	contrib/bench/cli "$(BINARY)" "$(abspath $(dir $(ETCD)))"
+
+# Measures how soon a waiting lock or worker starts, and a demo with fixtures.
+bench-scripts: BINARY = $(TARGET)/dist/ddb
+bench-scripts:
+	$(CARGO) build --profile dist --locked
+	contrib/bench/scripts "$(BINARY)"
