@@ -230,7 +230,6 @@ bench-cli:
 	contrib/bench/cli "$(BINARY)" "$(abspath $(dir $(ETCD)))"
 
 # Measures how soon a waiting lock or worker starts, and a demo with fixtures.
-bench-scripts: BINARY = $(TARGET)/dist/ddb
 bench-scripts:
-	$(CARGO) build --profile dist --locked
-	contrib/bench/scripts "$(BINARY)"
+	$(CARGO) build --release --locked
+	contrib/bench/scripts "$(TARGET)/release/ddb"

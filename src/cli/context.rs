@@ -205,16 +205,18 @@ impl Context {
     /// Sets the variables that give another `ddb` the same cluster, certificates and token, in whatever directory it
     /// runs. `endpoints` are the nodes as known now.
     pub(crate) fn pass_cluster(&self, command: &mut tokio::process::Command, endpoints: &str) {
-        match self.context_name() {
-            Some(name) => command.env("DDB_CONTEXT", name).env_remove("DDB_ENDPOINTS"),
+        // The token and certificates of a context would override those that were typed.
+        let is_overridden = self.explicit.token_file || self.explicit.ca;
+        match self.cluster.context().ok().flatten().filter(|context| context.read_only || !is_overridden) {
+            Some(context) => command.env("DDB_CONTEXT", &context.name).env_remove("DDB_ENDPOINTS"),
             None => command.env("DDB_ENDPOINTS", endpoints).env_remove("DDB_CONTEXT"),
         };
         if !self.is_local() {
             command.env_remove("DDB_LOCAL");
         }
         let absolute = |path: PathBuf| std::path::absolute(&path).ok().filter(|full| full.exists()).unwrap_or(path);
-        let (ca, config) = (self.ca.clone().map(PathBuf::from), self.config.clone());
-        let all = [("DDB_CA", ca), ("DDB_TOKEN_FILE", self.token_file.clone()), ("DDB_CONFIG", config)];
+        let (ca, config) = (self.ca().map(PathBuf::from), self.config.clone());
+        let all = [("DDB_CA", ca), ("DDB_TOKEN_FILE", self.token_file().map(PathBuf::from)), ("DDB_CONFIG", config)];
         command.envs(all.into_iter().filter_map(|(name, path)| Some((name, absolute(path?)))));
     }
 

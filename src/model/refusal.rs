@@ -474,6 +474,14 @@ reasons! {
     IncrementOverflows { table: String, column: String }
         TypeMismatch "cannot increment column \"{column}\" of table \"{table}\": the result is out of range"
         nothing written;
+
+    // Imports that append, from edition 3 on.
+
+    /// The id of a row may have been generated for another row of the same import.
+    ImportedIdTaken { table: String, row_id: String }
+        RowExists "row \"{row_id}\" of table \"{table}\" was written during this import, perhaps with a generated id"
+        nothing written
+        hint "import the rows that have ids without --append, before those that have none";
 }
 
 #[cfg(test)]

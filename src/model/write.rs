@@ -290,7 +290,8 @@ pub enum Write {
         /// The operations, in order.
         operations: Vec<Operation>,
     },
-    /// As `PutRows`, but rows with an empty id get a generated one, as in `InsertNew`.
+    /// As `PutRows`, but rows with an empty id get a generated one, as in `InsertNew`. An integer id must not be
+    /// that of a row which has been written since the command began, as it may have been generated for another row.
     AppendRows {
         /// The table's name.
         table: String,

@@ -125,4 +125,6 @@ async fn the_token_of_a_context_comes_before_that_of_a_variable() {
     );
     stdout_of(&near, &script);
     stderr_of(&near, "ddb --context bare table list", 9);
+    std::fs::write(near.path().join("admin"), say(&far, "token create deployer admin -q", 0)).unwrap();
+    stdout_of(&near, "ddb --context own --token-file admin lock a -- ddb table create t id");
 }

@@ -52,6 +52,21 @@ async fn rows_without_ids_are_appended_as_one_command() {
 }
 
 #[tokio::test]
+async fn a_generated_id_never_costs_a_row_that_has_the_same() {
+    let cluster = Cluster::start(1).await;
+    let files =
+        r"printf 'id,s\n1,x\n,y\n2,z\n' > mixed.csv; printf 's\nnew\n' > new.csv; printf 'id,s\n4,old\n' > old.csv";
+    stdout_of(&cluster, files);
+    for way in ["error", "skip", "replace", "update"] {
+        let import = |files: &str| format!("ddb -q import t_{way} {files} --append --on-conflict {way}");
+        stdout_of(&cluster, &format!("ddb table create t_{way} id:int s; {}", import("mixed.csv")));
+        let said = stderr_of(&cluster, &import("new.csv old.csv"), 5);
+        assert!(said.contains("perhaps with a generated id") && said.contains("were imported (1 row)"), "{said}");
+        assert_eq!(stdout_of(&cluster, &format!("ddb search t_{way} -o raw")), "1\tx\n2\tz\n3\ty\n4\tnew\n");
+    }
+}
+
+#[tokio::test]
 async fn a_merge_changes_only_the_columns_of_the_file() {
     let cluster = Cluster::start(1).await;
     let script = r"ddb -q table create p id name:text:default=new price:int note; ddb -q insert p 1 name=nut price=1 note=old

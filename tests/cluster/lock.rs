@@ -85,3 +85,30 @@ async fn the_command_can_read_the_terminal_and_gives_it_back() {
     terminal.type_keys("two\n");
     terminal.wait_for("then two");
 }
+
+#[tokio::test]
+async fn a_pager_and_the_command_share_the_terminal() {
+    let cluster = Cluster::start(1).await;
+    let mut shell = Terminal::start("bash", &["--norc", "-i"], |command| at_home(command, &cluster));
+    let command = "read a < /dev/tty; echo got-$a; read b; echo $b";
+    let pager = "read a; echo $a; read b < /dev/tty; echo pager-$b; echo last-line > go; cat";
+    shell.type_keys(&format!("mkfifo go; ddb lock a -- sh -c '{command}' 0<> go | sh -c '{pager}'; echo exit-$?\n"));
+    for (keys, shown) in [("one\n", "got-one"), ("two\n", "pager-two"), ("", "exit-0")] {
+        shell.type_keys(keys);
+        shell.wait_for(shown);
+    }
+}
+
+#[tokio::test]
+async fn ctrl_c_ends_the_script_around_the_lock() {
+    let cluster = Cluster::start(1).await;
+    for (prelude, keys) in [("", ""), ("read a;", "\n")] {
+        let line = format!("ddb lock a --wait 0s -- sh -c '{prelude} echo running; exec sleep 600'; touch after");
+        let mut terminal = Terminal::start("bash", &["-c", &line], |command| at_home(command, &cluster));
+        terminal.type_keys(keys);
+        terminal.wait_for("running");
+        terminal.type_keys("\x03");
+        terminal.wait_for_end();
+        assert!(!cluster.path().join("after").exists(), "{line}");
+    }
+}

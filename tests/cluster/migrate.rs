@@ -57,6 +57,8 @@ async fn changed_and_unfinished_files_stop_everything() {
     let cluster = Cluster::start(1).await;
     write(&cluster, "1.sql", "CREATE TABLE t (n INT);\n");
     stdout_of(&cluster, "ddb migrate m");
+    let said = stderr_of(&cluster, "mv m/1.sql m/01.sql; trap 'rm m/01.sql' EXIT; ddb migrate m", 5);
+    assert!(said.contains("m/01.sql was already applied as 1.sql"), "{said}");
     write(&cluster, "0.sql", "-- nothing\n");
     write(&cluster, "1.sql", "CREATE TABLE t (n TEXT);\n");
     assert!(stderr_of(&cluster, "ddb migrate m", 5).contains("m/1.sql has changed"));

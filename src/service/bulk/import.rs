@@ -242,7 +242,7 @@ impl Importer<'_> {
     fn with_new_ids(&self, write: Write) -> Write {
         let is_new = |row: &PutRow| row.row_id.is_empty();
         match write {
-            Write::PutRows { table, columns, rows, on_conflict } if rows.iter().any(is_new) => {
+            Write::PutRows { table, columns, rows, on_conflict } if self.import.append || rows.iter().any(is_new) => {
                 let now_ms = self.writer.session.group().now_ms();
                 let mut text_ids: Vec<String> =
                     rows.iter().filter(|row| is_new(row)).map(|_| time_uuid(now_ms)).collect();

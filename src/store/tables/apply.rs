@@ -201,10 +201,10 @@ impl WriteExecutor<'_, '_> {
             Write::ReserveIds { table, count } => self.reserve_ids(table, *count),
             Write::Delete { table, row_id, when } => self.delete(table, row_id, *when),
             Write::PutRows { table, columns, rows, on_conflict } => {
-                self.all_or_nothing(|step| step.put_rows(table, columns, rows, *on_conflict, &[]))
+                self.all_or_nothing(|step| step.put_rows(table, columns, rows, *on_conflict, None))
             }
             Write::AppendRows { table, columns, rows, on_conflict, text_ids } => {
-                self.all_or_nothing(|step| step.put_rows(table, columns, rows, *on_conflict, text_ids))
+                self.all_or_nothing(|step| step.put_rows(table, columns, rows, *on_conflict, Some(text_ids)))
             }
             Write::Transaction { checks, operations } => self.transaction(checks, operations),
             Write::Revert { schemas, checks, operations } => self.revert(schemas, checks, operations),

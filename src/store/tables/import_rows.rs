@@ -12,14 +12,14 @@ use super::change_row::{Found, Wanted};
 use super::keys;
 
 impl WriteExecutor<'_, '_> {
-    /// Writes the rows. As many of those without an id as there are `text_ids` get a generated one.
+    /// Writes the rows. If there are `text_ids`, it appends: as many of the rows without an id get a generated one.
     pub(super) fn put_rows(
         &mut self,
         name: &str,
         columns: &[String],
         rows: &[PutRow],
         way: OnConflict,
-        text_ids: &[String],
+        text_ids: Option<&[String]>,
     ) -> Result<Effect, ApplyError> {
         let table = if is_hidden(name) { self.hidden_table(name)? } else { self.table(name)? };
         let columns: Vec<Result<usize, Refusal>> = columns.iter().map(|column| table.column(column)).collect();
@@ -28,9 +28,16 @@ impl WriteExecutor<'_, '_> {
         let needs_values = matches!(way, OnConflict::Same | OnConflict::Update);
         let wanted = if !needs_values && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
         let (file, logs) = (self.batch.file(), self.logs(&table));
-        let unread = wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
+        let numbers_rows = text_ids.is_some() && table.ids() == Ids::Int;
+        let unread = !numbers_rows && wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
         let is_cut = way.overwrites() && self.catalog.edition >= THIRD_EDITION;
-        let mut text_ids = text_ids.iter();
+        let mut text_ids = text_ids.unwrap_or_default().iter();
+        // Generated integers follow those that the batch has. Those of later batches are not known yet.
+        let given = rows.iter().filter(|_| numbers_rows).filter_map(|row| RowKey::new(&table, &row.row_id).ok());
+        let highest = given.filter_map(|key| key.0.as_slice().try_into().ok().map(RowKey::number)).max();
+        let least_id = highest.map_or(i64::MIN, |highest| highest.saturating_add(1));
+        let earlier_batches =
+            if is_hidden(name) { 0 } else { self.catalog.log.command().unwrap_or(self.revision) }..self.revision;
         for row in rows {
             // The size of the old rows is not known before. The counts tell the import where to continue.
             if is_cut && self.catalog.log.written() >= MAX_TRANSACTION_BYTES.min(Thresholds::current().record_bytes) {
@@ -39,7 +46,7 @@ impl WriteExecutor<'_, '_> {
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
             let row_id = match row.row_id.is_empty().then(|| text_ids.next()).flatten() {
                 Some(_) if table.ids() == Ids::Int => {
-                    &self.next_id(&table).map_err(|stop| stop.of(Part::Line(row.line)))?.to_string()
+                    &self.next_id(&table).map_err(|stop| stop.of(Part::Line(row.line)))?.max(least_id).to_string()
                 }
                 text_id => text_id.unwrap_or(&row.row_id),
             };
@@ -53,6 +60,12 @@ impl WriteExecutor<'_, '_> {
             };
             match (&before, way) {
                 (None, _) => counts.inserted += 1,
+                (Some(before), _)
+                    if numbers_rows && (row.row_id.is_empty() || earlier_batches.contains(&before.revision)) =>
+                {
+                    let (table, row_id) = there();
+                    return Err(at_line(Reason::ImportedIdTaken { table, row_id }.into()).into());
+                }
                 (Some(_), OnConflict::Replace | OnConflict::Update) => counts.replaced += 1,
                 (Some(_), OnConflict::Skip) => {
                     counts.skipped += 1;

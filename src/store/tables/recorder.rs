@@ -69,6 +69,11 @@ impl Recorder {
         self.now.is_some()
     }
 
+    /// The first revision of the command of the current write.
+    pub(crate) fn command(&self) -> Option<u64> {
+        self.now.as_ref().map(|now| now.command)
+    }
+
     /// The record for the next change.
     fn open(&mut self) -> Option<&mut Now> {
         let now = self.now.as_mut()?;

@@ -9,7 +9,7 @@ use super::create;
 use super::source::{Input, Source};
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit, exit_code, unreadable};
-use crate::cli::print::escape;
+use crate::cli::print::{escape, plural};
 use crate::cli::progress::Progress;
 use crate::client::{Client, ClientError, Import, Piece, PieceError, Pieces};
 use crate::ingest::{Reader, Survey, Target, first_rows};
@@ -63,9 +63,16 @@ impl<'a> Sender<'a> {
         for input in inputs {
             let source = input.take(&self.import.table, &self.args.reading).map_err(|error| self.stopped(error))?;
             let (others, mut progress) = (source.others.clone(), Progress::new(self.context, source.size));
+            let rows_before = self.counts.rows();
             let sent = self.send_file(input, source, target, &mut progress).await;
             progress.end();
-            sent.map_err(|error| input.map_error(self.stopped(error), others))?;
+            let with_earlier_files = |failure: &mut Failure| {
+                if rows_before > 0 && !self.import.dry_run && self.import.replacement.is_none() {
+                    let rows = plural(rows_before, "row");
+                    failure.message += &format!("; the files before it were imported ({rows}), and none after it");
+                }
+            };
+            sent.map_err(|error| input.map_error(self.stopped(error).map_failure(with_earlier_files), others))?;
         }
         Ok(Imported::new(&self.import.table, self.counts, self.rejected, self.revision))
     }

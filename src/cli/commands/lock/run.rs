@@ -1,18 +1,18 @@
 //! Runs the command of `ddb lock`: passes signals on to it, and stops it before the lock can expire.
 
-use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Duration;
 
 use futures::future::select_all;
-use rustix::process::{Signal, getpgrp, kill_process_group};
+use rustix::process::Signal;
 use tokio::process::{Child, Command};
 use tokio::signal::unix::{self, SignalKind};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::lease::{Lease, Lock};
 use super::process_group::ProcessGroup;
+use super::terminal::{Terminal, end_as_interrupted, signal_own_group};
 use crate::cli::child_process::{code_of, not_run};
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
@@ -23,9 +23,14 @@ use crate::model::{Failure, check_row_id};
 const TERM_MARGIN: Duration = Duration::from_secs(5);
 const KILL_MARGIN: Duration = Duration::from_secs(1);
 
+/// How often a command that waits for the terminal tries again. A shell does not tell a running job about `fg`.
+const TERMINAL_INTERVAL: Duration = Duration::from_millis(200);
+
 /// The range of `--ttl`.
 const MIN_TTL: Duration = Duration::from_secs(1);
 const MAX_TTL: Duration = Duration::from_secs(24 * 3600);
+
+const NOT_SUSPENDED: &str = "a command that holds a lock cannot be suspended";
 
 const EXAMPLES: &str = "\
 The lock is a row of the table ddb_locks. It is renewed while the command runs,
@@ -73,8 +78,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
 }
 
 async fn hold(args: &Args, context: &Context) -> Result<(), CliError> {
-    let (mut signals, lock) =
-        (Signals::listen().map_err(CliError::Runtime)?, Lock::new(&args.name, args.ttl, context)?);
+    let hangup = Some(Signal::HUP).filter(|signal| !is_ignored(*signal));
+    let passed_on = [Signal::INT, Signal::TERM, Signal::QUIT, Signal::USR1, Signal::USR2].into_iter().chain(hangup);
+    let (mut signals, lock) = (Signals::listen(passed_on)?, Lock::new(&args.name, args.ttl, context)?);
     let acquired = tokio::select! {
         lease = lock.acquire(args.wait) => lease,
         signal = signals.next() => Err(CliError::Said(128 + signal.as_raw() as u8)),
@@ -89,11 +95,14 @@ async fn hold(args: &Args, context: &Context) -> Result<(), CliError> {
         },
         _ = signals.next() => {}
     }
-    let (status, had_terminal) = ended?;
-    if had_terminal && status.signal() == Some(Signal::INT.as_raw()) {
-        // Ctrl-C went to the command alone, and was meant for the script around it as well.
-        let _ = kill_process_group(getpgrp(), Signal::INT);
+    match &ended {
+        Ok((status, had_terminal)) if status.signal() == Some(Signal::INT.as_raw()) => {
+            end_as_interrupted(*had_terminal)
+        }
+        Err(CliError::Said(exit::INTERRUPTED)) => end_as_interrupted(false),
+        _ => {}
     }
+    let (status, _) = ended?;
     if status.success() { Ok(()) } else { Err(CliError::Said(code_of(status))) }
 }
 
@@ -105,13 +114,17 @@ async fn run_command(
     signals: &mut Signals,
     context: &Context,
 ) -> Result<(ExitStatus, bool), CliError> {
-    let group = ProcessGroup::new().map_err(|error| not_run("/bin/sh", &error))?;
+    let mut group = ProcessGroup::new().await.map_err(|error| not_run("/bin/sh", &error))?;
+    // These would stop the renewals while the command goes on.
+    let (mut stops, terminal) =
+        (Signals::listen([Signal::TSTP, Signal::TTIN, Signal::TTOU])?, Terminal::open(group.id));
+    let (mut retry_at, mut has_warned) = (None, false);
     let mut command = Command::new(&args.command[0]);
     command.args(&args.command[1..]).env("DDB_LOCK_REVISION", lease.revision.to_string());
     if context.has_cluster_option() {
         context.pass_cluster(&mut command, &lock.endpoints());
     }
-    command.process_group(group.id().as_raw_nonzero().get());
+    command.process_group(group.id.as_raw_nonzero().get());
     let mut child = command.spawn().map_err(|error| not_run(&args.command[0], &error))?;
     let (term_margin, kill_margin) = (TERM_MARGIN.min(args.ttl / 4), KILL_MARGIN.min(args.ttl / 10));
     let mut renewed_at = lease.renewed_at;
@@ -121,12 +134,33 @@ async fn run_command(
             // After a pause of this process the lock may be lost, even if the command has ended since.
             biased;
             () = sleep_until(renewed_at + args.ttl - term_margin) => break "it could not be renewed in time".into(),
-            status = child.wait() => return Ok((status.map_err(CliError::Runtime)?, group.has_terminal)),
+            status = child.wait() => return Ok((status.map_err(CliError::Runtime)?, terminal.is_lent())),
             renewed = &mut renewal => match renewed {
                 Ok(sent) => (renewed_at, renewal) = (sent, Box::pin(lock.renew(sent))),
                 Err(why) => break why,
             },
             signal = signals.next() => group.signal(signal),
+            signal = stops.next() => if signal == Signal::TSTP {
+                context.warn(NOT_SUSPENDED);
+                signal_own_group(Signal::CONT);
+            } else if terminal.take_back() {
+                signal_own_group(Signal::CONT);
+            },
+            signal = group.stopped() => if signal == Signal::TSTP {
+                context.warn(NOT_SUSPENDED);
+                group.signal(Signal::CONT);
+            } else if terminal.lend() {
+                group.signal(Signal::CONT);
+            } else {
+                retry_at = Some(Instant::now() + TERMINAL_INTERVAL);
+                if !std::mem::replace(&mut has_warned, true) {
+                    context.warn("the command waits for the terminal, and keeps its lock; use fg");
+                }
+            },
+            () = sleep_until(retry_at.unwrap_or(renewed_at)), if retry_at.is_some() => {
+                retry_at = None;
+                group.signal(Signal::CONT);
+            }
         }
     };
     stop(&group, &mut child, (renewed_at + args.ttl - kill_margin).min(Instant::now() + term_margin)).await;
@@ -144,15 +178,13 @@ async fn stop(group: &ProcessGroup, child: &mut Child, deadline: Instant) {
     let _ = child.kill().await;
 }
 
-/// The signals that are passed on to the command.
+/// Signals that this process handles.
 struct Signals(Vec<(Signal, unix::Signal)>);
 
 impl Signals {
-    fn listen() -> io::Result<Signals> {
-        let hangup = Some(Signal::HUP).filter(|signal| !is_ignored(*signal));
-        let all = [Signal::INT, Signal::TERM, Signal::QUIT, Signal::USR1, Signal::USR2].into_iter().chain(hangup);
+    fn listen(signals: impl IntoIterator<Item = Signal>) -> Result<Signals, CliError> {
         let listen = |signal: Signal| Ok((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));
-        all.map(listen).collect::<io::Result<_>>().map(Signals)
+        signals.into_iter().map(listen).collect::<Result<_, _>>().map(Signals).map_err(CliError::Runtime)
     }
 
     async fn next(&mut self) -> Signal {

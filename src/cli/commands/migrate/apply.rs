@@ -1,6 +1,6 @@
 //! Applies one migration, once among all jobs that try: whoever inserts its row has it.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use tokio::time::{Instant, timeout_at};
 
@@ -29,6 +29,15 @@ pub(super) struct Record {
 }
 
 impl Record {
+    /// Refuses a pending file that was applied under this record's name, which no file has any more.
+    pub(super) fn check_not_renamed(&self, name: &str, file: &Migration) -> Result<(), CliError> {
+        if self.sha256 != file.sha256 {
+            return Ok(());
+        }
+        let failure = Failure::new(Code::ConditionFailed, format!("{} was already applied as {name}", file.path));
+        Err(failure.hint("give it that name again; to apply it once more, add a comment to it").into())
+    }
+
     /// Refuses a file that is not the one which was applied.
     pub(super) fn check(&self, file: &Migration) -> Result<(), CliError> {
         if self.sha256 == file.sha256 {
@@ -52,10 +61,10 @@ impl Migrator<'_> {
     }
 
     /// The rows that pass the filters, by name; `None` if there is no table yet.
-    pub(super) async fn records(&self, filters: &[Filter]) -> Result<Option<HashMap<String, Record>>, CliError> {
+    pub(super) async fn records(&self, filters: &[Filter]) -> Result<Option<BTreeMap<String, Record>>, CliError> {
         let (client, search) =
             (self.client(), Search { table: TABLE.into(), filters: filters.to_vec(), ..Search::default() });
-        let (mut pages, mut records) = (client.search(&search), HashMap::new());
+        let (mut pages, mut records) = (client.search(&search), BTreeMap::new());
         loop {
             let page = match pages.next().await {
                 Ok(Some(page)) => page,

@@ -1,5 +1,6 @@
 //! Finds the pending migrations, and lists or applies them.
 
+use std::collections::HashSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -48,6 +49,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         let record = records.as_ref().and_then(|records| records.get(&file.name));
         record.filter(|record| record.is_done).map_or(Ok(()), |record| record.check(file))?;
         pending.extend(record.is_none_or(|record| !record.is_done).then_some(file));
+    }
+    let names: HashSet<&String> = files.iter().map(|file| &file.name).collect();
+    for (name, record) in records.iter().flatten().filter(|(name, _)| !names.contains(name)) {
+        pending.iter().try_for_each(|file| record.check_not_renamed(name, file))?;
     }
     if pending.is_empty() {
         let sentence = format!("nothing to apply: {} applied before", plural(files.len() as u64, "migration"));

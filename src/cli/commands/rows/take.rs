@@ -10,7 +10,7 @@ use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
 use crate::client::{ChangeRows, Client, Search};
 use crate::model::{Filter, Op, Value, instant, relative_time};
-use crate::protocol::{RowObject, format_duration};
+use crate::protocol::RowObject;
 
 /// The pause after a request that found no leader, and the least one before a row that seems due is tried again.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -49,7 +49,7 @@ pub(super) async fn take(
             Err(_) => break,
         }
     }
-    let waited = wait.map_or(String::new(), |wait| format!(" after {}", format_duration(wait)));
+    let waited = wait.map_or(String::new(), |wait| format!(" after {wait:?}"));
     let message = format!("no row of {} passes{waited}; nothing was changed", rows.table);
     Err(CliError::Result { exit: exit::NOT_FOUND, message })
 }
