@@ -72,11 +72,13 @@ pub enum Mutant {
     ScriptSharesBatch,
     /// Rows that a transaction wrote before it added a column lack the column's default.
     DefaultNotBackfilled,
+    /// A script takes effect although rows have appeared in a large range that it has read.
+    RangeNotChecked,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 31] = [
+    pub const ALL: [(&str, Mutant); 32] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -108,6 +110,7 @@ impl Mutant {
         ("move-unnoticed", Mutant::MoveUnnoticed),
         ("script-shares-batch", Mutant::ScriptSharesBatch),
         ("default-not-backfilled", Mutant::DefaultNotBackfilled),
+        ("range-not-checked", Mutant::RangeNotChecked),
     ];
 }
 

@@ -46,6 +46,8 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "users who get a right after a table was dropped cannot read its changes",
             "counters: ddb update counters builds n+=1",
             "imports that add and merge rows: ddb import --append, --on-conflict update",
+            "SQL transactions are serializable however many rows they read",
+            "CREATE INDEX can stand among other statements",
         ],
         _ => &[],
     }
@@ -64,6 +66,7 @@ impl Write {
             Write::Script(script) | Write::TakeNext { script, .. } => {
                 newest(script.writes().map(Write::needs)).max(SECOND_EDITION)
             }
+            Write::CheckedScript { script, .. } => newest(script.writes().map(Write::needs)).max(THIRD_EDITION),
             Write::Continue { write, .. } => write.needs().max(SECOND_EDITION),
             Write::Restore(step) => step.needs(),
             Write::Access(step) => step.needs(),
@@ -90,7 +93,7 @@ impl Write {
             | Write::LimitHistory(_)
             | Write::Expire { .. }
             | Write::ReserveIds { .. } => SECOND_EDITION,
-            Write::Revert { .. } | Write::AppendRows { .. } => THIRD_EDITION,
+            Write::Revert { .. } | Write::AppendRows { .. } | Write::CreateFilledIndex { .. } => THIRD_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
         }

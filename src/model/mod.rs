@@ -88,7 +88,8 @@ pub use schema::{
     MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, Retype, Table, Unfit,
 };
 pub use script::{
-    Choice, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, Script, ScriptAnswer, Seen, SeenPart, SqlAction, SqlResult,
+    Choice, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer, Seen, SeenPart,
+    SqlAction, SqlResult,
 };
 pub use search_index_plan::IndexPlan;
 pub use sql::{SqlColumn, SqlParams, SqlQuery};

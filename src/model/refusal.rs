@@ -482,6 +482,17 @@ reasons! {
         RowExists "row \"{row_id}\" of table \"{table}\" was written during this import, perhaps with a generated id"
         nothing written
         hint "import the rows that have ids without --append, before those that have none";
+
+    // SQL that writes, from edition 3 on.
+
+    /// The changes since a script's revision are too many to check, or no longer kept. This refusal is never stored.
+    ReadTooOld {}
+        Conflict "too much was written since the statement began" nothing written
+        hint "send it again";
+    /// An index over so many rows cannot be built by one write.
+    TooManyRowsToIndex { table: String }
+        BadSql "table \"{table}\" is too large to get a unique index within a transaction" nothing written
+        hint "send CREATE UNIQUE INDEX alone: it is built while others write";
 }
 
 #[cfg(test)]

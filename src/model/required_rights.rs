@@ -20,7 +20,9 @@ impl Write {
                 check(of(TableRight::Schema, name))
             }
             Write::CreateExpiring { name, .. } => check(of(TableRight::Schema, name)),
-            Write::CreateIndex { table, .. } | Write::DropIndex { table, .. } => check(of(TableRight::Schema, table)),
+            Write::CreateIndex { table, .. }
+            | Write::CreateFilledIndex { table, .. }
+            | Write::DropIndex { table, .. } => check(of(TableRight::Schema, table)),
             Write::Put { table, mode, when, .. } => check(of(of_put(*mode, *when), table)),
             Write::Delete { table, .. } | Write::ChangeRows { table, .. } => check(of(TableRight::Write, table)),
             Write::PutRows { table, on_conflict, .. } | Write::AppendRows { table, on_conflict, .. } => {
@@ -51,7 +53,7 @@ impl Write {
                 _ => Need::Admin,
             }),
             Write::Access(step) => check(step.need()),
-            Write::Script(script) | Write::TakeNext { script, .. } => {
+            Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
                 script.seen.iter().try_for_each(|own| check(of(TableRight::Read, &own.table)))?;
                 script.writes().try_for_each(|write| write.each_need(check))
             }

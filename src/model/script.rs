@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Failure, Filter, KeyRange, RowKey, SqlColumn, Value, Write};
 
-/// The most rows of a table that are checked for a script. If it has read more, only the rows that it changes are
-/// checked.
+/// The most rows of a table that are checked one by one for a script. If it has read more, the changes since its
+/// revision are compared with its `RangeRead`s; in edition 2 only the rows that it changes are checked.
 pub const MAX_SEEN_ROWS: usize = 1_024;
 
 /// The most rows that a script may change.
@@ -43,6 +43,14 @@ impl Script {
     pub fn into_write(self, filters: Vec<Filter>) -> Write {
         let (takes, script) = (!self.choices.is_empty(), Box::new(self));
         if takes { Write::TakeNext { script, filters } } else { Write::Script(script) }
+    }
+
+    /// As `into_write`, for a script that may have read more than it lists as seen.
+    pub fn into_checked_write(self, filters: Vec<Filter>, reads: Vec<RangeRead>) -> Write {
+        if reads.is_empty() {
+            return self.into_write(filters);
+        }
+        Write::CheckedScript { script: Box::new(self), filters, reads }
     }
 }
 
@@ -117,4 +125,25 @@ pub struct SeenPart {
     pub range: KeyRange,
     /// The number of rows in it.
     pub rows: u64,
+}
+
+/// Rows that a script has read: those in some ranges that pass some filters. It may describe more rows than were read.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RangeRead {
+    /// The table's name. It is among those that the script has seen.
+    pub table: String,
+    /// The index whose entries were read, by id; `None` for rows in the order of their ids.
+    pub index: Option<u32>,
+    /// The ranges, in order and without overlaps.
+    pub ranges: Vec<KeyRange>,
+    /// The filters.
+    pub filters: Vec<Filter>,
+}
+
+impl RangeRead {
+    /// Whether the key of a row or an index entry is in one of its ranges.
+    pub fn contains(&self, key: &[u8]) -> bool {
+        let before = &self.ranges[..self.ranges.partition_point(|range| range.from.as_slice() <= key)];
+        before.last().is_some_and(|range| range.to.as_deref().is_none_or(|to| key < to))
+    }
 }

@@ -4,8 +4,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{
-    AccessStep, Alteration, Cell, Change, Check, ColumnSpec, Filter, HistoryLimits, IndexSpec, Operation, RestoreStep,
-    SchemaVersion, Script,
+    AccessStep, Alteration, Cell, Change, Check, ColumnSpec, Filter, HistoryLimits, IndexSpec, Operation, RangeRead,
+    RestoreStep, SchemaVersion, Script,
 };
 
 /// How a put treats an existing row.
@@ -304,6 +304,23 @@ pub enum Write {
         /// The ids to use in a table with text ids, one for each row without an id.
         text_ids: Vec<String>,
     },
+    /// As `Script`, or as `TakeNext` if it has choices. It is also a `conflict` if a later revision has changed a row
+    /// that is covered by one of the reads, before or after that change.
+    CheckedScript {
+        /// The script.
+        script: Box<Script>,
+        /// For a queue, the filters that its rows pass.
+        filters: Vec<Filter>,
+        /// What it has read of tables with too many rows to list them.
+        reads: Vec<RangeRead>,
+    },
+    /// Adds an index together with the entries of all rows, of which there must be few.
+    CreateFilledIndex {
+        /// The table's name.
+        table: String,
+        /// The index.
+        index: IndexSpec,
+    },
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {
@@ -332,7 +349,7 @@ impl Write {
     /// Whether it only stores an answer, and changes no table.
     pub fn changes_nothing(&self) -> bool {
         match self {
-            Write::Script(script) | Write::TakeNext { script, .. } => {
+            Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
                 script.steps.is_empty() && script.choices.is_empty()
             }
             Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
@@ -347,6 +364,7 @@ impl Write {
             | Write::ChangeRows { .. }
             | Write::AlterTable { .. }
             | Write::CreateIndex { .. }
+            | Write::CreateFilledIndex { .. }
             | Write::DropIndex { .. }
             | Write::BuildIndex { .. }
             | Write::RaiseEdition { .. }
@@ -372,7 +390,7 @@ impl Write {
     pub fn starts_batch(&self) -> bool {
         match self {
             // Any change of the batch within a range that the script read is a conflict.
-            Write::Script(_) | Write::TakeNext { .. } => true,
+            Write::Script(_) | Write::TakeNext { .. } | Write::CheckedScript { .. } => true,
             // Generated ids follow those of rows that the batch deleted. Edition 1 does not store such ids.
             Write::RaiseEdition { .. } => true,
             // It reads the time of the last change that it drops.
@@ -388,6 +406,7 @@ impl Write {
             | Write::ChangeRows { .. }
             | Write::AlterTable { .. }
             | Write::CreateIndex { .. }
+            | Write::CreateFilledIndex { .. }
             | Write::DropIndex { .. }
             | Write::BuildIndex { .. }
             | Write::FitRows { .. }

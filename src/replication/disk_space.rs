@@ -58,7 +58,7 @@ fn write_frees(write: &Write) -> bool {
         Write::Restore(step) => matches!(step, RestoreStep::Abandon { .. }),
         Write::ChangeRows { change, .. } | Write::TakeRows { change, .. } => *change == Change::Delete,
         Write::Continue { write, .. } => write_frees(write),
-        Write::Script(script) | Write::TakeNext { script, .. } => {
+        Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
             let mut steps = script.writes().peekable();
             steps.peek().is_some() && steps.all(write_frees)
         }
@@ -71,6 +71,7 @@ fn write_frees(write: &Write) -> bool {
         | Write::AppendRows { .. }
         | Write::AlterTable { .. }
         | Write::CreateIndex { .. }
+        | Write::CreateFilledIndex { .. }
         | Write::BuildIndex { .. }
         | Write::RaiseEdition { .. }
         | Write::FitRows { .. }

@@ -23,16 +23,18 @@ use openraft::{EntryPayload, RaftLogReader as _};
 use super::applier::Applier;
 use super::consistency::hashes::ReplicaHashes;
 use super::encoding::Encoded;
+use super::hold_writes::HoldStep;
 use super::log::LogStore;
 use super::members::join::Invitation;
 use super::peer::wire::{FrameReader, ReadIndex, Refusal, Request, Response, encode};
 use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
+use super::write_gate::HoldScope;
 use crate::disk::{Disk as _, RealDisk};
 use crate::model::{
     Applied, Cell, Change, Check, Choice, Code, ColumnSpec, ColumnType, Configured, Detail, Effect, Failure, Filter,
-    IdempotencyKey, Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Operation, Part, Precondition, Proposal,
-    PutMode, ReadRow, Reason, Role, RowKey, SchemaVersion, Script, ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult,
-    Value, Write,
+    IdempotencyKey, Ids, IndexSpec, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, OnConflict, Op, Operation, Part,
+    Precondition, Proposal, PutMode, PutRow, RangeRead, ReadRow, Reason, Role, RowKey, SchemaVersion, Script,
+    ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
 };
 use crate::store::Store;
 use crate::store::tests::goldens;
@@ -129,7 +131,9 @@ async fn writes_the_log_of_this_release() {
     let raise = Item::Write(Proposal { write: Write::RaiseEdition { to: NEWEST_EDITION }, key: None, at_ms: 0 });
     let mut payloads = vec![EntryPayload::Membership(members()), EntryPayload::Blank, batch(&[raise])];
     let (mut now_ms, mut names) = (1_764_547_200_000, Vec::new());
-    for (name, batches) in goldens::writes().into_iter().chain([("history", history_writes())]) {
+    for (name, batches) in
+        goldens::writes().into_iter().chain([("history", history_writes()), ("counters and checks", checked_writes())])
+    {
         if batches.iter().map(Vec::len).sum::<usize>() <= MOST_WRITES {
             names.push(name);
             payloads.extend(part(name, batches, &mut now_ms).iter().map(|items| batch(items)));
@@ -164,6 +168,42 @@ fn history_writes() -> Vec<Vec<Proposal>> {
         (9_000, Write::TrimHistory { through: 3 }),
     ];
     writes.map(|(at_ms, write)| vec![Proposal { write, key: None, at_ms }]).into()
+}
+
+/// Writes that increment, append and merge, and scripts whose reads are compared with the changes since their revision.
+fn checked_writes() -> Vec<Vec<Proposal>> {
+    let (table, cell) = (|| "c".to_string(), |n| Cell::Exact(Value::Int(n)));
+    let row = |row_id: &str, n| PutRow { line: 1, row_id: row_id.into(), cells: vec![(0, cell(n))] };
+    let (columns, on_conflict) = (|| vec!["n".to_string()], OnConflict::Update);
+    let (cells, when) = (vec![("n".into(), Cell::Increment(Value::Int(2)))], Precondition::Always);
+    let increment = Write::Put { table: table(), row_id: "1".into(), cells, mode: PutMode::Update, when };
+    let index = IndexSpec { name: None, columns: columns(), unique: true };
+    let checked = |revision, text: &str| {
+        let filters = vec![Filter { column: "n".into(), op: Op::Ge, text: text.into() }];
+        let read = RangeRead { table: table(), index: None, ranges: vec![KeyRange::default()], filters };
+        let script =
+            Script { revision, seen: Vec::new(), steps: vec![increment.clone()], choices: Vec::new(), answer: None };
+        script.into_checked_write(Vec::new(), vec![read])
+    };
+    let writes = [
+        Write::CreateTable {
+            name: table(),
+            columns: ["id:int", "n:int"].map(|word| ColumnSpec::parse(word).unwrap()).into(),
+        },
+        Write::AppendRows {
+            table: table(),
+            columns: columns(),
+            rows: vec![row("", 20), row("1", 1)],
+            on_conflict,
+            text_ids: vec!["u".into()],
+        },
+        Write::PutRows { table: table(), columns: columns(), rows: vec![row("1", 3)], on_conflict },
+        Write::CreateFilledIndex { table: table(), index },
+        increment.clone(),
+        checked(0, "1"),
+        checked(u64::MAX, "1"),
+    ];
+    writes.map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).into()
 }
 
 fn members() -> openraft::Membership<u64, openraft::BasicNode> {
@@ -304,11 +344,21 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
         ("protocol-4.txt", later_requests(), later_responses()),
         (
             "protocol-5.txt",
-            vec![Request::Checksum(300)],
+            [
+                HoldStep::Acquire(HoldScope::Tables(["t".to_string()].into())),
+                HoldStep::Acquire(HoldScope::All),
+                HoldStep::Renew,
+                HoldStep::Release,
+            ]
+            .into_iter()
+            .map(|step| Request::Hold(7, step))
+            .chain([Request::Checksum(300)])
+            .collect(),
             vec![
                 Response::Checksum(None),
                 Response::Checksum(Some((299, u64::MAX))),
                 refused_forward().for_protocol(5),
+                Response::Held(true),
             ],
         ),
     ] {

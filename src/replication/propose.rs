@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::disk_space::SpaceLeft;
 use super::group::{Group, LEADER_CHECK_INTERVAL, LEADER_WAIT};
+use super::hold_writes::is_holder;
 use super::peer::wire::Refusal;
 use super::types::Item;
 use crate::disk::fail_point;
@@ -30,6 +31,7 @@ impl Group {
         if needs > FIRST_EDITION && needs > self.core.store.view().edition() && !on(Mutant::LetThrough) {
             Box::pin(self.await_edition(needs, deadline)).await?;
         }
+        let _permit = if is_holder() { None } else { Some(self.core.write_gate.admit(&write, deadline).await?) };
         let repeatable = key.is_some();
         let proposal = Proposal { write, key, at_ms: self.core.world.clock.now_ms() };
         let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.store.view().edition() };

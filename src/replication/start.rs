@@ -30,6 +30,7 @@ use super::peer::handshake::Knows;
 use super::peer::network::{Factory, Network};
 use super::snapshot::read_marks;
 use super::types::{Entry, Raft};
+use super::write_gate::WriteGate;
 use crate::config::Config;
 use crate::disk::Disk;
 use crate::model::{NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
@@ -162,6 +163,7 @@ impl Group {
             forwarded: Semaphore::new(MOST_FORWARDED as usize),
             started: Instant::now(),
             responder: OnceLock::new(),
+            write_gate: WriteGate::default(),
         });
         core.learn_members();
         if core.is_quarantined() {

@@ -32,23 +32,34 @@ pub(super) struct Prepared {
     committed: Committed,
     /// The number of integer ids that were generated, by table.
     pub(super) generated_ids: BTreeMap<String, u32>,
+    /// The names of the existing tables that it reads or writes, in lower case.
+    pub(super) tables: Vec<String>,
 }
 
 impl Prepared {
     fn empty(revision: u64) -> Prepared {
         let committed = Committed { revision, ..Committed::default() };
-        Prepared { write: None, failure: None, choices: Vec::new(), committed, generated_ids: BTreeMap::new() }
+        Prepared {
+            write: None,
+            failure: None,
+            choices: Vec::new(),
+            committed,
+            generated_ids: BTreeMap::new(),
+            tables: Vec::new(),
+        }
     }
 
     /// With an idempotency key the write carries its answer, and is proposed even if it changes nothing.
     pub(super) fn new(output: ScriptOutput, has_key: bool, may_write: bool) -> Result<Prepared, Failure> {
-        let ScriptOutput { results, mut script, choices, filters, warnings, memory } = output;
+        let ScriptOutput { results, mut script, choices, filters, reads, warnings, memory } = output;
         if has_key && may_write {
             store_answer(&mut script, &results, &choices)?;
         }
         let committed = Committed { revision: script.revision, results, warnings, memory: Some(memory) };
-        let write = Some(script.into_write(filters)).filter(|write| may_write && (has_key || !write.changes_nothing()));
-        Ok(Prepared { write, choices, committed, ..Prepared::empty(0) })
+        let tables = script.seen.iter().map(|seen| seen.table.to_lowercase()).collect();
+        let write = Some(script.into_checked_write(filters, reads))
+            .filter(|write| may_write && (has_key || !write.changes_nothing()));
+        Ok(Prepared { write, choices, committed, tables, ..Prepared::empty(0) })
     }
 
     /// A transaction that was applied before, under the same idempotency key.

@@ -82,7 +82,6 @@ impl Cursor {
 
     /// Starts reading these rows.
     fn begin(&mut self, reach: RowsToRead) -> Result<(), StoreError> {
-        self.note_reads();
         self.reach = self.source.notes.reads.is_some().then(|| reach.clone());
         let (view, table) = (&self.view, &self.source.table);
         match reach {
@@ -99,8 +98,11 @@ impl Cursor {
     /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
     fn note_reads(&mut self) {
         if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.notes.reads) {
-            let last = if self.there { self.rows.row().ok() } else { None };
-            reads.note(&self.source.table, reach, last);
+            let Source { table, notes, .. } = &*self.source;
+            // Rows that are grouped here have all been read.
+            let last = if self.there && self.grouped.is_none() { self.rows.row().ok() } else { None };
+            let filters = self.tests.iter().filter_map(|test| test.to_filter(table, notes.now_ms));
+            reads.note(table, reach, filters, last);
         }
     }
 
@@ -241,6 +243,7 @@ unsafe impl VTabCursor for Cursor {
         // It is only missing if SQLite had no memory for its description.
         let plan = self.plan.as_ref().ok_or_else(|| stopped(ffi::SQLITE_NOMEM))?.1.clone();
         catch_panic(|| {
+            self.note_reads();
             let Source { table, notes, .. } = &*self.source;
             let values = sought_values(&plan, given, &mut self.memory)?;
             let (sought, tested) = values.split_at(plan.bounds.len());

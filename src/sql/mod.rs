@@ -50,6 +50,7 @@ mod notes;
 mod parameters;
 mod pushdown;
 mod read_plan;
+mod read_ranges;
 mod read_set;
 mod read_sqlite_file;
 mod rows_to_read;

@@ -5,8 +5,8 @@
 
 use super::choose_index::{Asked, Sign, VtabColumn};
 use super::read_plan::Comparison;
-use super::rows_to_read::Sought;
-use crate::model::{ColumnType, Table, Value, ValueRef, compare_numbers};
+use super::rows_to_read::{Sought, filter};
+use crate::model::{ColumnType, Filter, Table, Value, ValueRef, compare_numbers};
 use crate::store::{RowCursor, StoreError};
 
 /// The conditions to test on each row, except those that the plan already ensures.
@@ -41,6 +41,11 @@ impl Test {
             _ => None,
         };
         comparisons.iter().zip(values).filter_map(bind).collect()
+    }
+
+    /// A filter that passes at least the same rows, if there is one.
+    pub(super) fn to_filter(&self, table: &Table, now_ms: u64) -> Option<Filter> {
+        filter(table, &table.columns[self.column].name, self.sign, &self.value, now_ms)
     }
 
     /// Whether the cursor's current row certainly fails.

@@ -4,8 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::rows_to_read::{RowsToRead, apart};
-use crate::model::{KeyRange, MAX_SEEN_ROWS, Row, RowIdPlan, RowKey, Seen, SeenPart, Table, Thresholds};
+use super::read_ranges::ReadRanges;
+use super::rows_to_read::RowsToRead;
+use crate::model::{
+    Filter, KeyRange, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION, Table,
+    Thresholds,
+};
 use crate::store::{StoreError, View};
 
 /// The reads of a script so far, by table name.
@@ -18,12 +22,13 @@ pub(super) struct ReadSet {
 #[derive(Default)]
 struct OfTable {
     id: u32,
+    /// The revision of its schema, and the ids of its indexes, before the script changed them.
+    revision: u64,
+    indexes: Vec<u32>,
+    /// The rows that were looked up. If there are many, they move to `ranges`.
     keys: BTreeSet<RowKey>,
     changed: BTreeSet<RowKey>,
-    /// The ranges read, by index id; those under `None` are ranges of rows.
-    parts: BTreeMap<Option<u32>, Vec<KeyRange>>,
-    /// Whether it read more than `MAX_SEEN_ROWS`. Then only the rows that it changes are checked.
-    is_much: bool,
+    ranges: ReadRanges,
 }
 
 fn max_seen_rows() -> usize {
@@ -35,12 +40,15 @@ impl ReadSet {
         self.tables.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn of<T>(&self, table: &Table, note: impl FnOnce(&mut OfTable) -> T) -> T {
+    /// Changes the entry of a table. One that the script has created in place of another needs none.
+    fn of(&self, table: &Table, note: impl FnOnce(&mut OfTable)) {
         let mut tables = self.tables();
         if !tables.contains_key(&table.name) {
-            tables.insert(table.name.clone(), OfTable { id: table.id, ..OfTable::default() });
+            tables.insert(table.name.clone(), OfTable::new(table));
         }
-        note(tables.entry(table.name.clone()).or_default())
+        if let Some(own) = tables.get_mut(&table.name).filter(|own| own.id == table.id) {
+            note(own);
+        }
     }
 
     /// Records that a statement names a table, so that its schema must not change.
@@ -50,7 +58,7 @@ impl ReadSet {
 
     /// Forgets the rows read from a table, whose schema must still not change. For rows that are checked otherwise.
     pub(super) fn forget(&self, table: &Table) {
-        self.tables().insert(table.name.clone(), OfTable { id: table.id, ..OfTable::default() });
+        self.tables().insert(table.name.clone(), OfTable::new(table));
     }
 
     /// Records that a row was looked up, whether or not it exists.
@@ -60,11 +68,17 @@ impl ReadSet {
 
     /// Records that a row is changed. Such rows are checked however much was read.
     pub(super) fn changed(&self, table: &Table, key: RowKey) {
-        self.of(table, |own| own.changed.insert(key));
+        self.of(table, |own| own.changed.extend([key]));
     }
 
-    /// Records what a cursor has read: all of `reach`, or up to the `last` row.
-    pub(super) fn note(&self, table: &Arc<Table>, reach: RowsToRead, last: Option<(RowKey, Row)>) {
+    /// Records what a cursor has read: all of `reach`, or up to the `last` row. Rows that fail the filters were skipped.
+    pub(super) fn note(
+        &self,
+        table: &Arc<Table>,
+        reach: RowsToRead,
+        filters: impl Iterator<Item = Filter>,
+        last: Option<(RowKey, Row)>,
+    ) {
         let (index, ranges) = match reach {
             RowsToRead::Rows(RowIdPlan::Point(keys)) => return self.of(table, |own| own.add(keys)),
             RowsToRead::Rows(RowIdPlan::Range(range)) => (None, vec![range]),
@@ -79,76 +93,83 @@ impl ReadSet {
         let ranges = ranges.into_iter().filter_map(|range| match &end {
             Some(end) if range.from > *end => None,
             Some(end) => {
-                // The successor of the key, because the end of a range is exclusive.
-                let to = [end.as_slice(), &[0]].concat();
+                let to = successor(end);
                 Some(KeyRange { to: Some(range.to.map_or(to.clone(), |own| own.min(to))), ..range })
             }
             None => Some(range),
         });
-        self.of(table, |own| {
-            if own.is_much {
-                return;
+        self.of(table, |own| match index.map(|index| index.id) {
+            // The view has no entries of an index that the script created, so the table's rows are checked instead.
+            Some(id) if !own.indexes.contains(&id) => {
+                own.ranges.add(None, Vec::new(), [KeyRange::default()].into_iter())
             }
-            let parts = own.parts.entry(index.map(|index| index.id)).or_default();
-            parts.extend(ranges);
-            if parts.len() > max_seen_rows() {
-                *parts = apart(std::mem::take(parts));
-                own.is_much |= parts.len() > max_seen_rows();
-            }
+            // After a change of the schema, the names in filters may mean other columns.
+            id => own.ranges.add(id, filters.filter(|_| table.revision == own.revision).collect(), ranges),
         });
     }
 
     /// Everything to check when the script is applied. `view` is the one on which the script ran.
-    pub(super) fn seen(&self, view: &View) -> Result<Vec<Seen>, StoreError> {
-        let mut seen = Vec::new();
-        for (name, own) in std::mem::take(&mut *self.tables()) {
+    pub(super) fn seen(&self, view: &View) -> Result<(Vec<Seen>, Vec<RangeRead>), StoreError> {
+        let (mut seen, mut reads) = (Vec::new(), Vec::new());
+        for (name, mut own) in std::mem::take(&mut *self.tables()) {
             // A table that the script created needs no check.
-            if let Ok(table) = view.table(&name)
-                && table.id == own.id
-            {
-                seen.push(own.seen(view, &table)?);
+            let Some(table) = view.table(&name).ok().filter(|table| table.id == own.id) else { continue };
+            let parts = own.few_parts(view, &table)?;
+            if parts.is_none() {
+                own.move_keys_to_ranges();
+                own.keys = own.changed;
+                reads.extend(if view.edition() >= THIRD_EDITION { own.ranges.finish(&name) } else { Vec::new() });
             }
+            let mut listed =
+                Seen { table: name, id: Some(table.id), parts: parts.unwrap_or_default(), ..Seen::default() };
+            for key in own.keys {
+                let there = view.row(&table, &key)?.is_some();
+                if there { &mut listed.there } else { &mut listed.absent }.push(key);
+            }
+            seen.push(listed);
         }
-        Ok(seen)
+        Ok((seen, reads))
     }
 }
 
+/// The next possible key, for the end of a range, which is exclusive.
+fn successor(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
+}
+
 impl OfTable {
+    fn new(table: &Table) -> OfTable {
+        let indexes = table.indexes.iter().map(|index| index.id).collect();
+        OfTable { id: table.id, revision: table.revision, indexes, ..OfTable::default() }
+    }
+
     fn add(&mut self, keys: impl IntoIterator<Item = RowKey>) {
-        if self.is_much {
-            return;
-        }
         self.keys.extend(keys);
         if self.keys.len() > max_seen_rows() {
-            self.is_much = true;
-            self.keys.clear();
+            self.move_keys_to_ranges();
         }
     }
 
-    fn seen(mut self, view: &View, table: &Arc<Table>) -> Result<Seen, StoreError> {
-        let mut seen = Seen { table: table.name.clone(), id: Some(table.id), ..Seen::default() };
-        let mut rows = self.keys.len();
-        for (index, ranges) in std::mem::take(&mut self.parts) {
-            // The view has no entries of an index that the script created, so the table's rows are checked instead.
-            let known = index.is_none_or(|id| table.indexes.iter().any(|index| index.id == id));
-            let (index, ranges) = if known { (index, ranges) } else { (None, vec![KeyRange::default()]) };
-            for range in apart(ranges) {
-                if self.is_much || rows > max_seen_rows() {
-                    break;
-                }
-                let count = view.count_part(table, index, &range, max_seen_rows() + 1)?;
-                rows += count;
-                seen.parts.push(SeenPart { index, range, rows: count as u64 });
+    fn move_keys_to_ranges(&mut self) {
+        let point = |RowKey(key): RowKey| KeyRange { to: Some(successor(&key)), from: key };
+        self.ranges.add(None, Vec::new(), std::mem::take(&mut self.keys).into_iter().map(point));
+    }
+
+    /// The ranges with their numbers of rows; `None` if there are too many of either.
+    fn few_parts(&self, view: &View, table: &Table) -> Result<Option<Vec<SeenPart>>, StoreError> {
+        let (ranges, most) = (self.ranges.without_filters(), max_seen_rows());
+        let (mut parts, mut rows) = (Vec::new(), self.keys.len());
+        if ranges.len() > most {
+            return Ok(None);
+        }
+        for (index, range) in ranges {
+            let count = view.count_part(table, index, &range, most + 1)?;
+            rows += count;
+            if rows > most {
+                return Ok(None);
             }
+            parts.push(SeenPart { index, range, rows: count as u64 });
         }
-        if self.is_much || rows > max_seen_rows() {
-            seen.parts.clear();
-            self.keys = self.changed;
-        }
-        for key in self.keys {
-            let there = view.row(table, &key)?.is_some();
-            if there { &mut seen.there } else { &mut seen.absent }.push(key);
-        }
-        Ok(seen)
+        Ok(Some(parts))
     }
 }

@@ -100,7 +100,7 @@ pub(super) fn apart(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
 }
 
 /// A filter that passes at least all rows that pass the comparison in SQL; `None` if there is none.
-fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now_ms: u64) -> Option<Filter> {
+pub(super) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now_ms: u64) -> Option<Filter> {
     let kind = table.columns.iter().find(|own| own.name == column)?.kind;
     let filter = |op, text| Some(Filter { column: column.into(), op, text });
     let text = match (kind, value) {

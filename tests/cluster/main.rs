@@ -40,6 +40,7 @@ mod http_data;
 mod http_rules;
 mod identity;
 mod import;
+mod isolation;
 mod lasting_commands;
 mod later_files;
 mod leadership;

@@ -14,8 +14,11 @@ fn write(cluster: &Cluster, name: &str, text: &str) {
 async fn four_jobs_apply_each_file_once_while_leaders_are_killed() {
     let mut cluster = Cluster::start(3).await;
     write(&cluster, "0.sql", "CREATE TABLE steps (id INTEGER PRIMARY KEY, step INT)");
+    // A unique index over so many rows cannot share a transaction with the row of its file.
+    stdout_of(&cluster, "(echo a,b; seq 10001 | sed s/$/,0/) | ddb import large - --create");
     for step in 1..40 {
         let text = match step % 10 {
+            5 if step == 15 => "CREATE UNIQUE INDEX by_a ON large (a)".into(),
             5 => format!("CREATE INDEX by_step_{step} ON steps (step)"),
             _ => format!("BEGIN;\nINSERT INTO steps (step) VALUES ({step});\nCOMMIT;"),
         };
@@ -26,6 +29,9 @@ async fn four_jobs_apply_each_file_once_while_leaders_are_killed() {
     let steps = stdout_of(&cluster, "ddb migrate m --check -q; ddb sql 'SELECT step FROM steps ORDER BY id' -o raw");
     assert_eq!(steps, (1..40).filter(|step| step % 10 != 5).map(|step| format!("{step}\n")).collect::<String>());
     assert_eq!(applied, 40);
+    write(&cluster, "40.sql", "CREATE UNIQUE INDEX by_b ON large (b)");
+    assert!(stderr_of(&cluster, "ddb migrate m --timeout 60s", 5).contains("m/40.sql, line 1: "));
+    stderr_of(&cluster, "ddb get ddb_migrations 40.sql --timeout 60s", 4);
 }
 
 #[tokio::test]

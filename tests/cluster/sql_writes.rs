@@ -288,7 +288,7 @@ async fn a_unique_index_over_duplicates_is_refused_and_leaves_nothing() {
 
 /// Another client changes the row all the time, faster than the statement reads it.
 #[tokio::test]
-async fn a_row_that_keeps_changing_is_a_conflict_when_the_time_is_up() {
+async fn a_slow_statement_succeeds_although_its_row_keeps_changing() {
     const SLOW: &str =
         "UPDATE hot SET n = n + (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 150000)
                         SELECT count(*) FROM c) WHERE id = 1";
@@ -303,19 +303,12 @@ async fn a_row_that_keeps_changing_is_a_conflict_when_the_time_is_up() {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
     };
-    let asks = async {
-        let late = cluster.post(1, "/v1/sql?timeout=1500ms", json!({"query": SLOW, "write": true})).await.expect(409);
-        assert_eq!((late.code(), &late.json["error"]["outcome"]), ("conflict", &json!("not_applied")));
-        let mut ddb = tokio::process::Command::new(crate::harness::ddb());
-        ddb.args(["sql", "--write", "--timeout", "2s", SLOW]).env("DDB_ENDPOINTS", cluster.endpoints());
-        ddb.output().await.expect("ddb runs")
-    };
-    let output = tokio::select! {
+    let slow = json!({"query": format!("{SLOW} RETURNING n"), "write": true});
+    let answer = tokio::select! {
         () = others => unreachable!("it never ends"),
-        output = asks => output,
+        answer = cluster.post(1, "/v1/sql?timeout=15s", slow) => answer,
     };
-    let err = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(6) && err.contains("others kept changing"), "{output:?}");
+    assert_eq!(answer.expect(200).json["rows"], json!([[150_000]]));
 }
 
 #[tokio::test]

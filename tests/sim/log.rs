@@ -131,7 +131,6 @@ pub(crate) fn watch_panics(seed: Option<u64>) {
 }
 
 /// The seed that runs on this thread.
-#[cfg(feature = "mutants")]
 pub(crate) fn seed() -> u64 {
     SEED.get().unwrap_or_default()
 }

@@ -52,6 +52,7 @@ pub(crate) async fn work(mut asker: Asker, record: &Record, bank: &Bank) {
         json!({"name": "money", "columns": ["balance:int"]}),
         json!({"name": "counts", "columns": ["n:int"]}),
         json!({"name": "entries", "columns": ["id:int", "note:text"]}),
+        json!({"name": "bookings", "columns": ["slot:int"]}),
     ] {
         if !asker.make_table(&table, stop).await {
             return;
@@ -74,6 +75,7 @@ pub(crate) async fn work(mut asker: Asker, record: &Record, bank: &Bank) {
             35..50 => scripts::transfer(&mut asker, record, bank).await,
             50..60 => scripts::count(&mut asker, record, &bank.counter).await,
             60..70 => scripts::add(&mut asker, record, &bank.counter).await,
+            70..80 => scripts::book(&mut asker, record, &bank.counter).await,
             _ => transfer(&mut asker, record, bank).await,
         }
         asker.rest(60).await;

@@ -57,7 +57,8 @@ fn may_show(mutant: Mutant, seed: u64) -> bool {
     if is_of_upgrades(mutant) {
         return are_mixed(seed);
     }
-    !(is_of_backups(mutant) || mutant == Mutant::ReadNotChecked) || matches!(Extra::of(seed), Extra::Money(_))
+    !(is_of_backups(mutant) || matches!(mutant, Mutant::ReadNotChecked | Mutant::RangeNotChecked))
+        || matches!(Extra::of(seed), Extra::Money(_))
 }
 
 /// Searches in a separate process, which ends when an error is found.

@@ -31,7 +31,7 @@ macro_rules! kinds {
 kinds!(
     CreateTable DropTable Put Delete PutRows Transaction ChangeRows AlterTable CreateIndex DropIndex BuildIndex
     RaiseEdition FitRows Restore SetMembers TrimHistory LimitHistory Continue Access CreateExpiring Expire Script
-    CreateKeyless InsertNew TakeRows ReserveIds TakeNext Revert AppendRows
+    CreateKeyless InsertNew TakeRows ReserveIds TakeNext Revert AppendRows CheckedScript CreateFilledIndex
 );
 
 /// A log, with the answers and the state after each entry when it is applied alone.
@@ -58,7 +58,7 @@ pub(crate) async fn check(seed: u64, disk: &SimDisk) -> Checked<BTreeSet<&'stati
     let mut kinds = BTreeSet::new();
     for (write, _) in outcomes.filter(|(_, answer)| answer.is_ok()) {
         kinds.insert(kind(write));
-        if let Write::Script(script) = write {
+        if let Write::Script(script) | Write::CheckedScript { script, .. } = write {
             kinds.extend(script.steps.iter().map(kind));
         }
     }

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::asker::{Asker, Sent, Told};
 use crate::client::Record;
 use crate::money::{ACCOUNTS, Bank};
+use crate::releases::are_mixed;
 
 /// What is known of the counter.
 #[derive(Default)]
@@ -22,6 +23,8 @@ pub(crate) struct Counter {
     added: RefCell<BTreeMap<i64, String>>,
     /// The notes of which it is not known whether they were added.
     may_be_added: RefCell<BTreeSet<String>>,
+    /// The slots that were booked.
+    booked: RefCell<BTreeSet<i64>>,
 }
 
 /// What refuses SQL that writes, though nothing is wrong with it: a cluster that works by the first edition.
@@ -81,6 +84,27 @@ pub(crate) async fn add(asker: &mut Asker, record: &Record, counter: &Counter) {
         }
         Told::Unknown => drop(counter.may_be_added.borrow_mut().insert(note)),
         Told::Refused | Told::NotApplied => {}
+    }
+}
+
+/// Books the next free slot twice at once, which reads the whole table, and requires slots that nobody else got.
+pub(crate) async fn book(asker: &mut Asker, record: &Record, counter: &Counter) {
+    // Edition 2 allows double bookings in large tables.
+    if are_mixed(crate::log::seed()) {
+        return;
+    }
+    let request =
+        sent("INSERT INTO bookings (slot) SELECT coalesce(max(slot), 0) + 1 FROM bookings RETURNING slot", json!([]));
+    let (nodes, mut rival) =
+        ([asker.someone(), asker.someone()], Asker::new("rival", asker.dice.random(), asker.shared.clone()));
+    let answers = tokio::join!(biased; asker.ask(nodes[0], &request), rival.ask(nodes[1], &request));
+    for told in <[Told; 2]>::from(answers) {
+        let Told::Done(done) = told else { continue };
+        record.note("bookings by SQL");
+        let slot = done["rows"][0][0].as_i64().unwrap_or_default();
+        if !counter.booked.borrow_mut().insert(slot) {
+            asker.shared.problem(format!("slot {slot} was booked twice"));
+        }
     }
 }
 

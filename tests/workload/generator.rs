@@ -457,6 +457,9 @@ impl Generator<'_> {
         if self.below(2) == 0 {
             statements.push(self.change_column().sql);
         }
+        if self.below(3) > 0 {
+            statements.push(format!("CREATE INDEX by_{column} ON {table} ({column})"));
+        }
         sql(statements.join("; "))
     }
 

@@ -16,6 +16,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::model::{Applied, Failure, NodeDigest, NodeStatus, StoredFailure};
 use crate::replication::encoding;
+use crate::replication::hold_writes::HoldStep;
 use crate::replication::members::join::Invitation;
 use crate::replication::types::{Answers, Batch, Entry, TypeConfig, Vote, entry_size};
 
@@ -65,6 +66,8 @@ pub(crate) enum Request {
     Order(String),
     /// Ask for the running checksum at this log index, or at the last applied one if that is lower. Since protocol 5.
     Checksum(u64),
+    /// Hold back your writes for the holder with this token. Since protocol 5.
+    Hold(u64, HoldStep),
 }
 
 /// An answer.
@@ -108,6 +111,8 @@ pub(crate) enum Response {
     Checksum(Option<(u64, u64)>),
     /// To `Forward`, if a write was refused. Since protocol 5.
     ForwardDetailed(Vec<Result<Applied, DetailedFailure>>),
+    /// To `Hold`: whether the step is done.
+    Held(bool),
 }
 
 impl Response {
@@ -172,7 +177,7 @@ impl Request {
     /// The first protocol that has this request: the sender must make sure that the peer knows it.
     pub(crate) fn protocol(&self) -> u32 {
         match self {
-            Request::Checksum(_) => 5,
+            Request::Checksum(_) | Request::Hold(..) => 5,
             Request::Describe | Request::Upgrade { .. } | Request::Ask(_) | Request::Join(_) | Request::Order(_) => 4,
             Request::Append(append) if append.entries.iter().any(is_timed) => 4,
             _ => 3,

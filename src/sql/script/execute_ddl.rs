@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::executor::{Executor, column_of};
 use super::indexes::unique_key;
 use super::translate_ddl::Declared;
+use super::write_set::creates_table;
 use crate::model::{
-    Alteration, Cell, Column, ColumnSpec, Failure, IndexSpec, Need, Precondition, PutMode, RowKey, SqlResult, Table,
-    TableRight, Write,
+    Alteration, Cell, Column, ColumnSpec, Failure, IndexSpec, Need, Precondition, PutMode, Reason, RowKey, SqlResult,
+    THIRD_EDITION, Table, TableRight, Write,
 };
 use crate::mutants::{Mutant, on};
 use crate::sql::error::SqlError;
@@ -94,13 +95,33 @@ impl Executor<'_> {
             let (name, columns) = (&own.name, table.index_columns(own).join(", "));
             self.notes.warn(format!("another index \"{name}\" ({columns}) already exists, skipping"));
         }
-        let write = Write::CreateIndex { table: table.name.clone(), index };
+        let write = Write::CreateIndex { table: table.name.clone(), index: index.clone() };
+        let is_new = self.steps.of(&table.name).next().is_some_and(creates_table);
         if same.is_some() && if_not_exists {
             Ok(())
+        } else if !self.is_single_statement && !is_new && self.draft.view().edition() >= THIRD_EDITION {
+            self.index_existing_table(&table.name, index)
         } else if self.draft.view().rows(&table)? > 0 && !self.is_single_statement {
             self.index_filled_table(&table, write)
         } else {
             self.step(&table.name, write)
+        }
+    }
+
+    /// Creates an index among other statements. In a large table, one that is not unique is built after the commit.
+    fn index_existing_table(&mut self, table: &str, index: IndexSpec) -> Result<(), SqlError> {
+        let filled = [Write::CreateFilledIndex { table: table.into(), index: index.clone() }];
+        self.draft.check(&filled)?;
+        match self.apply(table, &filled)?.pop() {
+            Some(Err(refusal)) if matches!(refusal.reason(), Reason::TooManyRowsToIndex { .. }) && !index.unique => {
+                let name = index.name.as_deref().unwrap_or_default();
+                self.notes.warn(format!(
+                    "index \"{name}\" is built afterwards; ddb table show {table} tells when it is ready"
+                ));
+                self.step(table, Write::CreateIndex { table: table.into(), index })
+            }
+            Some(Err(refusal)) => Err(self.refused(&refusal)),
+            _ => filled.into_iter().try_for_each(|write| self.steps.push(table, write)),
         }
     }
 

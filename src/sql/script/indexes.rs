@@ -45,7 +45,11 @@ impl Executor<'_> {
     pub(super) fn index_filled_table(&mut self, table: &Arc<Table>, index: Write) -> Result<(), SqlError> {
         if !self.steps.of(&table.name).next().is_some_and(creates_table) {
             let instead = "send CREATE INDEX alone: it is built while others write";
-            return Err(refused("in a transaction only tables without rows get an index", instead).into());
+            return Err(refused(
+                "until ddb upgrade finish, only tables without rows get an index in a transaction",
+                instead,
+            )
+            .into());
         }
         self.build_in_draft(&table.name, &index)?;
         let changes_rows =

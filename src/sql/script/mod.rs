@@ -43,6 +43,8 @@ mod differential;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzz;
 #[cfg(test)]
+mod isolation_tests;
+#[cfg(test)]
 mod limit_tests;
 #[cfg(test)]
 mod semantics_tests;

@@ -8,7 +8,7 @@ use super::new_ids::NewIds;
 use super::statements::Statements;
 use super::take_next::Taken;
 use super::unsupported::refused_as;
-use crate::model::{Answer, Filter, IdempotencyKey, Script, SqlErrorKind, SqlResult};
+use crate::model::{Answer, Filter, IdempotencyKey, RangeRead, Script, SqlErrorKind, SqlResult};
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::SqlError;
 use crate::sql::memory::{Budget, Reservation};
@@ -26,6 +26,8 @@ pub struct ScriptOutput {
     pub choices: Vec<Vec<SqlResult>>,
     /// The filters that the rows of a queue pass.
     pub filters: Vec<Filter>,
+    /// What it has read beyond what the script lists.
+    pub reads: Vec<RangeRead>,
     /// Warnings about the statements.
     pub warnings: Vec<String>,
     /// The memory for the script and the results.
@@ -150,7 +152,7 @@ impl Transaction {
     fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {
         let Transaction { view, workspace, ids, warnings, .. } = self;
         let Taken { choices, answers, filters } = taken;
-        let seen = workspace.read_set.seen(&view)?;
+        let (seen, reads) = workspace.read_set.seen(&view)?;
         let (mut steps, mut memory) = workspace.write_set.finish();
         if !choices.is_empty() {
             steps = Vec::new();
@@ -160,6 +162,6 @@ impl Transaction {
         memory.merge(workspace.result_memory);
         let script = Script { revision: view.revision(), seen, steps, choices, answer: None };
         let results = answers.first().cloned().unwrap_or(results);
-        Ok((ScriptOutput { results, script, choices: answers, filters, warnings, memory }, ids))
+        Ok((ScriptOutput { results, script, choices: answers, filters, reads, warnings, memory }, ids))
     }
 }

@@ -56,8 +56,8 @@ impl Tables {
 
     /// Runs statements and applies their writes.
     pub(super) fn write(&self, text: &str) -> Result<Vec<SqlResult>, Failure> {
-        let ScriptOutput { results, script, filters, .. } = self.run(text)?;
-        self.apply(script.into_write(filters), None)?;
+        let ScriptOutput { results, script, filters, reads, .. } = self.run(text)?;
+        self.apply(script.into_checked_write(filters, reads), None)?;
         Ok(results)
     }
 
@@ -168,7 +168,7 @@ fn a_script_takes_effect_only_if_what_it_read_is_still_so() {
 }
 
 #[test]
-fn of_a_large_table_only_what_is_changed_must_be_as_it_was() {
+fn in_edition_2_of_a_large_table_only_what_is_changed_must_be_as_it_was() {
     let tables = Tables::new();
     tables.write("CREATE TABLE t (id INTEGER PRIMARY KEY, n INT)").unwrap();
     let many = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000) INSERT INTO t SELECT x, x FROM c";

@@ -223,6 +223,10 @@ impl WriteExecutor<'_, '_> {
             Write::FitRows { table, rows } => self.fit_rows(table, *rows),
             Write::Script(script) => self.script(script, None),
             Write::TakeNext { script, filters } => self.script(script, Some(filters)),
+            Write::CheckedScript { script, filters, reads } => self.checked_script(script, filters, reads),
+            Write::CreateFilledIndex { table, index } => {
+                self.all_or_nothing(|step| step.create_filled_index(table, index))
+            }
             // These writes are handled by `execute` above, and cannot be steps of a script.
             Write::RaiseEdition { .. } | Write::Restore(_) | Write::SetMembers { .. } => {
                 Err(Reason::ReadChanged {}.into())

@@ -21,6 +21,10 @@ use crate::store::error::StoreError;
 /// The most bytes of rows that a step of building an index reads.
 pub(crate) const STEP_BYTES: usize = 1 << 20;
 
+/// The most rows, and steps of `STEP_BYTES`, of an index that is built by one write. They are part of edition 3.
+const MAX_FILLED_ROWS: u64 = 10_000;
+const MAX_FILLED_STEPS: usize = 64;
+
 impl WriteExecutor<'_, '_> {
     /// The changes in the table's indexes when a row changes.
     pub(crate) fn index_changes(
@@ -117,6 +121,24 @@ impl WriteExecutor<'_, '_> {
         table.add_index(spec, empty)?;
         table.revision = self.revision;
         self.put_table(name, table)
+    }
+
+    /// Creates an index and builds it at once. A refusal has to be rolled back.
+    pub(crate) fn create_filled_index(&mut self, name: &str, spec: &IndexSpec) -> Result<Effect, ApplyError> {
+        let too_large = || Reason::TooManyRowsToIndex { table: name.into() }.into();
+        if self.catalog.tables.get(name).is_some_and(|entry| entry.rows > MAX_FILLED_ROWS) {
+            return Err(too_large());
+        }
+        let effect = self.create_index(name, spec)?;
+        for _ in 0..MAX_FILLED_STEPS {
+            let table = self.table(name)?;
+            match table.indexes.last().map(|index| (&index.name, &index.state)) {
+                Some((index, IndexState::Building)) => self.build_index(name, index, MAX_FILLED_ROWS as u32)?,
+                Some((_, IndexState::Refused(refusal))) => return Err(refusal.clone().into()),
+                _ => return Ok(effect),
+            };
+        }
+        Err(too_large())
     }
 
     pub(crate) fn drop_index(&mut self, name: &str, index: &str) -> Result<Effect, ApplyError> {

@@ -10,6 +10,7 @@ pub(super) mod change_row;
 mod create_drop_table;
 pub(super) mod delete_expired;
 pub(super) mod detect_conflicts;
+mod detect_range_conflicts;
 pub(super) mod existing_keys;
 pub(super) mod garbage_collection;
 pub(super) mod history;

@@ -1,7 +1,9 @@
 //! Applies scripts: checks that what their statements read is unchanged, then does their writes. Also takes the next
 //! rows of a queue.
 
-use crate::model::{Change, Choice, Condition, Effect, Filter, Precondition, PutMode, ReadRow, Reason, Script};
+use crate::model::{
+    Change, Choice, Condition, Effect, Filter, Precondition, PutMode, RangeRead, ReadRow, Reason, Script,
+};
 
 use super::apply::{ApplyError, WriteExecutor};
 use crate::mutants::{Mutant, on};
@@ -10,11 +12,34 @@ impl WriteExecutor<'_, '_> {
     /// Does the writes of a script if everything that it read is unchanged. For a queue, `filters` are those that its
     /// rows pass.
     pub(crate) fn script(&mut self, script: &Script, filters: Option<&[Filter]>) -> Result<Effect, ApplyError> {
+        self.check_seen(script)?;
+        self.write_steps(script, filters)
+    }
+
+    /// As `script`, for one that has also read these ranges.
+    pub(crate) fn checked_script(
+        &mut self,
+        script: &Script,
+        filters: &[Filter],
+        reads: &[RangeRead],
+    ) -> Result<Effect, ApplyError> {
+        self.check_seen(script)?;
+        if !on(Mutant::RangeNotChecked) {
+            self.check_range_reads(reads, script.revision)?;
+        }
+        self.write_steps(script, Some(filters))
+    }
+
+    fn check_seen(&self, script: &Script) -> Result<(), ApplyError> {
         for seen in &script.seen {
             if !self.is_unchanged(seen, script.revision)? && !on(Mutant::ReadNotChecked) {
                 return Err(Reason::ReadChanged {}.into());
             }
         }
+        Ok(())
+    }
+
+    fn write_steps(&mut self, script: &Script, filters: Option<&[Filter]>) -> Result<Effect, ApplyError> {
         let choice = self.choose(script, filters)?;
         let steps = choice.map_or(&script.steps, |(_, choice)| &choice.steps);
         self.all_or_nothing(|step| {

@@ -130,7 +130,7 @@ impl Migrator<'_> {
         if index == 0 && error.has_code(Code::RowExists) {
             return Ok(None);
         }
-        // An index over existing rows is only built for a statement that is sent alone.
+        // A unique index over many rows is only built for a statement that is sent alone.
         if error.has_code(Code::BadSql) && statements.created_index().is_some() {
             return self.apply_alone(file, &statements).await;
         }

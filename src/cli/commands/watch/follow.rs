@@ -69,10 +69,7 @@ impl<'c> Follower<'c> {
                     sleep(PAUSE).await;
                 }
                 FeedLine::Failure(mut failure, _) => {
-                    let with_options = |hint: String| {
-                        hint.replace("initial=true", "--initial").replace("report_replaced=true", "--report-replaced")
-                    };
-                    failure.hint = failure.hint.map(with_options);
+                    name_options(&mut failure);
                     return Err(refused(failure));
                 }
                 line => {
@@ -124,7 +121,7 @@ impl<'c> Follower<'c> {
                 sleep(PAUSE).await;
                 Ok(())
             }
-            Err(error) => Err(error.into()),
+            Err(error) => Err(CliError::from(error).map_failure(name_options)),
         }
     }
 
@@ -141,4 +138,11 @@ fn refused(failure: Failure) -> CliError {
 /// Whether the error may be temporary.
 fn passes(error: &ClientError) -> bool {
     error.failure().is_none_or(|failure| failure.retryable || failure.code == Code::Internal)
+}
+
+/// Makes the hint name options in place of the parameters of HTTP.
+fn name_options(failure: &mut Failure) {
+    if let Some(hint) = &mut failure.hint {
+        *hint = hint.replace("initial=true", "--initial").replace("report_replaced=true", "--report-replaced");
+    }
 }

@@ -1,0 +1,54 @@
+//! SQL transactions that read many rows, while other clients write through all nodes.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use std::cell::Cell;
+
+use futures::future::join_all;
+use serde_json::{Value, json};
+
+use crate::harness::{Cluster, eventually};
+
+async fn sql(cluster: &Cluster, node: u64, query: &str) -> Value {
+    cluster.post(node, "/v1/sql?timeout=15s", json!({"query": query, "write": true})).await.expect(200).json
+}
+
+async fn cluster_with_rows() -> Cluster {
+    let cluster = Cluster::start(3).await;
+    let fill = "CREATE TABLE t (id TEXT PRIMARY KEY, room INT);
+        WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 1100) INSERT INTO t SELECT x, -x FROM c";
+    sql(&cluster, 1, fill).await;
+    cluster
+}
+
+#[tokio::test]
+async fn a_room_is_booked_once_in_a_large_table() {
+    let cluster = cluster_with_rows().await;
+    for room in 0..10 {
+        let book = format!("INSERT INTO t (room) SELECT {room} WHERE NOT EXISTS (SELECT 1 FROM t WHERE room = {room})");
+        join_all((1..=3).map(|node| sql(&cluster, node, &book))).await;
+    }
+    let counts = sql(&cluster, 1, "SELECT count(*), count(DISTINCT room) FROM t WHERE room >= 0").await;
+    assert_eq!(counts["rows"], json!([[10, 10]]));
+}
+
+#[tokio::test]
+async fn a_table_is_rebuilt_without_loss_while_all_nodes_keep_inserting() {
+    let cluster = cluster_with_rows().await;
+    let (inserted, is_done) = (Cell::new(0), Cell::new(false));
+    let insert = async |node: u64| {
+        while !is_done.get() {
+            cluster.post(node, "/v1/tables/t/rows?timeout=15s", json!({"data": {"room": node}})).await.expect(201);
+            inserted.set(inserted.get() + 1);
+        }
+    };
+    let rebuild = async {
+        eventually("rows are inserted", async || (inserted.get() > 10).then_some(())).await;
+        let statements = "CREATE TABLE o (id TEXT PRIMARY KEY, room INT); INSERT INTO o SELECT * FROM t; DROP TABLE t;
+            CREATE TABLE t (id TEXT PRIMARY KEY, room INT); INSERT INTO t SELECT * FROM o; DROP TABLE o";
+        sql(&cluster, 2, statements).await;
+        is_done.set(true);
+    };
+    tokio::join!(join_all((1..=3).map(insert)), rebuild);
+    assert_eq!(sql(&cluster, 3, "SELECT count(*) FROM t WHERE room > 0").await["rows"], json!([[inserted.get()]]));
+}
