@@ -8,10 +8,11 @@ use crate::harness::Cluster;
 use crate::scripts::{Script, at_home, lines_of, run_under_leader_kills, stderr_of, stdout_of, wait_for_lines};
 use crate::terminal::Terminal;
 
-/// Starts a holder whose command has a child. Both keep its stdout open, so `finish` proves that they have ended.
+/// Starts a holder whose command has two children, one in a process group of its own. All keep its stdout open, so
+/// `finish` proves that they have ended.
 async fn hold(cluster: &Cluster, options: &str, prelude: &str) -> Script {
     let _ = std::fs::remove_file(cluster.path().join("held"));
-    let command = format!("{prelude} sleep 600 & echo > held; wait; wait");
+    let command = format!("{prelude} sleep 600 & setsid sh -c \"echo > held; exec sleep 600\" & wait; wait");
     let script = Script::start(cluster, &format!("exec ddb lock deploy {options} -- sh -c '{command}'"));
     wait_for_lines(cluster, "held", 1).await;
     script
@@ -104,7 +105,10 @@ async fn ctrl_c_ends_the_script_around_the_lock() {
     let cluster = Cluster::start(1).await;
     for (prelude, keys) in [("", ""), ("read a;", "\n")] {
         let line = format!("ddb lock a --wait 0s -- sh -c '{prelude} echo running; exec sleep 600'; touch after");
-        let mut terminal = Terminal::start("bash", &["-c", &line], |command| at_home(command, &cluster));
+        // A test run in the background has inherited that SIGINT is ignored, which bash would keep.
+        let mut terminal = Terminal::start("env", &["--default-signal=INT", "bash", "-c", &line], |command| {
+            at_home(command, &cluster)
+        });
         terminal.type_keys(keys);
         terminal.wait_for("running");
         terminal.type_keys("\x03");

@@ -124,8 +124,7 @@ async fn run_command(
     if context.has_cluster_option() {
         context.pass_cluster(&mut command, &lock.endpoints());
     }
-    command.process_group(group.id.as_raw_nonzero().get());
-    let mut child = command.spawn().map_err(|error| not_run(&args.command[0], &error))?;
+    let mut child = group.spawn(&mut command).map_err(|error| not_run(&args.command[0], &error))?;
     let (term_margin, kill_margin) = (TERM_MARGIN.min(args.ttl / 4), KILL_MARGIN.min(args.ttl / 10));
     let mut renewed_at = lease.renewed_at;
     let mut renewal = Box::pin(lock.renew(renewed_at));
@@ -148,9 +147,9 @@ async fn run_command(
             },
             signal = group.stopped() => if signal == Signal::TSTP {
                 context.warn(NOT_SUSPENDED);
-                group.signal(Signal::CONT);
+                group.resume();
             } else if terminal.lend() {
-                group.signal(Signal::CONT);
+                group.resume();
             } else {
                 retry_at = Some(Instant::now() + TERMINAL_INTERVAL);
                 if !std::mem::replace(&mut has_warned, true) {
@@ -159,7 +158,7 @@ async fn run_command(
             },
             () = sleep_until(retry_at.unwrap_or(renewed_at)), if retry_at.is_some() => {
                 retry_at = None;
-                group.signal(Signal::CONT);
+                group.resume();
             }
         }
     };
@@ -173,7 +172,8 @@ async fn stop(group: &ProcessGroup, child: &mut Child, deadline: Instant) {
     group.signal(Signal::TERM);
     // Its exit code no longer matters.
     let _ = timeout_at(deadline, child.wait()).await;
-    group.signal(Signal::KILL);
+    // A process may start another one while it is being looked for.
+    (0..3).for_each(|_| group.signal(Signal::KILL));
     // It may have left the group, as an interactive shell does.
     let _ = child.kill().await;
 }
