@@ -97,8 +97,13 @@ impl Session {
                 result => break result?,
             }
         };
-        if !options.dry_run {
-            if let Some((table, index)) = statements.created_index() {
+        let created_index = statements.created_index().filter(|_| !statements.roll_back());
+        if options.dry_run {
+            let unchecked =
+                |(_, index)| format!("a dry run does not build index \"{index}\", so its rows are not checked");
+            committed.warnings.extend(created_index.map(unchecked));
+        } else {
+            if let Some((table, index)) = created_index {
                 wait_for_index(self, table, index, deadline).await?;
             }
             let changed = changed_rows(&committed.results);

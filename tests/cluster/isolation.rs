@@ -33,6 +33,15 @@ async fn a_room_is_booked_once_in_a_large_table() {
 }
 
 #[tokio::test]
+async fn an_index_that_is_rolled_back_or_tried_is_not_waited_for() {
+    let cluster = Cluster::start(1).await;
+    sql(&cluster, 1, "CREATE TABLE t (a INT); INSERT INTO t VALUES (1), (1)").await;
+    sql(&cluster, 1, "BEGIN; CREATE INDEX i ON t (a); ROLLBACK").await;
+    let said = crate::scripts::stderr_of(&cluster, "ddb sql --write --dry-run 'CREATE UNIQUE INDEX i ON t (a)'", 0);
+    assert!(said.contains("its rows are not checked"), "{said}");
+}
+
+#[tokio::test]
 async fn a_table_is_rebuilt_without_loss_while_all_nodes_keep_inserting() {
     let cluster = cluster_with_rows().await;
     let (inserted, is_done) = (Cell::new(0), Cell::new(false));

@@ -8,8 +8,8 @@ use super::indexes::unique_key;
 use super::translate_ddl::Declared;
 use super::write_set::creates_table;
 use crate::model::{
-    Alteration, Cell, Column, ColumnSpec, Failure, IndexSpec, Need, Precondition, PutMode, Reason, RowKey, SqlResult,
-    THIRD_EDITION, Table, TableRight, Write,
+    Alteration, Cell, Column, ColumnSpec, Failure, Index, IndexSpec, IndexState, Need, Precondition, PutMode, Reason,
+    RowKey, SqlResult, THIRD_EDITION, Table, TableRight, Write,
 };
 use crate::mutants::{Mutant, on};
 use crate::sql::error::SqlError;
@@ -97,9 +97,15 @@ impl Executor<'_> {
         }
         let write = Write::CreateIndex { table: table.name.clone(), index: index.clone() };
         let is_new = self.steps.of(&table.name).next().is_some_and(creates_table);
-        if same.is_some() && if_not_exists {
+        let builds_at_once = !self.is_single_statement && !is_new && self.draft.view().edition() >= THIRD_EDITION;
+        // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
+        let is_unreliable = |own: &&Index| own.is_failed() || own.unique && own.state != IndexState::Ready;
+        if let Some(own) = same.filter(is_unreliable).filter(|_| if_not_exists && builds_at_once) {
+            self.step(&table.name, Write::DropIndex { table: table.name.clone(), index: own.name.clone() })?;
+            self.index_existing_table(&table.name, index)
+        } else if same.is_some() && if_not_exists {
             Ok(())
-        } else if !self.is_single_statement && !is_new && self.draft.view().edition() >= THIRD_EDITION {
+        } else if builds_at_once {
             self.index_existing_table(&table.name, index)
         } else if self.draft.view().rows(&table)? > 0 && !self.is_single_statement {
             self.index_filled_table(&table, write)

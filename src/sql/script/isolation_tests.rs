@@ -162,3 +162,15 @@ fn an_index_over_many_rows_is_built_afterwards_unless_it_is_unique() {
     tables.write("ALTER TABLE t ADD n INT; CREATE INDEX i ON t (n)").unwrap();
     assert_eq!(states_of_indexes(&tables), [IndexState::Ready, IndexState::Building]);
 }
+
+#[test]
+fn an_unfinished_or_failed_unique_index_does_not_count_as_existing() {
+    let (tables, create) = (filled(20), "CREATE UNIQUE INDEX IF NOT EXISTS i ON t (b)");
+    let migration = format!("{create}; INSERT INTO log (v) VALUES (1)");
+    tables.write(create).unwrap();
+    assert_eq!(tables.write(&migration).unwrap_err().code, Code::UniqueViolation);
+    tables.apply(Write::BuildIndex { table: "t".into(), index: "i".into(), rows: 100 }, None).unwrap();
+    assert_eq!(tables.write(&migration).unwrap_err().code, Code::UniqueViolation);
+    tables.write(&format!("UPDATE t SET b = id; {migration}")).unwrap();
+    assert_eq!(states_of_indexes(&tables), [IndexState::Ready, IndexState::Ready]);
+}
