@@ -241,8 +241,7 @@ reasons! {
     /// The row to insert already exists.
     RowExists { table: String, row_id: String }
         RowExists "row \"{row_id}\" already exists in table \"{table}\"" nothing written
-        hint "ddb update changes it, and ddb insert --upsert replaces it"
-        was "change it with update, or replace it with PUT (--upsert)";
+        hint "change it with update, or replace it with PUT (--upsert)";
     /// A row of an import already exists.
     ImportedExists { table: String, row_id: String }
         RowExists "row \"{row_id}\" already exists in table \"{table}\"" nothing written

@@ -66,6 +66,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             context.note(&format!("row {row_id} already exists in {}; nothing was written", args.table));
             Ok(())
         }
+        // The hint of the nodes is for HTTP.
+        Err(error) if error.has_code(Code::RowExists) => Err(CliError::from(error).map_failure(|failure| {
+            failure.hint = Some("ddb update changes it, and ddb insert --upsert replaces it".into());
+        })),
         Err(error) => Err(error.into()),
     }
 }
