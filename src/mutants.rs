@@ -74,11 +74,13 @@ pub enum Mutant {
     DefaultNotBackfilled,
     /// A script takes effect although rows have appeared in a large range that it has read.
     RangeNotChecked,
+    /// A row is deleted although rows refer to it by a foreign key without an action.
+    ChildrenNotChecked,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 32] = [
+    pub const ALL: [(&str, Mutant); 33] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -111,6 +113,7 @@ impl Mutant {
         ("script-shares-batch", Mutant::ScriptSharesBatch),
         ("default-not-backfilled", Mutant::DefaultNotBackfilled),
         ("range-not-checked", Mutant::RangeNotChecked),
+        ("children-not-checked", Mutant::ChildrenNotChecked),
     ];
 }
 

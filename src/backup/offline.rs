@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind, Read};
 
 use super::{BadBackup, Reader};
 use crate::disk::RealFile;
-use crate::model::{Failure, Proposal, RestoreStep, Write};
+use crate::model::{Failure, NEWEST_EDITION, Proposal, RestoreStep, Write};
 use crate::store::{RaftMetadata, Store, StoreError, View};
 
 /// How much is read at a time.
@@ -37,8 +37,13 @@ pub enum OpenError {
 /// The backup is not valid, or one of the files fails.
 pub fn open_backup(source: &mut dyn Read, file: std::fs::File) -> Result<View, OpenError> {
     let store = Store::in_file(Box::new(RealFile(file)))?;
+    store.apply(
+        &[Proposal { write: Write::RaiseEdition { to: NEWEST_EDITION }, key: None, at_ms: 0 }],
+        RaftMetadata::default(),
+    )?;
     let put = |step: RestoreStep| -> Result<u64, OpenError> {
-        let proposal = Proposal { write: Write::Restore(step), key: None, at_ms: 0 };
+        // The backup may have children without the table of their parents.
+        let proposal = Proposal { write: Write::Restore(step.without_enforcement()), key: None, at_ms: 0 };
         let mut answers = store.apply(&[proposal], RaftMetadata::default())?;
         if store.pending_bytes() > MAX_PENDING_BYTES {
             store.checkpoint()?;
@@ -65,7 +70,7 @@ pub fn open_backup(source: &mut dyn Read, file: std::fs::File) -> Result<View, O
             }
         }
     }
-    let tables = reader.finish()?.tables.len() as u64;
+    let tables = reader.finish().map(|header| header.tables.len() as u64 + header.views)?;
     put(RestoreStep::Show { restore: TEMPORARY_RESTORE.into(), tables, whole: false, replace: false })?;
     Ok(store.view())
 }

@@ -137,12 +137,17 @@ impl Reader {
             self.closed = true;
             return Ok(());
         }
-        let tables = self.contents.tables();
+        let (views, tables): (Vec<_>, Vec<_>) =
+            self.contents.tables().into_iter().partition(|(table, _)| table.view().is_some());
         let said = self.header.iter().flat_map(|header| &header.tables);
         let same =
             said.map(|said| (said.table.as_str(), said.rows)).eq(tables.iter().map(|(t, n)| (t.name.as_str(), *n)));
         let users = self.header.as_ref().map_or(0, |header| header.users);
-        if !self.contents.is_whole() || !same || self.contents.users() != users {
+        if !self.contents.is_whole()
+            || !same
+            || self.contents.users() != users
+            || self.header.as_ref().is_some_and(|header| header.views != views.len() as u64)
+        {
             return Err(self.damaged("it has other tables, rows or users than its first line says"));
         }
         self.closed = true;

@@ -52,6 +52,7 @@ fn told(held: &[Held]) -> Vec<(String, Vec<String>)> {
     let mut told: Vec<(String, Vec<String>)> = Vec::new();
     for part in held {
         match part {
+            Held::LastNumber(..) => {}
             Held::Table(table) => told.push((table.name.clone(), Vec::new())),
             Held::Rows(table, rows) => {
                 let texts = rows.iter().flat_map(|(_, values)| values).filter_map(|value| match value {

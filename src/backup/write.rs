@@ -30,7 +30,7 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// A backup of these tables, sorted by name, with their numbers of rows, and of all users if `whole`.
+    /// A backup of these tables and views, sorted by name, with their numbers of rows, and of all users if `whole`.
     ///
     /// # Errors
     /// None are known: the header always serializes.
@@ -46,7 +46,8 @@ impl Backup {
             release: env!("CARGO_PKG_VERSION").into(),
             edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { view.edition().min(needed) },
             level: about.stale.then(|| "stale".into()),
-            tables: tables.iter().map(rows).collect(),
+            tables: tables.iter().filter(|(table, _)| table.view().is_none()).map(rows).collect(),
+            views: tables.iter().filter(|(table, _)| table.view().is_some()).count() as u64,
             users: if whole { view.access().users.size() as u64 } else { 0 },
             partial: !whole,
         };

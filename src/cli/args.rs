@@ -5,9 +5,9 @@ use std::ffi::OsString;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use super::commands::{
-    auth, backup, bench, cert, completions, config, contexts, dashboard, delete, demo, doctor, export, generate, get,
-    help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve, shell, slow, sql,
-    status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
+    auth, backup, bench, cert, completions, config, contexts, dashboard, delete, demo, doctor, dump, export, generate,
+    get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve, shell, slow,
+    sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
 };
 use super::global::{Explicit, Global, passing_over_empty};
 use super::help::{EXIT_CODES, with_groups};
@@ -86,6 +86,7 @@ pub(crate) enum ClientCommand {
     Txn(txn::Args),
     Import(Box<import::Args>),
     Export(export::Args),
+    Dump(dump::Args),
     Migrate(migrate::Args),
     Backup(backup::Args),
     Restore(restore::Args),

@@ -131,8 +131,11 @@ pub(crate) fn exit_code(failure: &Failure, write: bool) -> u8 {
         Code::TableExists | Code::RowExists | Code::UniqueViolation | Code::RevisionMismatch => exit::CONFLICT,
         Code::ConditionFailed | Code::ColumnExists | Code::IndexExists | Code::NeedsUpgrade => exit::CONFLICT,
         Code::NotEmpty | Code::Compacted | Code::NodeExists | Code::NodeUnfit => exit::CONFLICT,
-        Code::WouldLoseQuorum | Code::ChangeInProgress => exit::CONFLICT,
-        Code::BadLine | Code::UnknownColumn | Code::TypeMismatch | Code::TooLarge => exit::REFUSED,
+        Code::ForeignKeyViolation if failure.line().is_some() => exit::REFUSED,
+        Code::WouldLoseQuorum | Code::ChangeInProgress | Code::ForeignKeyViolation => exit::CONFLICT,
+        Code::BadLine | Code::UnknownColumn | Code::TypeMismatch | Code::TooLarge | Code::CheckViolation => {
+            exit::REFUSED
+        }
         Code::NotNullViolation | Code::BadBackup | Code::BadRight | Code::UnsupportedMediaType => exit::REFUSED,
         Code::Unauthenticated | Code::Forbidden | Code::TooManyTries => exit::FORBIDDEN,
         Code::UserNotFound | Code::TokenNotFound => exit::NOT_FOUND,

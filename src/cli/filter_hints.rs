@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use super::error::CliError;
-use crate::model::{Failure, Filter, Op, check_name};
+use crate::model::{Failure, Filter, Naming, Op};
 
 /// Operators of other languages, the longer ones first, and their equivalents.
 const ELSEWHERE: [(&str, &str); 8] = [
@@ -58,7 +58,7 @@ fn meant(word: &str) -> Option<String> {
     ELSEWHERE.iter().find_map(|(theirs, ours)| {
         let (column, value) = word.split_once(theirs)?;
         let (column, value) = (column.trim(), value.trim());
-        let plain = check_name("column", column).is_ok() && !value.contains(char::is_control);
+        let plain = Naming::Ascii.check("column", column).is_ok() && !value.contains(char::is_control);
         plain.then(|| format!("{column}{ours}{}", value.trim_matches(['%', '\''])))
     })
 }

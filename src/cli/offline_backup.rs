@@ -24,16 +24,23 @@ const BYTES: usize = 64 << 10;
 /// It is not a complete backup, or a file cannot be read or written.
 pub(crate) fn tables(file: &str) -> Result<View, CliError> {
     let mut source = File::open(file).map_err(|error| unreadable(file, &error))?;
-    let kept = std::env::temp_dir().join(format!("ddb-look-{}", std::process::id()));
-    let made = File::options().read(true).write(true).create_new(true).open(&kept);
-    let made = made.and_then(|made| std::fs::remove_file(&kept).map(|()| made));
-    let message = |error: io::Error| format!("cannot write \"{}\": {error}", kept.display());
-    let made = made.map_err(|error| CliError::Result { exit: exit::ERROR, message: message(error) })?;
-    open_backup(&mut source, made).map_err(|error| match error {
+    open_backup(&mut source, temporary_file()?).map_err(|error| match error {
         OpenError::Unreadable(error) => unreadable(file, &error),
         OpenError::Bad(bad) => Failure::from(bad).into(),
         other => CliError::Result { exit: exit::ERROR, message: format!("\"{file}\": {other}") },
     })
+}
+
+/// An empty file without a name.
+///
+/// # Errors
+/// It cannot be created.
+pub(crate) fn temporary_file() -> Result<File, CliError> {
+    let kept = std::env::temp_dir().join(format!("ddb-look-{}", std::process::id()));
+    let made = File::options().read(true).write(true).create_new(true).open(&kept);
+    let made = made.and_then(|made| std::fs::remove_file(&kept).map(|()| made));
+    let message = |error: io::Error| format!("cannot write \"{}\": {error}", kept.display());
+    made.map_err(|error| CliError::Result { exit: exit::ERROR, message: message(error) })
 }
 
 fn broken(error: &StoreError) -> CliError {

@@ -10,13 +10,16 @@ use crate::model::{NotText, file_text, with_line_ends};
 /// # Errors
 /// The file cannot be read, or is not text.
 pub(crate) fn exact(file: &str) -> Result<String, TextError> {
+    file_text(bytes(file)?).map_err(TextError::NotText)
+}
+
+/// The bytes of a file.
+///
+/// # Errors
+/// It cannot be read.
+pub(crate) fn bytes(file: &str) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    if file == "-" {
-        io::stdin().read_to_end(&mut bytes)?;
-    } else {
-        bytes = std::fs::read(file)?;
-    }
-    file_text(bytes).map_err(TextError::NotText)
+    if file == "-" { io::stdin().read_to_end(&mut bytes).map(|_| bytes) } else { std::fs::read(file) }
 }
 
 /// The text of a file that is processed line by line.

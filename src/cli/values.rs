@@ -1,21 +1,46 @@
 //! Column values on the command line: `name=text`, `age:=json`, `bio=@file`, `=@-` for stdin.
 
-use super::error::{CliError, usage};
+use super::error::{CliError, unreadable, usage};
 use super::print::escape;
 use super::text_file;
-use crate::model::{Cell, Failure, Value, check_name, io_message};
+use crate::client::Client;
+use crate::model::{Cell, ColumnType, Failure, Naming, Value, check_name, encode_base64, io_message, normalize_name};
 
 /// The help of every command with values.
 pub(crate) const HELP: &str = "\
 Values:
   name=Ahmed     text, converted to the column's type
   age:=29        JSON: a number, true, null, \"text\", [1,2], {\"a\":1}
-  bio=@file      the text of a file; bio:=@file reads JSON
+  bio=@file      the text of a file, or its bytes; bio:=@file reads JSON
   bio=@-         the text of stdin; bio:=@- reads JSON
   handle=@@me    text that begins with @";
 
 /// Reads the source named after `@`: a file, or `-` for stdin.
 type Read<'a> = &'a mut dyn FnMut(&str) -> std::io::Result<String>;
+
+/// The arguments, with the base64 of each file that is named for a `bytes` column of `table`.
+///
+/// # Errors
+/// Such a file cannot be read.
+pub(crate) async fn with_binary_files(words: &[String], table: &str, client: &Client) -> Result<Vec<String>, CliError> {
+    fn file(word: &str) -> Option<(&str, &str)> {
+        word.split_once('=')
+            .and_then(|(name, value)| Some((name, value.strip_prefix('@').filter(|file| !file.starts_with('@'))?)))
+    }
+    if !words.iter().any(|word| file(word).is_some()) {
+        return Ok(words.to_vec());
+    }
+    // A missing table is reported by the write.
+    let columns = client.table(table).await.map(|table| table.columns).unwrap_or_default();
+    let encode = |word: &String| match file(word) {
+        Some((name, file)) if columns.iter().any(|column| column.name == name && column.kind == ColumnType::Bytes) => {
+            let bytes = text_file::bytes(file).map_err(|error| unreadable(file, &error))?;
+            Ok(format!("{name}={}", encode_base64(&bytes)))
+        }
+        _ => Ok(word.clone()),
+    };
+    words.iter().map(encode).collect()
+}
 
 /// Parses column values; each column may occur once.
 ///
@@ -75,6 +100,7 @@ fn cell(word: &str, read: Read<'_>) -> Result<(String, Cell), CliError> {
         return Ok((column.into(), Cell::increment(column, amount.and_then(Result::ok))?));
     }
     let (name, json) = name.strip_suffix(':').map_or((name, false), |name| (name, true));
+    let name = &*normalize_name(name);
     check_name("column", name).map_err(Failure::from)?;
     let text = match value.strip_prefix('@') {
         None => value.to_string(),
@@ -103,7 +129,8 @@ fn cell(word: &str, read: Read<'_>) -> Result<(String, Cell), CliError> {
 pub(crate) fn column(word: &str) -> Option<&str> {
     let (name, _) = word.split_once('=')?;
     let name = name.strip_suffix(':').unwrap_or(name);
-    check_name("column", name).is_ok().then_some(name)
+    // Words with other names are row ids, as they were before columns could have them.
+    Naming::Ascii.check("column", name).is_ok().then_some(name)
 }
 
 fn short(text: &str) -> String {

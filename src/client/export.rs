@@ -46,11 +46,28 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn backup(&self, tables: &[String]) -> Result<Export, ClientError> {
-        let mut request = self.get("/v1/backup");
+        self.stream_tables(self.get("/v1/backup"), tables, "the backup").await
+    }
+
+    /// The tables with these names as SQL, or all tables and views. Only a complete dump ends with `COMMIT;`.
+    ///
+    /// # Errors
+    /// As every call.
+    pub async fn dump(&self, tables: &[String], schema_only: bool) -> Result<Export, ClientError> {
+        self.stream_tables(self.get("/v1/dump").param("schema_only", &schema_only.to_string()), tables, "the dump")
+            .await
+    }
+
+    async fn stream_tables(
+        &self,
+        mut request: Request,
+        tables: &[String],
+        what: &'static str,
+    ) -> Result<Export, ClientError> {
         if !tables.is_empty() {
             request = request.param("table", &tables.join(","));
         }
-        let stream = self.stream(&request, "the backup").await?;
+        let stream = self.stream(&request, what).await?;
         Ok(Export(Stream { progress: self.timeout, ..stream }))
     }
 

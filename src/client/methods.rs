@@ -230,6 +230,14 @@ impl Client {
         self.ask(&Request::write(Method::PATCH, table_path(name)?, encode_alter_table(changes))).await
     }
 
+    /// Renames a table; foreign keys follow.
+    ///
+    /// # Errors
+    /// As every call.
+    pub async fn rename_table(&self, name: &str, to: &str) -> Result<CreatedTable, ClientError> {
+        self.ask(&Request::write(Method::PATCH, table_path(name)?, crate::protocol::encode_rename_table(to))).await
+    }
+
     /// Adds an index to a table; it is built in the background.
     ///
     /// # Errors

@@ -42,6 +42,8 @@ pub struct Restore {
     pub no_ttl: bool,
     /// Whether the backup's users and tokens are added to those that the cluster has.
     pub users: bool,
+    /// Whether the cluster may have other tables.
+    pub beside: bool,
 }
 
 impl Client {
@@ -68,7 +70,10 @@ impl Client {
         if restore.replace {
             request = request.param("replace", "true").param("yes", "true");
         }
-        for (name, _) in [("no_ttl", restore.no_ttl), ("users", restore.users)].iter().filter(|(_, is_set)| *is_set) {
+        for (name, _) in [("no_ttl", restore.no_ttl), ("users", restore.users), ("beside", restore.beside)]
+            .iter()
+            .filter(|(_, is_set)| *is_set)
+        {
             request = request.param(name, "true");
         }
         if let Some(Err(error)) = (!restore.dry_run).then(|| self.check_allowed(&request)) {

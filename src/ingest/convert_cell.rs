@@ -54,7 +54,7 @@ pub(super) fn spelled<'a>(
     decimal: &mut Decimal,
     options: &Options,
 ) -> Result<Word<'a>, Option<String>> {
-    let texts = matches!(kind, ColumnType::Any | ColumnType::Text | ColumnType::Json);
+    let texts = matches!(kind, ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes);
     // A quoted text is not null if the column can hold text. In a source with types all texts are quoted.
     let may_be_null = !quoted || !texts;
     let is_null = || options.null.iter().any(|null| null == word);
@@ -71,7 +71,7 @@ pub(super) fn spelled<'a>(
     }
     let made = |made: Option<String>| made.map_or(Word::Same, |made| Word::Made(made.into()));
     let plain = match kind {
-        ColumnType::Any | ColumnType::Text | ColumnType::Json => return Ok(Word::Same),
+        ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => return Ok(Word::Same),
         ColumnType::Bool => {
             Cow::Borrowed(if value_from_text::boolean(trimmed).ok_or(None)? { "true" } else { "false" })
         }
@@ -84,6 +84,7 @@ pub(super) fn spelled<'a>(
             whole(&number(trimmed, decimal)?)?.into()
         }
         ColumnType::Float => exact(number(trimmed, decimal)?)?,
+        ColumnType::Decimal(_) => number(trimmed, decimal)?,
     };
     Ok(if plain == word { Word::Same } else { Word::Made(plain) })
 }
@@ -114,7 +115,7 @@ pub(super) fn is_plain(word: &[u8], kind: ColumnType) -> bool {
             let number = word.strip_prefix(b"-").unwrap_or(word);
             digits(number) && number.len() <= 18 && (number[0] != b'0' || word.len() == 1)
         }
-        ColumnType::Float => {
+        ColumnType::Float | ColumnType::Decimal(_) => {
             let word = word.strip_prefix(b"-").unwrap_or(word);
             let point = word.iter().position(|byte| *byte == b'.').unwrap_or(word.len());
             let (whole, rest) = word.split_at(point);
@@ -129,7 +130,7 @@ pub(super) fn is_plain(word: &[u8], kind: ColumnType) -> bool {
             matches!(word, [_, _, _, _, b'-', _, _, b'-', _, _, b'T', _, _, b':', _, _, b':', .., b'Z'])
         }
         ColumnType::Date => matches!(word, [_, _, _, _, b'-', _, _, b'-', b'0'..=b'9', b'0'..=b'9']),
-        ColumnType::Any | ColumnType::Text | ColumnType::Json => false,
+        ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => false,
     }
 }
 

@@ -115,7 +115,7 @@ impl Rows {
 
     /// The decimal separator of each column of numbers, as far as the file was read.
     pub(super) fn decimals(&self) -> Vec<(&str, Decimal)> {
-        let numbers = |kind| matches!(kind, ColumnType::Int | ColumnType::Float);
+        let numbers = |kind| matches!(kind, ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_));
         let columns = self.plan.columns.iter().filter(|column| numbers(column.kind));
         let guessed = columns.filter_map(|column| match &column.place {
             ColumnPlace::Kept(name) => Some((name.as_str(), column.decimal)),
@@ -429,9 +429,13 @@ fn exact(word: Option<&str>, quoted: bool, kind: ColumnType) -> Value {
     let exact = match kind {
         ColumnType::Text | ColumnType::Timestamp | ColumnType::Date => None,
         ColumnType::Any if quoted => None,
-        ColumnType::Any | ColumnType::Json | ColumnType::Int | ColumnType::Float | ColumnType::Bool => {
-            Value::parse_json(word).ok()
-        }
+        ColumnType::Any
+        | ColumnType::Json
+        | ColumnType::Int
+        | ColumnType::Float
+        | ColumnType::Bool
+        | ColumnType::Bytes
+        | ColumnType::Decimal(_) => Value::parse_json(word).ok(),
     };
     exact.unwrap_or_else(|| Value::Text(word.into()))
 }

@@ -292,6 +292,10 @@ impl Surveyor {
         self.check_rows()?;
         let renamed = self.reader.renamed();
         let mut remarks = self.reader.remarks();
+        let is_mapped = |name: &String| self.options.map.iter().any(|(from, _)| from == name);
+        if renamed.iter().any(|(name, column)| column.is_ascii() && !is_mapped(name) && !super::kept_name(name).is_ascii()) {
+            remarks.push("--keep-names keeps the letters of the names".into());
+        }
         let (mut columns, mut warnings, mut decimals) = (Vec::new(), Vec::new(), Vec::new());
         let mut open: Vec<(String, Vec<&str>)> = Vec::new();
         // Texts in JSON stay texts.
@@ -320,7 +324,9 @@ impl Surveyor {
             let kind = told.map_or(guess, |(_, kind)| *kind);
             warnings.extend(seen.spellings.warning(&seen.name, kind).filter(|_| told.is_none() && !is_strict));
             match kind {
-                ColumnType::Int | ColumnType::Float => decimals.push((seen.name.as_str(), seen.decimal)),
+                ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_) => {
+                    decimals.push((seen.name.as_str(), seen.decimal))
+                }
                 ColumnType::Text => self.reader.declare_text(&seen.name),
                 _ => {}
             }

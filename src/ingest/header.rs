@@ -6,7 +6,7 @@ use icu_normalizer::DecomposingNormalizerBorrowed;
 
 use super::decimal::Decimal;
 use super::options::{Options, Target};
-use crate::model::{Code, ColumnType, Failure, MAX_COLUMNS, excerpt, nearest};
+use crate::model::{Code, ColumnType, Failure, MAX_COLUMNS, check_name, excerpt, nearest, normalize_name};
 use crate::protocol::{missing_row_id, write_csv_text};
 
 /// The target of a column of the file.
@@ -65,9 +65,23 @@ pub fn made(name: &str) -> String {
     made
 }
 
+/// Like `made`, but with the letters of any script.
+pub fn kept(name: &str) -> String {
+    let is_kept = |c: char| check_name("column", &format!("a{c}a")).is_ok() && !matches!(c, ' ' | '-' | '_');
+    let name = normalize_name(name.trim());
+    let mut kept = name.split(|c| !is_kept(c)).filter(|word| !word.is_empty()).collect::<Vec<_>>().join("_");
+    if kept.is_ascii() {
+        return made(&kept);
+    }
+    if !kept.starts_with(char::is_alphabetic) {
+        kept.insert(0, 'c');
+    }
+    normalize_name(&kept[..kept.floor_char_boundary(63)]).into()
+}
+
 /// The name, with a number if it is taken: `Price_2`.
 pub fn free_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    let short = name.get(..58).unwrap_or(name);
+    let short = &name[..name.floor_char_boundary(58)];
     let numbered = (2..10_000).map(|number| format!("{short}_{number}"));
     std::iter::once(name.to_string()).chain(numbered).find(|name| !is_taken(name)).unwrap_or_else(|| name.into())
 }
@@ -78,6 +92,8 @@ pub(super) struct Names {
     map: Vec<(String, String)>,
     /// The columns by their folded names, if the folded name is unique.
     loose: HashMap<String, Option<usize>>,
+    /// Makes the name of a new column.
+    pub(super) made: fn(&str) -> String,
 }
 
 /// The target of a name.
@@ -97,6 +113,9 @@ impl Names {
     /// # Errors
     /// A name is mapped to a column that there is not.
     pub(super) fn new(target: &Target, options: &Options) -> Result<Names, Failure> {
+        // A table that was created with the letters of its file takes that file again.
+        let has_letters = target.columns.iter().any(|(name, _)| !name.is_ascii());
+        let made = if options.keep_names || has_letters { kept } else { made };
         let mut loose = HashMap::new();
         for (at, (name, _)) in target.columns.iter().enumerate() {
             loose.entry(folded(name)).and_modify(|one| *one = None).or_insert(Some(at));
@@ -111,7 +130,7 @@ impl Names {
             )
             .hint(its_columns(target)));
         }
-        Ok(Names { target: target.clone(), map: options.map.clone(), loose })
+        Ok(Names { target: target.clone(), map: options.map.clone(), loose, made })
     }
 
     /// The target that the user mapped a name to.
@@ -146,7 +165,7 @@ impl Names {
                 Some(Found::Column(at)) => self.target.columns[at].0.clone(),
                 None if !name.trim().is_empty() && taken.len() <= MAX_COLUMNS => {
                     // The same name twice cannot be mended by a number.
-                    let free = || free_name(&made(name), |to| taken.contains(to));
+                    let free = || free_name(&(self.made)(name), |to| taken.contains(to));
                     known.entry(name.clone()).or_insert_with(free).clone()
                 }
                 _ => return None,
@@ -167,7 +186,7 @@ impl Names {
         let find = |(name, new): (&String, Option<String>)| match (self.mapped(name), new) {
             (Some(found), _) => found,
             (None, Some(new)) if self.target.open => Found::Made(new),
-            (None, Some(new)) if is_own_table && (!is_column(name) || made(name) == *name) => self.column(&new),
+            (None, Some(new)) if is_own_table && (!is_column(name) || (self.made)(name) == *name) => self.column(&new),
             _ if is_column(name) => self.column(name),
             (None, new) => match new.filter(is_column).map_or_else(|| self.find(name), |new| self.column(&new)) {
                 // A name that is only similar gives way to the exact one.
@@ -180,7 +199,7 @@ impl Names {
 
     /// Whether only the position of a name tells that it means `column` of an existing table.
     pub(super) fn is_positional(&self, name: &str, column: &str) -> bool {
-        let is_numbered = column.rsplit_once('_').is_some_and(|(stem, _)| stem == made(name));
+        let is_numbered = column.rsplit_once('_').is_some_and(|(stem, _)| stem == (self.made)(name));
         let is_placeholder = column == "column" && folded(name) != "column";
         !self.target.open && self.mapped(name).is_none() && (is_numbered || is_placeholder)
     }
@@ -188,7 +207,7 @@ impl Names {
     /// The target of a name, on its own.
     pub(super) fn find(&self, name: &str) -> Found {
         match self.exact(name) {
-            Found::Nothing if self.target.open => Found::Made(made(name)),
+            Found::Nothing if self.target.open => Found::Made((self.made)(name)),
             Found::Nothing => self.loose.get(&folded(name)).copied().flatten().map_or(Found::Nothing, Found::Column),
             found => found,
         }
@@ -388,5 +407,11 @@ mod tests {
         ] {
             assert_eq!(made(name), wanted);
         }
+        for (name, wanted) in
+            [("Straße Nr.", "Straße_Nr"), ("An\u{303}o", "Año"), ("2020年", "c2020年"), ("€", "column"), (" Id ", "id")]
+        {
+            assert_eq!(kept(name), wanted);
+        }
+        assert_eq!(kept(&"名".repeat(30)), "名".repeat(21));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::header::{Found, Names, folded, free_name, made};
+use super::header::{Found, Names, folded, free_name};
 use super::json_entries::entries;
 use super::options::{Options, Target};
 use crate::model::{Code, Failure, MAX_COLUMNS};
@@ -106,7 +106,7 @@ impl ObjectNames {
         let own = folded(name);
         let differs = |other: &String| folded(other) != own || entries(object).any(|(key, _)| key == other.as_bytes());
         let takers = |column: &str| self.new_columns.get(column).into_iter().flatten();
-        let new = free_name(&made(name), |column| takers(column).any(differs));
+        let new = free_name(&(self.names.made)(name), |column| takers(column).any(differs));
         let is_displaced = takers(name).any(|other| self.names.column(other) == Found::Nothing);
         self.new_columns.entry(new.clone()).or_default().push(name.into());
         match (self.names.column(name), self.names.column(&new)) {

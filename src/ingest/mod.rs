@@ -48,7 +48,7 @@ pub use date_form::DateForm;
 pub use decompress::{Packing, unpacked};
 pub use detect_schema::{ShownRow, Survey, Surveyor, first_rows};
 pub use encoding_rs::Encoding;
-pub use header::{free_name, made as plain_name};
+pub use header::{free_name, kept as kept_name, made as plain_name};
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
 pub use reader::Reader;

@@ -29,6 +29,8 @@ pub struct Options {
     pub columns: Vec<String>,
     /// Whether unknown names are ignored.
     pub ignore_extra: bool,
+    /// Whether the names of new columns keep the letters of other scripts.
+    pub keep_names: bool,
     /// The number of lines before the header.
     pub skip_lines: u64,
     /// The date format, if dates are ambiguous.
@@ -86,6 +88,7 @@ impl Default for Options {
             map: Vec::new(),
             columns: Vec::new(),
             ignore_extra: false,
+            keep_names: false,
             skip_lines: 0,
             dates: None,
             from: None,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::json::vanishes;
 use super::time::{instant, is_date};
-use super::{ColumnType, Value, ValueRef};
+use super::{ColumnType, Value, ValueRef, decode_base64, encode_base64};
 
 /// A number, integer or float; the two compare exactly, without rounding.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -37,8 +37,9 @@ impl Number {
         match value {
             ValueRef::Int(n) => Some(Number::Int(n)),
             ValueRef::Float(f) => Some(Number::Float(f)),
+            ValueRef::Decimal(number) => Some(Number::Float(number.to_float())),
             ValueRef::Text(text) => Number::of_text(text),
-            ValueRef::Null | ValueRef::Bool(_) | ValueRef::Json(_) => None,
+            ValueRef::Null | ValueRef::Bool(_) | ValueRef::Json(_) | ValueRef::Bytes(_) => None,
         }
     }
 
@@ -112,6 +113,7 @@ pub(super) enum Literal {
     Bool(bool),
     Instant(i128),
     Text(String),
+    Bytes(Vec<u8>),
     /// For a column of type `any`: everything that the text could stand for.
     Untyped {
         text: String,
@@ -128,7 +130,8 @@ impl Literal {
             ColumnType::Bool => text.parse().ok().map(Literal::Bool),
             ColumnType::Timestamp => instant(text).map(Literal::Instant),
             ColumnType::Date => is_date(text).then(|| Literal::Text(text.into())),
-            ColumnType::Float => float(text).map(Literal::Number),
+            ColumnType::Float | ColumnType::Decimal(_) => float(text).map(Literal::Number),
+            ColumnType::Bytes => decode_base64(text).map(Literal::Bytes),
             ColumnType::Int => {
                 // A filter may use a fraction: `.gt=1.5`. An integer beyond 64 bits is a mistake.
                 let fraction = || float(text).filter(|_| text.contains(['.', 'e', 'E']));
@@ -168,6 +171,8 @@ impl Literal {
             }
             (ValueRef::Int(own), Literal::Number(number)) => Some(Number::Int(own).cmp(number)),
             (ValueRef::Float(own), Literal::Number(number)) => Some(Number::Float(own).cmp(number)),
+            (ValueRef::Decimal(own), Literal::Number(number)) => Some(Number::Float(own.to_float()).cmp(number)),
+            (ValueRef::Bytes(own), Literal::Bytes(bytes)) => Some(own.cmp(bytes)),
             (ValueRef::Bool(own), Literal::Bool(word)) => Some(own.cmp(word)),
             (ValueRef::Text(own), Literal::Instant(word)) => Some(instant(own)?.cmp(word)),
             (ValueRef::Text(own), Literal::Text(word)) => Some(own.cmp(word.as_str())),
@@ -203,6 +208,8 @@ pub(super) fn shown<'v>(value: impl Into<ValueRef<'v>>) -> Cow<'v, str> {
         ValueRef::Bool(truth) => scalar(Value::Bool(truth)),
         ValueRef::Int(number) => scalar(Value::Int(number)),
         ValueRef::Float(number) => scalar(Value::Float(number)),
+        ValueRef::Decimal(number) => Cow::Owned(number.to_string()),
+        ValueRef::Bytes(bytes) => Cow::Owned(encode_base64(bytes)),
     }
 }
 
@@ -216,25 +223,47 @@ pub(super) enum SortKey {
     Text(Vec<u8>),
 }
 
+/// How the texts of a column sort.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct TextOrder {
+    /// Whether the case of ASCII letters is ignored.
+    pub(super) nocase: bool,
+    /// Whether long texts with the same beginning sort by their hashes, as in an index, instead of being equal.
+    pub(super) is_indexed: bool,
+}
+
 impl SortKey {
     /// How many bytes of a text count. Cursors contain them and have to fit into a URL.
     pub(super) const TEXT: usize = 512;
 
+    /// The size of the hash that follows them in an index.
+    pub(super) const HASH: usize = 32;
+
+    /// The sort key of a text, or of bytes.
+    pub(super) fn of_text(text: &[u8], TextOrder { nocase, is_indexed }: TextOrder) -> SortKey {
+        let text = if nocase { Cow::Owned(text.to_ascii_lowercase()) } else { Cow::Borrowed(text) };
+        let mut key = text[..text.len().min(SortKey::TEXT)].to_vec();
+        if is_indexed && text.len() > SortKey::TEXT {
+            key.extend_from_slice(ring::digest::digest(&ring::digest::SHA256, &text).as_ref());
+        }
+        SortKey::Text(key)
+    }
+
     /// The sort key of a value in a column of type `kind`; `None` for null.
-    pub(super) fn new(kind: ColumnType, value: &Value) -> Option<SortKey> {
-        let text = |value: &Value| {
-            let text = shown(value);
-            SortKey::Text(text.as_bytes()[..text.len().min(SortKey::TEXT)].to_vec())
-        };
+    pub(super) fn new(kind: ColumnType, value: &Value, order: TextOrder) -> Option<SortKey> {
+        let text = |value: &Value| SortKey::of_text(shown(value).as_bytes(), order);
         let loose = |value: &Value| Number::of_value(value.into()).map_or_else(|| text(value), SortKey::Number);
         Some(match (kind, value) {
             (_, Value::Null) => return None,
             (ColumnType::Bool, Value::Bool(truth)) => SortKey::Bool(*truth),
             (ColumnType::Timestamp, Value::Text(own)) => instant(own).map_or_else(|| text(value), SortKey::Instant),
+            (_, Value::Bytes(bytes)) => SortKey::of_text(bytes, TextOrder { nocase: false, ..order }),
             (ColumnType::Text | ColumnType::Date, _) => text(value),
-            (ColumnType::Any | ColumnType::Int | ColumnType::Float | ColumnType::Json, _) => loose(value),
+            (ColumnType::Any | ColumnType::Int | ColumnType::Float | ColumnType::Json | ColumnType::Decimal(_), _) => {
+                loose(value)
+            }
             // A column of these types holds no other values.
-            (ColumnType::Bool | ColumnType::Timestamp, _) => loose(value),
+            (ColumnType::Bool | ColumnType::Timestamp | ColumnType::Bytes, _) => loose(value),
         })
     }
 

@@ -17,6 +17,8 @@ const MAX_WORDS: usize = 1_000;
 pub struct Condition {
     place: Operand,
     test: Predicate,
+    /// Whether the column ignores case; the predicate is in lower case then.
+    nocase: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +97,9 @@ impl Filter {
             Operand::RowId => ColumnType::Text,
             Operand::Column(index) => table.columns[index].kind,
         };
-        let word = |text: &str| Literal::read(kind, text).ok_or_else(|| self.misfit(table, kind, text));
+        let nocase = matches!(place, Operand::Column(index) if table.is_nocase(index));
+        let folded = |text: &str| if nocase { text.to_ascii_lowercase() } else { text.to_string() };
+        let word = |text: &str| Literal::read(kind, &folded(text)).ok_or_else(|| self.misfit(table, kind, text));
         let test = match self.op {
             Op::Eq => Predicate::Equal(word(&self.text)?),
             Op::Ne => Predicate::Unequal(word(&self.text)?),
@@ -107,8 +111,8 @@ impl Filter {
             Op::Prefix | Op::Contains if !kind.is_searched_as_text() => {
                 return Err(self.not_text(table, kind));
             }
-            Op::Prefix => Predicate::Prefix(self.text.clone()),
-            Op::Contains => Predicate::Contains(self.text.clone()),
+            Op::Prefix => Predicate::Prefix(folded(&self.text)),
+            Op::Contains => Predicate::Contains(folded(&self.text)),
             Op::Null => match self.text.parse() {
                 Ok(null) => Predicate::Null(null),
                 Err(_) => {
@@ -117,7 +121,7 @@ impl Filter {
                 }
             },
         };
-        Ok(Condition { place, test })
+        Ok(Condition { place, test, nocase })
     }
 
     /// The values after `.in=`.
@@ -169,6 +173,15 @@ impl Condition {
 
     /// Whether this value passes.
     pub fn holds(&self, value: ValueRef<'_>) -> bool {
+        match value {
+            ValueRef::Text(text) if self.nocase => self.test(ValueRef::Text(&text.to_ascii_lowercase())),
+            ValueRef::Json(text) if self.nocase => self.test(ValueRef::Json(&text.to_ascii_lowercase())),
+            value => self.test(value),
+        }
+    }
+
+    #[inline]
+    fn test(&self, value: ValueRef<'_>) -> bool {
         if value == ValueRef::Null {
             return matches!(self.test, Predicate::Null(true));
         }

@@ -48,6 +48,10 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "imports that add and merge rows: ddb import --append, --on-conflict update",
             "SQL transactions are serializable however many rows they read",
             "CREATE INDEX can stand among other statements",
+            "foreign keys, CHECK, views, and the types bytes and decimal",
+            "numbered columns, the time as a default, NOCASE, and names in any script",
+            "indexes with expressions, WHERE, id and long values",
+            "tables can be renamed, and dumps imported: ddb table rename, ddb import --all dump.sql",
         ],
         _ => &[],
     }
@@ -93,7 +97,7 @@ impl Write {
             | Write::LimitHistory(_)
             | Write::Expire { .. }
             | Write::ReserveIds { .. } => SECOND_EDITION,
-            Write::Revert { .. } | Write::AppendRows { .. } | Write::CreateFilledIndex { .. } => THIRD_EDITION,
+            Write::Revert { .. } | Write::AppendRows { .. } | Write::Define(_) | Write::Step(_) => THIRD_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
         }
@@ -105,6 +109,7 @@ impl RestoreStep {
     fn needs(&self) -> u32 {
         match self {
             RestoreStep::Table(table) => table.needs(),
+            RestoreStep::TableWithOptions(..) | RestoreStep::LastNumber { .. } => THIRD_EDITION,
             RestoreStep::Begin { .. }
             | RestoreStep::Rows { .. }
             | RestoreStep::Show { .. }

@@ -136,6 +136,10 @@ codes! {
     TlsRequired = "tls_required",
     /// Other writes kept changing what the request read. Nothing was written or stored, so it can be sent again.
     Conflict = "conflict",
+    /// A row would refer to one that does not exist; the message names both tables and the columns.
+    ForeignKeyViolation = "foreign_key_violation",
+    /// A row does not pass a check; the message names the constraint.
+    CheckViolation = "check_violation",
 }
 
 impl Code {

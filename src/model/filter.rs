@@ -6,7 +6,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Code, Failure, excerpt};
+use super::{Code, Failure, excerpt, normalize_name};
 
 /// The most filters in a search, an export, a change or a condition.
 pub const MAX_FILTERS: usize = 100;
@@ -135,7 +135,7 @@ impl Filter {
                 format!("the filter on \"{column}\" has {} bytes; at most {MAX_FILTER_BYTES} are allowed", word.len());
             return Err(Failure::new(Code::BadFilter, message).hint("compare with the beginning: .prefix="));
         }
-        Ok(Filter { column: column.into(), op, text: word.into() })
+        Ok(Filter { column: normalize_name(column).into(), op, text: word.into() })
     }
 
     /// Parses a list of filters.

@@ -11,7 +11,12 @@ pub(super) fn add(table: &str, column: &Column, value: &Value, amount: &Value) -
         Value::Text(text) if column.kind == ColumnType::Any => json::parse(text).ok(),
         _ => None,
     };
+    let is_decimal = matches!(column.kind, ColumnType::Decimal(_));
     let (table, column) = (table.to_string(), column.name.clone());
+    if let (true, Some(value)) = (is_decimal, parsed.as_ref().unwrap_or(value).as_decimal()) {
+        let sum = amount.as_decimal().and_then(|amount| value.checked_add(amount));
+        return sum.map(Value::Decimal).ok_or(Reason::IncrementOverflows { table, column });
+    }
     let finite = |sum: f64| sum.is_finite().then_some(Value::Float(sum));
     let sum = match (parsed.as_ref().unwrap_or(value), amount) {
         (Value::Int(value), Value::Int(amount)) => value.checked_add(*amount).map(Value::Int),

@@ -11,12 +11,16 @@ mod access_format;
 mod access_step;
 mod address;
 mod backup;
+mod base64;
 mod check_rights;
 mod cluster;
 mod compare;
 mod condition;
+mod decimal;
+mod definition;
 mod did_you_mean;
 mod edition;
+mod expression;
 mod failure;
 mod file_text;
 mod filter;
@@ -46,6 +50,7 @@ mod upgrade;
 mod value;
 pub mod value_from_text;
 mod write;
+mod write_properties;
 mod write_result;
 
 pub use access_change::{AccessChange, MAX_TOKENS, MAX_USERS};
@@ -56,14 +61,20 @@ pub use access_control::{
 pub use access_step::{AccessDone, AccessStep};
 pub use address::{parse_address, parse_site, without_scheme};
 pub use backup::{BackupHeader, Restored, RestoredFrom, TableRows};
+pub use base64::{decode_base64, encode_base64};
 pub use cluster::{
     Alarm, ClusterStatus, Configured, Contact, FILES_LOST, HistoryStatus, Impairment, Leader, NodeDigest, NodeStatus,
     NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
 };
 pub use compare::compare_numbers;
 pub use condition::Condition;
+pub use decimal::{Decimal, Precision};
+pub use definition::Definition;
 pub use did_you_mean::{nearest, suggestion};
 pub use edition::{FIRST_EDITION, NEWEST_EDITION, SECOND_EDITION, THIRD_EDITION, brought_by};
+pub use expression::{
+    Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule, quote_if_needed, sql_literal,
+};
 pub(crate) use failure::StoredFailure;
 pub use failure::{Code, Detail, Failure, Position, SqlErrorKind, WriteOutcome};
 pub use file_text::{NotText, file_text, with_line_ends};
@@ -73,10 +84,10 @@ pub use member::{
     AddedNode, EndedChange, JoiningNode, LeaderRequest, Member, MemberChange, Members, MembersAnswer, MembersRequest,
     ReplacedNode, SetNode, Voters,
 };
-pub use name::{check_name, excerpt, io_message};
+pub use name::{Naming, check_name, excerpt, io_message, new_name, normalize_name};
 pub use order::{Order, SortPosition, Walk};
 pub use part::Part;
-pub use refusal::{Names, Reason, Refusal};
+pub use refusal::{Names, Reason, Refusal, RowName};
 pub use reload::{ConfigChange, Reloaded};
 pub use restore::{RestoreStep, Restoring, hidden_name, hidden_parts, is_hidden, replaced_table, replacement};
 pub use right::{Need, Right, TableRight, check_account};
@@ -84,12 +95,14 @@ pub use row_id::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
 pub use row_id_plan::{KeyRange, RowIdPlan};
 pub use row_migration::{MigrationError, RowMigration};
 pub use schema::{
-    Alteration, Awaited, Column, ColumnSpec, ColumnType, Entry, Index, IndexSpec, IndexState, MAX_COLUMNS,
-    MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, Retype, Table, Unfit,
+    Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
+    ColumnType, Constraint, Entry, ForeignKey, Index, IndexExpression, IndexSpec, IndexState, IndexTerm, Link, Lookup,
+    MAX_COLUMNS, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, NowForm, Retype, Table, TableOption, Unchecked,
+    Unfit, ViewDefinition,
 };
 pub use script::{
-    Choice, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer, Seen, SeenPart,
-    SqlAction, SqlResult,
+    Choice, KeyMode, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer, ScriptStep,
+    Seen, SeenPart, SqlAction, SqlResult,
 };
 pub use search_index_plan::IndexPlan;
 pub use sql::{SqlColumn, SqlParams, SqlQuery};

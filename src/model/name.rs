@@ -1,5 +1,7 @@
 //! The rules for the names of tables, columns and indexes, and texts of users and of the system in messages.
 
+use std::borrow::Cow;
+
 use super::{Reason, Refusal};
 
 /// At most `most` characters of a user's text, escaped for a message.
@@ -15,13 +17,67 @@ pub fn io_message(message: &str) -> String {
     out
 }
 
-/// Checks a table or column name: `^[A-Za-z_][A-Za-z0-9_]{0,62}$`, not starting with `_`.
-///
-/// `what` is the noun for the message: `table`, `column` or `index`.
+/// The rules for the names that a write creates. Replicas apply them, so they never change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Naming {
+    /// `^[A-Za-z][A-Za-z0-9_]{0,62}$`.
+    Ascii,
+    /// Since edition 3: also `_` in front, inner spaces and `-`, and all characters beyond ASCII. Which of those are
+    /// letters depends on the version of Unicode, so `check_name` decides that before a write is proposed.
+    Wide,
+}
+
+impl Naming {
+    /// Checks a name; `what` is the noun for the message.
+    ///
+    /// # Errors
+    /// `bad_name`, saying which rule is broken.
+    pub fn check(self, what: &str, name: &str) -> Result<(), Refusal> {
+        let is_outer = |c: char| c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii();
+        let is_wide = || {
+            name.len() <= if matches!(what, "index" | "constraint") { 128 } else { 63 }
+                && name.starts_with(|first: char| is_outer(first) && !first.is_ascii_digit())
+                && name.ends_with(is_outer)
+                && name.chars().all(|c| is_outer(c) || matches!(c, ' ' | '-'))
+                && !name.eq_ignore_ascii_case("_revision")
+                && !name.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("_ddb_"))
+        };
+        if self == Naming::Wide && is_wide() { Ok(()) } else { check_ascii_name(what, name) }
+    }
+}
+
+/// Checks a name that a table, column, index or constraint may have: letters of any script, digits and `_`, with inner
+/// spaces and `-`. `what` is the noun for the message.
 ///
 /// # Errors
 /// `bad_name`, saying which rule is broken.
 pub fn check_name(what: &str, name: &str) -> Result<(), Refusal> {
+    let is_letter = |c: char| c.is_ascii() || unicode_ident::is_xid_continue(c) && c != '\u{200c}' && c != '\u{200d}';
+    let has_letters = name.is_ascii()
+        || name.chars().all(is_letter) && name.starts_with(|first: char| first.is_ascii() || first.is_alphabetic());
+    if has_letters { Naming::Wide } else { Naming::Ascii }.check(what, name)
+}
+
+/// Checks a name that is made outside of SQL, which starts with a letter and has no spaces or `-`. Returns it as NFC.
+///
+/// # Errors
+/// `bad_name`, saying which rule is broken.
+pub fn new_name(what: &str, name: &str) -> Result<String, Refusal> {
+    let name = normalize_name(name);
+    if name.starts_with('_') || name.contains([' ', '-']) {
+        check_ascii_name(what, &name)
+    } else {
+        check_name(what, &name)
+    }?;
+    Ok(name.into_owned())
+}
+
+/// A name as it is stored: NFC.
+pub fn normalize_name(name: &str) -> Cow<'_, str> {
+    if name.is_ascii() { name.into() } else { icu_normalizer::ComposingNormalizerBorrowed::new_nfc().normalize(name) }
+}
+
+fn check_ascii_name(what: &str, name: &str) -> Result<(), Refusal> {
     let bytes = name.as_bytes();
     let reason: fn(String, String) -> Reason = match bytes.first() {
         None => |what, _| Reason::NameEmpty { what },

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
-use super::compare::SortKey;
+use super::compare::{SortKey, TextOrder};
 use super::schema::index::NULL;
 use super::{Code, ColumnType, Failure, Row, RowKey, Table, Value};
 
@@ -25,6 +25,7 @@ struct By {
     /// The column's position; `None` for the row id.
     column: Option<usize>,
     kind: ColumnType,
+    texts: TextOrder,
     falling: bool,
 }
 
@@ -82,7 +83,10 @@ impl Order {
                 None if table.id_type() == Some(ColumnType::Int) => ColumnType::Int,
                 None => ColumnType::Text,
             };
-            by.push(By { column, kind, falling });
+            let is_indexed =
+                |place: usize| table.indexes.iter().any(|index| index.columns.contains(&table.columns[place].id));
+            let texts = column.map(|place| TextOrder { nocase: table.is_nocase(place), is_indexed: is_indexed(place) });
+            by.push(By { column, kind, texts: texts.unwrap_or_default(), falling });
         }
         // A cursor contains values of the types that the columns had when it was created.
         let retyped = by.iter().filter_map(|by| by.column).map(|place| table.columns[place].id);
@@ -122,7 +126,7 @@ impl Order {
     pub fn standing(&self, key: &RowKey, row: &Row) -> SortPosition {
         let term = |by: &By| {
             let value = by.column.map_or(&row.id, |index| row.values.get(index).unwrap_or(&Value::Null));
-            match SortKey::new(by.kind, value) {
+            match SortKey::new(by.kind, value, by.texts) {
                 None => Term::Null,
                 Some(key) if by.falling => Term::Falling(Reverse(key)),
                 Some(key) => Term::Rising(key),

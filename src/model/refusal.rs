@@ -11,45 +11,10 @@ use super::{Code, ColumnType, SECOND_EDITION};
 
 mod names;
 mod refused;
-pub use names::Names;
+mod table_macro;
+pub use names::{Names, RowName};
 pub use refused::Refusal;
-
-/// Each entry: the reason with its facts; the code and the message; the action that did not happen; the hint.
-macro_rules! reasons {
-    ($($(#[$doc:meta])* $name:ident { $($fact:ident: $kind:ty),* }
-        $code:ident $says:literal $(was $said:literal)? $(nothing $undone:ident)?
-        $(hint $hint:literal $(was $hinted:literal)?)?;)*) => {
-        /// Why a write is refused, with the facts for the message.
-        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        #[expect(missing_docs, reason = "the message of a reason shows what its facts are")]
-        pub enum Reason { $($(#[$doc])* $name { $($fact: $kind),* },)* }
-
-        impl Reason {
-            /// The texts for a cluster that uses `edition`.
-            fn words(&self, edition: u32) -> Words {
-                let is_first = edition < SECOND_EDITION;
-                match self {
-                    $(Reason::$name { $($fact),* } => {
-                        $(let _ = $fact;)*
-                        let message = format!($says);
-                        $(let message = if is_first { format!($said) } else { message };)?
-                        let undone: &[&str] = &[$(stringify!($undone))?];
-                        let hint: Option<String> = None;
-                        $(let hint = hint.or(Some(format!($hint)));
-                        $(let hint = if is_first { Some(format!($hinted)) } else { hint };)?)?
-                        Words { code: Code::$code, message, undone: undone.first().copied(), hint }
-                    })*
-                }
-            }
-
-            /// One of each reason, in the order of the table; the value of a text fact is its own name.
-            #[cfg(test)]
-            fn samples() -> Vec<Reason> {
-                vec![$(Reason::$name { $($fact: tests::Sample::of(stringify!($fact))),* }),*]
-            }
-        }
-    };
-}
+use table_macro::reasons;
 
 struct Words {
     code: Code,
@@ -488,10 +453,61 @@ reasons! {
     ReadTooOld {}
         Conflict "too much was written since the statement began" nothing written
         hint "send it again";
-    /// An index over so many rows cannot be built by one write.
-    TooManyRowsToIndex { table: String }
-        BadSql "table \"{table}\" is too large to get a unique index within a transaction" nothing written
-        hint "send CREATE UNIQUE INDEX alone: it is built while others write";
+    /// So many rows cannot be checked by one write.
+    TooManyRowsToCheck { table: String } BadSql "table \"{table}\" is too large to be checked within a transaction"
+        nothing written hint "send the statement alone: its rows are checked while others write";
+
+    // Constraints and views, from edition 3 on.
+
+    /// A check is false for a row.
+    CheckFailed { table: String, constraint: String, row_id: String } CheckViolation
+        "row \"{row_id}\" of table \"{table}\" violates check constraint \"{constraint}\"" nothing written;
+    /// A child has no parent.
+    NoParent { table: String, columns: Names, parent: String, references: Names, constraint: String, row: RowName }
+        ForeignKeyViolation "{row} of table \"{table}\" ({columns}) refers to no row of table \"{parent}\" ({references})"
+        nothing written hint "foreign key \"{constraint}\" requires that row, or a null";
+    /// A parent cannot go, or change its key.
+    StillReferenced { table: String, columns: Names, parent: String, references: Names, constraint: String, row: RowName }
+        ForeignKeyViolation "table \"{parent}\" ({references}) is still referenced by {row} of table \"{table}\" ({columns})"
+        nothing written hint "foreign key \"{constraint}\" requires that such rows are changed or deleted first";
+    /// The columns that a key refers to are missing or not unique.
+    NoParentKey { table: String, columns: Names, parent: String } BadRequest
+        "table \"{parent}\" has no primary key or unique columns that match ({columns}) of table \"{table}\"" nothing changed;
+    /// The actions of foreign keys would change too much.
+    ActionsTooLarge { rows: u64, bytes: u64 } TooLarge "foreign keys would change more than {rows} rows or {bytes} bytes"
+        nothing written hint "change or delete the referring rows first: ddb delete TABLE --where FILTER";
+    /// A key or an expression has a column that is to be dropped, or to change its type.
+    ColumnInUse { table: String, column: String, constraint: String } BadRequest
+        "column \"{column}\" of table \"{table}\" is used by \"{constraint}\"" nothing changed hint "drop that constraint or index first";
+    /// A column cannot do `what`.
+    ColumnUnfit { table: String, column: String, what: String } BadRequest
+        "column \"{column}\" of table \"{table}\" cannot {what}" nothing changed;
+    /// The name of a new constraint is taken.
+    ConstraintExists { table: String, constraint: String } IndexExists
+        "table \"{table}\" already has a constraint \"{constraint}\"" nothing changed;
+    /// There is no such constraint.
+    ConstraintNotFound { table: String, constraint: String } IndexNotFound
+        "table \"{table}\" has no constraint \"{constraint}\"" nothing changed hint "ddb table show {table} lists them";
+    /// The table has the maximum number of options.
+    TooManyConstraints { table: String, most: u64 } BadRequest "table \"{table}\" can have {most} constraints" nothing changed;
+    /// Rows are still being checked for an earlier change.
+    ConstraintsChanging { table: String } BadRequest "the rows of table \"{table}\" are still being checked"
+        nothing changed hint "ddb table show {table} shows the progress";
+    /// A change of types waits for the rows, and would take constraints with it.
+    RetypedWithConstraints { table: String } BadRequest
+        "column types of table \"{table}\" cannot change together with its constraints" nothing changed;
+    /// An expression is too long or incomplete.
+    BadExpression { table: String } BadSql "an expression of table \"{table}\" is too long" nothing changed;
+    /// An expression takes too much work for a row.
+    ExpressionTooLarge { table: String, name: String } TooLarge
+        "the values are too long for the expression of \"{name}\" of table \"{table}\"" nothing written;
+    /// An existing row has no value in a column that is to refuse null.
+    RowHasNull { table: String, column: String, row_id: String } NotNullViolation
+        "row \"{row_id}\" of table \"{table}\" has no value in column \"{column}\"" nothing changed;
+    /// A view is used as a table.
+    IsView { view: String } TableNotFound "\"{view}\" is a view, not a table" hint "SELECT reads it, and DROP VIEW drops it";
+    /// There is no such view.
+    ViewNotFound { view: String } TableNotFound "view \"{view}\" does not exist" nothing changed;
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The rights required for each write.
 
 use super::{
-    Need, OnConflict, Operation, Precondition, PutMode, Reason, RestoreStep, TableRight, Write, hidden_parts,
-    replaced_table,
+    Need, OnConflict, Operation, Precondition, PutMode, Reason, RestoreStep, ScriptStep, TableRight, Write,
+    hidden_parts, replaced_table,
 };
 
 /// Called for one required right after another, until one is refused.
@@ -20,9 +20,7 @@ impl Write {
                 check(of(TableRight::Schema, name))
             }
             Write::CreateExpiring { name, .. } => check(of(TableRight::Schema, name)),
-            Write::CreateIndex { table, .. }
-            | Write::CreateFilledIndex { table, .. }
-            | Write::DropIndex { table, .. } => check(of(TableRight::Schema, table)),
+            Write::CreateIndex { table, .. } | Write::DropIndex { table, .. } => check(of(TableRight::Schema, table)),
             Write::Put { table, mode, when, .. } => check(of(of_put(*mode, *when), table)),
             Write::Delete { table, .. } | Write::ChangeRows { table, .. } => check(of(TableRight::Write, table)),
             Write::PutRows { table, on_conflict, .. } | Write::AppendRows { table, on_conflict, .. } => {
@@ -59,6 +57,12 @@ impl Write {
             }
             Write::CreateKeyless { name, .. } => check(of(TableRight::Schema, name)),
             Write::InsertNew { table, .. } | Write::ReserveIds { table, .. } => check(of(TableRight::Insert, table)),
+            Write::Define(definition) => {
+                definition.tables().into_iter().try_for_each(|table| check(of(TableRight::Schema, table)))
+            }
+            Write::Step(ScriptStep::MoveRow { table, .. }) => check(of(TableRight::Write, table)),
+            Write::Step(ScriptStep::ClaimNumber { table, .. }) => check(of(TableRight::Insert, table)),
+            Write::Step(ScriptStep::SetKeyMode(_)) => Ok(()),
             Write::TakeRows { table, .. } => check(of(TableRight::Write, table)),
             // Steps of the cluster's own.
             Write::BuildIndex { .. } | Write::FitRows { .. } | Write::RaiseEdition { .. } => check(Need::Admin),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AccessControl, MAX_COLUMNS, MAX_INDEXES, Retype, RowKey, Table, Value, check_name};
+use super::{AccessControl, MAX_COLUMNS, MAX_INDEXES, Naming, Retype, RowKey, Table, TableOption, Value};
 
 /// A step of a restore. Its tables are hidden until the last step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -84,11 +84,40 @@ pub enum RestoreStep {
         /// The table.
         table: String,
     },
+    /// Like `Table`, with its options. Since edition 3.
+    TableWithOptions(Table, Vec<TableOption>),
+    /// Sets the highest value that the numbered column of a hidden table has had. Since edition 3.
+    LastNumber {
+        /// Its hidden name.
+        table: String,
+        /// The number.
+        number: i64,
+    },
 }
 
-/// The first character of hidden names, which no request can use.
+impl RestoreStep {
+    /// The step that adds a hidden table.
+    pub fn add_table(table: Table) -> RestoreStep {
+        match table.options().to_vec() {
+            options if options.is_empty() => RestoreStep::Table(table),
+            options => RestoreStep::TableWithOptions(table.with_options(Vec::new()), options),
+        }
+    }
+
+    /// The same step, with foreign keys that are not enforced.
+    #[must_use]
+    pub fn without_enforcement(self) -> RestoreStep {
+        let RestoreStep::TableWithOptions(table, options) = self else { return self };
+        let mut table = table.with_options(options).with_keys(|key| key.is_enforced = false);
+        // It only drops indexes, which cannot fail.
+        let _ = table.update_key_indexes(true);
+        RestoreStep::add_table(table)
+    }
+}
+
+/// The first character of hidden names.
 const HIDDEN: char = '_';
-/// The separator between the restore and the table's name.
+/// The separator between the restore and the table's name, which no request can use.
 const BETWEEN: char = '.';
 
 /// The prefix of restores that an import fills.
@@ -101,7 +130,7 @@ pub fn replacement(table: &str, name: &str) -> String {
 
 /// The table whose rows such a restore replaces; `None` for a restore of a backup.
 pub fn replaced_table(restore: &str) -> Option<&str> {
-    // No name has a dash.
+    // The name of a replacement has no dash.
     restore.strip_prefix(REPLACEMENT)?.strip_prefix('-')?.split_once('-').map(|(_, table)| table)
 }
 
@@ -123,7 +152,7 @@ impl Restoring {
 
 /// Whether the name is that of a hidden table of a restore.
 pub fn is_hidden(table: &str) -> bool {
-    table.starts_with(HIDDEN)
+    table.starts_with(HIDDEN) && table.contains(BETWEEN)
 }
 
 /// The hidden name of `table` while `restore` fills it.
@@ -146,9 +175,9 @@ impl Table {
     /// Whether the schema satisfies the invariants that other code relies on.
     pub fn is_sound(&self) -> bool {
         let (columns, indexes) = (&self.columns, &self.indexes);
-        let named = check_name("table", &self.name).is_ok()
-            && columns.iter().all(|column| check_name("column", &column.name).is_ok())
-            && indexes.iter().all(|index| check_name("index", &index.name).is_ok());
+        let named = Naming::Wide.check("table", &self.name).is_ok()
+            && columns.iter().all(|column| Naming::Wide.check("column", &column.name).is_ok())
+            && indexes.iter().all(|index| Naming::Wide.check("index", &index.name).is_ok());
         let numbered = self.next_column < u32::MAX / 2
             && self.next_index < u32::MAX / 2
             && columns.iter().all(|column| column.id < self.next_column)
@@ -166,13 +195,14 @@ impl Table {
             && apart
             && whole
             && self.history_is_sound()
+            && self.options_are_sound()
     }
 
     /// The hidden copy of this table that `restore` fills; all of it is new at `revision`.
     #[must_use]
     pub fn hidden(&self, restore: &str, name: &str, revision: u64) -> Table {
         // Its rows are written with the current column types.
-        let table = self.clone().with(Retype::default());
+        let table = self.without_unchecked().with(Retype::default());
         let mut table = Table { name: hidden_name(restore, name), revision, ..table };
         // Restored rows contain a value for every column.
         table.columns.iter_mut().for_each(|column| column.since = revision);

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Failure, Filter, KeyRange, RowKey, SqlColumn, Value, Write};
+use super::{Cell, Failure, Filter, KeyRange, RowKey, SqlColumn, Value, Write};
 
 /// The most rows of a table that are checked one by one for a script. If it has read more, the changes since its
 /// revision are compared with its `RangeRead`s; in edition 2 only the rows that it changes are checked.
@@ -52,6 +52,50 @@ impl Script {
         }
         Write::CheckedScript { script: Box::new(self), filters, reads }
     }
+}
+
+/// A step that only scripts have. Since edition 3.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ScriptStep {
+    /// Gives a row another id. For foreign keys that is an update.
+    MoveRow {
+        /// The table's name.
+        table: String,
+        /// The row id as text.
+        row_id: String,
+        /// The new one.
+        new_id: String,
+        /// All values by column name.
+        cells: Vec<(String, Cell)>,
+    },
+    /// It is a `conflict` if the numbered column of a table has ever had this number, or a higher one.
+    ClaimNumber {
+        /// The table's name.
+        table: String,
+        /// The number.
+        number: i64,
+    },
+    /// Sets how foreign keys work in the steps that follow.
+    SetKeyMode(KeyMode),
+}
+
+impl ScriptStep {
+    /// The table that it concerns.
+    pub fn table(&self) -> Option<&str> {
+        match self {
+            ScriptStep::MoveRow { table, .. } | ScriptStep::ClaimNumber { table, .. } => Some(table),
+            ScriptStep::SetKeyMode(_) => None,
+        }
+    }
+}
+
+/// How foreign keys work.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyMode {
+    /// No actions run, and all keys are checked at the end of the transaction: `PRAGMA foreign_keys = OFF`.
+    pub is_off: bool,
+    /// All keys are checked at the end of the transaction: `PRAGMA defer_foreign_keys = ON`.
+    pub is_deferred: bool,
 }
 
 /// A row that a script takes if it is still unchanged.

@@ -4,7 +4,7 @@
 //! a literal compares with numbers as a number and with other values as text, so one comparison may need two ranges of
 //! an index.
 
-use super::compare::{Literal, Number, SortKey};
+use super::compare::{Literal, Number, SortKey, TextOrder};
 use super::condition::Predicate;
 use super::schema::index::{NULL, NUMBER, TEXT, begin_text};
 use super::{ColumnType, Condition, IndexState, KeyRange, Order, RowKey, SortPosition, Table, Walk};
@@ -46,7 +46,7 @@ impl IndexPlan {
     /// How the search can use the index at this position, if it can.
     pub fn of(table: &Table, place: usize, conditions: &[Condition], order: Option<&Order>) -> Option<IndexPlan> {
         let index = &table.indexes[place];
-        if index.state != IndexState::Ready {
+        if index.state != IndexState::Ready || index.columns.is_empty() {
             return None;
         }
         let columns: Vec<usize> =
@@ -211,7 +211,8 @@ fn point(word: &Literal) -> Option<Vec<u8>> {
         Literal::Instant(instant) => SortKey::Instant(*instant).encode(&mut bytes),
         // Arrays and objects are equal regardless of the order of their keys.
         Literal::Untyped { json: Some(_), .. } => return None,
-        Literal::Text(text) | Literal::Untyped { text, .. } => text_key(text, &mut bytes),
+        Literal::Text(text) | Literal::Untyped { text, .. } => text_key(text.as_bytes(), &mut bytes),
+        Literal::Bytes(own) => text_key(own, &mut bytes),
     }
     Some(bytes)
 }
@@ -220,9 +221,8 @@ fn number_key(number: Number, out: &mut Vec<u8>) {
     SortKey::Number(number).encode(out);
 }
 
-fn text_key(text: &str, out: &mut Vec<u8>) {
-    begin_text(text.as_bytes(), out);
-    out.extend_from_slice(&[0, 1]);
+fn text_key(text: &[u8], out: &mut Vec<u8>) {
+    SortKey::of_text(text, TextOrder { nocase: false, is_indexed: true }).encode(out);
 }
 
 /// Ranges that include every value that can pass, in order; `None` if unknown.
@@ -234,13 +234,34 @@ fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
             ColumnType::Text | ColumnType::Date => Some(vec![beginning(text)]),
             // A number can begin with any text.
             ColumnType::Any => Some(vec![(vec![NUMBER], vec![TEXT]), beginning(text)]),
-            ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Json | ColumnType::Timestamp => None,
+            ColumnType::Int
+            | ColumnType::Float
+            | ColumnType::Bool
+            | ColumnType::Json
+            | ColumnType::Timestamp
+            | ColumnType::Bytes
+            | ColumnType::Decimal(_) => None,
         },
+        // Long texts with the same beginning are in no order, so all of them are read.
+        Predicate::Less(word, _) if let Some(start) = long_start(word) => Some(vec![(Vec::new(), end(start))]),
+        Predicate::Greater(word, _) if let Some(start) = long_start(word) => {
+            Some(vec![(vec![NUMBER], vec![TEXT]), (start, vec![NULL])])
+        }
         Predicate::Less(word, equal) => Some(bounded(word, |key| (Vec::new(), if *equal { end(key) } else { key }))),
         Predicate::Greater(word, equal) => Some(bounded(word, |key| (if *equal { key } else { end(key) }, vec![NULL]))),
         Predicate::Null(false) => Some(vec![(Vec::new(), vec![NULL])]),
         _ => None,
     }
+}
+
+/// The encoded beginning of a literal that is too long to have a place in an index.
+fn long_start(word: &Literal) -> Option<Vec<u8>> {
+    let text = match word {
+        Literal::Text(text) | Literal::Untyped { text, .. } => text.as_bytes(),
+        Literal::Bytes(bytes) => bytes,
+        Literal::Number(_) | Literal::Bool(_) | Literal::Instant(_) => return None,
+    };
+    (text.len() > SortKey::TEXT).then(|| beginning(text).0)
 }
 
 /// The range that `bound` makes of the literal, for each kind of value that it compares with.
@@ -249,7 +270,7 @@ fn bounded(word: &Literal, bound: impl Fn(Vec<u8>) -> Span) -> Vec<Span> {
         return point(word).map(bound).into_iter().collect();
     };
     let mut text_bytes = Vec::new();
-    text_key(text, &mut text_bytes);
+    text_key(text.as_bytes(), &mut text_bytes);
     let texts = within((vec![TEXT], vec![NULL]), bound(text_bytes));
     let numbers = (vec![NUMBER], vec![TEXT]);
     let numbers = match number {
@@ -268,9 +289,9 @@ fn within((from, to): Span, (other_from, other_to): Span) -> Span {
 }
 
 /// The range of texts that begin with `text`.
-fn beginning(text: &str) -> Span {
-    let mut bytes = Vec::new();
-    begin_text(text.as_bytes(), &mut bytes);
+fn beginning(text: impl AsRef<[u8]>) -> Span {
+    let (text, mut bytes) = (text.as_ref(), Vec::new());
+    begin_text(&text[..text.len().min(SortKey::TEXT)], &mut bytes);
     (bytes.clone(), end(bytes))
 }
 

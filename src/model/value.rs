@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::json;
 use super::json::vanishes;
 use super::time::{instant, is_date, relative_time};
-use super::{Code, ColumnType, Failure, excerpt};
+use super::{Code, ColumnType, Decimal, Failure, decode_base64, encode_base64, excerpt};
 
 /// A value of a column: any JSON value, with full 64-bit integers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -26,6 +26,10 @@ pub enum Value {
     Text(String),
     /// A JSON array or object as compact text: keys in their original order, numbers as written.
     Json(String),
+    /// The value of a `bytes` column.
+    Bytes(Vec<u8>),
+    /// The value of a `decimal` column.
+    Decimal(Decimal),
 }
 
 // There is no NaN: neither JSON nor the conversion of text produces one.
@@ -46,6 +50,10 @@ pub enum ValueRef<'a> {
     Text(&'a str),
     /// A JSON array or object.
     Json(&'a str),
+    /// Binary data.
+    Bytes(&'a [u8]),
+    /// An exact number.
+    Decimal(Decimal),
 }
 
 impl<'a> From<&'a Value> for ValueRef<'a> {
@@ -57,6 +65,8 @@ impl<'a> From<&'a Value> for ValueRef<'a> {
             Value::Float(number) => ValueRef::Float(*number),
             Value::Text(text) => ValueRef::Text(text),
             Value::Json(text) => ValueRef::Json(text),
+            Value::Bytes(bytes) => ValueRef::Bytes(bytes),
+            Value::Decimal(number) => ValueRef::Decimal(*number),
         }
     }
 }
@@ -89,7 +99,7 @@ impl Cell {
     /// # Errors
     /// `type_mismatch` unless the amount is a number.
     pub fn increment(column: &str, amount: Option<Value>) -> Result<Cell, Failure> {
-        let number = amount.filter(|amount| matches!(amount, Value::Int(_) | Value::Float(_)));
+        let number = amount.filter(|amount| matches!(amount, Value::Int(_) | Value::Float(_) | Value::Decimal(_)));
         number.map(Cell::Increment).ok_or_else(|| {
             let column = excerpt(column, 80);
             Failure::new(Code::TypeMismatch, format!("the increment of column \"{column}\" is not a 64-bit number"))
@@ -109,9 +119,19 @@ impl Cell {
 }
 
 fn fit_exact(value: Value, kind: ColumnType) -> Result<Value, Misfit> {
+    let value = match (value, kind) {
+        // JSON has strings for these.
+        (Value::Text(text), ColumnType::Bytes | ColumnType::Decimal(_)) => return fit_text(text, kind),
+        (value, _) => value,
+    };
     let fits = match kind {
         _ if value == Value::Null => true,
-        ColumnType::Any | ColumnType::Json => true,
+        ColumnType::Bytes => matches!(value, Value::Bytes(_)),
+        ColumnType::Decimal(precision) => {
+            let fitted = value.as_decimal().and_then(|number| number.fit(precision));
+            return fitted.map(Value::Decimal).ok_or_else(|| Misfit::new(value));
+        }
+        ColumnType::Any | ColumnType::Json => !matches!(value, Value::Bytes(_) | Value::Decimal(_)),
         ColumnType::Text => matches!(value, Value::Text(_)),
         ColumnType::Int => matches!(value, Value::Int(_)),
         ColumnType::Float => match value {
@@ -142,6 +162,10 @@ fn fit_text(text: String, kind: ColumnType) -> Result<Value, Misfit> {
         ColumnType::Timestamp => instant(&text).map(|_| Value::Text(text.clone())),
         ColumnType::Date => is_date(&text).then(|| Value::Text(text.clone())),
         ColumnType::Json => json::parse(&text).ok(),
+        ColumnType::Bytes => decode_base64(&text).map(Value::Bytes),
+        ColumnType::Decimal(precision) => {
+            Decimal::parse(&text).and_then(|number| number.fit(precision)).map(Value::Decimal)
+        }
     };
     value.ok_or_else(|| Misfit::new(Value::Text(text)))
 }
@@ -159,6 +183,9 @@ impl Misfit {
             && let Some((end, _)) = text.char_indices().nth(Misfit::MAX_SHOWN_CHARS + 1)
         {
             *text = text[..end].into();
+        }
+        if let Value::Bytes(bytes) = &mut value {
+            bytes.truncate(Misfit::MAX_SHOWN_CHARS);
         }
         Misfit(value)
     }
@@ -182,6 +209,8 @@ impl fmt::Display for Misfit {
             Value::Float(number) => write!(f, "float {number:?}"),
             Value::Text(text) => write!(f, "text \"{}\"", short(text)),
             Value::Json(text) => write!(f, "JSON {}", short(text)),
+            Value::Bytes(bytes) => write!(f, "bytes \"{}\"", short(&encode_base64(bytes))),
+            Value::Decimal(number) => write!(f, "decimal {number}"),
         }
     }
 }
@@ -191,7 +220,18 @@ impl Value {
     pub fn size(&self) -> usize {
         match self {
             Value::Text(text) | Value::Json(text) => 8 + text.len(),
-            Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) => 8,
+            Value::Bytes(bytes) => 8 + bytes.len(),
+            Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) | Value::Decimal(_) => 8,
+        }
+    }
+
+    /// A number as a decimal; a float as the shortest one that it is nearest to.
+    pub fn as_decimal(&self) -> Option<Decimal> {
+        match self {
+            Value::Int(number) => Some(Decimal::from(*number)),
+            Value::Float(number) => Decimal::from_float(*number),
+            Value::Decimal(number) => Some(*number),
+            Value::Null | Value::Bool(_) | Value::Text(_) | Value::Json(_) | Value::Bytes(_) => None,
         }
     }
 
@@ -206,6 +246,8 @@ impl Value {
             Value::Float(f) => write!(out, "{}", serde_json::json!(f)),
             Value::Text(text) => write!(out, "{}", serde_json::json!(text)),
             Value::Json(text) => out.write_str(text),
+            Value::Bytes(bytes) => write!(out, "\"{}\"", encode_base64(bytes)),
+            Value::Decimal(number) => write!(out, "{number}"),
         };
     }
 }

@@ -4,8 +4,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{
-    AccessStep, Alteration, Cell, Change, Check, ColumnSpec, Filter, HistoryLimits, IndexSpec, Operation, RangeRead,
-    RestoreStep, SchemaVersion, Script,
+    AccessStep, Alteration, Cell, Change, Check, ColumnSpec, Definition, Filter, HistoryLimits, IndexSpec, Operation,
+    RangeRead, RestoreStep, SchemaVersion, Script, ScriptStep,
 };
 
 /// How a put treats an existing row.
@@ -186,7 +186,7 @@ pub enum Write {
         /// The edition.
         to: u32,
     },
-    /// Checks whether more rows of a table fit its new column types.
+    /// Checks whether more rows of a table fit its new column types, or its new constraints.
     FitRows {
         /// The table's name.
         table: String,
@@ -266,7 +266,8 @@ pub enum Write {
         /// The most rows to take.
         most: u32,
     },
-    /// Reserves the next row ids of a table with integer ids. It takes no revision.
+    /// Reserves the next row ids of a table with integer ids, or else the next values of its numbered column.
+    /// It takes no revision.
     ReserveIds {
         /// The table's name.
         table: String,
@@ -314,13 +315,10 @@ pub enum Write {
         /// What it has read of tables with too many rows to list them.
         reads: Vec<RangeRead>,
     },
-    /// Adds an index together with the entries of all rows, of which there must be few.
-    CreateFilledIndex {
-        /// The table's name.
-        table: String,
-        /// The index.
-        index: IndexSpec,
-    },
+    /// Changes a schema by the rules of edition 3.
+    Define(Definition),
+    /// A step of a script.
+    Step(ScriptStep),
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {
@@ -343,88 +341,6 @@ pub(super) fn inner_write<'de, T: Deserialize<'de>, D: Deserializer<'de>>(reader
     let write = T::deserialize(reader);
     IS_INNER.set(false);
     write
-}
-
-impl Write {
-    /// Whether it only stores an answer, and changes no table.
-    pub fn changes_nothing(&self) -> bool {
-        match self {
-            Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
-                script.steps.is_empty() && script.choices.is_empty()
-            }
-            Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
-            Write::ReserveIds { .. } => true,
-            Write::CreateTable { .. }
-            | Write::DropTable { .. }
-            | Write::Put { .. }
-            | Write::Delete { .. }
-            | Write::PutRows { .. }
-            | Write::AppendRows { .. }
-            | Write::Transaction { .. }
-            | Write::ChangeRows { .. }
-            | Write::AlterTable { .. }
-            | Write::CreateIndex { .. }
-            | Write::CreateFilledIndex { .. }
-            | Write::DropIndex { .. }
-            | Write::BuildIndex { .. }
-            | Write::RaiseEdition { .. }
-            | Write::FitRows { .. }
-            | Write::Restore(_)
-            | Write::SetMembers { .. }
-            | Write::TrimHistory { .. }
-            | Write::LimitHistory(_)
-            | Write::Continue { .. }
-            | Write::Access(_)
-            | Write::CreateExpiring { .. }
-            | Write::Expire { .. }
-            | Write::CreateKeyless { .. }
-            | Write::Revert { .. }
-            | Write::InsertNew { .. } => false,
-            #[cfg(feature = "next-edition")]
-            Write::Truncate { .. } => false,
-        }
-    }
-
-    /// Whether its log entry must be the first of a store batch. Nodes group entries differently, so a write that can
-    /// tell the changes of its batch from earlier ones would have another result on each.
-    pub fn starts_batch(&self) -> bool {
-        match self {
-            // Any change of the batch within a range that the script read is a conflict.
-            Write::Script(_) | Write::TakeNext { .. } | Write::CheckedScript { .. } => true,
-            // Generated ids follow those of rows that the batch deleted. Edition 1 does not store such ids.
-            Write::RaiseEdition { .. } => true,
-            // It reads the time of the last change that it drops.
-            Write::TrimHistory { .. } => true,
-            Write::Continue { write, .. } => write.starts_batch(),
-            Write::CreateTable { .. }
-            | Write::DropTable { .. }
-            | Write::Put { .. }
-            | Write::Delete { .. }
-            | Write::PutRows { .. }
-            | Write::AppendRows { .. }
-            | Write::Transaction { .. }
-            | Write::ChangeRows { .. }
-            | Write::AlterTable { .. }
-            | Write::CreateIndex { .. }
-            | Write::CreateFilledIndex { .. }
-            | Write::DropIndex { .. }
-            | Write::BuildIndex { .. }
-            | Write::FitRows { .. }
-            | Write::Restore(_)
-            | Write::SetMembers { .. }
-            | Write::Revert { .. }
-            | Write::LimitHistory(_)
-            | Write::Access(_)
-            | Write::CreateExpiring { .. }
-            | Write::Expire { .. }
-            | Write::CreateKeyless { .. }
-            | Write::InsertNew { .. }
-            | Write::TakeRows { .. }
-            | Write::ReserveIds { .. } => false,
-            #[cfg(feature = "next-edition")]
-            Write::Truncate { .. } => false,
-        }
-    }
 }
 
 /// The client's unique key for a write, which makes it safe to send again.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Failure, Ids, OperationResult, ReadRow, ScriptAnswer, Table, Value};
+use super::{Failure, Ids, OperationResult, ReadRow, ScriptAnswer, Table, TableOption, Value};
 
 /// The result of an import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -74,6 +74,8 @@ pub enum Effect {
     Taken(Vec<ReadRow>),
     /// Row ids were reserved, beginning with this one.
     ReservedIds(i64),
+    /// As `Created` or `Altered`, for a schema with options, which are not stored with it.
+    Defined(Table, Vec<TableOption>),
 }
 
 /// The answer to a successful write.

@@ -7,6 +7,7 @@ use serde::de::{DeserializeOwned, Deserializer};
 use serde::{Deserialize, Serialize};
 
 use super::column_json;
+use super::constraints::{ForeignKeyInfo, NamedSql, checks, primary_key};
 use super::json::{write_number, write_text, write_value};
 use super::row_json::Exact;
 use super::schema::{IndexInfo, TypeChange};
@@ -171,7 +172,16 @@ pub struct TableInfo {
     /// Its indexes, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub indexes: Vec<IndexInfo>,
-    /// The last change of column types that had to check rows, unless it has completed.
+    /// The columns of its primary key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub primary_key: Vec<String>,
+    /// Its checks, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<NamedSql>,
+    /// Its foreign keys, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub foreign_keys: Vec<ForeignKeyInfo>,
+    /// The last change of column types or constraints that had to check rows, unless it has completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub type_change: Option<TypeChange>,
     /// The column with the expiry time of each row.
@@ -192,7 +202,20 @@ impl TableInfo {
         let (columns, indexes) = (column_json::specs(table), IndexInfo::all(table));
         let (name, type_change) = (table.name.clone(), TypeChange::of(table));
         let ttl = table.ttl.and_then(|id| table.place_of(id)).map(|place| table.columns[place].name.clone());
-        TableInfo { name, columns, indexes, type_change, ttl, rows, bytes: None, revision: table.revision }
+        let foreign_keys = table.foreign_keys().map(|key| ForeignKeyInfo::new(table, key)).collect();
+        TableInfo {
+            name,
+            columns,
+            indexes,
+            primary_key: primary_key(table),
+            checks: checks(table),
+            foreign_keys,
+            type_change,
+            ttl,
+            rows,
+            bytes: None,
+            revision: table.revision,
+        }
     }
 
     /// Adds what the schema does not say: the size of the rows, and the progress of indexes being built or, for `None`,
@@ -225,6 +248,9 @@ impl TableInfo {
 pub struct TableList {
     /// The tables, by name.
     pub tables: Vec<TableInfo>,
+    /// The views, by name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub views: Vec<NamedSql>,
     /// The number of tables.
     pub count: u64,
     /// The revision of the list.
@@ -235,7 +261,7 @@ impl TableList {
     /// The list of `tables`, each with its number of rows, at `revision`.
     pub fn new(tables: &[(Arc<Table>, u64)], revision: u64) -> TableList {
         let tables: Vec<_> = tables.iter().map(|(table, rows)| TableInfo::new(table, *rows)).collect();
-        TableList { count: tables.len() as u64, tables, revision }
+        TableList { count: tables.len() as u64, tables, views: Vec::new(), revision }
     }
 }
 

@@ -5,7 +5,7 @@ use serde::de::Deserializer;
 
 use super::error::encode_failure;
 use super::json::{write_number, write_text, write_value};
-use super::row_json::{Columns, Exact};
+use super::row_json::{Answered, Columns};
 use super::rows::{RowObject, write_row};
 use crate::model::{
     Code, ColumnType, Failure, RevisionChanges, Row, RowMigration, SchemaChange, Table, Value, WriteOutcome, utc_ms,
@@ -137,7 +137,7 @@ pub fn write_altered_table(out: &mut Vec<u8>, before: &Table, table: &Table) {
         }
         if migration.converts(place) {
             out.extend_from_slice(b",\"converted_from\":");
-            write_text(out, old.kind.as_str());
+            write_text(out, &old.kind.to_string());
         }
     });
 }
@@ -154,7 +154,7 @@ fn write_table(out: &mut Vec<u8>, table: &Table, change: SchemaChange, more: imp
     if columns {
         for (place, column) in table.columns.iter().enumerate() {
             let before = if place == 0 { ",\"columns\":[" } else { "," };
-            let kind = column.kind.as_str();
+            let kind = column.kind.to_string();
             out.extend_from_slice(format!("{before}{{\"name\":\"{}\",\"type\":\"{kind}\"", column.name).as_bytes());
             more(out, place);
             out.push(b'}');
@@ -268,8 +268,8 @@ struct Line {
 #[derive(Deserialize)]
 struct RawRow {
     table: String,
-    row_id: Exact,
-    data: Columns<Exact>,
+    row_id: Answered,
+    data: Columns<Answered>,
     revision: u64,
 }
 
@@ -277,7 +277,7 @@ struct RawRow {
 struct RawChange {
     op: String,
     table: String,
-    row_id: Option<Exact>,
+    row_id: Option<Answered>,
     #[serde(default, deserialize_with = "image")]
     before: Option<Vec<(String, Value)>>,
     #[serde(default, deserialize_with = "image")]
@@ -294,12 +294,12 @@ struct RawColumn {
     kind: String,
 }
 
-fn plain(columns: Columns<Exact>) -> Vec<(String, Value)> {
+fn plain(columns: Columns<Answered>) -> Vec<(String, Value)> {
     columns.0.into_iter().map(|(name, value)| (name, value.0)).collect()
 }
 
 fn image<'de, D: Deserializer<'de>>(reader: D) -> Result<Option<Vec<(String, Value)>>, D::Error> {
-    Ok(Option::<Columns<Exact>>::deserialize(reader)?.map(plain))
+    Ok(Option::<Columns<Answered>>::deserialize(reader)?.map(plain))
 }
 
 /// Decodes a line of a feed.

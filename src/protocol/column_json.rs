@@ -6,32 +6,77 @@ use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Vis
 use serde::ser::Serializer;
 use serde_json::value::RawValue;
 
-use super::row_json::Exact;
-use crate::model::{Cell, ColumnSpec, ColumnType, Failure, Table, Value, check_name};
+use super::row_json::{Answered, Exact};
+use crate::model::{
+    Action, Cell, Code, ColumnOptions, ColumnSpec, ColumnType, Failure, NowForm, Table, Value, check_name, excerpt,
+    new_name,
+};
 
 /// A declared column, in either form.
 pub(super) enum Declared {
     Word(String),
-    Object { name: String, kind: Option<String>, not_null: bool, unique: bool, default: Option<Value> },
+    Object(Fields),
 }
+
+/// The fields of a column in a request.
+#[derive(Default)]
+pub(super) struct Fields {
+    name: Option<String>,
+    kind: Option<String>,
+    not_null: Option<bool>,
+    unique: Option<bool>,
+    default: Option<Value>,
+    auto: Option<bool>,
+    nocase: Option<bool>,
+    default_sql: Option<String>,
+    references: Option<String>,
+    on_delete: Option<String>,
+}
+
+const FIELDS: &[&str] =
+    &["name", "type", "not_null", "unique", "default", "auto", "nocase", "default_sql", "references", "on_delete"];
 
 impl Declared {
     /// The declared column.
     pub(super) fn spec(self) -> Result<ColumnSpec, Failure> {
-        match self {
-            Declared::Word(word) => ColumnSpec::parse(&word),
-            Declared::Object { name, kind, not_null, unique, default } => {
-                // A checked name has no colon, so splitting the joined text gives the same parts.
-                check_name("column", &name)?;
-                let kind = kind.as_deref().unwrap_or("any");
-                if kind.contains(':') {
-                    check_name("type", kind)?;
-                }
-                let spec = ColumnSpec { not_null, unique, ..ColumnSpec::parse(&format!("{name}:{kind}"))? };
-                spec.with_default(default.map(Cell::Exact))
-            }
+        let fields = match self {
+            Declared::Word(word) => return ColumnSpec::parse(&word),
+            Declared::Object(fields) => fields,
+        };
+        // A checked name has no colon, so splitting the joined text gives the same parts.
+        let name = new_name("column", &fields.name.unwrap_or_default())?;
+        let kind = fields.kind.as_deref().unwrap_or("any");
+        if kind.contains(':') {
+            check_name("type", kind)?;
         }
+        let unknown = |field: &str, value: &str| {
+            Failure::new(
+                Code::BadRequest,
+                format!("column \"{name}\" cannot have the {field} \"{}\"", excerpt(value, 80)),
+            )
+        };
+        let action = |word: &str| {
+            Action::parse(word).filter(|_| fields.references.is_some()).ok_or_else(|| unknown("on_delete", word))
+        };
+        let options = ColumnOptions {
+            auto: fields.auto.unwrap_or(false),
+            nocase: fields.nocase.unwrap_or(false),
+            default_now: fields
+                .default_sql
+                .as_deref()
+                .map(|sql| now_form(sql).ok_or_else(|| unknown("default_sql", sql)))
+                .transpose()?,
+            on_delete: fields.on_delete.as_deref().map(action).transpose()?.unwrap_or_default(),
+            references: fields.references,
+        };
+        let (not_null, unique) = (fields.not_null.unwrap_or(false), fields.unique.unwrap_or(false));
+        let spec = ColumnSpec { not_null, unique, options, ..ColumnSpec::parse(&format!("{name}:{kind}"))? };
+        spec.with_default(fields.default.map(Cell::Exact))
     }
+}
+
+fn now_form(sql: &str) -> Option<NowForm> {
+    NowForm::NAMES.iter().find(|(known, _)| known.eq_ignore_ascii_case(sql)).map(|(_, form)| *form)
 }
 
 impl<'de> Deserialize<'de> for Declared {
@@ -54,25 +99,26 @@ impl<'de> Visitor<'de> for DeclaredVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Declared, A::Error> {
-        let (mut name, mut kind, mut not_null, mut unique, mut default) = (None, None, None, None, None);
+        let mut fields = Fields::default();
         while let Some(key) = map.next_key::<String>()? {
             let twice = match key.as_str() {
-                "name" => name.replace(map.next_value()?).is_some(),
-                "type" => kind.replace(map.next_value()?).is_some(),
-                "not_null" => not_null.replace(map.next_value()?).is_some(),
-                "unique" => unique.replace(map.next_value()?).is_some(),
-                "default" => default.replace(map.next_value::<Exact>()?.0).is_some(),
-                _ => {
-                    return Err(A::Error::unknown_field(&key, &["name", "type", "not_null", "unique", "default"]));
-                }
+                "name" => fields.name.replace(map.next_value()?).is_some(),
+                "type" => fields.kind.replace(map.next_value()?).is_some(),
+                "not_null" => fields.not_null.replace(map.next_value()?).is_some(),
+                "unique" => fields.unique.replace(map.next_value()?).is_some(),
+                "default" => fields.default.replace(map.next_value::<Exact>()?.0).is_some(),
+                "auto" => fields.auto.replace(map.next_value()?).is_some(),
+                "nocase" => fields.nocase.replace(map.next_value()?).is_some(),
+                "default_sql" => fields.default_sql.replace(map.next_value()?).is_some(),
+                "references" => fields.references.replace(map.next_value()?).is_some(),
+                "on_delete" => fields.on_delete.replace(map.next_value()?).is_some(),
+                _ => return Err(A::Error::unknown_field(&key, FIELDS)),
             };
             if twice {
                 return Err(A::Error::custom(format_args!("duplicate field `{key}`")));
             }
         }
-        let name = name.ok_or_else(|| A::Error::missing_field("name"))?;
-        let (not_null, unique) = (not_null.unwrap_or(false), unique.unwrap_or(false));
-        Ok(Declared::Object { name, kind, not_null, unique, default })
+        if fields.name.is_none() { Err(A::Error::missing_field("name")) } else { Ok(Declared::Object(fields)) }
     }
 }
 
@@ -85,25 +131,46 @@ pub(super) fn specs(table: &Table) -> Vec<ColumnSpec> {
 #[derive(serde::Serialize)]
 struct Written<'a> {
     name: &'a str,
-    r#type: &'static str,
+    r#type: String,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     not_null: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     unique: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     default: Option<Box<RawValue>>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    auto: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    nocase: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    default_sql: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    references: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    on_delete: Option<&'static str>,
 }
 
 impl<'a> Written<'a> {
     fn new(column: &'a ColumnSpec) -> Written<'a> {
-        let ColumnSpec { name, kind, not_null, unique, default } = column;
+        let ColumnSpec { name, kind, not_null, unique, default, options } = column;
         let raw = |value: &Value| {
             let mut text = String::new();
             value.write_json(&mut text);
             RawValue::from_string(text).ok()
         };
         let default = default.as_ref().and_then(raw);
-        Written { name, r#type: kind.as_str(), not_null: *not_null, unique: *unique, default }
+        Written {
+            name,
+            r#type: kind.to_string(),
+            not_null: *not_null,
+            unique: *unique,
+            default,
+            auto: options.auto,
+            nocase: options.nocase,
+            default_sql: options.default_now.map(NowForm::sql),
+            references: options.references.as_deref(),
+            on_delete: (options.on_delete != Action::NoAction).then(|| options.on_delete.as_str()),
+        }
     }
 }
 
@@ -129,11 +196,19 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<Co
 
         fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
             let mut columns = Vec::new();
-            while let Some(Told { name, kind, not_null, unique, default }) = items.next_element()? {
+            while let Some(Told { name, kind, not_null, unique, default, auto, nocase, default_sql }) =
+                items.next_element()?
+            {
                 let kind = ColumnType::parse(&kind)
                     .ok_or_else(|| A::Error::custom(format_args!("unknown column type \"{kind}\"")))?;
                 let default = default.map(|exact| exact.0);
-                columns.push(ColumnSpec { name, kind, not_null, unique, default });
+                let options = ColumnOptions {
+                    auto,
+                    nocase,
+                    default_now: default_sql.as_deref().and_then(now_form),
+                    ..ColumnOptions::default()
+                };
+                columns.push(ColumnSpec { name, kind, not_null, unique, default, options });
             }
             Ok(columns)
         }
@@ -152,5 +227,11 @@ struct Told {
     #[serde(default)]
     unique: bool,
     #[serde(default)]
-    default: Option<Exact>,
+    default: Option<Answered>,
+    #[serde(default)]
+    auto: bool,
+    #[serde(default)]
+    nocase: bool,
+    #[serde(default)]
+    default_sql: Option<String>,
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::json::read_object;
-use super::row_json::{Columns, Exact};
+use super::row_json::{Answered, Columns};
 use crate::model::{Code, Failure, HistoryLimits, Value, span_ms, utc_ms};
 
 /// One command that changed a table.
@@ -75,7 +75,7 @@ pub fn decode_versions(body: &[u8]) -> Result<VersionList, Failure> {
         revision: u64,
         time: String,
         op: String,
-        data: Option<Columns<Exact>>,
+        data: Option<Columns<Answered>>,
     }
     let List { versions, cursor, complete } = super::decode(body)?;
     let versions = versions.into_iter().map(|One { revision, time, op, data }| {

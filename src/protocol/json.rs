@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::model::{Code, Failure, Value};
+use crate::model::{Code, Failure, Value, encode_base64};
 
 /// Parses `body`, which must be a JSON object, as a `T`.
 pub(super) fn read_object<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Failure> {
@@ -82,6 +82,8 @@ pub(super) fn write_value(out: &mut Vec<u8>, value: &Value) {
         Value::Int(number) => serde_json::to_writer(out, number),
         Value::Float(number) => serde_json::to_writer(out, number),
         Value::Text(text) => return write_text(out, text),
+        Value::Bytes(bytes) => return write_text(out, &encode_base64(bytes)),
+        Value::Decimal(number) => return out.extend_from_slice(number.to_string().as_bytes()),
         Value::Json(text) => {
             out.extend_from_slice(text.as_bytes());
             Ok(())

@@ -9,6 +9,7 @@
 mod answer;
 mod change_feed;
 mod column_json;
+mod constraints;
 mod cursor;
 mod error;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -37,6 +38,7 @@ pub use change_feed::{
     feed_failure, open_changes, open_rows, write_altered_table, write_changed_row, write_changed_table,
     write_table_row, write_version,
 };
+pub use constraints::{ForeignKeyInfo, NamedSql};
 pub use cursor::{decode_cursor, decode_ordered_cursor, encode_cursor, encode_ordered_cursor};
 pub use error::{decode_failure, encode_failure};
 pub use history::{
@@ -56,7 +58,8 @@ pub use request::{
 };
 pub use rows::{Explain, Page, RowObject, RowShape, parse_exported, write_row};
 pub use schema::{
-    IndexInfo, TypeChange, encode_alter_table, encode_create_index, index_path, parse_alter_table, parse_create_index,
+    IndexInfo, TypeChange, encode_alter_table, encode_create_index, encode_rename_table, index_path, parse_alter_table,
+    parse_create_index,
 };
 pub use slow::{SlowRequest, SlowRequests};
 pub use sql::{SqlLine, SqlShape, decode_sql_line, encode_sql, parse_sql, parse_sql_params};

@@ -6,7 +6,9 @@ use super::column_json;
 use super::column_json::Declared;
 use super::json::{bad_json, read_object, write_text, write_value};
 use super::row_json::{Columns, Exact, RowId};
-use crate::model::{Cell, ColumnSpec, Failure, Precondition, PutMode, Table, Write, check_name, check_row_id, excerpt};
+use crate::model::{
+    Cell, ColumnSpec, Failure, Naming, Precondition, PutMode, Table, Write, check_name, check_row_id, excerpt, new_name,
+};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -54,7 +56,7 @@ struct RowBody {
 /// `bad_json`, or what is wrong with the declaration.
 pub fn parse_create_table_v0(body: &[u8]) -> Result<Write, Failure> {
     let CreateV0 { table_name, columns } = read_object(body)?;
-    create(table_name, columns)
+    create(&table_name, columns, None)
 }
 
 /// `POST /v1/tables`: `{"name","columns":["id","name:type",{"name","type"}…],"ttl"?}`.
@@ -63,18 +65,15 @@ pub fn parse_create_table_v0(body: &[u8]) -> Result<Write, Failure> {
 /// `bad_json`, or what is wrong with the declaration.
 pub fn parse_create_table(body: &[u8]) -> Result<Write, Failure> {
     let Create { name, columns, ttl } = read_object(body)?;
-    match (create(name, columns)?, ttl) {
-        (Write::CreateTable { name, columns }, Some(ttl)) => Ok(Write::CreateExpiring { name, columns, ttl }),
-        (write, _) => Ok(write),
-    }
+    create(&name, columns, ttl)
 }
 
-fn create(name: String, columns: Vec<Declared>) -> Result<Write, Failure> {
-    check_name("table", &name)?;
+fn create(name: &str, columns: Vec<Declared>, ttl: Option<String>) -> Result<Write, Failure> {
+    let name = new_name("table", name)?;
     let columns = columns.into_iter().map(Declared::spec).collect::<Result<Vec<ColumnSpec>, Failure>>()?;
     // Declared only to find errors: a request that is certain to fail need not go through the log.
-    Table::declare(0, &name, &columns, 0)?;
-    Ok(Write::CreateTable { name, columns })
+    Table::declare_named(0, &name, &columns, 0, Naming::Wide)?;
+    Ok(Write::create_table(name, columns, ttl, false))
 }
 
 /// `POST /insert`: `{"table_name","row_id","data","text"?}`; the row must be absent.

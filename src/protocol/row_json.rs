@@ -8,7 +8,7 @@ use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::json::without_place;
-use crate::model::Value;
+use crate::model::{Decimal, Value, normalize_name};
 
 /// Up to this many columns, repeated names are found by linear search.
 const MAX_LINEAR_SEARCH: usize = 16;
@@ -23,6 +23,20 @@ impl<'de> Deserialize<'de> for Exact {
     fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
         let raw = <&RawValue>::deserialize(reader)?;
         Value::parse_json(raw.get()).map(Exact).map_err(|said| D::Error::custom(without_place(&said)))
+    }
+}
+
+/// A value in an answer. A number keeps its places, as that of a decimal column has them: `12.50`.
+pub(super) struct Answered(pub(super) Value);
+
+impl<'de> Deserialize<'de> for Answered {
+    fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
+        let text = <&RawValue>::deserialize(reader)?.get();
+        let value = Value::parse_json(text).map_err(|said| D::Error::custom(without_place(&said)))?;
+        let is_decimal = matches!(value, Value::Float(number) if (text.ends_with('0') || number.abs() < 1e-4)
+            && !text.contains(['e', 'E'])
+            && serde_json::json!(number).to_string() != text);
+        Ok(Answered(is_decimal.then(|| Decimal::parse(text)).flatten().map_or(value, Value::Decimal)))
     }
 }
 
@@ -58,6 +72,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Entries<T> {
         let mut columns: Vec<(String, T)> = Vec::new();
         let mut seen: HashSet<String> = HashSet::new();
         while let Some(name) = map.next_key::<String>()? {
+            let name = if name.is_ascii() { name } else { normalize_name(&name).into_owned() };
             let twice = if columns.len() < MAX_LINEAR_SEARCH {
                 columns.iter().any(|(other, _)| *other == name)
             } else {

@@ -4,7 +4,7 @@ use serde::de::Deserializer;
 use serde::{Deserialize, Serialize};
 
 use super::json::{read_line, write_number, write_text, write_value};
-use super::row_json::{Columns, Exact};
+use super::row_json::{Answered, Columns};
 use crate::model::{Failure, Row, Table, Value};
 
 /// One row: `{"row_id","data":{…},"revision"}`.
@@ -52,8 +52,8 @@ impl<'de> Deserialize<'de> for RowObject {
     fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
         struct Told {
-            row_id: Exact,
-            data: Columns<Exact>,
+            row_id: Answered,
+            data: Columns<Answered>,
             revision: u64,
         }
         let Told { row_id, data, revision } = Told::deserialize(reader)?;
@@ -111,7 +111,7 @@ pub fn write_row(out: &mut Vec<u8>, table: &Table, row: &Row, shown: Option<&[us
 /// # Errors
 /// `bad_json` if it is not one.
 pub fn parse_exported(line: &[u8]) -> Result<Vec<(String, Value)>, Failure> {
-    let Columns(columns) = read_line::<Columns<Exact>>(line)?;
+    let Columns(columns) = read_line::<Columns<Answered>>(line)?;
     Ok(columns.into_iter().map(|(name, value)| (name, value.0)).collect())
 }
 

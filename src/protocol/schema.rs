@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::column_json::Declared;
 use super::json::read_object;
 use crate::model::{
-    Alteration, Code, ColumnSpec, Failure, Index, IndexSpec, IndexState, NEWEST_EDITION, Table, Write, check_name,
+    Alteration, Code, ColumnSpec, Constraint, Definition, Failure, Index, IndexSpec, IndexState, NEWEST_EDITION, Table,
+    Write, check_name, new_name,
 };
 
 #[derive(Deserialize)]
@@ -22,6 +23,8 @@ enum Told {
     Drop(String),
     Type(Retype),
     Ttl(Option<String>),
+    Enforce(bool),
+    RenameTable(String),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -54,17 +57,25 @@ struct CreateIndex {
 /// `bad_json`, or what is wrong with a declaration.
 pub fn parse_alter_table(table: &str, body: &[u8]) -> Result<Write, Failure> {
     let Alter { changes } = read_object(body)?;
+    if let [Told::RenameTable(to)] = &changes[..] {
+        return Ok(Write::Define(Definition::RenameTable { name: table.into(), to: new_name("table", to)? }));
+    }
     let change = |told| {
         Ok(match told {
             Told::Add(declared) => Alteration::Add(declared.spec()?),
-            Told::Rename(Rename { from, to }) => Alteration::Rename { from, to },
+            Told::Rename(Rename { from, to }) => Alteration::Rename { from, to: new_name("column", &to)? },
+            Told::Enforce(true) => Alteration::Constrain(Constraint::Enforce),
+            Told::Enforce(false) => return Err(Failure::new(Code::BadRequest, "\"enforce\" can only be true")),
+            Told::RenameTable(_) => {
+                return Err(Failure::new(Code::BadRequest, "\"rename_table\" must be the only change"));
+            }
             Told::Drop(column) => Alteration::Drop { column },
             Told::Type(Retype { column, to }) => Alteration::retype(column, &to)?,
             Told::Ttl(column) => Alteration::Ttl { column },
         })
     };
     let changes = changes.into_iter().map(change).collect::<Result<_, Failure>>()?;
-    Ok(Write::AlterTable { name: table.into(), changes })
+    Ok(Write::alter_table(table.into(), changes))
 }
 
 /// `POST /v1/tables/{t}/indexes`: `{"name"?,"columns":["a","b"],"unique"?}`.
@@ -73,10 +84,8 @@ pub fn parse_alter_table(table: &str, body: &[u8]) -> Result<Write, Failure> {
 /// `bad_json`, or `bad_name`.
 pub fn parse_create_index(table: &str, body: &[u8]) -> Result<Write, Failure> {
     let CreateIndex { name, columns, unique } = read_object(body)?;
-    if let Some(name) = &name {
-        check_name("index", name)?;
-    }
-    Ok(Write::CreateIndex { table: table.into(), index: IndexSpec { name, columns, unique } })
+    let name = name.map(|name| new_name("index", &name)).transpose()?;
+    Ok(Write::create_index(table.into(), IndexSpec { name, columns, unique }))
 }
 
 /// The body for `parse_alter_table`.
@@ -93,6 +102,9 @@ pub fn encode_alter_table(changes: &[Alteration]) -> Vec<u8> {
         Drop(String),
         Type(Retype),
         Ttl(Option<String>),
+        Enforce(bool),
+        /// A change that only SQL has, which nodes refuse.
+        Sql,
     }
     let change = |change: &Alteration| match change.clone() {
         Alteration::Add(spec) => Change::Add(spec),
@@ -100,9 +112,16 @@ pub fn encode_alter_table(changes: &[Alteration]) -> Vec<u8> {
         Alteration::Drop { column } => Change::Drop(column),
         Alteration::Retype { column, kind } => Change::Type(Retype { column, to: kind.to_string() }),
         Alteration::Ttl { column } => Change::Ttl(column),
+        Alteration::Constrain(Constraint::Enforce) => Change::Enforce(true),
+        Alteration::Constrain(_) => Change::Sql,
     };
     // Strings always serialize.
     serde_json::to_vec(&Body { changes: changes.iter().map(change).collect() }).unwrap_or_default()
+}
+
+/// The body by which `parse_alter_table` renames a table.
+pub fn encode_rename_table(to: &str) -> Vec<u8> {
+    serde_json::json!({ "changes": [{ "rename_table": to }] }).to_string().into_bytes()
 }
 
 /// The body for `parse_create_index`.
@@ -124,6 +143,9 @@ pub struct IndexInfo {
     pub columns: Vec<String>,
     /// Whether its values must be unique.
     pub unique: bool,
+    /// The condition of a partial index, as SQL.
+    #[serde(default, rename = "where", skip_serializing_if = "Option::is_none")]
+    pub filter: Option<String>,
     /// `ready`, `building` or `failed`.
     pub state: String,
     /// How many rows have been added, if it is being built.
@@ -153,8 +175,12 @@ impl IndexInfo {
         };
         IndexInfo {
             name: index.name.clone(),
-            columns: table.index_columns(index).into_iter().map(String::from).collect(),
+            columns: table.index_terms(index),
             unique: index.unique,
+            filter: table
+                .index_expression(index)
+                .and_then(|own| own.filter.as_ref())
+                .map(|filter| filter.to_sql(table)),
             state: state.into(),
             rows_built: None,
             bytes: None,
@@ -171,7 +197,7 @@ impl IndexInfo {
     }
 }
 
-/// A change of column types that has to check many rows first: `{"state","rows_checked"?,"code"?,"error"?}`.
+/// A change of column types or constraints that has to check many rows first: `{"state","rows_checked"?,"code"?,"error"?}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TypeChange {
     /// `checking` or `failed`.
@@ -195,7 +221,7 @@ impl TypeChange {
 
     /// The last one of `table`, unless it has completed.
     pub(super) fn of(table: &Table) -> Option<TypeChange> {
-        if table.awaited().is_some() {
+        if table.is_checking_rows() {
             return Some(TypeChange::checking());
         }
         let Failure { code, message, .. } = table.retype_refusal()?.clone().into();
@@ -216,7 +242,7 @@ impl TypeChange {
 /// `bad_name`: an invalid name must not become another path.
 pub fn index_path(table: &str, index: &str) -> Result<String, Failure> {
     check_name("index", index)?;
-    Ok(format!("{}/indexes/{index}", super::table_path(table)?))
+    Ok(format!("{}/indexes/{}", super::table_path(table)?, super::encode_segment(index)))
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ use serde_json::value::RawValue;
 use super::error::{decode_failure, encode_failure};
 use super::json::{read_object, write_number, write_text, write_value};
 use super::lines::{LineFormat, write_csv_field, write_csv_text, write_excel_head, write_excel_row};
-use super::row_json::{Columns, Exact};
-use crate::model::{Code, Failure, SqlColumn, SqlParams, SqlQuery, Value};
+use super::row_json::{Answered, Columns, Exact};
+use crate::model::{Code, Failure, SqlColumn, SqlParams, SqlQuery, Value, encode_base64};
 
 #[derive(serde::Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -165,7 +165,7 @@ impl SqlShape {
             out.extend_from_slice(if at > 0 { b",{\"name\":" } else { b"{\"name\":" });
             write_text(out, &column.name);
             out.extend_from_slice(b",\"type\":");
-            write_text(out, column.kind.as_str());
+            write_text(out, &column.kind.to_string());
             out.push(b'}');
         }
         match self {
@@ -238,6 +238,7 @@ fn write_field(out: &mut Vec<u8>, value: &Value) {
     match value {
         Value::Null => {}
         Value::Text(text) => write_csv_text(out, text),
+        Value::Bytes(bytes) => write_csv_text(out, &encode_base64(bytes)),
         other => {
             let mut json = String::new();
             other.write_json(&mut json);
@@ -275,7 +276,7 @@ pub fn decode_sql_line(line: &[u8]) -> Result<SqlLine, Failure> {
         warnings: Vec<String>,
     }
     if line.first() == Some(&b'[') {
-        let values: Vec<Exact> = super::decode(line)?;
+        let values: Vec<Answered> = super::decode(line)?;
         return Ok(SqlLine::Row(values.into_iter().map(|value| value.0).collect()));
     }
     if let Some(failure) = decode_failure(line) {

@@ -5,7 +5,7 @@
 use serde::Deserialize;
 
 use super::json::{write_number, write_text};
-use super::row_json::Exact;
+use super::row_json::Answered;
 use super::sql::{SqlShape, write_array};
 use crate::model::{Failure, SqlAction, SqlResult, Value};
 
@@ -119,7 +119,7 @@ pub fn decode_sql_results(body: &[u8]) -> Result<SqlResults, Failure> {
     #[derive(Deserialize)]
     struct One {
         columns: Vec<Named>,
-        rows: Vec<Vec<Exact>>,
+        rows: Vec<Vec<Answered>>,
         changed: Option<u64>,
     }
     #[derive(Deserialize)]

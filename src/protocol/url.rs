@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use crate::model::{Code, Failure, Level, check_name, check_row_id, excerpt};
+use crate::model::{Code, Failure, Level, Naming, check_name, check_row_id, excerpt};
 
 /// The characters that need no encoding in a path segment or a query value.
 const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
@@ -91,7 +91,7 @@ pub fn decode_segment(segment: &str) -> Result<String, Failure> {
 /// `bad_name`: an invalid name must not become another path.
 pub fn table_path(table: &str) -> Result<String, Failure> {
     check_name("table", table)?;
-    Ok(format!("/v1/tables/{table}"))
+    Ok(format!("/v1/tables/{}", encode_segment(table)))
 }
 
 /// The path of a replacement of a table's rows: `/v1/tables/{t}/replacements/{name}`.
@@ -99,7 +99,7 @@ pub fn table_path(table: &str) -> Result<String, Failure> {
 /// # Errors
 /// `bad_name` for the table or the replacement.
 pub fn replacement_path(table: &str, name: &str) -> Result<String, Failure> {
-    check_name("replacement", name)?;
+    Naming::Ascii.check("replacement", name)?;
     Ok(format!("{}/replacements/{name}", table_path(table)?))
 }
 

@@ -55,6 +55,7 @@ fn write_frees(write: &Write) -> bool {
         | Write::Expire { .. } => true,
         #[cfg(feature = "next-edition")]
         Write::Truncate { .. } => true,
+        Write::Step(step) => step.table().is_none(),
         Write::Restore(step) => matches!(step, RestoreStep::Abandon { .. }),
         Write::ChangeRows { change, .. } | Write::TakeRows { change, .. } => *change == Change::Delete,
         Write::Continue { write, .. } => write_frees(write),
@@ -71,7 +72,7 @@ fn write_frees(write: &Write) -> bool {
         | Write::AppendRows { .. }
         | Write::AlterTable { .. }
         | Write::CreateIndex { .. }
-        | Write::CreateFilledIndex { .. }
+        | Write::Define(_)
         | Write::BuildIndex { .. }
         | Write::RaiseEdition { .. }
         | Write::FitRows { .. }

@@ -31,10 +31,10 @@ use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
 use super::write_gate::HoldScope;
 use crate::disk::{Disk as _, RealDisk};
 use crate::model::{
-    Applied, Cell, Change, Check, Choice, Code, ColumnSpec, ColumnType, Configured, Detail, Effect, Failure, Filter,
-    IdempotencyKey, Ids, IndexSpec, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, OnConflict, Op, Operation, Part,
-    Precondition, Proposal, PutMode, PutRow, RangeRead, ReadRow, Reason, Role, RowKey, SchemaVersion, Script,
-    ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
+    Alteration, Applied, Cell, Change, Check, Choice, Code, ColumnSpec, ColumnType, Configured, Constraint, Detail,
+    Effect, Failure, Filter, IdempotencyKey, Ids, IndexSpec, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus,
+    OnConflict, Op, Operation, Part, Precondition, Proposal, PutMode, PutRow, RangeRead, ReadRow, Reason, Role, RowKey,
+    SchemaVersion, Script, ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
 };
 use crate::store::Store;
 use crate::store::tests::goldens;
@@ -198,7 +198,7 @@ fn checked_writes() -> Vec<Vec<Proposal>> {
             text_ids: vec!["u".into()],
         },
         Write::PutRows { table: table(), columns: columns(), rows: vec![row("1", 3)], on_conflict },
-        Write::CreateFilledIndex { table: table(), index },
+        Write::alter_table(table(), vec![Alteration::Constrain(Constraint::AddIndex(index))]),
         increment.clone(),
         checked(0, "1"),
         checked(u64::MAX, "1"),

@@ -28,7 +28,7 @@ use super::params::Params;
 use super::request::{RequestContext, check_headers, host, is_encoded};
 use super::routes::{BodyKind, Endpoint, Found, Route, find};
 use super::{Limits, assets, openapi, reply};
-use crate::model::{Code, Failure, PutMode, check_name, check_row_id, excerpt};
+use crate::model::{Code, Failure, PutMode, check_name, check_row_id, excerpt, normalize_name};
 use crate::protocol::{
     decode_segment, parse_create_table, parse_create_table_v0, parse_delete, parse_insert, parse_update,
 };
@@ -263,6 +263,7 @@ impl App {
             Endpoint::Upgrade => Box::pin(cluster::upgrade(session)),
             Endpoint::FinishUpgrade => Box::pin(cluster::finish_upgrade(session, request)),
             Endpoint::Backup => Box::pin(backup::backup(session, request)),
+            Endpoint::Dump => Box::pin(backup::dump(session, request)),
             Endpoint::QuerySql => Box::pin(sql::query(session, request)),
             Endpoint::InsertNew => Box::pin(write::insert_new(session, request)),
             Endpoint::Slow => Box::pin(activity::slow(self, request)),
@@ -334,8 +335,11 @@ fn at_once<'a>(answer: Result<Response, Failure>) -> Work<'a> {
 /// the place of the table.
 fn named(route: &Route, segments: [&str; 2]) -> Result<[String; 2], Failure> {
     let [table, row_id] = segments.map(decode_segment);
-    let (table, row_id) = (table?, row_id?);
+    let (mut table, row_id) = (table?, row_id?);
     if route.has_table() {
+        if !table.is_ascii() {
+            table = normalize_name(&table).into_owned();
+        }
         check_name("table", &table)?;
     }
     if route.names() > 1 {

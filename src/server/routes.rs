@@ -77,6 +77,7 @@ pub(super) enum Endpoint {
     GetAuth,
     SetAuth,
     PreviewImport,
+    Dump,
     #[cfg(feature = "next-edition")]
     Truncate,
 }
@@ -144,7 +145,7 @@ const ALL_CHANGES_PARAMS: &[&str] =
 const REPLACEMENT: &str = "/v1/tables/{table}/replacements/{replacement}";
 const TABLE: &str = "/v1/tables/{table}";
 const USER: &str = "/v1/users/{name}";
-const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl", "users"];
+const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl", "users", "beside"];
 
 const READ: Access = Access::Table(TableRight::Read);
 const INSERT: Access = Access::Table(TableRight::Insert);
@@ -160,7 +161,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(super) const RELEASED: usize = 71;
+pub(super) const RELEASED: usize = 72;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -256,6 +257,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
         params: with_file_params!("partial"),
         ..write(Access::Login, Endpoint::PreviewImport, "POST", "/v1/import/preview", BodyKind::Lines)
     },
+    get(Access::Named, Endpoint::Dump, "/v1/dump", &["table", "schema_only"]),
     #[cfg(feature = "next-edition")]
     write(WRITE, Endpoint::Truncate, "POST", "/v1/tables/{table}/truncate", BodyKind::Nothing),
 ];
@@ -294,10 +296,10 @@ impl Route {
 
     /// The lowest level at which it is audited, unless it is refused.
     fn audit_level(&self) -> Option<AuditLevel> {
-        use Endpoint::{Backup, CreateTable, CreateTableV0, EndReplacement, Login, Peer};
+        use Endpoint::{Backup, CreateTable, CreateTableV0, Dump, EndReplacement, Login, Peer};
         Some(match (self.endpoint, self.access) {
             (Login | Peer, _) => return None,
-            (Backup, _) => AuditLevel::Changes,
+            (Backup | Dump, _) => AuditLevel::Changes,
             _ if self.method == "GET" || self.endpoint == Endpoint::PreviewImport => AuditLevel::All,
             (CreateTable | CreateTableV0 | EndReplacement, _) | (_, SCHEMA | Access::Admin | Access::Login) => {
                 AuditLevel::Changes

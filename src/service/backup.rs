@@ -1,21 +1,48 @@
-//! Makes a backup: one view of the store, streamed as fast as the client reads.
+//! Makes a backup or a dump: one view of the store, streamed as fast as the client reads.
 
 use std::sync::Arc;
 
 use futures::{StreamExt as _, stream};
 use tokio::time::Instant;
 
-use super::blocking::{read_error, store_failure};
+use super::blocking::{blocking, read_error, store_failure};
 use super::output::{ByteStream, Revisioned};
 use super::session::Session;
 use super::time_slice::run_slice;
 use crate::backup::{About, Backup};
 use crate::model::{Failure, Level, Need, Table, utc};
 use crate::mutants::{Mutant, on};
+use crate::sql::Dump;
 use crate::store::{StoreError, View};
 use crate::world::spawn_low_priority;
 
 impl Session {
+    /// The tables with these names as SQL, or all tables and views that the client may read.
+    pub(crate) async fn dump(
+        &self,
+        names: Vec<String>,
+        schema_only: bool,
+        deadline: Instant,
+    ) -> Result<Revisioned<ByteStream>, Failure> {
+        self.service.answers.check()?;
+        let (view, group) = (self.read(self.consistency, deadline).await?, self.group().clone());
+        let revision = view.revision();
+        let tables = blocking(move || {
+            let tables = tables(&view, &names)?.map_err(read_error(&group))?;
+            let tables: Vec<Arc<Table>> = tables.into_iter().map(|(table, _)| table).collect();
+            Ok((Dump::new(view, &tables, schema_only), tables))
+        });
+        let (dump, tables) = tables.await?;
+        self.trace.audit.lock().tables = Some(tables.iter().map(|table| table.name.clone()).collect());
+        let chunks =
+            stream::try_unfold((dump, self.service.answers.stream(&[], 0)?), |(mut dump, memory)| async move {
+                let next = spawn_low_priority(move || (dump.next(), dump)).await;
+                let (next, dump) = next.map_err(|error| Failure::internal(format!("the dump broke off: {error}")))?;
+                Ok(next.transpose().map_err(store_failure)?.map(|chunk| (memory.next(chunk), (dump, memory))))
+            });
+        Ok(Revisioned { value: chunks.boxed(), revision })
+    }
+
     /// A backup of the tables with these names, or of all tables and the users.
     pub(crate) async fn backup(
         &self,
@@ -67,7 +94,7 @@ type Tables = Vec<(Arc<Table>, u64)>;
 /// The tables with these names, or all, sorted by name.
 fn tables(view: &View, names: &[String]) -> Result<Result<Tables, StoreError>, Failure> {
     if names.is_empty() {
-        return Ok(view.tables());
+        return Ok(view.tables_and_views());
     }
     let mut named = names.iter().map(|name| view.table(name)).collect::<Result<Vec<_>, _>>()?;
     named.sort_unstable_by(|a, b| a.name.cmp(&b.name));

@@ -46,6 +46,7 @@ mod time_travel;
 mod trace;
 mod transaction;
 mod transaction_retry;
+mod wait_for_constraints;
 mod wait_for_index;
 mod warnings;
 

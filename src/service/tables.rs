@@ -1,5 +1,7 @@
 //! Lists and describes tables, and changes their schemas.
 
+use std::sync::Arc;
+
 use tokio::time::Instant;
 
 use super::blocking::{blocking, read_error};
@@ -8,8 +10,8 @@ use super::request_options::RequestOptions;
 use super::session::Session;
 use super::time_travel::Scope;
 use super::warnings::expires_at_once;
-use crate::model::{Alteration, Applied, Effect, Failure, THIRD_EDITION, Table, Write};
-use crate::protocol::{CreatedTable, TableInfo, TableList, TypeChange};
+use crate::model::{Alteration, Applied, Definition, Effect, Failure, THIRD_EDITION, Table, Write};
+use crate::protocol::{CreatedTable, NamedSql, TableInfo, TableList, TypeChange};
 use crate::store::{Build, StoreError, View};
 
 impl Session {
@@ -19,6 +21,11 @@ impl Session {
         let (group, listed) = (self.group().clone(), view.clone());
         let tables = blocking(move || listed.tables().map_err(read_error(&group))).await?;
         let mut list = TableList::new(&tables, view.revision());
+        list.tables.iter_mut().zip(&tables).for_each(|(info, (table, _))| name_references(&view, table, info));
+        list.views = view
+            .views()
+            .filter_map(|own| Some(NamedSql { name: own.name.clone(), sql: own.view()?.select.clone() }))
+            .collect();
         if with_sizes {
             self.service.sizes.fill_in(self.group(), &view, &tables, &mut list, deadline).await?;
         }
@@ -44,7 +51,7 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<(CreatedTable, Option<String>), Failure> {
         let mut warning = None;
-        if let Write::AlterTable { name, changes } = &write
+        if let Write::AlterTable { name, changes } | Write::Define(Definition::AlterTable { name, changes }) = &write
             && changes.iter().any(|change| matches!(change, Alteration::Ttl { .. }))
         {
             if self.group().local().edition() < THIRD_EDITION {
@@ -55,6 +62,11 @@ impl Session {
         let Applied { revision, effect } = self.write(write, options).await?;
         let (table, type_change) = match effect {
             Effect::Created(table) | Effect::Altered(table) => (table, None),
+            Effect::Defined(table, options) => {
+                let table = table.with_options(options);
+                let type_change = table.is_checking_rows().then(TypeChange::checking);
+                (table, type_change)
+            }
             Effect::Altering(table) => (table, Some(TypeChange::checking())),
             other => return Err(Failure::internal(format!("a change of a schema was answered with {other:?}"))),
         };
@@ -76,12 +88,24 @@ impl Session {
     }
 }
 
-fn describe(view: &View, table: &Table) -> Result<TableInfo, StoreError> {
+/// Names the columns of parents that the reader may see, where a key refers to their primary key.
+fn name_references(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
+    for (key, described) in table.foreign_keys().zip(&mut info.foreign_keys) {
+        let link = view.link(table, key);
+        if let Some(parent) = link.parent.as_ref().filter(|parent| view.may_see(&parent.name)) {
+            (described.table, described.references) = (parent.name.clone(), link.referenced_names());
+        }
+    }
+}
+
+fn describe(view: &View, table: &Arc<Table>) -> Result<TableInfo, StoreError> {
     let rows = view.rows(table)?;
     let builds = view.builds()?;
     let built = |index: Option<&str>| {
         let matches = |build: &&Build| build.table == table.name && build.index.as_deref() == index;
         builds.iter().find(matches).map(|build| build.rows)
     };
-    Ok(TableInfo::new(table, rows).with(view.bytes(table, rows)?, built))
+    let mut info = TableInfo::new(table, rows).with(view.bytes(table, rows)?, built);
+    name_references(view, table, &mut info);
+    Ok(info)
 }

@@ -1,5 +1,7 @@
 //! Reads as of a past revision or time (`--at`).
 
+use std::collections::BTreeSet;
+
 use tokio::time::Instant;
 
 use super::blocking::{blocking, read_error};
@@ -89,8 +91,24 @@ impl Session {
 fn past_scope(view: &View, scope: Scope<'_>) -> PastScope {
     match scope {
         Scope::Query(text) => {
-            let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-            PastScope::Named(words.map(str::to_ascii_lowercase).collect())
+            let mut words = BTreeSet::new();
+            let mut texts = vec![text.to_string()];
+            while let Some(text) = texts.pop() {
+                let own = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').map(str::to_ascii_lowercase);
+                let known = words.len();
+                words.extend(own);
+                // The tables of the views that it may name.
+                let is_named = |name: &str| {
+                    words.contains(&name.to_ascii_lowercase())
+                        || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+                };
+                let views = view.all_views().filter(|own| words.len() > known && is_named(&own.name));
+                texts.extend(
+                    Some(views.filter_map(|own| Some(own.view()?.select.as_str())).collect::<Vec<_>>().join(" "))
+                        .filter(|text| !text.is_empty()),
+                );
+            }
+            PastScope::Named(words)
         }
         Scope::Table(name) => PastScope::Table(name.into()),
         Scope::Row(name, row_id) => match view.table(name).ok().and_then(|table| RowKey::new(&table, row_id).ok()) {

@@ -11,9 +11,10 @@ use super::commit::{Committed, changed_rows};
 use super::request_options::RequestOptions;
 use super::row_ids::RowIds;
 use super::session::Session;
+use super::wait_for_constraints::wait_for_constraints;
 use super::wait_for_index::wait_for_index;
 use super::warnings::history_lost;
-use crate::model::{Code, Detail, Failure, IdempotencyKey, Principal, Reason, SqlQuery, WriteOutcome};
+use crate::model::{Code, Detail, Failure, IdempotencyKey, Principal, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
 use crate::protocol::sql_key;
 use crate::replication::HoldScope;
 use crate::sql::Statements;
@@ -103,6 +104,10 @@ impl Session {
                 |(_, index)| format!("a dry run does not build index \"{index}\", so its rows are not checked");
             committed.warnings.extend(created_index.map(unchecked));
         } else {
+            if let Some(table) = statements.checked_table().filter(|_| self.group().local().edition() >= THIRD_EDITION)
+            {
+                wait_for_constraints(self, table, committed.revision, deadline).await?;
+            }
             if let Some((table, index)) = created_index {
                 wait_for_index(self, table, index, deadline).await?;
             }

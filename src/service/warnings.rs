@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use super::blocking::{blocking, read_error};
 use super::session::Session;
-use crate::model::{Alteration, Failure, Level, RowMigration};
+use crate::model::{AlterContext, Alteration, Failure, Level, Naming, RowMigration};
 use crate::replication::ReadWant;
 
 /// The most that a change of one row adds to the history: the largest row, before and after.
@@ -47,7 +47,13 @@ pub(super) async fn expires_at_once(
     // Refusals are left to apply, which knows the idempotency key.
     let Ok(table) = view.table(name) else { return Ok(None) };
     let rows = view.rows(&table).map_err(read_error(session.group()))?;
-    let next = table.alter(changes, rows, view.revision() + 1).ok();
+    let context = AlterContext {
+        rows,
+        revision: view.revision() + 1,
+        now_ms: session.group().leaders_time_ms(),
+        naming: Naming::Wide,
+    };
+    let next = table.alter_in(changes, context).ok();
     let Some(next) = next.filter(|next| next.ttl.is_some() && next.ttl != table.ttl) else { return Ok(None) };
     // The change itself needs the rest of the time.
     let until = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;

@@ -1,5 +1,6 @@
 //! What a query may do: read tables and call functions, within limits.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rusqlite::config::DbConfig;
@@ -10,6 +11,7 @@ use rusqlite::{Connection, OpenFlags, Result};
 use super::allocator;
 use super::cancellation::QueryCancellation;
 use super::memory::HEAP_BYTES;
+use super::notes::Notes;
 
 /// The longest text in a query, or produced by it, in bytes.
 pub(super) const LENGTH: i32 = 16 << 20;
@@ -56,11 +58,13 @@ pub(super) fn open() -> Result<Connection> {
 }
 
 /// Makes the connection read-only, and ends its queries when `gate` says so.
-pub(super) fn close_in(connection: &mut Connection, gate: Arc<QueryCancellation>) -> Result<Denied> {
+pub(super) fn close_in(connection: &mut Connection, gate: Arc<QueryCancellation>, notes: Arc<Notes>) -> Result<Denied> {
     let denied = Denied::default();
     let first = denied.clone();
     connection.authorizer(Some(move |asked: AuthContext<'_>| {
-        let Some(what) = refused(&asked.action) else { return Authorization::Allow };
+        let Some(what) = refused(&asked.action).filter(|_| !notes.is_declaring.load(Ordering::Relaxed)) else {
+            return Authorization::Allow;
+        };
         first.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(what);
         Authorization::Deny
     }))?;

@@ -196,7 +196,13 @@ fn through(
 /// Whether an index on a column of this type finds all rows that pass the condition in SQL.
 fn serves(kind: ColumnType, asked: &Asked) -> bool {
     match kind {
-        ColumnType::Int | ColumnType::Float | ColumnType::Text | ColumnType::Timestamp | ColumnType::Date => true,
+        ColumnType::Int
+        | ColumnType::Float
+        | ColumnType::Text
+        | ColumnType::Timestamp
+        | ColumnType::Date
+        | ColumnType::Bytes
+        | ColumnType::Decimal(_) => true,
         ColumnType::Bool => asked.sign.is_equal(),
         // In SQL numbers come before all texts; in an index, texts that are numbers are sorted among them. A value in a
         // list may be a number or a text, and the index does not find everything that equals a number.

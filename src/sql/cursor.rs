@@ -266,7 +266,8 @@ unsafe impl VTabCursor for Cursor {
 
     fn column(&self, context: &mut Context, at: c_int) -> Result<()> {
         let value = self.shown(at).map_err(|error| self.noted(error))?;
-        if matches!(value, ToSqlOutput::Borrowed(ValueRef::Text(text)) if text.len() > LONG_VALUE) {
+        if matches!(value, ToSqlOutput::Borrowed(ValueRef::Text(text) | ValueRef::Blob(text)) if text.len() > LONG_VALUE)
+        {
             self.look(LOOK)?;
         }
         context.set_result(value)

@@ -20,7 +20,7 @@ static TAKEN: AtomicUsize = AtomicUsize::new(0);
 pub(super) fn groups(table: &Table, place: Option<VtabColumn>) -> bool {
     let kind = |column: usize| table.columns[column].kind;
     matches!(place, Some(VtabColumn::Column(column))
-        if matches!(kind(column), ColumnType::Int | ColumnType::Text | ColumnType::Bool | ColumnType::Date))
+        if !table.is_nocase(column) && matches!(kind(column), ColumnType::Int | ColumnType::Text | ColumnType::Bool | ColumnType::Date))
 }
 
 /// Some columns of the rows of a table. After `sort` it is an iterator over them.

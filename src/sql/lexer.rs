@@ -9,7 +9,7 @@ use sqlite3_parser::lexer::Splitter as _;
 use sqlite3_parser::lexer::sql::{Error, Tokenizer};
 
 use super::memory::{Budget, Reservation};
-use crate::model::Failure;
+use crate::model::{Failure, normalize_name};
 
 /// The tokens of a longer text are counted first, so that no more memory is taken than they need.
 const SHORT_TEXT_BYTES: usize = 8 << 10;
@@ -79,6 +79,19 @@ pub fn unquoted_tokens(text: &str) -> impl Iterator<Item = Range<usize>> {
     lex(text)
         .filter(|(range, token)| token.is_ok() && !text[range.start..].starts_with(['\'', '"', '`', '[']))
         .map(|(range, _)| range)
+}
+
+/// The text with its names in NFC, as those of tables and columns are stored. Texts and parameters stay as they are.
+pub(super) fn with_normalized_names(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() || normalize_name(text) == text {
+        return text.into();
+    }
+    let (mut normalized, mut copied) = (String::with_capacity(text.len()), 0);
+    for (range, _) in lex(text).filter(|(_, kind)| matches!(kind, Ok(TK_ID))) {
+        normalized.extend([&text[copied..range.start], &normalize_name(&text[range.clone()])]);
+        copied = range.end;
+    }
+    (normalized + &text[copied..]).into()
 }
 
 /// A name or text without its quotes.

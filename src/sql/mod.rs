@@ -5,7 +5,8 @@
 //! rows, and uses row ids and indexes where the query's conditions allow it.
 //!
 //! - **Running.** `run` runs a query in a `session`, with `parameters` and ddb's own `functions`. `shortcut` answers
-//!   without a scan. `script` runs statements that write, and `read_set` records what they read.
+//!   without a scan, and `foreign_key_check` that PRAGMA. `views` adds the views that a statement names.
+//!   `script` runs statements that write, and `read_set` records what they read.
 //! - **Text.** `lexer` makes the tokens. In them `words` finds what to warn about, `hints` what plans must know, and
 //!   `instants` where timestamps need their collation, by their `column_types`. `ambiguous_names` resolves names that
 //!   differ only in case.
@@ -24,7 +25,8 @@
 //! type, values keep their own type, and an array or object is its JSON text. These two types have no affinity: a
 //! number and its text differ. Names are case-insensitive, as usual in SQL.
 //!
-//! `read_sqlite_file` reads SQLite files for imports, and `write_sqlite_file` writes them for exports.
+//! `read_sqlite_file` reads SQLite files for imports, and `write_sqlite_file` writes them for exports. `dump` writes
+//! and loads whole schemas as SQL.
 //!
 //! Invariants: SQLite writes nothing, not even to a temporary file; it is not used before the first query; no panic
 //! crosses into C.
@@ -38,7 +40,9 @@ mod cancellation;
 mod choose_index;
 mod column_types;
 mod cursor;
+mod dump;
 mod error;
+mod foreign_key_check;
 mod functions;
 mod grouped;
 mod hints;
@@ -62,6 +66,7 @@ mod shortcut;
 mod type_probe;
 mod value;
 mod value_limit;
+mod views;
 mod vtab;
 mod watchdog;
 mod words;
@@ -77,6 +82,7 @@ mod meaning_tests;
 mod tests;
 
 pub use cancellation::QueryCancellation;
+pub use dump::{Dump, StagedDump};
 pub use error::{SqlError, late};
 pub use lexer::{Unterminated, find_semicolon, unquoted_tokens};
 pub use memory::Reservation;

@@ -37,6 +37,8 @@ pub(super) struct Notes {
     pub(super) has_slow_pattern: bool,
     /// Whether a parameter is a time such as `now`.
     pub(super) has_relative_time: bool,
+    /// Whether ddb itself is creating a view, which the authorizer allows.
+    pub(super) is_declaring: AtomicBool,
     pub(super) budget: Budget,
     pub(super) probe: TypeProbe,
     /// The hints for the statement that SQLite plans.

@@ -16,9 +16,9 @@ pub(super) fn tested(table: &Table, asked: &[Asked], taken: &[Asked]) -> Vec<Ask
         own.sign != Sign::AnyOf
             && taken.iter().all(|taken| taken.at != own.at)
             && match table.columns[column].kind {
-                ColumnType::Int | ColumnType::Float | ColumnType::Bool => true,
-                ColumnType::Text | ColumnType::Date => own.sign == Sign::Equal,
-                ColumnType::Any | ColumnType::Json | ColumnType::Timestamp => false,
+                ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Decimal(_) => true,
+                ColumnType::Text | ColumnType::Date => own.sign == Sign::Equal && !table.is_nocase(column),
+                ColumnType::Any | ColumnType::Json | ColumnType::Timestamp | ColumnType::Bytes => false,
             }
     };
     asked.iter().filter(fits).copied().collect()

@@ -10,7 +10,7 @@ use crate::model::Table;
 pub(super) type Comparison = (VtabColumn, Sign);
 
 /// The plan for a cursor.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct ReadPlan {
     /// The position of the index; `None` to read by row id.
     pub(super) index: Option<usize>,
@@ -23,7 +23,7 @@ pub(super) struct ReadPlan {
 }
 
 impl ReadPlan {
-    /// Describes the plan. Names are single words at fixed positions, so different plans have different texts.
+    /// Describes the plan.
     pub(super) fn describe(&self, table: &Table) -> String {
         let comparisons = |all: &[Comparison]| {
             let one = |(column, sign): &Comparison| match column {

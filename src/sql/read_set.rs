@@ -16,6 +16,8 @@ use crate::store::{StoreError, View};
 #[derive(Default)]
 pub(super) struct ReadSet {
     tables: Mutex<BTreeMap<String, OfTable>>,
+    /// The first names of the tables that the script has renamed, by id.
+    first_names: Mutex<BTreeMap<u32, String>>,
 }
 
 /// What a script read and changed in one table.
@@ -43,10 +45,12 @@ impl ReadSet {
     /// Changes the entry of a table. One that the script has created in place of another needs none.
     fn of(&self, table: &Table, note: impl FnOnce(&mut OfTable)) {
         let mut tables = self.tables();
-        if !tables.contains_key(&table.name) {
-            tables.insert(table.name.clone(), OfTable::new(table));
+        let first_names = self.first_names.lock().unwrap_or_else(PoisonError::into_inner);
+        let name = first_names.get(&table.id).unwrap_or(&table.name);
+        if !tables.contains_key(name) {
+            tables.insert(name.clone(), OfTable::new(table));
         }
-        if let Some(own) = tables.get_mut(&table.name).filter(|own| own.id == table.id) {
+        if let Some(own) = tables.get_mut(name).filter(|own| own.id == table.id) {
             note(own);
         }
     }
@@ -54,6 +58,15 @@ impl ReadSet {
     /// Records that a statement names a table, so that its schema must not change.
     pub(super) fn named(&self, table: &Table) {
         self.of(table, |_| ());
+    }
+
+    /// Records that a table is renamed. Its reads are still checked under the name that it has in the view.
+    pub(super) fn renamed(&self, table: &Table) {
+        self.first_names
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(table.id)
+            .or_insert_with(|| table.name.clone());
     }
 
     /// Forgets the rows read from a table, whose schema must still not change. For rows that are checked otherwise.
@@ -88,7 +101,7 @@ impl ReadSet {
         let index = index.map(|place| &table.indexes[place]);
         let end = last.and_then(|(key, row)| match index {
             None => Some(key.0),
-            Some(index) => index.entry(table, &key, &row.values).ok().map(|entry| entry.key),
+            Some(index) => index.entry(table, &key, &row.values).ok().flatten().map(|entry| entry.key),
         });
         let ranges = ranges.into_iter().filter_map(|range| match &end {
             Some(end) if range.from > *end => None,

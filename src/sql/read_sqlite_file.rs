@@ -43,6 +43,40 @@ impl SqliteFile {
         Ok(SqliteFile { path: path.into(), connection: open().map_err(|error| bad(&error))? })
     }
 
+    pub(super) fn into_connection(self) -> Connection {
+        self.connection
+    }
+
+    /// What its tables have besides columns and rows, in the plural.
+    ///
+    /// # Errors
+    /// `bad_line`: it is not an SQLite file.
+    pub fn constraints(&self) -> Result<Vec<&'static str>, Failure> {
+        let kinds = [
+            ("primary keys", "pragma_table_info(t.name) AS c WHERE c.pk AND c.name <> 'id'"),
+            ("UNIQUE", "pragma_index_list(t.name) AS i WHERE i.\"unique\" AND i.origin <> 'pk'"),
+            ("NOT NULL", "pragma_table_info(t.name) AS c WHERE c.\"notnull\" AND c.name <> 'id'"),
+            ("defaults", "pragma_table_info(t.name) AS c WHERE c.dflt_value NOT NULL"),
+            ("checks", "(SELECT 1) WHERE upper(t.sql) GLOB '*[^A-Z_]CHECK[ (]*'"),
+            ("foreign keys", "pragma_foreign_key_list(t.name) WHERE 1"),
+            ("indexes", "pragma_index_list(t.name) AS i WHERE NOT i.\"unique\""),
+            ("views", "sqlite_schema AS v WHERE v.type = 'view'"),
+        ];
+        let mut found = Vec::new();
+        for (kind, source) in kinds {
+            let query = format!(
+                "SELECT EXISTS (SELECT 1 FROM sqlite_schema AS t, {source} AND t.type = 'table' AND t.rootpage > 0)"
+            );
+            found.extend(
+                self.connection
+                    .query_row(&query, [], |row| row.get::<_, bool>(0))
+                    .map_err(|error| bad(&error))?
+                    .then_some(kind),
+            );
+        }
+        Ok(found)
+    }
+
     /// The names of its tables.
     ///
     /// # Errors

@@ -6,7 +6,9 @@
 use super::choose_index::Sign;
 use super::moment;
 use super::read_plan::{Comparison, ReadPlan};
-use crate::model::{ColumnType, Condition, Filter, IndexPlan, KeyRange, Op, RowIdPlan, RowKey, Table, Value};
+use crate::model::{
+    ColumnType, Condition, Filter, IndexPlan, KeyRange, Op, RowIdPlan, RowKey, Table, Value, encode_base64,
+};
 
 /// The most combinations of values from several lists that are looked up one by one.
 const MOST_CHOICES: usize = 100_000;
@@ -44,7 +46,7 @@ pub(super) const BYTES_PER_VALUE: usize = 128;
 
 /// An upper estimate of the memory that `reach` needs for all combinations of these values in an index.
 pub(super) fn combined_bytes(values: &[Sought]) -> usize {
-    let length = |value: Option<&Value>| if let Some(Value::Text(text)) = value { text.len() } else { 0 };
+    let length = |value: Option<&Value>| value.map_or(0, Value::size);
     let width = |sought: &Sought| 2 * BYTES_PER_VALUE + 4 * sought.values().map(length).max().unwrap_or(0);
     let choices = values.iter().fold(1_usize, |choices, sought| choices.saturating_mul(sought.values().count()));
     choices.min(MOST_CHOICES) * values.iter().map(width).sum::<usize>()
@@ -116,16 +118,22 @@ pub(super) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now
             return filter(Op::In, "1,true".into());
         }
         (ColumnType::Any, Value::Int(_) | Value::Float(_)) if sign == Sign::Literal => shown(value),
-        (ColumnType::Int | ColumnType::Float, Value::Int(_) | Value::Float(_)) => shown(value),
+        (ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_), Value::Int(_) | Value::Float(_)) => shown(value),
+        (ColumnType::Bytes, Value::Bytes(bytes)) => encode_base64(bytes),
         (ColumnType::Int | ColumnType::Float, Value::Text(text)) => text.parse::<i64>().ok()?.to_string(),
         (ColumnType::Bool, Value::Int(number @ (0 | 1))) => (*number == 1).to_string(),
         _ => return None,
     };
     let is_exact = match kind {
-        ColumnType::Any | ColumnType::Text | ColumnType::Int | ColumnType::Bool | ColumnType::Json => true,
+        ColumnType::Any
+        | ColumnType::Text
+        | ColumnType::Int
+        | ColumnType::Bool
+        | ColumnType::Json
+        | ColumnType::Bytes => true,
         // A bound that is not a float may be rounded; an instant may be bounded by the beginning of a day, a date by
         // the first day of a year, or by the day of an instant.
-        ColumnType::Float | ColumnType::Timestamp | ColumnType::Date => false,
+        ColumnType::Float | ColumnType::Timestamp | ColumnType::Date | ColumnType::Decimal(_) => false,
     };
     let op = match sign {
         Sign::Equal | Sign::Literal | Sign::AnyOf => Op::Eq,

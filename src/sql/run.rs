@@ -1,13 +1,15 @@
 //! Running a query: its parameters, and its rows one by one.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use super::cancellation::QueryCancellation;
 use super::error::{SqlError, ended, invalid};
+use super::foreign_key_check::KeyCheck;
 use super::functions::has_slow_pattern;
-use super::lexer::Tokens;
+use super::lexer::{Tokens, with_normalized_names};
 use super::memory::Budget;
 use super::moment::has_relative_time;
 use super::notes::Notes;
@@ -47,12 +49,20 @@ pub fn run(
     sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
     let budget = Budget::default();
+    let normalized = match with_normalized_names(&query.text) {
+        Cow::Owned(text) => Some(SqlQuery { text, params: query.params.clone() }),
+        Cow::Borrowed(_) => None,
+    };
+    let query = normalized.as_ref().unwrap_or(query);
     let mut memory = budget.reserve(query.text.len())?;
     let spelled = Arc::new(words::spelled(&query.text, &mut memory)?);
     let (has_slow_pattern, has_relative_time) = (has_slow_pattern(&query.params), has_relative_time(&query.params));
     let (mut begun, mut groups) = (Begun { sink, columns: false, rows: false }, true);
     loop {
         let tokens = Tokens::new(&query.text, &budget)?;
+        if let Some(check) = KeyCheck::parse(&tokens) {
+            return list_orphans(view, &check, gate, &mut begun);
+        }
         let (sized, spelled, budget) = (words::sized(&tokens), spelled.clone(), budget.clone());
         let notes = Arc::new(Notes {
             sized,
@@ -74,6 +84,21 @@ pub fn run(
             answered => return answered,
         }
     }
+}
+
+/// Answers `PRAGMA foreign_key_check`.
+fn list_orphans(
+    view: &View,
+    check: &KeyCheck,
+    gate: &QueryCancellation,
+    sink: &mut dyn Sink,
+) -> Result<Answered, SqlError> {
+    let (mut rows, is_wanted) = (0, sink.columns(KeyCheck::columns()));
+    check.run(view, gate, |row| {
+        rows += 1;
+        if is_wanted && sink.row(&row) { Ok(()) } else { Err(ended(gate).into()) }
+    })?;
+    Ok(Answered { rows, warnings: Vec::new() })
 }
 
 /// A sink that collects the answer.

@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashSet};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rusqlite::limits::Limit;
@@ -33,9 +34,9 @@ pub(super) struct Session {
     denied: Denied,
     present: Present,
     cancellation: Arc<QueryCancellation>,
-    notes: Arc<Notes>,
-    /// The ids of the registered tables.
-    registered: RefCell<HashSet<u32>>,
+    pub(super) notes: Arc<Notes>,
+    /// The ids of the registered tables and views.
+    pub(super) registered: RefCell<HashSet<u32>>,
     functions: RefCell<Functions>,
     /// The line and column that errors name, instead of a position in the prepared text.
     pub(super) position: Cell<Option<(usize, usize)>>,
@@ -62,7 +63,8 @@ impl Session {
         let open = || {
             let mut connection = authorizer::open()?;
             moment::add(&connection, notes.clone())?;
-            authorizer::close_in(&mut connection, cancellation.clone()).map(|denied| (connection, denied))
+            authorizer::close_in(&mut connection, cancellation.clone(), notes.clone())
+                .map(|denied| (connection, denied))
         };
         let (connection, denied) = open().map_err(|error| context.map_error(&error))?;
         Ok(Session {
@@ -100,10 +102,15 @@ impl Session {
     /// Prepares a SELECT.
     pub(super) fn prepare(&self, text: &str) -> Result<Query<'_>, SqlError> {
         let tokens = Tokens::new(text, &self.notes.budget)?;
-        let tables = self.register_tables(&tokens)?;
-        self.functions.borrow_mut().register(&self.connection, &tokens).map_err(|error| self.map_error(&error))?;
-        let hints = Arc::new(PlanHints::new(&tokens, &tables));
-        self.notes.set_hints(&hints);
+        let named = self.named_tables(&tokens)?;
+        let views = self.register_views(&named)?;
+        let (tables, hints, is_complex) = if views.is_empty() {
+            self.register(&tokens, named)?
+        } else {
+            let whole = [&views, text].concat();
+            let whole = Tokens::new(&whole, &self.notes.budget)?;
+            self.register(&whole, self.named_tables(&whole)?)?
+        };
         let collated = instants::collate(&tokens, &tables, self.notes.has_relative_time);
         let (anonymous, parameters) = Parameters::anonymize(&tokens).unzip();
         let _memory = self.notes.budget.reserve(collated.after.len() * 3 * COLLATE.len())?;
@@ -114,7 +121,6 @@ impl Session {
                 collated.map(|parts| parts.concat()).or(replaced.map(String::from))
             })
         });
-        let is_complex = value_limit::is_complex(&tokens);
         drop(tokens);
         let prepare = |text: &str| {
             let statement = self.connection.prepare(text).map_err(|error| in_whole_text(error, text))?;
@@ -133,14 +139,38 @@ impl Session {
         if columns.is_empty() {
             return Err(bad("there is no SELECT in it").into());
         }
-        if is_adapted {
+        if is_adapted || !views.is_empty() {
             columns.iter_mut().for_each(|column| column.name = column.name.replace(COLLATE, ""));
         }
         let parameters = parameters.filter(|_| is_adapted).unwrap_or_else(|| Parameters::of(&statement));
         Ok(Query { session: self, statement, hints, max_value_bytes, parameters, columns })
     }
 
-    /// The readable tables whose names occur in a statement, each with whether its name is ambiguous.
+    /// Registers the tables and functions for these tokens. Returns the tables, the hints, and whether they are complex.
+    fn register(
+        &self,
+        tokens: &Tokens<'_>,
+        named: Vec<(Arc<Table>, bool)>,
+    ) -> Result<(Vec<Arc<Table>>, Arc<PlanHints>, bool), SqlError> {
+        let tables = self.register_tables(named)?;
+        self.functions
+            .borrow_mut()
+            .register(&self.connection, tokens, &tables)
+            .map_err(|error| self.map_error(&error))?;
+        let hints = Arc::new(PlanHints::new(tokens, &tables));
+        self.notes.set_hints(&hints);
+        Ok((tables, hints, value_limit::is_complex(tokens)))
+    }
+
+    /// Runs a statement of ddb's own that changes the connection's schema.
+    pub(super) fn declare(&self, text: &str) -> Result<(), SqlError> {
+        self.notes.is_declaring.store(true, Ordering::Relaxed);
+        let result = self.connection.execute(text, []);
+        self.notes.is_declaring.store(false, Ordering::Relaxed);
+        result.map(drop).map_err(|error| self.map_error(&error))
+    }
+
+    /// The views and readable tables whose names occur in a statement, each with whether its name is ambiguous.
     pub(super) fn named_tables(&self, tokens: &Tokens<'_>) -> Result<Vec<(Arc<Table>, bool)>, SqlError> {
         let (view, mut found, mut has_from) = (self.view(), BTreeMap::new(), false);
         for at in tokens.indexes() {
@@ -157,7 +187,7 @@ impl Session {
             if found.contains_key(&name) {
                 continue;
             }
-            let alike = view.tables_ignoring_case(&name);
+            let alike = view.readable_ignoring_case(&name);
             let names: Vec<&str> = alike.iter().map(|table| table.name.as_str()).collect();
             let meant = resolve(&names, &self.notes.spelled);
             if let Some(table) = alike.iter().find(|table| meant.is_none_or(|meant| meant == table.name)) {
@@ -168,8 +198,8 @@ impl Session {
     }
 
     /// Registers the tables that a statement may use, and returns them. SQLite only reads those that it does use.
-    fn register_tables(&self, tokens: &Tokens<'_>) -> Result<Vec<Arc<Table>>, SqlError> {
-        let named = self.named_tables(tokens)?;
+    fn register_tables(&self, mut named: Vec<(Arc<Table>, bool)>) -> Result<Vec<Arc<Table>>, SqlError> {
+        named.retain(|(table, _)| table.view().is_none());
         for (table, is_ambiguous) in named.iter().filter(|(table, _)| self.registered.borrow_mut().insert(table.id)) {
             let name = &table.name;
             let source = Source {
@@ -232,10 +262,7 @@ pub(super) fn columns(statement: &Statement<'_>) -> Vec<SqlColumn> {
     // The first word of a declared type is ours: `vtab::declaration`. SQLite may change it to upper case.
     let kind = |declared: Option<&str>| {
         let word = declared.and_then(|text| text.split(' ').next()).unwrap_or_default();
-        ColumnType::NAMES
-            .iter()
-            .find(|(name, _)| name.eq_ignore_ascii_case(word))
-            .map_or(ColumnType::Any, |(_, kind)| *kind)
+        ColumnType::parse(&word.to_ascii_lowercase()).unwrap_or(ColumnType::Any)
     };
     statement
         .columns()

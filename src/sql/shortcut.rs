@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::lexer::Tokens;
 use super::words::word;
-use crate::model::{ColumnType, IndexPlan, KeyRange, Order, Table, Value};
+use crate::model::{ColumnType, IndexPlan, KeyRange, MAX_INDEXED_BYTES, Order, Table, Value};
 use crate::store::{StoreError, View};
 
 /// A value that a query asks for.
@@ -89,7 +89,9 @@ fn end(view: &View, table: &Arc<Table>, name: &str, greatest: bool) -> Result<Op
     let (Some(place), None) = (alike.next(), alike.next()) else { return Ok(None) };
     let column = &table.columns[place];
     // Other types have a different order in SQL, or are shown differently from how they are stored.
-    if !matches!(column.kind, ColumnType::Int | ColumnType::Float | ColumnType::Text | ColumnType::Date) {
+    if table.is_nocase(place)
+        || !matches!(column.kind, ColumnType::Int | ColumnType::Float | ColumnType::Text | ColumnType::Date)
+    {
         return Ok(None);
     }
     let by = |index: usize| {
@@ -103,7 +105,8 @@ fn end(view: &View, table: &Arc<Table>, name: &str, greatest: bool) -> Result<Op
     let Some(key) = view.walk(table, &by).next().transpose()? else { return Ok(Some(Value::Null)) };
     let found = view.row(table, &key)?.map(|mut row| row.values.swap_remove(place));
     // 0.0 and -0.0 are equal, and SQLite returns the one that it finds first.
-    Ok(found.filter(|value| *value != Value::Float(0.0)))
+    // Long texts with the same beginning are in no order.
+    Ok(found.filter(|value| *value != Value::Float(0.0) && value.size() <= MAX_INDEXED_BYTES))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use rusqlite::types::{ToSqlOutput, Value as Owned, ValueRef};
 use super::choose_index::VtabColumn;
 use super::moment;
 use crate::model;
-use crate::model::{ColumnType, Value};
+use crate::model::{ColumnType, Decimal, Value};
 use crate::store::{RowCursor, StoreError};
 
 /// Converts a value of a column of type `kind` for SQLite.
@@ -34,7 +34,9 @@ pub(super) fn shown<'v>(kind: ColumnType, value: impl Into<model::ValueRef<'v>>)
             | ColumnType::Bool
             | ColumnType::Json
             | ColumnType::Timestamp
-            | ColumnType::Date,
+            | ColumnType::Date
+            | ColumnType::Bytes
+            | ColumnType::Decimal(_),
             _,
         ) => given(value),
     }
@@ -47,6 +49,8 @@ pub(super) fn given<'v>(value: impl Into<model::ValueRef<'v>>) -> ToSqlOutput<'v
         model::ValueRef::Bool(truth) => ValueRef::Integer(i64::from(truth)),
         model::ValueRef::Int(number) => ValueRef::Integer(number),
         model::ValueRef::Float(number) => ValueRef::Real(number),
+        model::ValueRef::Decimal(number) => ValueRef::Real(number.to_float()),
+        model::ValueRef::Bytes(bytes) => ValueRef::Blob(bytes),
         model::ValueRef::Text(text) | model::ValueRef::Json(text) => ValueRef::Text(text.as_bytes()),
     })
 }
@@ -71,7 +75,7 @@ pub(super) fn of(rows: &RowCursor, place: VtabColumn) -> Result<model::ValueRef<
 /// Converts a value that SQLite searches for, if there is an equivalent.
 pub(super) fn sought(value: ValueRef<'_>) -> Option<Value> {
     let ours = match value {
-        ValueRef::Blob(_) => false,
+        ValueRef::Blob(bytes) => return Some(Value::Bytes(bytes.into())),
         ValueRef::Real(number) => number.is_finite(),
         ValueRef::Text(text) => str::from_utf8(text).is_ok(),
         ValueRef::Null | ValueRef::Integer(_) => true,
@@ -104,7 +108,13 @@ pub(super) fn answer_bytes(value: ValueRef<'_>) -> usize {
 
 /// Converts a value in an answer from a column of type `kind`: a JSON string is returned without its quotes.
 pub(super) fn told(kind: ColumnType, value: ValueRef<'_>) -> Value {
+    if let (ColumnType::Bytes, ValueRef::Blob(bytes)) = (kind, value) {
+        return Value::Bytes(bytes.into());
+    }
     match (kind, answered(value)) {
+        (ColumnType::Decimal(precision), Value::Float(number)) => Decimal::from_float(number)
+            .and_then(|exact| exact.fit(precision))
+            .map_or(Value::Float(number), Value::Decimal),
         (ColumnType::Json, Value::Text(text)) if text.starts_with('"') => {
             Value::parse_json(&text).unwrap_or(Value::Text(text))
         }

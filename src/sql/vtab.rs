@@ -72,21 +72,29 @@ fn places(table: &Table) -> Arc<[VtabColumn]> {
 /// The declaration of the table. The first word of a type is ours; the rest gives it an affinity that does not change
 /// our values.
 fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
-    let declared = |name: &str, kind: ColumnType| match (name, kind) {
-        ("row_id", _) if table.hides_ids() => "any text hidden primary key",
-        ("id", ColumnType::Any) | ("row_id", _) => "any text primary key",
-        ("id", ColumnType::Int) => "int primary key",
-        ("id", _) => "text primary key",
-        (_, ColumnType::Any) => "any blob",
-        (_, ColumnType::Json) => "json blob",
-        (_, ColumnType::Timestamp) => "timestamp text collate INSTANT",
-        // A type name without "text" would convert texts to numbers.
-        (_, ColumnType::Date) => "date text",
-        (_, ColumnType::Text | ColumnType::Int | ColumnType::Float | ColumnType::Bool) => kind.as_str(),
+    let declared = |name: &str, kind: ColumnType| {
+        Cow::from(match (name, kind) {
+            ("row_id", _) if table.hides_ids() => "any text hidden primary key",
+            ("id", ColumnType::Any) | ("row_id", _) => "any text primary key",
+            ("id", ColumnType::Int) => "int primary key",
+            ("id", _) => "text primary key",
+            (_, ColumnType::Any) => "any blob",
+            (_, ColumnType::Json) => "json blob",
+            (_, ColumnType::Timestamp) => "timestamp text collate INSTANT",
+            // A type name without "text" would convert texts to numbers.
+            (_, ColumnType::Date) => "date text",
+            (_, ColumnType::Bytes) => "bytes blob",
+            (_, ColumnType::Decimal(_)) => return Cow::from(kind.to_string()),
+            (_, ColumnType::Text | ColumnType::Int | ColumnType::Float | ColumnType::Bool) => kind.as_str(),
+        })
     };
     let own = table.id_column().is_none().then_some(("row_id", ColumnType::Text));
     let columns = own.into_iter().chain(table.columns.iter().map(|column| (column.name.as_str(), column.kind)));
-    let (names, kinds): (Vec<&str>, Vec<&str>) = columns.map(|(name, own)| (name, declared(name, own))).unzip();
+    let (names, mut kinds): (Vec<&str>, Vec<Cow<'_, str>>) =
+        columns.map(|(name, own)| (name, declared(name, own))).unzip();
+    for place in (0..table.columns.len()).filter(|place| table.is_nocase(*place)) {
+        kinds[usize::from(own.is_some()) + place] += " collate NOCASE";
+    }
     let names = distinct_names(&names, spelled).map_err(|name| {
         let table = &table.name;
         let said =
@@ -151,13 +159,16 @@ impl Tab {
             }
             let Some(mut sign) = sign(&constraint.operator()).filter(|_| constraint.is_usable()) else { continue };
             // A condition with another collation than that of our keys is useless.
-            if !info.collation(at).is_ok_and(|name| name == self.collation(place)) {
+            if !info.collation(at).is_ok_and(|name| name.eq_ignore_ascii_case(self.collation(place))) {
                 continue;
             }
             if sign == Sign::Equal {
                 let kind =
                     if let VtabColumn::Column(at) = place { Some(table.columns[at].kind) } else { table.id_type() };
-                let is_number = matches!(kind, Some(ColumnType::Int | ColumnType::Float | ColumnType::Bool));
+                let is_number = matches!(
+                    kind,
+                    Some(ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Decimal(_))
+                );
                 match info.rhs_value(at).ok().flatten() {
                     _ if info.is_in_constraint(at)? => sign = Sign::AnyOf,
                     Some(ValueRef::Integer(_) | ValueRef::Real(_)) if is_number || !hints.casts_constants => {
@@ -178,7 +189,11 @@ impl Tab {
         let asked = self.constraints(info, &hints)?;
         let rising = |by: OrderBy<'_>| if by.is_order_by_desc() { None } else { self.place(by.column()) };
         let order: Vec<Option<VtabColumn>> = info.order_bys().map(rising).collect();
-        let way = best(table, self.source.rows, &asked, &order);
+        let mut way = best(table, self.source.rows, &asked, &order);
+        if let Some(index) = way.index.filter(|_| way.ordered && order.first() != Some(&Some(VtabColumn::RowId))) {
+            let view = self.source.present.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            way.ordered = view.has_long_values(table, &table.indexes[index]).is_ok_and(|has_any| !has_any);
+        }
         let tested = pushdown::tested(table, &asked, &way.taken);
         for (argument, own) in (1..).zip(way.taken.iter().chain(&tested)) {
             info.constraint_usage(own.at).set_argv_index(argument);
@@ -198,14 +213,19 @@ impl Tab {
         let comparisons = |all: &[Asked]| all.iter().map(|own| (own.place, own.sign)).collect();
         let plan =
             ReadPlan { index: way.index, bounds: comparisons(&way.taken), tests: comparisons(&tested), grouping };
-        let description = plan.describe(table);
+        let (mut description, mut plans) =
+            (plan.describe(table), self.source.plans.lock().unwrap_or_else(PoisonError::into_inner));
+        // Names with spaces can make different plans read the same.
+        while plans.get(&description).is_some_and(|other| **other != plan) {
+            description.push(' ');
+        }
         info.set_idx_num(way.number);
         spare_next_allocation();
         info.set_idx_str(&description);
         info.set_estimated_rows(way.rows as i64);
         info.set_estimated_cost(way.cost);
         info.set_order_by_consumed(way.ordered || plan.grouping.is_some());
-        self.source.plans.lock().unwrap_or_else(PoisonError::into_inner).insert(description, Arc::new(plan));
+        plans.insert(description, Arc::new(plan));
         Ok(())
     }
 
@@ -242,6 +262,7 @@ impl Tab {
             VtabColumn::Column(index) if self.source.table.columns[index].kind == ColumnType::Timestamp => {
                 moment::COLLATION
             }
+            VtabColumn::Column(index) if self.source.table.is_nocase(index) => "NOCASE",
             _ => "BINARY",
         }
     }

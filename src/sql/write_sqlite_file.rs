@@ -1,5 +1,6 @@
 //! Writing a table into an SQLite file.
 
+use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use rusqlite::types::ToSqlOutput;
 use rusqlite::{Connection, params_from_iter};
 
 use super::read_sqlite_file::quoted;
-use crate::model::{Code, ColumnType, Failure, Value};
+use crate::model::{Code, ColumnType, Failure, Value, decode_base64};
 
 /// How long to wait for a lock that another program holds on the file.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -94,8 +95,8 @@ fn failed(path: &Path, error: &rusqlite::Error) -> Failure {
 }
 
 /// The type's name in SQLite. It decides how values are stored, so that numbers in a JSON column stay as written.
-fn declared(kind: ColumnType) -> &'static str {
-    match kind {
+pub(super) fn declared(kind: ColumnType) -> Cow<'static, str> {
+    Cow::Borrowed(match kind {
         ColumnType::Any => "",
         ColumnType::Text => "TEXT",
         ColumnType::Int => "INTEGER",
@@ -104,7 +105,9 @@ fn declared(kind: ColumnType) -> &'static str {
         ColumnType::Json => "JSON TEXT",
         ColumnType::Timestamp => "TIMESTAMP",
         ColumnType::Date => "DATE",
-    }
+        ColumnType::Bytes => "BLOB",
+        ColumnType::Decimal(_) => return kind.to_string().to_ascii_uppercase().into(),
+    })
 }
 
 /// A value as SQLite stores it: a boolean as 1 or 0, JSON as its text.
@@ -116,6 +119,9 @@ fn kept(value: &Value, kind: ColumnType) -> ToSqlOutput<'_> {
             value.write_json(&mut json);
             ToSqlOutput::from(json)
         }
+        Value::Text(text) if kind == ColumnType::Bytes => ToSqlOutput::from(decode_base64(text).unwrap_or_default()),
+        Value::Bytes(bytes) => ToSqlOutput::from(bytes.as_slice()),
+        Value::Decimal(number) => ToSqlOutput::from(number.to_float()),
         Value::Bool(truth) => ToSqlOutput::from(*truth),
         Value::Int(number) => ToSqlOutput::from(*number),
         Value::Float(number) => ToSqlOutput::from(*number),

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{Answer, Effect, Failure, IdempotencyKey, KeyRange, Refusal, Table, Write};
+use crate::model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Refusal, RowKey, Table, Write};
 
 use super::StoreError;
 use super::engine::snapshot::Snapshot;
@@ -37,6 +37,7 @@ impl Draft {
         // The changes of a draft are not recorded in the change log.
         let mut catalog = Catalog::without_tables(snapshot)?;
         catalog.history = None;
+        catalog.key_work.is_draft = true;
         catalog.asks = view.viewer.as_ref().and_then(|viewer| viewer.principal());
         let snapshot = Arc::new(Snapshot { draft, ..Snapshot::clone(snapshot) });
         Ok(Draft { snapshot, catalog, known: ExistingKeyCache::default(), before: view.clone() })
@@ -112,10 +113,50 @@ impl Draft {
     /// The store's file cannot be read, or is damaged. The inner refusal: there are no more ids.
     pub fn next_id(&mut self, table: &Arc<Table>) -> Result<Result<i64, Refusal>, StoreError> {
         self.catalog.load_table(&self.snapshot, &table.name)?;
+        self.inspect(|executor| executor.next_id(table))
+    }
+
+    /// Whether enforced foreign keys refer to a table.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn is_referenced(&mut self, table: &Arc<Table>) -> Result<bool, StoreError> {
+        let links = self.inspect(|executor| Ok(executor.links(table)?))?;
+        Ok(links.is_ok_and(|links| links.is_some_and(|links| !links.children.is_empty())))
+    }
+
+    /// Checks the foreign keys that are due at the end of a statement, or all at the end of the transaction.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged. The inner refusal: a key does not hold.
+    pub fn check_keys(&mut self, is_end: bool) -> Result<Result<(), Refusal>, StoreError> {
+        self.inspect(|executor| executor.check_keys(is_end))
+    }
+
+    /// How foreign keys work in the next writes.
+    pub fn key_mode(&self) -> KeyMode {
+        self.catalog.key_work.mode
+    }
+
+    /// Whether foreign keys have run actions, or have checks to make.
+    pub fn has_key_work(&self) -> bool {
+        self.catalog.key_work.rows > 0 || !self.catalog.key_work.checks.is_empty()
+    }
+
+    /// The rows of a table that actions have updated, or that got another id.
+    pub fn rewritten_rows(&self, table: &Table) -> impl Iterator<Item = RowKey> {
+        self.catalog.key_work.rewritten.iter().filter(|(id, _)| *id == table.id).map(|(_, key)| key.clone())
+    }
+
+    /// Runs code of the store that changes no table.
+    fn inspect<T>(
+        &mut self,
+        work: impl FnOnce(&mut WriteExecutor<'_, '_>) -> Result<T, ApplyError>,
+    ) -> Result<Result<T, Refusal>, StoreError> {
         let mut batch = Batch::new(&self.snapshot, &mut self.known, 0);
         let revision = self.before.revision() + 1;
-        match (WriteExecutor { catalog: &mut self.catalog, batch: &mut batch, revision }).next_id(table) {
-            Ok(id) => Ok(Ok(id)),
+        match work(&mut WriteExecutor { catalog: &mut self.catalog, batch: &mut batch, revision }) {
+            Ok(result) => Ok(Ok(result)),
             Err(ApplyError::Rejected(refusal)) => Ok(Err(refusal)),
             Err(ApplyError::Fatal(error)) => Err(error),
         }

@@ -26,6 +26,7 @@ mod handle;
 mod past;
 mod past_schemas;
 mod reader;
+mod references;
 mod table_names;
 mod tables;
 mod timeline;

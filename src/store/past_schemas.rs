@@ -1,6 +1,6 @@
 //! The schemas that tables had at earlier revisions, and who may read the changes of tables that are gone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::model::{Need, Principal, RowMigration, SchemaChange, Table, is_hidden};
@@ -126,14 +126,16 @@ impl View {
             return Ok(None);
         }
         let snapshot = self.snapshot();
-        let existing: BTreeSet<u32> = snapshot.schemas.values().map(|table| table.id).collect();
+        // A table that was renamed counts as dropped under its old name.
+        let is_gone = |id: u32, name: &str| snapshot.schemas.get(name).is_none_or(|table| table.id != id);
         let mut drops = BTreeMap::new();
         for pair in snapshot.range(vec![keys::SCHEMA], keys::end(&[keys::SCHEMA]))? {
             let (key, schema) = pair?;
             if let (Some(id), Some(until)) = (keys::table_id(&key), keys::schema_end(&key))
                 && until > after.max(self.oldest())
-                && !existing.contains(&id)
-                && wanted(&decode_table(snapshot.file(), &schema)?.name)
+                && let name = decode_table(snapshot.file(), &schema)?.name
+                && is_gone(id, &name)
+                && wanted(&name)
             {
                 drops.insert(id, until);
             }

@@ -19,13 +19,59 @@ impl View {
 
     /// The same for the tables on which the reader has this right.
     pub fn permitted_ignoring_case(&self, right: TableRight, name: &str) -> Vec<Arc<Table>> {
+        let mut found = self.named_ignoring_case(name);
+        found.retain(|table| table.view().is_none() && self.allows(Need::Table(right, &table.name)));
+        found
+    }
+
+    /// The same for views and visible tables. The reader of a view needs rights only on the tables that it reads.
+    pub fn readable_ignoring_case(&self, name: &str) -> Vec<Arc<Table>> {
+        let mut found = self.named_ignoring_case(name);
+        found.retain(|table| table.view().is_some() || self.may_see(&table.name));
+        found
+    }
+
+    /// The view with this name, in any case.
+    pub fn view_named(&self, name: &str) -> Option<Arc<Table>> {
+        let mut found = self.named_ignoring_case(name);
+        found.sort_by_key(|table| table.name != name);
+        found.into_iter().next().filter(|table| table.view().is_some())
+    }
+
+    /// The views that the reader may see, by name.
+    pub fn views(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.all_views().filter(|table| self.may_see(&table.name))
+    }
+
+    /// The visible tables with their numbers of rows, and then the views.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn tables_and_views(&self) -> Result<Vec<(Arc<Table>, u64)>, super::StoreError> {
+        Ok(self.tables()?.into_iter().chain(self.views().map(|view| (view.clone(), 0))).collect())
+    }
+
+    /// All views, by name.
+    pub fn all_views(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.snapshot().schemas.values().filter(|table| table.view().is_some() && !is_hidden(&table.name))
+    }
+
+    /// All tables and views that have this name in any case, whoever may read them.
+    pub fn named_ignoring_case(&self, name: &str) -> Vec<Arc<Table>> {
         let schemas = &self.snapshot().schemas;
+        if !name.is_ascii() {
+            return schemas
+                .values()
+                .filter(|table| table.name.eq_ignore_ascii_case(name) && !is_hidden(name))
+                .cloned()
+                .collect();
+        }
         let mut found = Vec::new();
         // Upper case sorts first. From each table, skip to the next spelling that sorts after it.
-        let mut spelling = (name.is_ascii() && !is_hidden(name)).then(|| name.to_ascii_uppercase());
+        let mut spelling = (!is_hidden(name)).then(|| name.to_ascii_uppercase());
         while let Some(from) = spelling {
             let Some((key, table)) = schemas.range::<str, _>((Included(&*from), Unbounded)).next() else { break };
-            if key.eq_ignore_ascii_case(name) && self.allows(Need::Table(right, key)) {
+            if key.eq_ignore_ascii_case(name) {
                 found.push(table.clone());
             }
             spelling = next_spelling(name.as_bytes(), key.as_bytes());

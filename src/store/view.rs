@@ -6,8 +6,8 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::model::{
-    Answer, Failure, History, Index, IndexPlan, IndexState, KeyRange, Need, Restoring, Row, RowKey, Table, TableRight,
-    Walk, Write, hidden_name, hidden_parts, is_hidden,
+    Answer, Failure, History, Index, IndexPlan, IndexState, KeyRange, Need, Reason, Refusal, Restoring, Row, RowKey,
+    Table, TableRight, Walk, Write, hidden_name, hidden_parts, is_hidden,
 };
 
 use crate::mutants::{Mutant, on};
@@ -117,6 +117,9 @@ impl View {
         self.check(Need::Table(right, name))?;
         let schemas = &self.snapshot.schemas;
         let table = schemas.get(name).filter(|_| !is_hidden(name)).cloned();
+        if table.as_ref().is_some_and(|table| table.view().is_some()) {
+            return Err(Refusal::from(Reason::IsView { view: name.into() }).into());
+        }
         let known = || schemas.keys().map(String::as_str).filter(|known| self.may_see(known));
         table.ok_or_else(|| limits::table_not_found(name, known()).into())
     }
@@ -176,7 +179,7 @@ impl View {
     /// The visible tables: all except those of restores in progress.
     pub fn shown(&self) -> impl Iterator<Item = &Arc<Table>> {
         let shown = self.snapshot.schemas.values().filter(|table| !is_hidden(&table.name) || on(Mutant::SeenTooEarly));
-        shown.filter(|table| self.may_see(&table.name))
+        shown.filter(|table| table.view().is_none() && self.may_see(&table.name))
     }
 
     /// The restores in progress.
@@ -325,7 +328,7 @@ impl View {
                     builds.push(Build { table: table.name.clone(), index: Some(index.name.clone()), rows });
                 }
             }
-            if table.awaited().is_some() {
+            if table.is_checking_rows() {
                 let rows = self.snapshot.look(&keys::types(table.id), progress)?.map_or(0, |progress| progress.rows);
                 builds.push(Build { table: table.name.clone(), index: None, rows });
             }
@@ -393,7 +396,7 @@ impl View {
 
 /// The bounds of a range whose keys all begin with `prefix`.
 pub(super) fn bounds(prefix: &[u8], range: &KeyRange) -> (Vec<u8>, Vec<u8>) {
-    let to = range.to.as_ref().map_or_else(|| keys::end(prefix), |to| [prefix, to].concat());
+    let to = range.to.as_ref().map_or_else(|| keys::end_of_part(prefix), |to| [prefix, to].concat());
     ([prefix, &range.from].concat(), to)
 }
 

@@ -46,8 +46,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let Some(row_id) = args.row_id.as_deref().filter(|_| !args.generate_id) else {
         return generated(&args, context).await;
     };
-    let cells = values::cells(&args.values)?;
     let client = context.client()?;
+    let cells = values::cells(&values::with_binary_files(&args.values, &args.table, &client).await?)?;
     // After `--` it is an id, whatever it looks like; it is also one if the table has such a row.
     if context.literal <= args.values.len()
         && let Some(column) = values::column(row_id)
@@ -111,8 +111,8 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
             "leave one of them out",
         ));
     }
-    let cells = values::cells(&words)?;
     let client = context.client()?;
+    let cells = values::cells(&values::with_binary_files(&words, &args.table, &client).await?)?;
     let written = match client.insert_new(&args.table, &cells).await {
         // Release 0.1 makes no ids.
         Err(error)

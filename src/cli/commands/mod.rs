@@ -11,6 +11,7 @@ pub(crate) mod dashboard;
 pub(crate) mod delete;
 pub(crate) mod demo;
 pub(crate) mod doctor;
+pub(crate) mod dump;
 mod each_node;
 pub(crate) mod export;
 pub(crate) mod generate;

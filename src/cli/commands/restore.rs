@@ -80,7 +80,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if in_backup > 0 {
         announce_left_out(in_backup, yes, context).await?;
     }
-    let restore = Restore { table, name, replace, dry_run, no_ttl, users };
+    let restore = Restore { table, name, replace, dry_run, no_ttl, users, beside: false };
     let restored = send(&restore, &file, context).await?;
     context.done(&result_view(&restored, dry_run))?;
     if restored.users_left_out > 0 {
@@ -107,7 +107,7 @@ async fn announce_left_out(users: u64, yes: bool, context: &Context) -> Result<(
 }
 
 /// Sends the backup and waits until it is restored, with a progress bar on a terminal.
-async fn send(restore: &Restore, file: &str, context: &Context) -> Result<Restored, CliError> {
+pub(super) async fn send(restore: &Restore, file: &str, context: &Context) -> Result<Restored, CliError> {
     let client = context.client_for(STALL_TIMEOUT)?;
     let size = std::fs::metadata(file).ok().filter(std::fs::Metadata::is_file).map(|about| about.len());
     let mut progress = Progress::new(context, size);

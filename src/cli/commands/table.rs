@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use crate::cli::context::Context;
 use crate::cli::error::CliError;
-use crate::cli::print::{Format, Layout, View, bytes, number, plural, text, value_text};
+use crate::cli::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
 use crate::model::{Code, ColumnSpec, ColumnType, Value};
-use crate::protocol::{TableInfo, Written};
+use crate::protocol::{CreatedTable, ForeignKeyInfo, TableInfo, Written};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -22,10 +22,15 @@ Examples:
   ddb table drop students --yes";
 
 const COLUMNS: &str = "\
-A column is name[:type][:not-null][:unique][:default=VALUE]. A column named id
-is the row id; with id:int, ids are integers and sort as integers. The default
-is the value of new rows that leave the column out; it is the rest of the
-argument.
+A column is name[:type][:CONSTRAINT]... A column named id is the row id; with
+id:int, ids are integers and sort as integers. Constraints:
+  not-null, unique
+  auto               an int column that numbers new rows
+  nocase             filters, orders and indexes ignore the case of A to Z
+  references=TABLE[.COLUMN][:on-delete=cascade|set-null|restrict]
+                     a foreign key to the row id, or to a unique column
+  default=VALUE      for new rows that leave the column out; it is the rest of
+                     the argument; now is the time of the write in a timestamp
 
 A table has at most 1,000 columns, and a cluster 10,000 tables.";
 
@@ -34,7 +39,8 @@ Examples:
   ddb table create students id name grade
   ddb table create users id:int name:text:not-null grade:text:default=A email:text:unique
   ddb table create people id:int name:text born:timestamp --if-not-exists
-  ddb table create sessions id user until:timestamp --ttl until";
+  ddb table create sessions id user until:timestamp --ttl until
+  ddb table create orders id:int owner:int:references=users 'total:decimal(10,2)' at:timestamp:default=now";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -47,6 +53,12 @@ const SHOW_EXAMPLES: &str = "\
 Examples:
   ddb table show students
   ddb table show students -o json";
+
+const RENAME_EXAMPLES: &str = "\
+No row is rewritten. Watchers of the old name end, as if it was dropped.
+
+Examples:
+  ddb table rename students pupils";
 
 const DROP_EXAMPLES: &str = "\
 Examples:
@@ -97,6 +109,14 @@ pub(crate) enum Command {
     /// Add, drop and list the indexes of a table
     #[command(after_help = index::EXAMPLES)]
     Index(index::Args),
+    /// Rename a table; foreign keys follow, and views do not
+    #[command(after_help = RENAME_EXAMPLES)]
+    Rename {
+        /// Its name
+        name: String,
+        /// The new name
+        to: String,
+    },
     /// Drop a table with all its rows
     #[command(after_help = DROP_EXAMPLES)]
     Drop {
@@ -123,6 +143,7 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
         Command::Show { name } => show(&name, context).await,
         Command::Alter(args) => alter::run(args, context).await,
         Command::Index(args) => index::run(args, context).await,
+        Command::Rename { name, to } => rename(&name, &to, context).await,
         Command::Drop { name, yes, if_exists } => drop(&name, yes, if_exists, context).await,
     }
 }
@@ -160,7 +181,14 @@ async fn list(context: &Context) -> Result<(), CliError> {
         _ => words(&table.columns),
     };
     let row = |table: &TableInfo| vec![text(&table.name), columns(table), number(table.rows), number(table.revision)];
-    context.show(&View::list(&["name", "columns", "rows", "revision"], list.tables.iter().map(row).collect()))
+    context.show(&View::list(&["name", "columns", "rows", "revision"], list.tables.iter().map(row).collect()))?;
+    if !list.views.is_empty() && context.format == Format::Table {
+        context.note(&format!(
+            "views, for ddb sql: {}",
+            list.views.iter().map(|view| view.name.as_str()).collect::<Vec<_>>().join(", ")
+        ));
+    }
+    Ok(())
 }
 
 /// Shows the size of each table.
@@ -192,7 +220,7 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         constraints.replace_range(..(column.name.len() + 1).min(constraints.len()), "");
         // The default stands last, and may have colons of its own.
         let default = constraints.split_off(constraints.find("default=").unwrap_or(constraints.len()));
-        vec![text(&column.name), text(column.kind.as_str()), text(constraints.replace(':', " ") + &default)]
+        vec![text(&column.name), text(column.kind.to_string()), text(constraints.replace(':', " ") + &default)]
     });
     let bytes = table.bytes.map_or(String::new(), |bytes| format!(", about {bytes} bytes"));
     let mut title = format!(
@@ -201,13 +229,20 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         plural(table.rows, "row"),
         table.revision
     );
+    if !table.primary_key.is_empty() {
+        title += &format!("\nprimary key ({})", table.primary_key.join(", "));
+    }
+    title.extend(table.checks.iter().map(|check| format!("\ncheck {} ({})", check.name, escape(&check.sql))));
+    title.extend(table.foreign_keys.iter().map(|key| format!("\nforeign key {}", key_text(key))));
     for index in &table.indexes {
         title += &format!("\nindex {}", index::index_text(index, table.rows));
     }
     if let Some(change) = &table.type_change {
         title += &match (&change.error, change.rows_checked) {
-            (Some(why), _) => format!("\na change of types failed: {why}"),
-            (None, rows) => format!("\ntypes change: {} of {} rows checked", rows.unwrap_or(0), table.rows),
+            (Some(why), _) => format!("\na change of types or constraints failed: {why}"),
+            (None, rows) => {
+                format!("\ntypes or constraints change: {} of {} rows checked", rows.unwrap_or(0), table.rows)
+            }
         };
     }
     if let Some(ttl) = &table.ttl {
@@ -215,6 +250,28 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
     }
     let view = View::list(&["column", "type", "constraints"], rows.collect());
     context.show(&view.layout(Layout::Titled(title)).json(&table))
+}
+
+async fn rename(name: &str, to: &str, context: &Context) -> Result<(), CliError> {
+    let CreatedTable { table, revision, .. } = context.client()?.rename_table(name, to).await?;
+    let sentence = format!("renamed table {name} to {table} (revision {revision})");
+    context.done(
+        &View::single(&["table", "revision"], vec![text(table), number(revision)]).layout(Layout::Sentence(sentence)),
+    )
+}
+
+/// A foreign key as text: `orders_owner_fkey (owner) references users (id), on delete cascade`.
+fn key_text(key: &ForeignKeyInfo) -> String {
+    let references =
+        if key.references.is_empty() { String::new() } else { format!(" ({})", key.references.join(", ")) };
+    let mut text = format!("{} ({}) references {}{references}", key.name, key.columns.join(", "), key.table);
+    for (event, action) in [("delete", &key.on_delete), ("update", &key.on_update)]
+        .into_iter()
+        .filter(|(_, action)| *action != "no-action")
+    {
+        text += &format!(", on {event} {action}");
+    }
+    text + if key.deferred { ", deferred" } else { "" } + if key.enforced { "" } else { ", not enforced" }
 }
 
 async fn drop(name: &str, yes: bool, if_exists: bool, context: &Context) -> Result<(), CliError> {

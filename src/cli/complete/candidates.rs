@@ -109,7 +109,7 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
     }
     let table = place.value("table").unwrap_or_default();
     match (place.command.get_name(), arg.get_id().as_str()) {
-        (_, "table") | ("show" | "drop" | "alter", "name") => tables(cluster),
+        (_, "table") | ("show" | "drop" | "alter" | "rename", "name") => tables(cluster),
         ("create", "columns") => typed_column(current),
         ("alter", "changes") => changes(place, table, current, cluster),
         (_, "index") => names(cluster.indexes(table)),
@@ -158,8 +158,10 @@ fn typed_column(current: &str) -> Vec<Candidate> {
     let kinds = ColumnType::NAMES.iter().filter(|_| !typed.contains(':'));
     let typed_as = |(name, kind): &(&str, ColumnType)| Candidate::new(format!("{typed}:{name}"), kind.about());
     let mut found: Vec<Candidate> = kinds.map(typed_as).collect();
-    found.extend(["not-null", "unique"].map(|word| Candidate::new(format!("{typed}:{word}"), "")));
-    found.push(Candidate::new(format!("{typed}:default="), "").open());
+    found.extend(["not-null", "unique", "auto", "nocase"].map(|word| Candidate::new(format!("{typed}:{word}"), "")));
+    found.extend(
+        ["default=", "references=", "on-delete="].map(|word| Candidate::new(format!("{typed}:{word}"), "").open()),
+    );
     found
 }
 
@@ -179,6 +181,7 @@ fn changes(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn 
         ("rename", "OLD to NEW"),
         ("drop", "a column with its values"),
         ("type", "COLUMN TYPE"),
+        ("enforce", "the foreign keys that are only recorded"),
     ];
     let mut found: Vec<Candidate> = words.map(|(word, help)| Candidate::new(word, help)).into();
     found.extend(cluster.columns(table).into_iter().map(|(name, kind)| Candidate::new(name, kind.as_str())));

@@ -47,7 +47,7 @@ pub(super) fn table(columns: &[String], rows: &[Vec<Value>], null: &str, whole: 
 /// Keeps columns of numbers at their full width, and others at least as wide as their names, if there is space: a
 /// truncated number would be a different number.
 fn keep_whole(table: &mut Table, columns: &[String], rows: &[Vec<Value>], width: usize) {
-    let is_number = |value: &Value| matches!(value, Value::Int(_) | Value::Float(_));
+    let is_number = |value: &Value| matches!(value, Value::Int(_) | Value::Float(_) | Value::Decimal(_));
     let of_numbers = |column: usize| {
         let mut values = rows.iter().filter_map(|row| row.get(column));
         rows.iter().any(|row| row.get(column).is_some_and(is_number))
@@ -83,7 +83,9 @@ pub(super) fn natural_width(columns: &[String], rows: &[Vec<Value>], null: &str)
 fn cell(value: &Value, null: &str) -> Cell {
     match value {
         Value::Null => Cell::new(null).add_attribute(Attribute::Dim),
-        Value::Int(_) | Value::Float(_) => Cell::new(value_text(value)).set_alignment(CellAlignment::Right),
+        Value::Int(_) | Value::Float(_) | Value::Decimal(_) => {
+            Cell::new(value_text(value)).set_alignment(CellAlignment::Right)
+        }
         value => Cell::new(escape(&value_text(value))),
     }
 }

@@ -19,3 +19,22 @@ impl fmt::Display for Names {
         f.write_str(&self.0.join(", "))
     }
 }
+
+/// A row in the facts of a refusal; its id is left out if the sender may not read it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RowName(Option<String>);
+
+impl From<Option<String>> for RowName {
+    fn from(row_id: Option<String>) -> RowName {
+        RowName(row_id)
+    }
+}
+
+impl fmt::Display for RowName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            Some(row_id) => write!(f, "row \"{row_id}\""),
+            None => f.write_str("a row"),
+        }
+    }
+}

@@ -31,6 +31,18 @@ impl Refusal {
         matches!(*self.reason, Reason::ReadChanged {} | Reason::ReadTooOld {})
     }
 
+    /// Whether it is one of those that constraints give, which earlier editions do not know.
+    pub fn is_of_constraint(&self) -> bool {
+        matches!(
+            *self.reason,
+            Reason::CheckFailed { .. }
+                | Reason::NoParent { .. }
+                | Reason::NoParentKey { .. }
+                | Reason::RowHasNull { .. }
+                | Reason::ExpressionTooLarge { .. }
+        )
+    }
+
     /// The message, worded for an edition.
     pub fn why(&self, edition: u32) -> String {
         self.reason.words(edition).message
@@ -47,7 +59,7 @@ impl Refusal {
         // Files and `ddb insert` accept more spellings than filters do.
         let spelled = match &*self.reason {
             Reason::WordMisfit { column, kind, .. } if edition >= SECOND_EDITION => match kind {
-                ColumnType::Bool | ColumnType::Timestamp | ColumnType::Date => {
+                ColumnType::Bool | ColumnType::Timestamp | ColumnType::Date | ColumnType::Bytes => {
                     Some(format!("column \"{column}\" holds {}", kind.about()))
                 }
                 _ => None,

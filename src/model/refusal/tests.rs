@@ -28,6 +28,12 @@ impl Sample for Names {
     }
 }
 
+impl Sample for RowName {
+    fn of(fact: &str) -> RowName {
+        Some(fact.to_string()).into()
+    }
+}
+
 impl Sample for ColumnType {
     fn of(_: &str) -> ColumnType {
         ColumnType::Int

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::table::check_id_column;
 use crate::model::{
-    Code, Column, ColumnSpec, ColumnType, FIRST_EDITION, Failure, IndexSpec, MAX_COLUMNS, Reason, Refusal,
-    SECOND_EDITION, Table, Value, check_name, excerpt,
+    Code, Column, ColumnSpec, ColumnType, Constraint, FIRST_EDITION, Failure, IndexSpec, MAX_COLUMNS, Naming, Reason,
+    Refusal, SECOND_EDITION, THIRD_EDITION, Table, TableOption, Unchecked, Value, excerpt,
 };
 
 /// One change of a table's columns.
@@ -37,6 +37,8 @@ pub enum Alteration {
         /// Its name.
         column: Option<String>,
     },
+    /// Adds or removes a constraint, or the like. Since edition 3.
+    Constrain(Constraint),
 }
 
 impl Alteration {
@@ -63,12 +65,27 @@ impl Alteration {
         match self {
             Alteration::Add(spec) => spec.kind.edition(),
             Alteration::Rename { .. } | Alteration::Drop { .. } => FIRST_EDITION,
-            Alteration::Retype { .. } | Alteration::Ttl { .. } => SECOND_EDITION,
+            Alteration::Retype { kind, .. } => kind.edition().max(SECOND_EDITION),
+            Alteration::Ttl { .. } => SECOND_EDITION,
+            Alteration::Constrain(_) => THIRD_EDITION,
         }
     }
 }
 
-/// The most changes in one statement.
+/// What a change of a schema depends on.
+#[derive(Clone, Copy, Debug)]
+pub struct AlterContext {
+    /// The number of rows in the table.
+    pub rows: u64,
+    /// The revision of the change.
+    pub revision: u64,
+    /// Its time, in milliseconds since 1970.
+    pub now_ms: u64,
+    /// The rules for new names.
+    pub naming: Naming,
+}
+
+/// The most changes of columns in one statement.
 const MAX_CHANGES: usize = 100;
 
 impl Table {
@@ -77,19 +94,37 @@ impl Table {
     /// # Errors
     /// `column_exists`, `unknown_column`, `bad_name`, or `bad_request` for a change that is not possible.
     pub fn alter(&self, changes: &[Alteration], rows: u64, revision: u64) -> Result<Table, Refusal> {
+        self.alter_in(changes, AlterContext { rows, revision, now_ms: 0, naming: Naming::Ascii })
+    }
+
+    /// As `alter`, by the rules of an edition. What existing rows have to be checked for is marked as `Unchecked`.
+    ///
+    /// # Errors
+    /// As `alter`.
+    pub fn alter_in(&self, changes: &[Alteration], context: AlterContext) -> Result<Table, Refusal> {
+        let AlterContext { rows, revision, naming, .. } = context;
         let mut table = Table { revision, ..self.clone() };
-        if changes.is_empty() || changes.len() > MAX_CHANGES {
+        let counted = changes.iter().filter(|change| !matches!(change, Alteration::Constrain(_)));
+        if changes.is_empty() || counted.count() > MAX_CHANGES {
             return Err(Reason::ChangeCount { changes: changes.len() as u64, most: MAX_CHANGES as u64 }.into());
         }
         for change in changes {
             match change {
-                Alteration::Add(spec) => table.add_column(spec, rows, revision)?,
-                Alteration::Rename { from, to } => table.rename_column(from, to)?,
+                Alteration::Add(spec) => table.add_column(spec, context)?,
+                Alteration::Rename { from, to } => table.rename_column(from, to, naming)?,
                 Alteration::Drop { column } => table.drop_column(column)?,
                 Alteration::Retype { column, kind } => table.retype_column(column, *kind, rows == 0)?,
                 Alteration::Ttl { column: Some(column) } => table.expire_by(column, rows == 0)?,
                 Alteration::Ttl { column: None } => table.ttl = None,
+                Alteration::Constrain(constraint) => table.constrain(constraint, self, context)?,
             }
+        }
+        table.update_key_indexes(rows == 0)?;
+        if table.unchecked().next().is_some() {
+            let added = table.columns.iter().filter(|column| column.since == revision);
+            table
+                .options
+                .extend(added.map(|column| TableOption::Unchecked(Unchecked::Column(column.id))).collect::<Vec<_>>());
         }
         if rows == 0 {
             table.forget_values();
@@ -97,8 +132,9 @@ impl Table {
         Ok(table)
     }
 
-    fn add_column(&mut self, spec: &ColumnSpec, rows: u64, revision: u64) -> Result<(), Refusal> {
-        self.check_new(&spec.name)?;
+    pub(super) fn add_column(&mut self, spec: &ColumnSpec, context: AlterContext) -> Result<(), Refusal> {
+        let AlterContext { rows, revision, naming, .. } = context;
+        self.check_new(&spec.name, naming)?;
         check_id_column(spec)?;
         if spec.name == "id" {
             return Err(Reason::IdAdded {}.into());
@@ -115,20 +151,20 @@ impl Table {
         self.put_column(spec, revision, rows == 0)
     }
 
-    fn rename_column(&mut self, from: &str, to: &str) -> Result<(), Refusal> {
+    fn rename_column(&mut self, from: &str, to: &str, naming: Naming) -> Result<(), Refusal> {
         let place = self.column(from)?;
         if from == "id" || to == "id" {
             return Err(Reason::IdRenamed {}.into());
         }
         if from != to {
-            self.check_new(to)?;
+            self.check_new(to, naming)?;
             check_id_column(&ColumnSpec::plain(to, self.columns[place].kind))?;
             self.columns[place].name = to.into();
         }
         Ok(())
     }
 
-    fn drop_column(&mut self, name: &str) -> Result<(), Refusal> {
+    pub(super) fn drop_column(&mut self, name: &str) -> Result<(), Refusal> {
         let place = self.column(name)?;
         if name == "id" {
             return Err(Reason::IdDropped {}.into());
@@ -136,10 +172,13 @@ impl Table {
         if self.columns.len() == 1 {
             return Err(Reason::OnlyColumn { table: self.name.clone(), column: name.into() }.into());
         }
+        self.drop_constraints_of(self.columns[place].id)?;
         let id = self.columns.remove(place).id;
         self.ttl = self.ttl.filter(|own| *own != id);
         self.forget_history(id);
-        self.indexes.retain(|index| !index.columns.contains(&id));
+        while let Some(place) = self.indexes.iter().position(|index| index.columns.contains(&id)) {
+            self.remove_index(place);
+        }
         Ok(())
     }
 
@@ -150,14 +189,18 @@ impl Table {
             return Err(Reason::TtlNotTimestamp { column: name.into(), kind }.into());
         }
         if !self.indexes.iter().any(|index| index.columns.first() == Some(&id) && !index.is_failed()) {
-            self.add_index(&IndexSpec { name: None, columns: vec![name.into()], unique: false }, empty)?;
+            self.add_named_index(
+                &IndexSpec { name: None, columns: vec![name.into()], unique: false },
+                empty,
+                Naming::Wide,
+            )?;
         }
         self.ttl = Some(id);
         Ok(())
     }
 
-    fn check_new(&self, name: &str) -> Result<(), Refusal> {
-        check_name("column", name)?;
+    fn check_new(&self, name: &str, naming: Naming) -> Result<(), Refusal> {
+        naming.check("column", name)?;
         if self.columns.iter().all(|column| column.name != name) {
             return Ok(());
         }

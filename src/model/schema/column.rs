@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::compare::shown;
 use crate::model::value::Misfit;
-use crate::model::{Cell, Code, ColumnType, Failure, Value, check_name, excerpt};
+use crate::model::{Action, Cell, Code, ColumnType, Failure, NowForm, Value, excerpt, new_name, normalize_name};
 
 /// A column as declared in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,15 +21,41 @@ pub struct ColumnSpec {
     pub unique: bool,
     /// The value in new rows that leave the column out.
     pub default: Option<Value>,
+    /// What edition 3 adds. A write has these as alterations (`Write::create_table`).
+    #[serde(skip)]
+    pub options: ColumnOptions,
+}
+
+/// The parts of a column's declaration that edition 3 adds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ColumnOptions {
+    /// Whether it is numbered.
+    pub auto: bool,
+    /// Whether it ignores the case of ASCII letters.
+    pub nocase: bool,
+    /// How the time of the write is its default, if it is.
+    pub default_now: Option<NowForm>,
+    /// What it refers to: `TABLE` or `TABLE.COLUMN`.
+    pub references: Option<String>,
+    /// What the deletion of that row does.
+    pub on_delete: Action,
 }
 
 /// The syntax of a declaration, as a hint.
-const GRAMMAR: &str = "declare a column as name[:type][:not-null][:unique][:default=VALUE]";
+const GRAMMAR: &str = "declare a column as name[:type][:not-null][:unique][:auto][:nocase]\
+                       [:references=TABLE[.COLUMN][:on-delete=ACTION]][:default=VALUE]";
 
 impl ColumnSpec {
     /// A column without constraints.
     pub fn plain(name: &str, kind: ColumnType) -> ColumnSpec {
-        ColumnSpec { name: name.into(), kind, not_null: false, unique: false, default: None }
+        ColumnSpec {
+            name: name.into(),
+            kind,
+            not_null: false,
+            unique: false,
+            default: None,
+            options: ColumnOptions::default(),
+        }
     }
 
     /// Parses `name[:type][:not-null][:unique][:default=VALUE]`; the default is the rest of the text.
@@ -39,8 +65,7 @@ impl ColumnSpec {
     /// does not fit the type.
     pub fn parse(text: &str) -> Result<ColumnSpec, Failure> {
         let (name, mut rest) = parted(text);
-        check_name("column", name)?;
-        let mut spec = ColumnSpec::plain(name, ColumnType::Any);
+        let mut spec = ColumnSpec::plain(&new_name("column", name)?, ColumnType::Any);
         let mut default = None;
         let mut first = true;
         while let Some(words) = rest {
@@ -52,6 +77,16 @@ impl ColumnSpec {
             match (word, ColumnType::parse(word)) {
                 ("not-null", _) => spec.not_null = true,
                 ("unique", _) => spec.unique = true,
+                ("auto", _) => spec.options.auto = true,
+                ("nocase", _) => spec.options.nocase = true,
+                _ if let Some(parent) = word.strip_prefix("references=") => {
+                    spec.options.references = Some(normalize_name(parent).into())
+                }
+                _ if let Some(action) = word.strip_prefix("on-delete=").and_then(Action::parse)
+                    && spec.options.references.is_some() =>
+                {
+                    spec.options.on_delete = action
+                }
                 (_, Some(kind)) if first => spec.kind = kind,
                 _ => return Err(unknown(name, word, first)),
             }
@@ -65,6 +100,12 @@ impl ColumnSpec {
     /// # Errors
     /// `type_mismatch`.
     pub fn with_default(mut self, default: Option<Cell>) -> Result<ColumnSpec, Failure> {
+        if matches!(&default, Some(Cell::Text(word) | Cell::Exact(Value::Text(word))) if word == "now")
+            && let Some(form) = NowForm::of(self.kind)
+        {
+            self.options.default_now = Some(form);
+            return Ok(self);
+        }
         let misfit = |what: Misfit| {
             let message = format!("{what} is not a valid default for column \"{}\", which is {}", self.name, self.kind);
             Failure::new(Code::TypeMismatch, message)
@@ -95,7 +136,7 @@ impl fmt::Display for ColumnSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.name)?;
         if self.kind != ColumnType::Any {
-            write!(f, ":{}", self.kind.as_str())?;
+            write!(f, ":{}", self.kind)?;
         }
         if self.not_null {
             f.write_str(":not-null")?;
@@ -103,7 +144,17 @@ impl fmt::Display for ColumnSpec {
         if self.unique {
             f.write_str(":unique")?;
         }
+        let ColumnOptions { auto, nocase, default_now, references, on_delete } = &self.options;
+        for (word, _) in [(":auto", auto), (":nocase", nocase)].into_iter().filter(|(_, is_set)| **is_set) {
+            f.write_str(word)?;
+        }
+        references.iter().try_for_each(|parent| write!(f, ":references={parent}"))?;
+        if *on_delete != Action::NoAction {
+            write!(f, ":on-delete={}", on_delete.as_str())?;
+        }
         match &self.default {
+            _ if default_now.is_some() && *default_now == NowForm::of(self.kind) => f.write_str(":default=now"),
+            _ if let Some(form) = default_now => write!(f, ":default={}", form.sql()),
             Some(value) => write!(f, ":default={}", shown(value)),
             None => Ok(()),
         }
@@ -158,7 +209,7 @@ mod tests {
             ),
         ] {
             let spec = ColumnSpec::parse(text).unwrap();
-            assert_eq!(spec, ColumnSpec { name: "a".into(), kind, not_null, unique, default }, "{text}");
+            assert_eq!(spec, ColumnSpec { not_null, unique, default, ..ColumnSpec::plain("a", kind) }, "{text}");
             assert_eq!(spec.to_string(), text);
         }
         assert_eq!(ColumnSpec::parse("a:any:unique:not-null").unwrap().to_string(), "a:not-null:unique");

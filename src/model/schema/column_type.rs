@@ -7,27 +7,28 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{FIRST_EDITION, SECOND_EDITION};
+use crate::model::{FIRST_EDITION, Precision, SECOND_EDITION, THIRD_EDITION};
 
 /// Each entry is the type, its name, and a description.
 macro_rules! column_types {
-    ($($(#[$doc:meta])* $kind:ident $name:literal $about:literal;)*) => {
+    ($($(#[$doc:meta])* $kind:ident $(($size:ty))? $name:literal $about:literal;)*) => {
         /// The type of a column. A new type goes at the end, together with its edition.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        pub enum ColumnType { $($(#[$doc])* $kind,)* }
+        pub enum ColumnType { $($(#[$doc])* $kind $(($size))?,)* }
 
         impl ColumnType {
             /// All types with their names.
-            pub const NAMES: [(&'static str, ColumnType); [$($name),*].len()] = [$(($name, ColumnType::$kind)),*];
+            pub const NAMES: [(&'static str, ColumnType); [$($name),*].len()] =
+                [$(($name, ColumnType::$kind $((<$size>::None))?)),*];
 
-            /// The type's name, as in `name:type`.
+            /// The type's name; `Display` adds the precision of a decimal.
             pub fn as_str(self) -> &'static str {
-                match self { $(ColumnType::$kind => $name),* }
+                match self { $(ColumnType::$kind { .. } => $name),* }
             }
 
             /// A short description.
             pub fn about(self) -> &'static str {
-                match self { $(ColumnType::$kind => $about),* }
+                match self { $(ColumnType::$kind { .. } => $about),* }
             }
         }
     };
@@ -50,11 +51,19 @@ column_types! {
     Timestamp "timestamp" "an instant, as in 2001-02-03T04:05:06Z (RFC 3339)";
     /// A calendar date as text, `2001-02-03`, which sorts chronologically. Since edition 2.
     Date "date" "a date, as in 2001-02-03";
+    /// Binary data. Since edition 3.
+    Bytes "bytes" "binary data, written as base64";
+    /// An exact number of at most 15 digits, perhaps with a fixed number of places. Since edition 3.
+    Decimal(Option<Precision>) "decimal" "an exact number of up to 15 digits; decimal(10,2) has two places";
 }
 
 impl ColumnType {
     /// The type of that name.
     pub fn parse(name: &str) -> Option<ColumnType> {
+        if let Some(size) = name.strip_prefix("decimal(").and_then(|rest| rest.strip_suffix(')')) {
+            let (digits, scale) = size.split_once(',').unwrap_or((size, "0"));
+            return Precision::new(digits.trim().parse().ok()?, scale.trim().parse().ok()?).map(ColumnType::Decimal);
+        }
         Self::NAMES.iter().find(|(known, _)| *known == name).map(|(_, kind)| *kind)
     }
 
@@ -75,7 +84,13 @@ impl ColumnType {
     pub fn may_be_row_id(self) -> bool {
         match self {
             ColumnType::Any | ColumnType::Text | ColumnType::Int => true,
-            ColumnType::Float | ColumnType::Bool | ColumnType::Json | ColumnType::Timestamp | ColumnType::Date => false,
+            ColumnType::Float
+            | ColumnType::Bool
+            | ColumnType::Json
+            | ColumnType::Timestamp
+            | ColumnType::Date
+            | ColumnType::Bytes
+            | ColumnType::Decimal(_) => false,
         }
     }
 
@@ -89,7 +104,9 @@ impl ColumnType {
             | ColumnType::Float
             | ColumnType::Bool
             | ColumnType::Timestamp
-            | ColumnType::Date => true,
+            | ColumnType::Date
+            | ColumnType::Bytes
+            | ColumnType::Decimal(_) => true,
         }
     }
 
@@ -104,6 +121,7 @@ impl ColumnType {
             | ColumnType::Json
             | ColumnType::Timestamp => FIRST_EDITION,
             ColumnType::Date => SECOND_EDITION,
+            ColumnType::Bytes | ColumnType::Decimal(_) => THIRD_EDITION,
         }
     }
 
@@ -111,14 +129,17 @@ impl ColumnType {
     pub(in crate::model) fn is_searched_as_text(self) -> bool {
         match self {
             ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Timestamp | ColumnType::Date => true,
-            ColumnType::Int | ColumnType::Float | ColumnType::Bool => false,
+            ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Bytes | ColumnType::Decimal(_) => {
+                false
+            }
         }
     }
 }
 
 impl fmt::Display for ColumnType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
+        f.write_str(self.as_str())?;
+        if let ColumnType::Decimal(Some(precision)) = self { precision.fmt(f) } else { Ok(()) }
     }
 }
 

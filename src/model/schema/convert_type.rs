@@ -5,7 +5,7 @@
 
 use crate::model::compare::shown;
 use crate::model::value::{Misfit, exact_float};
-use crate::model::{ColumnType, Value, json, value_from_text};
+use crate::model::{ColumnType, Decimal, Value, json, value_from_text};
 
 impl Value {
     /// Converts the value of a column of type `from` to type `to`.
@@ -16,6 +16,16 @@ impl Value {
         let text = match &self {
             Value::Null => return Ok(self),
             Value::Text(text) => Some(text.trim()),
+            // Other types take them as their text, or as the number that it is.
+            Value::Bytes(_) if to == ColumnType::Bytes => return Ok(self),
+            Value::Bytes(bytes) => {
+                let text = String::from_utf8(bytes.clone()).map_err(|_| Misfit::new(self.clone()))?;
+                return Value::Text(text).converted(ColumnType::Text, to);
+            }
+            Value::Decimal(number) if !matches!(to, ColumnType::Text | ColumnType::Decimal(_)) => {
+                return number.to_int().map_or(Value::Float(number.to_float()), Value::Int).converted(from, to);
+            }
+            Value::Decimal(_) => None,
             Value::Bool(_) | Value::Int(_) | Value::Float(_) | Value::Json(_) => None,
         };
         let converted = match to {
@@ -42,6 +52,11 @@ impl Value {
             },
             ColumnType::Timestamp => text.and_then(value_from_text::timestamp).map(Value::Text),
             ColumnType::Date => text.and_then(value_from_text::date).map(Value::Text),
+            ColumnType::Bytes => text.map(|_| Value::Bytes(shown(&self).as_bytes().into())),
+            ColumnType::Decimal(precision) => text
+                .map_or(self.as_decimal(), Decimal::parse)
+                .and_then(|number| number.fit(precision))
+                .map(Value::Decimal),
         };
         converted.ok_or_else(|| Misfit::new(self))
     }

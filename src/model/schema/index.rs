@@ -2,18 +2,21 @@
 //!
 //! Encoded values sort as `compare` orders values of the column's type, with nulls last. No encoded value is a prefix
 //! of another, so the values of several columns can be concatenated. A number is encoded as its nearest float and the
-//! difference from it: this is exact, and the same for `1` and `1.0`.
+//! difference from it: this is exact, and the same for `1` and `1.0`. A text of more than 512 bytes is encoded as those
+//! and its SHA-256, so texts with the same beginning are told apart, but are in no order.
+
+use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::compare::{Number, SortKey};
-use crate::model::{Column, ColumnType, Reason, Refusal, RowKey, Table, Value, check_name, excerpt, nearest};
+use crate::model::compare::{Number, SortKey, TextOrder};
+use crate::model::{Column, ColumnType, Ids, Naming, Reason, Refusal, RowKey, Table, Value, excerpt, nearest};
 
 /// The most columns of an index.
 pub const MAX_INDEX_COLUMNS: usize = 8;
 /// The most indexes of a table.
 pub const MAX_INDEXES: usize = 32;
-/// The most bytes of an indexed text.
+/// The most bytes of an indexed text before edition 3, and since then those that give its order.
 pub const MAX_INDEXED_BYTES: usize = SortKey::TEXT;
 
 const BOOL: u8 = 0x10;
@@ -68,6 +71,8 @@ pub struct Entry {
     pub key: Vec<u8>,
     /// Whether the key contains only the values, as in a unique index; otherwise it ends with the row's key.
     pub is_unique: bool,
+    /// Whether it may have a text that is in no order.
+    pub is_long: bool,
 }
 
 impl Index {
@@ -76,32 +81,38 @@ impl Index {
         matches!(self.state, IndexState::Failed(_) | IndexState::Refused(_))
     }
 
-    /// The entry of a row with these values, in the table's column order.
+    /// The entry of a row with these values, in the table's column order; `None` if a partial index leaves it out.
     ///
     /// # Errors
-    /// `too_large` for a value that is too long for an index.
-    pub fn entry(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Entry, Refusal> {
+    /// `too_large` if an expression cannot be computed for values that long.
+    pub fn entry(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Option<Entry>, Refusal> {
         let mut bytes = Vec::with_capacity(32);
         let mut nulls = false;
-        for id in &self.columns {
-            let Some(place) = table.columns.iter().position(|column| column.id == *id) else { continue };
-            let (column, value) = (&table.columns[place], &values[place]);
-            match SortKey::new(column.kind, value) {
-                None => {
-                    nulls = true;
-                    bytes.push(NULL);
-                }
-                Some(sort_key) => {
-                    self.check_length(table, column, value)?;
-                    sort_key.encode(&mut bytes);
-                }
-            }
+        if let Some(definition) = table.index_expression(self) {
+            let Some(has_null) = definition.encode(table, &self.name, key, values, &mut bytes)? else {
+                return Ok(None);
+            };
+            nulls = has_null;
         }
-        let is_unique = self.unique && !nulls;
+        for place in self.columns.iter().filter_map(|id| table.place_of(*id)) {
+            let (kind, value) = indexed_value(table, place, key, values);
+            nulls |= *value == Value::Null;
+            encode_value(kind, table.is_nocase(place), &value, &mut bytes);
+        }
+        let (is_unique, is_long) = (self.unique && !nulls, bytes.len() > MAX_INDEXED_BYTES + SortKey::HASH);
         if !is_unique {
             bytes.extend_from_slice(&key.0);
         }
-        Ok(Entry { key: bytes, is_unique })
+        Ok(Some(Entry { key: bytes, is_unique, is_long }))
+    }
+
+    /// Refuses a row with a value that is too long for an index before edition 3.
+    ///
+    /// # Errors
+    /// `too_large`.
+    pub fn check_lengths(&self, table: &Table, values: &[Value]) -> Result<(), Refusal> {
+        let mut places = self.columns.iter().filter_map(|id| table.place_of(*id));
+        places.try_for_each(|place| self.check_length(table, &table.columns[place], &values[place]))
     }
 
     fn check_length(&self, table: &Table, column: &Column, value: &Value) -> Result<(), Refusal> {
@@ -130,17 +141,33 @@ impl Table {
     /// `index_exists`, `unknown_column`, `bad_name`, or `bad_request` for a column that cannot be indexed or too many
     /// of them.
     pub fn add_index(&mut self, spec: &IndexSpec, empty: bool) -> Result<&Index, Refusal> {
-        if spec.columns.is_empty() || spec.columns.len() > MAX_INDEX_COLUMNS {
-            let (columns, most) = (spec.columns.len() as u64, MAX_INDEX_COLUMNS as u64);
+        self.add_named_index(spec, empty, Naming::Ascii)
+    }
+
+    /// As `add_index`, by the rules of an edition. With wide names it may also contain `id`.
+    pub(super) fn add_named_index(&mut self, spec: &IndexSpec, empty: bool, naming: Naming) -> Result<&Index, Refusal> {
+        self.check_index_room(spec.columns.len())?;
+        let columns = self.indexed_columns(spec, naming)?;
+        let name = spec.name.clone().unwrap_or_else(|| spec.columns.join("_"));
+        self.push_index(name, columns, spec.unique, empty, naming)
+    }
+
+    pub(super) fn check_index_room(&self, columns: usize) -> Result<(), Refusal> {
+        if columns == 0 || columns > MAX_INDEX_COLUMNS {
+            let (columns, most) = (columns as u64, MAX_INDEX_COLUMNS as u64);
             return Err(Reason::IndexColumnCount { columns, most }.into());
         }
         if self.indexes.len() >= MAX_INDEXES {
             return Err(Reason::TooManyIndexes { table: self.name.clone(), most: MAX_INDEXES as u64 }.into());
         }
+        Ok(())
+    }
+
+    pub(super) fn indexed_columns(&self, spec: &IndexSpec, naming: Naming) -> Result<Vec<u32>, Refusal> {
         let mut columns = Vec::with_capacity(spec.columns.len());
         for name in &spec.columns {
             let Column { id, kind, .. } = &self.columns[self.column(name)?];
-            if name == "id" {
+            if name == "id" && naming == Naming::Ascii {
                 return Err(Reason::IndexOfId {}.into());
             }
             if !kind.may_be_indexed() {
@@ -151,13 +178,23 @@ impl Table {
             }
             columns.push(*id);
         }
-        let name = spec.name.clone().unwrap_or_else(|| spec.columns.join("_"));
-        check_name("index", &name)?;
+        Ok(columns)
+    }
+
+    pub(super) fn push_index(
+        &mut self,
+        name: String,
+        columns: Vec<u32>,
+        unique: bool,
+        empty: bool,
+        naming: Naming,
+    ) -> Result<&Index, Refusal> {
+        naming.check("index", &name)?;
         if self.indexes.iter().any(|index| index.name == name) {
             return Err(Reason::IndexExists { table: self.name.clone(), index: name }.into());
         }
         let state = if empty { IndexState::Ready } else { IndexState::Building };
-        self.indexes.push(Index { id: self.next_index, name, columns, unique: spec.unique, state });
+        self.indexes.push(Index { id: self.next_index, name, columns, unique, state });
         self.next_index += 1;
         Ok(&self.indexes[self.indexes.len() - 1])
     }
@@ -185,6 +222,28 @@ impl Table {
     }
 }
 
+/// The type and the value by which a row is indexed in the column at `place`.
+pub(super) fn indexed_value<'v>(
+    table: &Table,
+    place: usize,
+    key: &RowKey,
+    values: &'v [Value],
+) -> (ColumnType, Cow<'v, Value>) {
+    match &table.columns[place] {
+        column if column.name != "id" => (column.kind, Cow::Borrowed(&values[place])),
+        _ if table.ids() == Ids::Int => (ColumnType::Int, Cow::Owned(key.id(table))),
+        _ => (ColumnType::Text, Cow::Owned(key.id(table))),
+    }
+}
+
+/// Appends a value of a column to an entry.
+pub(super) fn encode_value(kind: ColumnType, nocase: bool, value: &Value, out: &mut Vec<u8>) {
+    match SortKey::new(kind, value, TextOrder { nocase, is_indexed: true }) {
+        Some(sort_key) => sort_key.encode(out),
+        None => out.push(NULL),
+    }
+}
+
 impl SortKey {
     /// Appends bytes that sort as the value does.
     pub(in crate::model) fn encode(&self, out: &mut Vec<u8>) {
@@ -196,8 +255,10 @@ impl SortKey {
             }
             SortKey::Number(number) => number.encode(out),
             SortKey::Text(text) => {
+                let (text, hash) = text.split_at(text.len().min(SortKey::TEXT));
                 begin_text(text, out);
-                out.extend_from_slice(&[0, 1]);
+                out.extend_from_slice(if hash.is_empty() { &[0, 1] } else { &[0, 2] });
+                out.extend_from_slice(hash);
             }
         }
     }
@@ -262,7 +323,7 @@ mod tests {
                 return Ok(());
             };
             // Nulls come last.
-            let keys = [&a, &b].map(|value| SortKey::new(kind, value).map_or((true, None), |key| (false, Some(key))));
+            let keys = [&a, &b].map(|value| SortKey::new(kind, value, TextOrder::default()).map_or((true, None), |key| (false, Some(key))));
             let bytes = [&keys[0], &keys[1]].map(|(_, key)| {
                 let mut out = Vec::new();
                 match key {

@@ -1,17 +1,28 @@
-//! The schema of a table: its columns, their types, its indexes, and the changes of all these.
+//! The schema of a table: its columns, their types, its indexes and constraints, and the changes of all these.
 
 mod alter;
 mod column;
 mod column_type;
+mod constrain;
 mod convert_type;
+mod foreign_key;
 pub(super) mod index;
+mod index_expression;
+mod link;
 mod not_null_and_defaults;
+mod options;
 mod retype;
 mod table;
 
-pub use alter::Alteration;
-pub use column::{Column, ColumnSpec};
+pub use alter::{AlterContext, Alteration};
+pub use column::{Column, ColumnOptions, ColumnSpec};
 pub use column_type::ColumnType;
+pub use constrain::Constraint;
+pub use foreign_key::{Action, ForeignKey};
 pub use index::{Entry, Index, IndexSpec, IndexState, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES};
+pub use index_expression::{IndexExpression, IndexTerm};
+pub use link::{Link, Lookup};
+pub use not_null_and_defaults::{ColumnDefault, NowForm};
+pub use options::{CheckConstraint, TableOption, Unchecked, ViewDefinition};
 pub use retype::{Awaited, Retype, Unfit};
 pub use table::{MAX_COLUMNS, Table};

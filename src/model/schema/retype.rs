@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::value::Misfit;
 use crate::model::{
-    Column, ColumnType, Index, IndexState, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Value,
+    Column, ColumnType, Index, IndexState, Naming, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Value,
+    hidden_parts,
 };
 
 /// How often a column can change its type while its table has rows: the oldest values are read through all changes.
@@ -79,6 +80,7 @@ impl Table {
         if name == "id" {
             return Err(Reason::IdRetyped {}.into());
         }
+        self.check_retypable(old.id)?;
         let holds = |index: &&Index| index.columns.contains(&old.id);
         if let Some(index) = self.indexes.iter().find(holds).filter(|_| !kind.may_be_indexed()) {
             return Err(Reason::IndexedRetyped { column: name.into(), kind, index: index.name.clone() }.into());
@@ -94,6 +96,9 @@ impl Table {
         let at = self.retype.conversions.partition_point(|own| own.was < conversions.was);
         self.retype.conversions.insert(at, conversions);
         self.ttl = self.ttl.filter(|id| *id != old.id);
+        if empty {
+            *self = self.with_keys_after(&[conversions]);
+        }
         self.columns[place] = Column { id: conversions.is, kind, default, ..old };
         for index in self.indexes.iter_mut().filter(|index| index.columns.contains(&conversions.was)) {
             index.columns.iter_mut().filter(|id| **id == conversions.was).for_each(|id| *id = conversions.is);
@@ -203,9 +208,33 @@ impl Table {
         }
     }
 
+    pub(super) fn awaited_table_mut(&mut self) -> Option<&mut Table> {
+        match &mut self.retype.waits {
+            Waits::For(awaited) | Waits::ForWithTtl(awaited, _) => Some(&mut awaited.table),
+            Waits::No | Waits::Refused(_) => None,
+        }
+    }
+
+    /// Forgets why the last change that had to check rows failed.
+    pub fn forget_refusal(&mut self) {
+        if self.retype_refusal().is_some() {
+            self.retype.waits = Waits::No;
+        }
+    }
+
     /// The first edition that can restore it.
     pub fn needs(&self) -> u32 {
-        let waits = match self.retype.waits {
+        let names = self.columns.iter().map(|column| &column.name).chain(self.indexes.iter().map(|index| &index.name));
+        let has_id = |index: &Index| index.columns.iter().any(|id| self.column_name(*id) == "id");
+        let is_new = !self.options.is_empty()
+            || self.indexes.iter().any(has_id)
+            || names
+                .map(String::as_str)
+                .chain([hidden_parts(&self.name).map_or(&*self.name, |(_, name)| name)])
+                .any(|name| Naming::Ascii.check("table", name).is_err());
+        let waits = match &self.retype.waits {
+            _ if is_new => THIRD_EDITION,
+            Waits::Refused(why) if why.is_of_constraint() => THIRD_EDITION,
             Waits::No | Waits::For(_) | Waits::Refused(_) => SECOND_EDITION,
             Waits::ForWithTtl(..) => THIRD_EDITION,
         };
@@ -227,6 +256,9 @@ impl Table {
     /// `bad_request`.
     pub fn check_settled(&self) -> Result<(), Refusal> {
         match self.awaited() {
+            None if self.unchecked().next().is_some() => {
+                Err(Reason::ConstraintsChanging { table: self.name.clone() }.into())
+            }
             None => Ok(()),
             Some(_) => Err(Reason::TypesChanging { table: self.name.clone() }.into()),
         }
@@ -270,7 +302,15 @@ impl Table {
         }
         let ttl = if let Waits::ForWithTtl(_, ttl) = self.retype.waits { ttl } else { self.ttl };
         let ttl = ttl.filter(|id| table.place_of(*id).is_some());
+        let table = table.with_keys_after(&conversions);
         Some(Table { revision, retype: Retype { conversions, waits: Waits::No, ..self.retype }, ttl, ..table })
+    }
+
+    /// The schema with the new ids of columns in its foreign keys. Only those that are not enforced have such columns.
+    fn with_keys_after(&self, conversions: &[Conversion]) -> Table {
+        let follow =
+            |id: &mut u32| *id = conversions.iter().fold(*id, |id, own| if own.was == id { own.is } else { id });
+        self.with_keys(|key| key.columns.iter_mut().for_each(follow))
     }
 
     /// This schema, kept because a row did not fit the next one.

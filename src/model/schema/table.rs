@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    Cell, Column, ColumnSpec, ColumnType, Ids, Index, IndexSpec, Reason, Refusal, Retype, Value, check_name, excerpt,
-    increment, instant, nearest,
+    Cell, Column, ColumnDefault, ColumnOptions, ColumnSpec, ColumnType, Ids, Index, IndexSpec, Naming, Reason, Refusal,
+    Retype, TableOption, Value, excerpt, increment, instant, nearest,
 };
 
 /// The most columns a table may have.
@@ -33,6 +33,9 @@ pub struct Table {
     /// The id of the column with the expiry time of rows. The store keeps it separately, too.
     #[serde(skip)]
     pub ttl: Option<u32>,
+    /// Constraints and the like, which the store keeps separately as well.
+    #[serde(skip)]
+    pub(in crate::model) options: Vec<TableOption>,
 }
 
 impl Table {
@@ -42,7 +45,21 @@ impl Table {
     /// `bad_name` for a bad, reserved or repeated name, `bad_request` for no columns, too many,
     /// or constraints that its columns cannot have.
     pub fn declare(id: u32, name: &str, specs: &[ColumnSpec], revision: u64) -> Result<Table, Refusal> {
-        check_name("table", name)?;
+        Table::declare_named(id, name, specs, revision, Naming::Ascii)
+    }
+
+    /// As `declare`, with the names of an edition.
+    ///
+    /// # Errors
+    /// As `declare`.
+    pub fn declare_named(
+        id: u32,
+        name: &str,
+        specs: &[ColumnSpec],
+        revision: u64,
+        naming: Naming,
+    ) -> Result<Table, Refusal> {
+        naming.check("table", name)?;
         if specs.is_empty() || specs.len() > MAX_COLUMNS {
             let (columns, most) = (specs.len() as u64, MAX_COLUMNS as u64);
             return Err(Reason::ColumnCount { table: name.into(), columns, most }.into());
@@ -59,9 +76,10 @@ impl Table {
             revision,
             retype: Retype::default(),
             ttl: None,
+            options: Vec::new(),
         };
         for spec in specs {
-            check_name("column", &spec.name)?;
+            naming.check("column", &spec.name)?;
             if table.columns.iter().any(|other| other.name == spec.name) {
                 return Err(Reason::ColumnTwice { column: spec.name.clone() }.into());
             }
@@ -82,16 +100,33 @@ impl Table {
         self.next_column += 1;
         // The row id is always unique.
         if spec.unique && spec.name != "id" {
-            self.add_index(&IndexSpec { name: None, columns: vec![spec.name.clone()], unique: true }, empty)?;
+            self.add_named_index(
+                &IndexSpec { name: None, columns: vec![spec.name.clone()], unique: true },
+                empty,
+                Naming::Wide,
+            )?;
         }
         Ok(())
     }
 
     /// The declaration of the column at `place`.
     pub fn spec(&self, place: usize) -> ColumnSpec {
-        let Column { id, name, kind, not_null, default, .. } = self.columns[place].clone();
+        let Column { id, name, kind, not_null, .. } = self.columns[place].clone();
         let unique = self.indexes.iter().any(|index| index.unique && index.columns == [id] && !index.is_failed());
-        ColumnSpec { name, kind, not_null, unique, default }
+        let (default, default_now) = match self.default_of(place) {
+            Some(ColumnDefault::Constant(value)) => (Some(value), None),
+            Some(ColumnDefault::Now(form)) => (None, Some(form)),
+            None => (None, None),
+        };
+        let (auto, nocase) = (self.auto_column() == Some(place), self.is_nocase(place));
+        ColumnSpec {
+            name,
+            kind,
+            not_null,
+            unique,
+            default,
+            options: ColumnOptions { auto, nocase, default_now, ..ColumnOptions::default() },
+        }
     }
 
     /// Whether a row with these values, in column order, has expired at `now_ms`.

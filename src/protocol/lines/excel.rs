@@ -1,7 +1,7 @@
 //! CSV for spreadsheets: no text is taken for a formula. Unlike plain CSV it is not exact.
 
 use super::write_csv_field;
-use crate::model::Value;
+use crate::model::{Value, encode_base64};
 
 /// The byte-order mark by which spreadsheets recognize UTF-8.
 pub const EXCEL_MARK: &str = "\u{feff}";
@@ -12,10 +12,15 @@ pub fn excel_text(value: &Value, decimal_comma: bool) -> String {
         Value::Null => String::new(),
         Value::Text(text) if is_computed(text, decimal_comma) => format!("'{text}"),
         Value::Text(text) => text.clone(),
+        Value::Bytes(bytes) => excel_text(&Value::Text(encode_base64(bytes)), decimal_comma),
         other => {
             let mut json = String::new();
             other.write_json(&mut json);
-            if decimal_comma && matches!(other, Value::Float(_)) { json.replace('.', ",") } else { json }
+            if decimal_comma && matches!(other, Value::Float(_) | Value::Decimal(_)) {
+                json.replace('.', ",")
+            } else {
+                json
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use super::super::json::{write_text, write_value};
 use super::LineFormat;
-use crate::model::{ColumnType, Row, Table, Value};
+use crate::model::{ColumnType, Row, Table, Value, encode_base64};
 
 /// Appends the header of a CSV file.
 pub fn write_csv_head(out: &mut Vec<u8>, table: &Table) {
@@ -50,6 +50,7 @@ fn write_field(out: &mut Vec<u8>, kind: ColumnType, value: &Value) {
     match value {
         Value::Null => {}
         Value::Text(text) if kind != ColumnType::Json => write_csv_text(out, text),
+        Value::Bytes(bytes) => write_csv_text(out, &encode_base64(bytes)),
         other => {
             let mut json = Vec::new();
             write_value(&mut json, other);

@@ -1,4 +1,4 @@
-//! Backups over HTTP.
+//! Backups and dumps over HTTP.
 
 use warp::reply::Response;
 
@@ -8,10 +8,19 @@ use crate::server::reply;
 use crate::server::request::RequestContext;
 use crate::service::Session;
 
+/// `GET /v1/dump?table=&schema_only=`.
+pub(in crate::server) async fn dump(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let dump = session.dump(tables(&request), request.params.flag("schema_only")?, request.deadline).await?;
+    Ok(request.read_at(reply::stream("text/plain; charset=utf-8", dump.value), dump.revision))
+}
+
+fn tables(request: &RequestContext) -> Vec<String> {
+    request.params.get("table").into_iter().flat_map(|names| names.split(',')).map(String::from).collect()
+}
+
 /// `GET /v1/backup?table=`.
 pub(in crate::server) async fn backup(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let tables = request.params.get("table").into_iter().flat_map(|names| names.split(',')).map(String::from);
-    let backup = session.backup(tables.collect(), request.deadline).await?;
+    let backup = session.backup(tables(&request), request.deadline).await?;
     let mut response = reply::stream("application/octet-stream", backup.value);
     response.extensions_mut().insert(SendsBackup);
     Ok(request.read_at(response, backup.revision))

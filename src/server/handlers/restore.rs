@@ -2,13 +2,13 @@
 
 use warp::reply::Response;
 
-use crate::model::{Code, Failure, check_name};
+use crate::model::{Code, Failure, check_name, new_name};
 use crate::server::Limits;
 use crate::server::reply::{at_revision, encoded_with};
 use crate::server::request::RequestContext;
 use crate::service::{RestoreOptions, Session, Upload};
 
-/// `POST /v1/restore?table=&as=&replace=&yes=&dry_run=&no_ttl=&users=`.
+/// `POST /v1/restore?table=&as=&replace=&yes=&dry_run=&no_ttl=&users=&beside=`.
 pub(in crate::server) async fn restore(
     session: &Session,
     request: RequestContext,
@@ -33,10 +33,11 @@ fn restore_options(request: &RequestContext) -> Result<RestoreOptions, Failure> 
         let message = "existing tables would be replaced by those of the backup; nothing was restored";
         return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
     }
-    let table = table.map(|table| (table.to_string(), name.unwrap_or(table).to_string()));
+    let name = name.filter(|name| Some(*name) != table).map(|name| new_name("table", name)).transpose()?;
+    let table = table.map(|table| (table.to_string(), name.unwrap_or_else(|| table.into())));
     let (no_ttl, users) = (request.params.flag("no_ttl")?, request.params.flag("users")?);
     if users && table.is_some() {
         return Err(Failure::new(Code::BadRequest, "parameters \"users\" and \"table\" cannot be used together"));
     }
-    Ok(RestoreOptions { table, replace, no_ttl, users })
+    Ok(RestoreOptions { table, replace, no_ttl, users, beside: request.params.flag("beside")? })
 }

@@ -30,6 +30,7 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
         E::PreviewImport => (LOGIN, "", json!({"id": 8, "x": "a"})),
         E::GetRow | E::TableHistory | E::RowHistory | E::DescribeTable => ("read:t", "", none),
         E::Rows | E::Export => ("read:big", "", none),
+        E::Dump => ("read:big", "table=big", none),
         E::SearchV0 => ("read:big", "table=big", none),
         E::TableChanges => ("read:big", "initial=true&follow=false", none),
         E::Changes => ("read:big", "table=big&initial=true&follow=false", none),
@@ -264,8 +265,8 @@ async fn every_route_and_stream_refuses_a_user_without_its_right() {
             streams.push(route.endpoint);
         }
     }
-    use Endpoint::{Backup, Changes, Export, QuerySql, Rows, SearchV0, Sql, TableChanges};
-    for endpoint in [SearchV0, Rows, Export, TableChanges, Changes, Sql, Backup, QuerySql] {
+    use Endpoint::{Backup, Changes, Dump, Export, QuerySql, Rows, SearchV0, Sql, TableChanges};
+    for endpoint in [SearchV0, Rows, Export, TableChanges, Changes, Sql, Backup, Dump, QuerySql] {
         assert!(streams.contains(&endpoint), "{endpoint:?} was not tested as a stream");
     }
     closed.server.stop().await;

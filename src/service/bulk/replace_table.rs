@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::model::{
-    Code, Failure, Need, Reason, Refusal, RestoreStep, Table, TableRight, Write, check_name, hidden_name, replacement,
+    Code, Failure, Naming, Need, Reason, Refusal, RestoreStep, Table, TableRight, Write, hidden_name, replacement,
 };
 use crate::protocol::Replaced;
 use crate::service::blocking::read_error;
@@ -65,7 +65,7 @@ impl Session {
 
 /// The name of a replacement among the restores.
 fn restore_name(table: &str, name: &str) -> Result<String, Failure> {
-    check_name("replacement", name)?;
+    Naming::Ascii.check("replacement", name)?;
     Ok(replacement(table, name))
 }
 

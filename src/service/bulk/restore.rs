@@ -37,6 +37,8 @@ pub(crate) struct RestoreOptions {
     pub(crate) no_ttl: bool,
     /// Whether the backup's users are added to those of the cluster.
     pub(crate) users: bool,
+    /// Whether the cluster may have other tables, whose history goes on. Users are not restored then.
+    pub(crate) beside: bool,
 }
 
 impl RestoreOptions {
@@ -45,7 +47,7 @@ impl RestoreOptions {
         let existing = view.table_count() as u64;
         let reason = match &self.table {
             _ if self.replace => return Ok(()),
-            None if existing > 0 => Reason::ClusterNotEmpty { tables: existing },
+            None if existing > 0 && !self.beside => Reason::ClusterNotEmpty { tables: existing },
             Some((_, name)) if view.table(name).is_ok() => Reason::RestoredExists { table: name.clone() },
             _ => return Ok(()),
         };
@@ -103,8 +105,8 @@ impl Session {
                     options.check(&view)?;
                 }
             }
-            let Loaded { revision, with_users, expired } =
-                load(self, file, &header, options, tables.len() as u64, key).await?;
+            let count = tables.len() as u64 + if options.table.is_none() { header.views } else { 0 };
+            let Loaded { revision, with_users, expired } = load(self, file, &header, options, count, key).await?;
             let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
             warnings.extend((expired > 0).then(|| already_expired(expired, remedy)));
             (revision, with_users)
@@ -195,9 +197,13 @@ async fn load(
     key: Option<IdempotencyKey>,
 ) -> Result<Loaded, Failure> {
     // A backup of some tables leaves the history and the idempotency keys of the others alone.
-    let whole = options.table.is_none() && !header.partial;
+    let whole = options.table.is_none() && !header.partial && !options.beside;
     // Old revisions, known to clients of the previous cluster, must not match new rows.
-    let least = if options.table.is_none() { (header.revision + 1).max(session.group().now_ms() * 1_000) } else { 0 };
+    let least = if options.table.is_none() && !options.beside {
+        (header.revision + 1).max(session.group().now_ms() * 1_000)
+    } else {
+        0
+    };
     let mut staging = Staging {
         session: session.clone(),
         restore: crate::world::random_uuid(),

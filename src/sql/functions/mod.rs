@@ -3,9 +3,12 @@
 //! `math` has those that SQLite only has with a compiler flag, which most ways to install cannot set. The others
 //! replace functions that cannot be interrupted and whose time is the product of two lengths: `text` by linear ones,
 //! `pattern` by ones that end with their request, and `json` by ones that refuse too much work. `builtins` calls the
-//! originals, and `registry` adds to a connection what a statement needs.
+//! originals, and `registry` adds to a connection what a statement needs. `decimal_sum` and `base64` serve the
+//! types that SQLite lacks.
 
+mod base64;
 mod builtins;
+mod decimal_sum;
 mod json;
 mod math;
 mod pattern;

@@ -7,7 +7,8 @@ use rusqlite::{Connection, Result};
 use sqlite3_parser::dialect::TokenType::{TK_COLLATE, TK_CONCAT, TK_DOT, TK_LIKE_KW, TK_PTR, TK_STRING, TK_VARIABLE};
 
 use super::builtins::Builtins;
-use super::{json, math, pattern, text};
+use super::{base64, decimal_sum, json, math, pattern, text};
+use crate::model::{ColumnType, Table};
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::lexer::Tokens;
 
@@ -19,7 +20,12 @@ pub(in crate::sql) struct Functions {
 }
 
 fn names() -> impl Iterator<Item = &'static str> {
-    math::names().chain(text::NAMES).chain(pattern::NAMES).chain(json::WITH_PATHS).chain(json::OTHERS)
+    math::names()
+        .chain(text::NAMES)
+        .chain(pattern::NAMES)
+        .chain(json::WITH_PATHS)
+        .chain(json::OTHERS)
+        .chain([base64::NAME])
 }
 
 impl Functions {
@@ -30,7 +36,19 @@ impl Functions {
 
     /// Registers what a statement needs. SQLite's own functions stay where they are known to be quick: only with them
     /// does it use an index for a prefix, or keep JSON parsed.
-    pub(in crate::sql) fn register(&mut self, connection: &Connection, tokens: &Tokens<'_>) -> Result<()> {
+    pub(in crate::sql) fn register(
+        &mut self,
+        connection: &Connection,
+        tokens: &Tokens<'_>,
+        tables: &[Arc<Table>],
+    ) -> Result<()> {
+        let mut columns = tables.iter().flat_map(|table| &table.columns);
+        if columns.any(|column| matches!(column.kind, ColumnType::Decimal(_)))
+            && tokens.indexes().any(|at| tokens.is_any(at, &["sum"]))
+            && self.registered.insert("sum")
+        {
+            decimal_sum::register(connection)?;
+        }
         if !tokens.is_reliable {
             return names().try_for_each(|name| self.add(connection, name));
         }
@@ -63,6 +81,7 @@ impl Functions {
     fn add(&mut self, connection: &Connection, name: &'static str) -> Result<()> {
         match name {
             _ if !self.registered.insert(name) => Ok(()),
+            base64::NAME => base64::register(connection),
             _ if text::NAMES.contains(&name) => text::register(connection, name, self.builtins.clone()),
             _ if pattern::NAMES.contains(&name) => pattern::register(connection, name, &self.builtins),
             _ if name.starts_with("json") => json::register(connection, name, self.builtins.clone()),

@@ -1,7 +1,9 @@
 //! Statements, cut into clauses. Every clause is the user's own text.
 
+use super::compile_expression::UnboundIndex;
 use super::detect_queue::Next;
 use super::translate_ddl::Declared;
+use crate::sql::foreign_key_check::KeyCheck;
 
 /// A parsed statement.
 #[derive(Debug)]
@@ -16,9 +18,13 @@ pub(super) enum Statement {
     Begin,
     Commit,
     Rollback,
-    /// Whether REFERENCES is refused from here on, because ddb has no foreign keys.
+    /// `PRAGMA foreign_keys`.
     ForeignKeys(bool),
-    /// `ANALYZE` and its results, as in dumps. ddb has its own statistics.
+    /// `PRAGMA defer_foreign_keys`.
+    DeferForeignKeys(bool),
+    /// `PRAGMA foreign_key_check`.
+    CheckKeys(KeyCheck),
+    /// `ANALYZE` and its results, as in dumps, and others that have nothing to do. ddb has its own statistics.
     Statistics,
 }
 
@@ -82,8 +88,8 @@ pub(super) struct Insert {
 /// One `ON CONFLICT …`.
 #[derive(Debug)]
 pub(super) struct UpsertClause {
-    /// The columns of the constraint; `None` for any constraint.
-    pub(super) columns: Option<Vec<String>>,
+    /// The columns or expressions of the constraint; `None` for any constraint.
+    pub(super) target: Option<UnboundIndex>,
     /// The assignments and the condition; `None` for `DO NOTHING`.
     pub(super) update: Option<(Assignments, Option<String>)>,
 }

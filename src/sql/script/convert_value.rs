@@ -6,13 +6,13 @@
 use rusqlite::types::ValueRef;
 
 use super::unsupported::refused;
-use crate::model::{Cell, Code, ColumnType, Failure, Value, value_from_text};
+use crate::model::{Cell, Code, ColumnType, Decimal, Failure, Value, utc, value_from_text};
 
 /// Converts an SQL value to a `Value`.
 ///
 /// # Errors
-/// `bad_sql` for bytes and for infinite numbers; `type_mismatch` for a text that is not UTF-8.
-pub(super) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
+/// `bad_sql` for infinite numbers; `type_mismatch` for a text that is not UTF-8.
+pub(in crate::sql) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
     Ok(match value {
         ValueRef::Null => Value::Null,
         ValueRef::Integer(number) => Value::Int(number),
@@ -22,14 +22,20 @@ pub(super) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
             Failure::new(Code::TypeMismatch, "a text is not valid UTF-8; nothing was written")
                 .hint("write bytes as text: hex(…), or base64")
         })?),
-        ValueRef::Blob(_) => {
-            return Err(refused("ddb keeps no bytes that are no text", "write them as text: hex(…), or base64"));
-        }
+        ValueRef::Blob(bytes) => Value::Bytes(bytes.into()),
     })
 }
 
+/// Refuses a blob for a column of another type than `bytes`.
+pub(in crate::sql) fn check_blob(kind: ColumnType, value: &Value) -> Result<(), Failure> {
+    if kind == ColumnType::Bytes || !matches!(value, Value::Bytes(_)) {
+        return Ok(());
+    }
+    Err(refused(format!("a column of type {kind} keeps no bytes"), "declare it BLOB, or write them as text: hex(…)"))
+}
+
 /// Converts a value for a column of type `kind`.
-pub(super) fn constant(kind: ColumnType, value: Value) -> Cell {
+pub(in crate::sql) fn constant(kind: ColumnType, value: Value) -> Cell {
     let exact = Cell::Exact;
     match (kind, value) {
         (ColumnType::Bool, Value::Int(number @ (0 | 1))) => exact(Value::Bool(number == 1)),
@@ -42,6 +48,19 @@ pub(super) fn constant(kind: ColumnType, value: Value) -> Cell {
             exact(Value::Text(text))
         }
         (ColumnType::Json, Value::Text(text)) => Cell::Text(text),
+        (ColumnType::Bytes, Value::Text(text)) => exact(Value::Bytes(text.into())),
+        (ColumnType::Decimal(precision), value) => {
+            let number = match &value {
+                Value::Float(number) => Decimal::from_computed(*number),
+                Value::Text(text) => Decimal::parse(text.trim()),
+                other => other.as_decimal(),
+            };
+            exact(number.and_then(|number| number.round(precision).fit(precision)).map_or(value, Value::Decimal))
+        }
+        // Smaller numbers may be seconds.
+        (ColumnType::Timestamp, Value::Int(ms @ (0 | 100_000_000_000..))) => {
+            exact(utc(i128::from(ms) * 1_000_000).map_or(Value::Int(ms), Value::Text))
+        }
         (kind, Value::Text(text)) => exact(from_text(kind, text.trim()).unwrap_or(Value::Text(text))),
         (_, value) => exact(value),
     }
@@ -55,7 +74,7 @@ fn from_text(kind: ColumnType, text: &str) -> Option<Value> {
         ColumnType::Bool => value_from_text::boolean(text).map(Value::Bool),
         ColumnType::Timestamp => value_from_text::timestamp(text).map(|time| Value::Text(time.replacen(' ', "T", 1))),
         ColumnType::Date => value_from_text::date(text).map(Value::Text),
-        ColumnType::Any | ColumnType::Text | ColumnType::Json => None,
+        ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes | ColumnType::Decimal(_) => None,
     }
 }
 

@@ -1,15 +1,15 @@
-//! Statements that change tables and indexes.
+//! Statements that change tables and views.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::convert_value;
 use super::executor::{Executor, column_of};
-use super::indexes::unique_key;
-use super::translate_ddl::Declared;
-use super::write_set::creates_table;
+use super::translate_columns::Constraints;
+use super::translate_ddl::{Declared, NewTable};
 use crate::model::{
-    Alteration, Cell, Column, ColumnSpec, Failure, Index, IndexSpec, IndexState, Need, Precondition, PutMode, Reason,
-    RowKey, SqlResult, THIRD_EDITION, Table, TableRight, Write,
+    Alteration, Cell, Column, ColumnDefault, ColumnSpec, Constraint, Definition, Failure, KeyMode, Need, Precondition,
+    PutMode, RowKey, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write,
 };
 use crate::mutants::{Mutant, on};
 use crate::sql::error::SqlError;
@@ -18,131 +18,128 @@ use crate::sql::error::SqlError;
 const COLUMN_BYTES: usize = 256;
 
 impl Executor<'_> {
-    /// Executes a statement that changes tables or indexes.
-    pub(super) fn declare(&mut self, own: &Declared) -> Result<SqlResult, SqlError> {
-        match own {
-            Declared::Table { name, if_not_exists: true, .. } if self.existing(name)?.is_some() => {}
-            Declared::Table { name, columns, unique, has_implicit_key, .. } => {
-                self.create_table(name, columns, unique)?;
-                if *has_implicit_key {
-                    self.notes.warn(format!(
-                        "column \"id\" of table \"{name}\" is the row id, so it is unique although it was not declared \
-                         so; if its values may repeat, give it another name"
-                    ));
-                }
+    /// Executes a statement that changes tables, indexes or views.
+    pub(super) fn declare(&mut self, own: &Declared, key_mode: KeyMode) -> Result<SqlResult, SqlError> {
+        let is_view = |run: &Self, name: &str| run.draft.view().view_named(name).is_some();
+        let changed = match own {
+            Declared::Table(NewTable { name, if_not_exists: true, .. })
+            | Declared::View { name, if_not_exists: true, .. }
+                if is_view(self, name) || self.existing(name)?.is_some() =>
+            {
+                None
             }
-            Declared::Index { table, if_not_exists, index } => self.create_index(table, index, *if_not_exists)?,
-            Declared::Alter { table, change } => self.alter_table(table, change)?,
-            Declared::DropTable { name, if_exists: true } if self.existing(name)?.is_none() => {}
+            Declared::Table(table) => self.create_table(table, key_mode).map(|()| Some(&table.name))?,
+            Declared::Index { table, name, unique, index, if_not_exists } => {
+                self.create_index(table, name, *unique, index, *if_not_exists).map(|()| Some(table))?
+            }
+            Declared::Alter { table, change, constraints } => {
+                self.alter_table(table, change.as_ref(), constraints, key_mode).map(|()| Some(table))?
+            }
+            Declared::Rename { table, to } => self.rename_table(table, to).map(|()| Some(to))?,
+            Declared::View { name, view, .. } => {
+                let name = self.free_name(name);
+                self.step(&name, Write::Define(Definition::CreateView { name: name.clone(), view: view.clone() }))
+                    .map(|()| None)?
+            }
+            Declared::DropView { name, if_exists: true } if !is_view(self, name) => None,
+            Declared::DropView { name, .. } => {
+                let name = self.draft.view().view_named(name).map_or(name.clone(), |view| view.name.clone());
+                self.step(&name, Write::Define(Definition::DropView { name: name.clone() })).map(|()| None)?
+            }
+            Declared::DropTable { name, if_exists: true } if self.existing(name)?.is_none() => None,
             Declared::DropTable { name, .. } => {
                 let name = &self.altered(name)?.name;
-                self.step(name, Write::DropTable { name: name.clone() })?;
+                self.step(name, Write::DropTable { name: name.clone() }).map(|()| None)?
             }
             Declared::DropIndex { name, if_exists } => {
                 if let Some((table, index)) = self.find_index(name, *if_exists)? {
                     self.step(&table, Write::DropIndex { table: table.clone(), index })?;
                 }
+                None
             }
-        }
-        if let Declared::Table { name: table, .. } | Declared::Index { table, .. } | Declared::Alter { table, .. } = own
-            && let Some(owners) = &mut self.index_owners
-        {
+        };
+        if let (Some(table), Some(owners)) = (changed, &mut self.index_owners) {
             self.draft.view().tables_ignoring_case(table).iter().for_each(|table| owners.add(table));
         }
         self.reopen()?;
         Ok(SqlResult { changed: Some(0), ..SqlResult::default() })
     }
 
-    /// Applies a write that does not count as a changed row.
-    fn step(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
-        let writes = std::slice::from_ref(&write);
-        self.draft.check(writes)?;
-        self.apply(table, writes)?.pop().transpose().map_err(Failure::from)?;
-        self.steps.push(table, write)
-    }
-
-    fn create_table(&mut self, name: &str, columns: &[ColumnSpec], keys: &[Vec<String>]) -> Result<(), SqlError> {
-        self.answers.grow(columns.len() * COLUMN_BYTES)?;
-        // A table whose name differs only in case is the same one, whose name is then refused.
-        let table = self.existing(name)?.map_or(name.into(), |table| table.name.clone());
-        let (name, has_id, columns) =
-            (table.clone(), columns.iter().any(|column| column.name == "id"), columns.to_vec());
-        self.step(
-            &table,
-            if has_id { Write::CreateTable { name, columns } } else { Write::CreateKeyless { name, columns } },
-        )?;
-        keys.iter().try_for_each(|key| self.add_key(&table, key))
-    }
-
-    /// Adds a unique index over these columns, unless there is one.
-    fn add_key(&mut self, name: &str, key: &[String]) -> Result<(), SqlError> {
-        let table = self.altered(name)?;
-        if table.indexes.iter().any(|index| index.unique && table.index_columns(index) == key) {
-            return Ok(());
-        }
-        let index = unique_key(key.to_vec(), |name| table.indexes.iter().any(|index| index.name == name));
-        self.step(name, Write::CreateIndex { table: name.into(), index })
-    }
-
-    fn create_index(&mut self, table: &str, index: &IndexSpec, if_not_exists: bool) -> Result<(), SqlError> {
-        let (table, mut index) = (self.altered(table)?, index.clone());
-        let same = table.indexes.iter().find(|own| index.name.as_ref().is_some_and(|name| alike(&own.name, name)));
-        index.name = same.map(|own| own.name.clone()).or(index.name);
-        for name in &mut index.columns {
-            *name = table.columns[column_of(&table, name)?].name.clone();
-        }
-        if let Some(own) = same.filter(|own| own.unique != index.unique || table.index_columns(own) != index.columns) {
-            let (name, columns) = (&own.name, table.index_columns(own).join(", "));
-            self.notes.warn(format!("another index \"{name}\" ({columns}) already exists, skipping"));
-        }
-        let write = Write::CreateIndex { table: table.name.clone(), index: index.clone() };
-        let is_new = self.steps.of(&table.name).next().is_some_and(creates_table);
-        let builds_at_once = !self.is_single_statement && !is_new && self.draft.view().edition() >= THIRD_EDITION;
-        // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
-        let is_unreliable = |own: &&Index| own.is_failed() || own.unique && own.state != IndexState::Ready;
-        if let Some(own) = same.filter(is_unreliable).filter(|_| if_not_exists && builds_at_once) {
-            self.step(&table.name, Write::DropIndex { table: table.name.clone(), index: own.name.clone() })?;
-            self.index_existing_table(&table.name, index)
-        } else if same.is_some() && if_not_exists {
-            Ok(())
-        } else if builds_at_once {
-            self.index_existing_table(&table.name, index)
-        } else if self.draft.view().rows(&table)? > 0 && !self.is_single_statement {
-            self.index_filled_table(&table, write)
-        } else {
-            self.step(&table.name, write)
+    /// The name for something new. One that differs only in case from an existing one is that one, which is then refused.
+    fn free_name(&self, name: &str) -> String {
+        let view = self.draft.view();
+        match &view.readable_ignoring_case(name)[..] {
+            [only] if !view.has_table(name) => only.name.clone(),
+            _ => name.into(),
         }
     }
 
-    /// Creates an index among other statements. In a large table, one that is not unique is built after the commit.
-    fn index_existing_table(&mut self, table: &str, index: IndexSpec) -> Result<(), SqlError> {
-        let filled = [Write::CreateFilledIndex { table: table.into(), index: index.clone() }];
-        self.draft.check(&filled)?;
-        match self.apply(table, &filled)?.pop() {
-            Some(Err(refusal)) if matches!(refusal.reason(), Reason::TooManyRowsToIndex { .. }) && !index.unique => {
-                let name = index.name.as_deref().unwrap_or_default();
-                self.notes.warn(format!(
-                    "index \"{name}\" is built afterwards; ddb table show {table} tells when it is ready"
-                ));
-                self.step(table, Write::CreateIndex { table: table.into(), index })
+    fn create_table(&mut self, table: &NewTable, key_mode: KeyMode) -> Result<(), SqlError> {
+        self.answers.grow(table.columns.len() * COLUMN_BYTES)?;
+        let name = self.existing(&table.name)?.map_or_else(|| self.free_name(&table.name), |table| table.name.clone());
+        let mut columns = table.columns.clone();
+        if self.draft.view().edition() >= THIRD_EDITION {
+            table.integer_key.into_iter().for_each(|place| columns[place].options.auto = true);
+            // These get their index under the name of their constraint.
+            let named = table
+                .constraints
+                .keys
+                .iter()
+                .filter(|key| !key.name.is_empty())
+                .filter_map(|key| key.index.as_columns());
+            for names in named.collect::<Vec<_>>() {
+                columns
+                    .iter_mut()
+                    .filter(|column| names == [column.name.clone()])
+                    .for_each(|column| column.unique = false);
             }
-            Some(Err(refusal)) => Err(self.refused(&refusal)),
-            _ => filled.into_iter().try_for_each(|write| self.steps.push(table, write)),
         }
+        self.step(&name, Write::create_table(name.clone(), columns, None, table.hides_ids))?;
+        self.add_constraints(&name, &table.constraints, key_mode)?;
+        if table.has_implicit_key {
+            self.notes.warn(format!(
+                "column \"id\" of table \"{}\" is the row id, so it is unique although it was not declared so; if its values \
+                 may repeat, give it another name",
+                table.name
+            ));
+        }
+        Ok(())
     }
 
-    fn alter_table(&mut self, name: &str, change: &Alteration) -> Result<(), SqlError> {
+    fn rename_table(&mut self, name: &str, to: &str) -> Result<(), SqlError> {
         let table = self.altered(name)?;
-        let (name, mut change, mut key) = (&table.name, spelled(&table, change)?, None);
+        let to = if alike(&table.name, to) { to.into() } else { self.free_name(to) };
+        self.step(&table.name, Write::Define(Definition::RenameTable { name: table.name.clone(), to: to.clone() }))?;
+        self.steps.rename(&table.name, &to);
+        self.notes.reads.iter().for_each(|reads| reads.renamed(&table));
+        // They are those of a table, and not of its name.
+        self.ids.reserved.retain(|name, _| *name != table.name && *name != to);
+        Ok(())
+    }
+
+    fn alter_table(
+        &mut self,
+        name: &str,
+        change: Option<&Alteration>,
+        constraints: &Constraints,
+        key_mode: KeyMode,
+    ) -> Result<(), SqlError> {
+        let table = self.altered(name)?;
+        let name = &table.name;
+        let Some(change) = change else { return self.add_constraints(name, constraints, key_mode) };
+        let (mut change, mut key) = (spelled(&table, change)?, None);
         match &mut change {
             // Its index would get a name that is taken, as after a column was renamed.
             Alteration::Add(spec) if spec.unique && spec.default.is_none() && table.index(&spec.name).is_ok() => {
-                (spec.unique, key) = (false, Some([spec.name.clone()]));
+                (spec.unique, key) = (false, Some(vec![spec.name.clone()]));
             }
             Alteration::Drop { column } => {
                 for index in &table.indexes {
                     let columns = table.index_columns(index);
-                    if columns.contains(&column.as_str()) && (index.unique || columns.len() > 1) {
+                    if columns.contains(&column.as_str())
+                        && (index.unique || columns.len() > 1)
+                        && !table.is_key_index(index)
+                    {
                         let (kind, columns) = (if index.unique { "unique key" } else { "index" }, columns.join(", "));
                         self.notes.warn(format!(
                             "{kind} \"{}\" ({columns}) of table \"{name}\" was dropped with column \"{column}\"",
@@ -153,12 +150,23 @@ impl Executor<'_> {
             }
             _ => {}
         }
-        let adds = matches!(change, Alteration::Add(_));
-        self.step(name, Write::AlterTable { name: name.clone(), changes: vec![change] })?;
-        if adds && !on(Mutant::DefaultNotBackfilled) {
+        let Alteration::Add(mut spec) = change else { return self.alter(name, vec![change]) };
+        // Replicas must give existing rows the time that later statements see.
+        spec.default = spec.default.or_else(|| spec.options.default_now?.value(spec.kind, self.notes.now_ms));
+        // No row has to be checked for the key of a column without values.
+        let keys = if spec.default.is_none() { self.foreign_keys(None, constraints, key_mode)? } else { Vec::new() };
+        let has_keys = !keys.is_empty();
+        self.alter(name, [Alteration::Add(spec)].into_iter().chain(keys).collect())?;
+        if !on(Mutant::DefaultNotBackfilled) {
             self.backfill_default(&*self.altered(name)?)?;
         }
-        key.map_or(Ok(()), |key| self.add_key(name, &key))
+        key.map_or(Ok(()), |key| self.add_plain_key(name, key))?;
+        let foreign_keys = if has_keys { Vec::new() } else { constraints.foreign_keys.clone() };
+        self.add_constraints(
+            name,
+            &Constraints { checks: constraints.checks.clone(), foreign_keys, ..Constraints::default() },
+            key_mode,
+        )
     }
 
     /// Writes the default of the column that was just added into the rows that this transaction wrote before. A read
@@ -170,7 +178,7 @@ impl Executor<'_> {
             _ => None,
         });
         let view = self.draft.view();
-        for key in written.collect::<BTreeSet<RowKey>>() {
+        for key in written.chain(self.draft.rewritten_rows(table)).collect::<BTreeSet<RowKey>>() {
             if view.row(table, &key)?.is_none() {
                 continue;
             }
@@ -199,13 +207,13 @@ impl Executor<'_> {
     }
 
     /// The table with this name. A sender who may not see it is told the right that the statement needs.
-    fn altered(&self, name: &str) -> Result<Arc<Table>, SqlError> {
+    pub(super) fn altered(&self, name: &str) -> Result<Arc<Table>, SqlError> {
         self.table(TableRight::Schema, name)
     }
 }
 
 /// Whether SQL takes two names for the same.
-fn alike(one: &str, other: &str) -> bool {
+pub(super) fn alike(one: &str, other: &str) -> bool {
     one.eq_ignore_ascii_case(other)
 }
 
@@ -219,6 +227,23 @@ fn spelled(table: &Table, change: &Alteration) -> Result<Alteration, Failure> {
         Alteration::Rename { from, to } if alike(from, to) => Alteration::Rename { from: known(from)?, to: to.clone() },
         Alteration::Rename { from, to } => Alteration::Rename { from: known(from)?, to: new(to) },
         Alteration::Drop { column } => Alteration::Drop { column: known(column)? },
+        Alteration::Constrain(Constraint::SetNotNull(column, not_null)) => {
+            Alteration::Constrain(Constraint::SetNotNull(known(column)?, *not_null))
+        }
+        Alteration::Constrain(Constraint::SetDefault(column, default)) => {
+            let column = &table.columns[column_of(table, column)?];
+            let default = match default.clone() {
+                ColumnDefault::Constant(value) => {
+                    let cell = convert_value::constant(column.kind, value);
+                    let spec = ColumnSpec::plain(&column.name, column.kind).with_default(Some(cell))?;
+                    spec.options
+                        .default_now
+                        .map_or(ColumnDefault::Constant(spec.default.unwrap_or(Value::Null)), ColumnDefault::Now)
+                }
+                now @ ColumnDefault::Now(_) => now,
+            };
+            Alteration::Constrain(Constraint::SetDefault(column.name.clone(), default))
+        }
         other => other.clone(),
     })
 }

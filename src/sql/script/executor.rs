@@ -12,9 +12,13 @@ use super::new_ids::NewIds;
 use super::row_value;
 use super::statements::Statements;
 use super::write_set::WriteSet;
-use crate::model::{ColumnType, Effect, Failure, Part, Refusal, RowKey, SqlResult, Table, TableRight, Value, Write};
+use crate::model::{
+    ColumnType, Effect, Failure, KeyMode, Part, Refusal, RowKey, ScriptStep, SqlResult, THIRD_EDITION, Table,
+    TableRight, Value, Write,
+};
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::{SqlError, at_statement, mistake};
+use crate::sql::foreign_key_check::KeyCheck;
 use crate::sql::memory::{Budget, Reservation};
 use crate::sql::notes::Notes;
 use crate::sql::read_set::ReadSet;
@@ -124,7 +128,7 @@ impl<'a> Executor<'a> {
         for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
             self.session.position.set(Some(*place));
-            results.push(self.statement(statement).map_err(|error| match error {
+            results.push(self.statement(statement, statements.key_modes[index]).map_err(|error| match error {
                 SqlError::Refused(failure) if statements.all.len() > 1 => {
                     Part::Statement(index).says(at_statement(failure, *place)).into()
                 }
@@ -134,7 +138,10 @@ impl<'a> Executor<'a> {
         Ok(results)
     }
 
-    fn statement(&mut self, statement: &Statement) -> Result<SqlResult, SqlError> {
+    fn statement(&mut self, statement: &Statement, key_mode: KeyMode) -> Result<SqlResult, SqlError> {
+        if key_mode != self.draft.key_mode() && self.draft.view().edition() >= THIRD_EDITION {
+            self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
+        }
         let result = match statement {
             Statement::Read(text) => {
                 let session = self.session.clone();
@@ -144,18 +151,40 @@ impl<'a> Executor<'a> {
             Statement::Insert(own) => self.insert(own)?,
             Statement::Update(own) => self.update(own)?,
             Statement::Delete(own) => self.delete(own)?,
-            Statement::Declare(own) => self.declare(own)?,
+            Statement::Declare(own) => self.declare(own, key_mode)?,
+            Statement::CheckKeys(check) => self.list_orphans(check)?,
             // They only enclose the others, and were checked before.
             Statement::Begin
             | Statement::Commit
             | Statement::Rollback
             | Statement::ForeignKeys(_)
+            | Statement::DeferForeignKeys(_)
             | Statement::Statistics => SqlResult::default(),
         };
+        check_keys(self.draft, false)?;
         result.changed.iter().for_each(|rows| self.last.changed(*rows));
         let columns = result.columns.iter().map(|column| RESULT_BYTES + 2 * column.name.len());
         self.answers.grow(RESULT_BYTES + columns.sum::<usize>())?;
         self.session.check_cancelled().map(|()| result)
+    }
+
+    /// The result of `PRAGMA foreign_key_check`.
+    fn list_orphans(&mut self, check: &KeyCheck) -> Result<SqlResult, SqlError> {
+        let (mut rows, view) = (Vec::new(), self.draft.view());
+        check.run(&view, self.cancellation, |row| {
+            self.answers.grow(row.iter().map(|value| size_of::<Value>() + value.size()).sum())?;
+            rows.push(row);
+            Ok(())
+        })?;
+        Ok(SqlResult { columns: KeyCheck::columns(), rows, changed: None })
+    }
+
+    /// Applies a write that does not count as a changed row.
+    pub(super) fn step(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
+        let writes = std::slice::from_ref(&write);
+        self.draft.check(writes)?;
+        self.apply(table, writes)?.pop().transpose().map_err(|refusal| self.refused(&refusal))?;
+        self.steps.push(table, write)
     }
 
     /// Prepares a SELECT, with the values of the user's parameters.
@@ -272,6 +301,12 @@ impl<'a> Executor<'a> {
     }
 }
 
+/// Checks the foreign keys that are due at the end of a statement, or all at the end of the transaction.
+pub(super) fn check_keys(draft: &mut Draft, is_end: bool) -> Result<(), SqlError> {
+    // Statements have no operations that a message could name.
+    Ok(draft.check_keys(is_end)?.map_err(|refusal| Failure::from(Refusal::from(refusal.reason().clone())))?)
+}
+
 fn open(
     draft: &Draft,
     cancellation: &Arc<QueryCancellation>,
@@ -304,7 +339,7 @@ pub(super) fn id_of(table: &Table) -> &'static str {
 }
 
 /// The position of a column, whose name is case-insensitive.
-pub(super) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
+pub(in crate::sql) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
     let exact = table.column(name);
     if exact.is_ok() {
         return Ok(exact?);

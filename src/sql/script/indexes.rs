@@ -3,11 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::compile_expression::UnboundIndex;
+use super::execute_ddl::alike;
 use super::executor::Executor;
 use super::unsupported::refused;
 use super::update_delete::{delete, put};
 use super::write_set::creates_table;
-use crate::model::{Cell, Code, Failure, IndexSpec, IndexState, PutMode, Table, Write, suggestion};
+use crate::model::{
+    Alteration, Cell, Code, Constraint, Failure, Index, IndexSpec, IndexState, PutMode, THIRD_EDITION, Table, Write,
+    suggestion,
+};
 use crate::sql::error::SqlError;
 
 /// The longest name of an index, in bytes.
@@ -30,19 +35,73 @@ impl IndexOwners {
 
 /// A unique index over these columns. It is named after them, shortened and numbered only if that is not possible.
 pub(super) fn unique_key(columns: Vec<String>, is_taken: impl Fn(&str) -> bool) -> IndexSpec {
-    let joined = columns.join("_");
+    let joined = if columns.is_empty() { "key".into() } else { columns.join("_") };
     let numbered = |number: usize| {
         let suffix = if number == 1 { String::new() } else { format!("_{number}") };
-        joined.chars().take(MAX_NAME_BYTES - suffix.len()).chain(suffix.chars()).collect::<String>()
+        joined[..joined.floor_char_boundary(MAX_NAME_BYTES - suffix.len())].trim_end_matches([' ', '-']).to_string()
+            + &suffix
     };
     IndexSpec { name: (1..).map(numbered).find(|name| !is_taken(name)), columns, unique: true }
 }
 
 impl Executor<'_> {
-    /// Creates an index on a table that these statements have created and filled, as dumps do. On a replica an index is
+    pub(super) fn create_index(
+        &mut self,
+        table: &str,
+        name: &str,
+        unique: bool,
+        index: &UnboundIndex,
+        if_not_exists: bool,
+    ) -> Result<(), SqlError> {
+        let table = self.altered(table)?;
+        let definition = index.bind(&table)?;
+        let same = table.indexes.iter().find(|own| alike(&own.name, name));
+        let name = same.map_or(name, |own| &own.name).to_string();
+        let terms: Vec<String> = definition.terms.iter().map(|term| table.term_text(term)).collect();
+        if let Some(own) = same.filter(|own| own.unique != unique || table.index_terms(own) != terms) {
+            self.notes.warn(format!(
+                "another index \"{name}\" ({}) already exists, skipping",
+                table.index_terms(own).join(", ")
+            ));
+        }
+        let has_constraints = self.draft.view().edition() >= THIRD_EDITION;
+        let is_plain = index.as_columns().is_some() && !(has_constraints && terms == ["id"]);
+        let builds_at_once = !is_plain || !self.is_single_statement && has_constraints;
+        // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
+        let is_unreliable = |own: &Index| own.is_failed() || own.unique && own.state != IndexState::Ready;
+        if if_not_exists && same.is_some() {
+            if !(builds_at_once && same.is_some_and(is_unreliable)) {
+                return Ok(());
+            }
+            self.step(&table.name, Write::DropIndex { table: table.name.clone(), index: name.clone() })?;
+        }
+        if builds_at_once {
+            self.alter(
+                &table.name,
+                vec![Alteration::Constrain(Constraint::FillIndex { name: name.clone(), unique, definition })],
+            )?;
+            let is_building = |index: &Index| index.name == name && index.state == IndexState::Building;
+            if !self.is_single_statement && self.altered(&table.name)?.indexes.iter().any(is_building) {
+                self.notes.warn(format!(
+                    "index \"{name}\" is built afterwards; ddb table show {} tells when it is ready",
+                    table.name
+                ));
+            }
+            return Ok(());
+        }
+        let write = Write::create_index(table.name.clone(), IndexSpec { name: Some(name), columns: terms, unique });
+        if self.draft.view().rows(&table)? > 0 && !self.is_single_statement {
+            self.index_filled_table(&table, write)
+        } else {
+            self.step(&table.name, write)
+        }
+    }
+
+    /// In edition 2, creates an index on a table that these statements have created and filled, as dumps do.
+    /// On a replica an index is
     /// only ready at once if its table is empty. So its step is moved before the rows or, if the rows were not valid for
     /// it all the time, they are deleted and inserted again around it.
-    pub(super) fn index_filled_table(&mut self, table: &Arc<Table>, index: Write) -> Result<(), SqlError> {
+    fn index_filled_table(&mut self, table: &Arc<Table>, index: Write) -> Result<(), SqlError> {
         if !self.steps.of(&table.name).next().is_some_and(creates_table) {
             let instead = "send CREATE INDEX alone: it is built while others write";
             return Err(refused(

@@ -9,7 +9,8 @@ use super::update_delete::{delete, put};
 use super::upsert::Upserts;
 use super::validate::Verdict;
 use crate::model::{
-    Cell, Column, Ids, Operation, PutMode, Reason, Refusal, SqlResult, Table, TableRight, Value, Write,
+    Cell, Column, ColumnDefault, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep, SqlResult,
+    Table, TableRight, Value, Write,
 };
 use crate::sql::error::{SqlError, bad};
 
@@ -35,16 +36,15 @@ impl Executor<'_> {
             verdict => !upserts.warn_about_mistakes(self)? && verdict.into_result()?,
         };
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
-        let (targets, (rows, _memory)) = self.new_rows(&table, own)?;
+        let (mut targets, (mut rows, _memory)) = self.new_rows(&table, own)?;
+        self.generate_values(&table, &mut targets, &mut rows)?;
         let ids = self.with_ids(&table, rows.iter().map(|row| given_id(&table, &targets, row)).collect())?;
         if own.dml.on_clash == OnClash::Refuse && own.upserts.is_empty() {
             self.write_each(&table, ids.iter().zip(rows), |run, (id, values)| {
                 Ok(put(&table, id.clone(), run.cells(&table, &targets, values), PutMode::Insert))
             })?;
-            for id in &ids {
-                self.last.inserted(&table, id);
-                returning.add(self, &table, id)?;
-            }
+            ids.last().into_iter().try_for_each(|id| self.inserted(&table, id))?;
+            ids.iter().try_for_each(|id| returning.add(self, &table, id))?;
             return Ok(returning.take());
         }
         // A row that is written twice is returned twice, each time in its state at that point.
@@ -52,7 +52,8 @@ impl Executor<'_> {
             let cells = self.cells(&table, &targets, values);
             let written = if own.upserts.is_empty() {
                 let write = put(&table, id.clone(), cells, PutMode::Insert);
-                self.push(&table, write, own.dml.on_clash)?.map(|_| id).inspect(|id| self.last.inserted(&table, id))
+                let written = self.push(&table, write, own.dml.on_clash)?.map(|_| id);
+                written.iter().try_for_each(|id| self.inserted(&table, id)).map(|()| written)?
             } else {
                 upserts.write(self, id, cells)?
             };
@@ -91,7 +92,7 @@ impl Executor<'_> {
     /// was not written.
     pub(super) fn push(
         &mut self,
-        table: &Table,
+        table: &Arc<Table>,
         mut write: Write,
         on_clash: OnClash,
     ) -> Result<Option<Vec<String>>, SqlError> {
@@ -99,27 +100,57 @@ impl Executor<'_> {
         loop {
             let Some(refusal) = self.try_write(table, write.clone())? else { return Ok(Some(replaced)) };
             let null = match refusal.reason() {
-                Reason::NullValue { column, .. } => table.columns.iter().find(|own| own.name == *column),
+                Reason::NullValue { table: own, column } if *own == table.name => table.column(column).ok(),
                 _ => None,
             };
             match (on_clash, clash(table, &refusal), null) {
                 (OnClash::Ignore, _, Some(_)) => return Ok(None),
+                (OnClash::Ignore, ..) if matches!(refusal.reason(), Reason::CheckFailed { table: own, .. } if *own == table.name) => {
+                    return Ok(None);
+                }
                 (OnClash::Ignore, Some((_, other)), _) => {
                     self.note(table, &other, false);
                     return Ok(None);
                 }
                 (OnClash::Replace, Some((_, other)), _) => {
                     self.note(table, &other, true);
+                    // As in SQLite, the old row is deleted for its children.
+                    let is_referenced = self.draft.is_referenced(table)?;
                     match &mut write {
-                        Write::Put { row_id, mode, .. } if *row_id == other => *mode = PutMode::Replace,
+                        Write::Put { row_id, mode, .. } if *row_id == other && !is_referenced => {
+                            *mode = PutMode::Replace
+                        }
                         _ => self.write_all(table, vec![delete(table, &other)])?,
                     }
                     replaced.push(other);
                 }
-                (OnClash::Replace, _, Some(column)) if set_default(column, &mut write) => {}
+                (OnClash::Replace, _, Some(place)) if self.set_default(table, place, &mut write) => {}
                 _ => return Err(self.refused(&refusal)),
             }
         }
+    }
+
+    /// Records an inserted row for `last_insert_rowid()`, which is its number if the table has a numbered column.
+    pub(super) fn inserted(&self, table: &Table, row_id: &str) -> Result<(), SqlError> {
+        let id = match table.auto_column() {
+            Some(place) => {
+                let key = RowKey::new(table, row_id).map_err(Failure::from)?;
+                self.draft.view().row(table, &key)?.map_or(Value::Null, |mut row| row.values.swap_remove(place))
+            }
+            None => table.ids().value(row_id),
+        };
+        self.last.inserted(&id);
+        Ok(())
+    }
+
+    /// Replaces a null for the column at `place` by its default. Returns whether there were both.
+    pub(super) fn set_default(&self, table: &Table, place: usize, write: &mut Write) -> bool {
+        let default = match table.default_of(place) {
+            Some(ColumnDefault::Now(form)) => form.value(table.columns[place].kind, self.notes.now_ms),
+            Some(ColumnDefault::Constant(value)) => Some(value),
+            None => None,
+        };
+        default.is_some_and(|default| replace_null(&table.columns[place], default, write))
     }
 
     /// Applies one write; returns its refusal, if it is refused.
@@ -135,11 +166,10 @@ fn all_places(table: &Table) -> Vec<Option<usize>> {
     own.into_iter().chain((0..table.columns.len()).map(|place| Some(place).filter(|_| Some(place) != id))).collect()
 }
 
-/// Replaces a null for this column by its default. Returns whether there were both.
-pub(super) fn set_default(column: &Column, write: &mut Write) -> bool {
-    let Some(default) = column.default.as_ref().filter(|default| **default != Value::Null) else { return false };
+/// Replaces a null for this column by `default`. Returns whether there was one.
+fn replace_null(column: &Column, default: Value, write: &mut Write) -> bool {
     let cells = match write {
-        Write::Put { cells, .. } => Some(cells),
+        Write::Put { cells, .. } | Write::Step(ScriptStep::MoveRow { cells, .. }) => Some(cells),
         Write::Transaction { operations, .. } => operations.iter_mut().find_map(|own| match own {
             Operation::Put { cells, .. } => Some(cells),
             Operation::Delete { .. } | Operation::Get { .. } => None,
@@ -150,14 +180,16 @@ pub(super) fn set_default(column: &Column, write: &mut Write) -> bool {
         *name == column.name && matches!(cell.clone().fit(column.kind), Ok(Value::Null))
     };
     let null = cells.and_then(|cells| cells.iter_mut().find(is_null));
-    null.map(|(_, cell)| *cell = Cell::Exact(default.clone())).is_some()
+    null.map(|(_, cell)| *cell = Cell::Exact(default)).is_some()
 }
 
 /// The columns that must be unique and the existing row with the same values, if that is why a write was refused.
 pub(super) fn clash(table: &Table, refusal: &Refusal) -> Option<(Vec<String>, String)> {
     match refusal.reason() {
-        Reason::RowExists { row_id, .. } => Some((vec![id_of(table).into()], row_id.clone())),
-        Reason::NotUnique { index, other, .. } => {
+        Reason::RowExists { table: own, row_id } if *own == table.name => {
+            Some((vec![id_of(table).into()], row_id.clone()))
+        }
+        Reason::NotUnique { table: own, index, other, .. } if *own == table.name => {
             let index = table.index(index).ok().map(|place| &table.indexes[place])?;
             Some((table.index_columns(index).into_iter().map(String::from).collect(), other.clone()))
         }

@@ -158,7 +158,7 @@ fn an_index_among_other_statements_is_built_or_refused_with_them() {
 fn an_index_over_many_rows_is_built_afterwards_unless_it_is_unique() {
     let tables = filled(10_001);
     let failure = tables.write("ALTER TABLE t ADD n INT; CREATE UNIQUE INDEX i ON t (n)").unwrap_err();
-    assert!(is_refused_as(&failure, &Reason::TooManyRowsToIndex { table: "t".into() }), "{failure:?}");
+    assert!(is_refused_as(&failure, &Reason::TooManyRowsToCheck { table: "t".into() }), "{failure:?}");
     tables.write("ALTER TABLE t ADD n INT; CREATE INDEX i ON t (n)").unwrap();
     assert_eq!(states_of_indexes(&tables), [IndexState::Ready, IndexState::Building]);
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, Error, Result};
 
-use crate::model::{Ids, Table};
+use crate::model::Value;
 
 /// What the previous statements have written.
 #[derive(Clone, Debug, Default)]
@@ -13,8 +13,8 @@ pub(super) struct LastWrite(Arc<Mutex<(Option<i64>, Option<i64>)>>);
 
 impl LastWrite {
     /// Records that a row was inserted. In SQLite, the id of a row is always an integer.
-    pub(super) fn inserted(&self, table: &Table, row_id: &str) {
-        let row_id = if table.ids() == Ids::Int { row_id.parse().ok() } else { None };
+    pub(super) fn inserted(&self, row_id: &Value) {
+        let row_id = if let Value::Int(number) = row_id { Some(*number) } else { None };
         self.0.lock().unwrap_or_else(PoisonError::into_inner).0 = row_id;
     }
 

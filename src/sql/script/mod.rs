@@ -3,33 +3,43 @@
 //! SQLite only reads here as well, and always gets the user's own text: nothing is printed from a syntax tree.
 //!
 //! 1. `split_statements` splits a text into `statements`, and `parse_statement` cuts each into `clauses`. `detect_queue`
-//!    recognizes one that takes the next row of a queue. `parse_ddl` and `translate_ddl` handle changes of the schema.
+//!    recognizes one that takes the next row of a queue. `parse_ddl`, `parse_alter` and `parse_view` parse changes of the
+//!    schema, which `translate_ddl` translates with `translate_columns`, `type_names` and `compile_expression`.
 //! 2. An `open_transaction` has its `executor` run them in order. `validate` first lets SQLite judge an INSERT, UPDATE or
 //!    DELETE as a whole.
 //! 3. Its clauses run as SELECTs: `new_values` (with `row_value` and `convert_value`) for what is written, `returning` for
-//!    what is answered. `new_ids` generates row ids, and `last_write` has the functions that tell about earlier statements.
-//! 4. `insert`, `upsert`, `update_delete`, `take_next`, `execute_ddl` and `indexes` write to the draft, which follows the
+//!    what is answered. `new_ids` generates row ids, `generated_values` numbers and times, and
+//!    `last_write` has the functions that tell about earlier statements.
+//! 4. `insert`, `upsert`, `update_delete`, `take_next`, `execute_ddl`, `add_constraints` and `indexes`
+//!    write to the draft, which follows the
 //!    rules of the store, and add to the `write_set` for the log.
 
+mod add_constraints;
 mod clauses;
-mod convert_value;
+mod compile_expression;
+pub(super) mod convert_value;
 mod detect_queue;
 mod execute_ddl;
 mod executor;
+mod generated_values;
 mod indexes;
 mod insert;
 mod last_write;
 mod new_ids;
 mod new_values;
 mod open_transaction;
+mod parse_alter;
 mod parse_ddl;
 mod parse_statement;
+mod parse_view;
 mod returning;
 mod row_value;
 mod split_statements;
 mod statements;
 mod take_next;
+mod translate_columns;
 mod translate_ddl;
+mod type_names;
 mod unsupported;
 mod update_delete;
 mod upsert;
@@ -52,6 +62,9 @@ mod semantics_tests;
 mod tests;
 #[cfg(test)]
 mod update_delete_tests;
+
+pub(super) use executor::column_of;
+pub(super) use update_delete::row_id;
 
 pub use new_ids::{NewIds, ReservedIds};
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};

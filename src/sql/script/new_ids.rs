@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::clauses::Insert;
 use super::executor::Executor;
 use super::unsupported::refused;
-use crate::model::{Failure, Ids, RowKey, SqlResult, Table, Value, Write};
+use crate::model::{Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write};
 use crate::sql::error::SqlError;
 
 /// Integer row ids that are reserved for this request, by table.
@@ -87,7 +87,14 @@ impl Executor<'_> {
         for row in self.answer(&mut query, &[])? {
             let [Value::Text(name), Value::Int(last), ..] = &row[..] else { continue };
             let table = self.named(name)?;
-            if table.ids() == Ids::Int {
+            if table.auto_column().is_some() {
+                if self.draft.view().last_number(&table)? < *last {
+                    self.step(
+                        &table.name,
+                        Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last }),
+                    )?;
+                }
+            } else if table.ids() == Ids::Int {
                 let count = last.saturating_sub(self.next_id(&table)?).saturating_add(1);
                 if count > 0 {
                     let count = u32::try_from(count)

@@ -6,7 +6,7 @@ use rusqlite::types::ValueRef;
 
 use super::executor::{Executor, Input, id_of, place};
 use super::update_delete::{row_id, text_of};
-use super::write_set::{check_count, size};
+use super::write_set::check_count;
 use super::{convert_value, row_value};
 use crate::model::{Cell, ColumnType, Failure, Table, Value};
 use crate::sql::error::SqlError;
@@ -33,6 +33,15 @@ impl Targets {
             }
         }
         targets
+    }
+
+    /// The index of the value for the column at `place`. If there is none, each row gets `value` for it.
+    pub(super) fn add_if_missing(&mut self, place: usize, rows: &mut [Vec<Value>], value: &Value) -> usize {
+        *self.columns.entry(place).or_insert_with(|| {
+            let index = rows.first().map_or(0, Vec::len);
+            rows.iter_mut().for_each(|row| row.push(value.clone()));
+            index
+        })
     }
 }
 
@@ -83,6 +92,12 @@ impl Executor<'_> {
     ) -> Result<Rows, SqlError> {
         self.notes.probe.next_query();
         let (mut rows, memory) = self.collect(source, inputs)?;
+        let id = source.targets.id.map(|index| (ColumnType::Text, index));
+        for (kind, index) in
+            source.targets.columns.iter().map(|(place, index)| (table.columns[*place].kind, *index)).chain(id)
+        {
+            rows.iter().try_for_each(|row| convert_value::check_blob(kind, &row[index]))?;
+        }
         if self.notes.probe.has_lost_a_type() {
             self.restore_types(table, source, inputs, &mut rows)?;
             self.notes.probe.next_query();
@@ -95,7 +110,7 @@ impl Executor<'_> {
         let (mut rows, mut memory): Rows = (Vec::new(), self.notes.budget.empty());
         let (mut positions, mut bytes) = (HashMap::new(), 0);
         // They are copied when they are written.
-        let footprint = |value: &Value| size_of::<Value>() + 2 * size(value);
+        let footprint = |value: &Value| size_of::<Value>() + 2 * value.size();
         self.bind(query, inputs)?;
         query.for_each(|row, _| {
             let column = |at: usize| row.get_ref(at).unwrap_or(ValueRef::Null);

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::executor::{Executor, Workspace};
+use super::executor::{Executor, Workspace, check_keys};
 use super::new_ids::NewIds;
 use super::statements::Statements;
 use super::take_next::Taken;
@@ -117,6 +117,9 @@ impl Transaction {
             executor.is_single_statement = statements.count() == 1;
             executor.run()
         })?;
+        if !statements.rolls_back {
+            check_keys(&mut self.workspace.draft, true)?;
+        }
         let (mut output, ids) = self.into_output(results, Taken::default())?;
         if statements.rolls_back {
             output.script.steps = Vec::new();
@@ -127,8 +130,9 @@ impl Transaction {
     /// Ends the transaction with the script that commits it.
     ///
     /// # Errors
-    /// The store cannot be read.
-    pub fn finish(self) -> Result<ScriptOutput, SqlError> {
+    /// A deferred foreign key does not hold, or the store cannot be read.
+    pub fn finish(mut self) -> Result<ScriptOutput, SqlError> {
+        check_keys(&mut self.workspace.draft, true)?;
         self.into_output(Vec::new(), Taken::default()).map(|(output, _)| output)
     }
 

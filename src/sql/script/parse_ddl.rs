@@ -1,15 +1,15 @@
 //! Parses statements other than queries and changes of rows into a tree, for `translate_ddl`.
 
-use sqlite3_parser::ast::{Cmd, Expr, Literal, Name, QualifiedName, SortedColumn, Stmt};
+use sqlite3_parser::ast::{Cmd, Expr, Literal, Name, QualifiedName, Stmt};
 use sqlite3_parser::dialect::TokenType::{TK_LP, TK_RP};
 use sqlite3_parser::lexer::sql::{Error, Parser};
 use sqlite3_parser::{Bump, FallibleIterator as _};
 
 use super::clauses::Statement;
-use super::translate_ddl;
 use super::unsupported::refused;
-use crate::model::Failure;
+use super::{parse_alter, translate_ddl};
 use crate::model::SqlErrorKind::Syntax;
+use crate::model::{Failure, check_name, normalize_name};
 use crate::sql::error::{Location, invalid, located};
 use crate::sql::lexer::{Tokens, unquote};
 
@@ -20,16 +20,22 @@ pub(super) const IDENTITY: &str = "generated as identity";
 const MAX_TOKENS: usize = 40_000;
 const MAX_DEPTH: usize = 500;
 
-/// Parses the statement that begins on this line.
-pub(super) fn parse(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Result<Statement, Failure> {
-    let mut depths = tokens.indexes().scan(0_usize, |depth, at| {
+/// Refuses tokens whose tree would be too large.
+pub(super) fn check_size(tokens: &Tokens<'_>, range: std::ops::Range<usize>) -> Result<(), Failure> {
+    let mut depths = range.clone().scan(0_usize, |depth, at| {
         *depth = (*depth + usize::from(tokens.kind(at) == TK_LP)).saturating_sub(usize::from(tokens.kind(at) == TK_RP));
         Some(*depth)
     });
-    if tokens.len() > MAX_TOKENS || depths.any(|depth| depth > MAX_DEPTH) {
+    if range.len() > MAX_TOKENS || depths.any(|depth| depth > MAX_DEPTH) {
         let hint = "only SELECT, INSERT, UPDATE and DELETE can be this large; check how it begins";
         return Err(refused("the statement is too long, or nested too deeply", hint));
     }
+    Ok(())
+}
+
+/// Parses the statement that begins on this line.
+pub(super) fn parse(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure> {
+    check_size(tokens, tokens.indexes())?;
     let mut replaced_until = 0;
     let text = tokens.rewrite(tokens.len(), |at| {
         if at < replaced_until {
@@ -38,6 +44,24 @@ pub(super) fn parse(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Res
         replaced_until = identity_end(tokens, at)?;
         Some(format!("CONSTRAINT \"{IDENTITY}\" NULL "))
     });
+    if let Some(declared) = parse_alter::declared(tokens, line)? {
+        return Ok(Statement::Declare(Box::new(declared)));
+    }
+    with_tree(&text, line, |statement| match statement {
+        Some(Stmt::Begin(..)) => Ok(Statement::Begin),
+        Some(Stmt::Commit(_)) => Ok(Statement::Commit),
+        Some(Stmt::Rollback { savepoint_name: None, .. }) => Ok(Statement::Rollback),
+        Some(statement) => translate_ddl::declared(statement),
+        None => Ok(Statement::Read(tokens.source.into())),
+    })
+}
+
+/// Parses a text that has passed `check_size`, and lets `translate` look at its statement.
+pub(super) fn with_tree<T>(
+    text: &str,
+    line: usize,
+    translate: impl FnOnce(Option<&Stmt<'_>>) -> Result<T, Failure>,
+) -> Result<T, Failure> {
     let bump = Bump::new();
     let command = Parser::new(&bump, text.as_bytes()).next().map_err(|error| {
         let said = error.to_string();
@@ -45,13 +69,7 @@ pub(super) fn parse(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Res
         let offset = if let Error::ParserError(_, Some(place)) = &error { place.line - 1 } else { 0 };
         located(invalid(Syntax, said.split(" at line: ").next().unwrap_or(&said)), Location::Line(line + offset))
     })?;
-    match command {
-        Some(Cmd::Stmt(Stmt::Begin(..))) => Ok(Statement::Begin),
-        Some(Cmd::Stmt(Stmt::Commit(_))) => Ok(Statement::Commit),
-        Some(Cmd::Stmt(Stmt::Rollback { savepoint_name: None, .. })) => Ok(Statement::Rollback),
-        Some(Cmd::Stmt(statement)) => translate_ddl::declared(&statement, foreign_keys),
-        _ => Ok(Statement::Read(tokens.source.into())),
-    }
+    translate(if let Some(Cmd::Stmt(statement)) = &command { Some(statement) } else { None })
 }
 
 /// The end of a `GENERATED … AS IDENTITY` that begins at `at`, with its options.
@@ -65,7 +83,14 @@ fn identity_end(tokens: &Tokens<'_>, at: usize) -> Option<usize> {
 
 /// A name without its quotes.
 pub(super) fn plain(name: &Name<'_>) -> String {
-    unquoted(name.0)
+    normalize_name(&unquote(name.0)).into_owned()
+}
+
+/// The name of something new; `what` is the noun for the message.
+pub(super) fn new_name(what: &str, name: &Name<'_>) -> Result<String, Failure> {
+    let name = plain(name);
+    check_name(what, &name)?;
+    Ok(name)
 }
 
 pub(super) fn unquoted(name: &str) -> String {
@@ -93,19 +118,5 @@ pub(super) fn single_word(expression: &Expr<'_>) -> Option<String> {
         Expr::Name(name) => Some(plain(name)),
         Expr::Literal(Literal::String(word) | Literal::Keyword(word) | Literal::Numeric(word)) => Some(unquoted(word)),
         _ => None,
-    }
-}
-
-/// The column of an index or key, which must not be an expression.
-pub(super) fn column(sorted: &SortedColumn<'_>) -> Result<String, Failure> {
-    single_word(&sorted.expr).ok_or_else(|| not_a_column(matches!(sorted.expr, Expr::Collate(..))))
-}
-
-/// The error for an expression in place of an index's column.
-pub(super) fn not_a_column(is_collated: bool) -> Failure {
-    if is_collated {
-        refused("an index has no COLLATE", "leave it out: texts are in the order of their bytes")
-    } else {
-        refused("ddb indexes columns, not expressions", "keep the value in a column of its own")
     }
 }

@@ -5,26 +5,29 @@
 
 use std::ops::Range;
 
+use sqlite3_parser::ast::Stmt;
 use sqlite3_parser::dialect::TokenType;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::clauses::{Assignments, Delete, Dml, Insert, Joins, OnClash, Selection, Statement, Update, UpsertClause};
+use super::compile_expression::UnboundIndex;
 use super::unsupported::refused;
 use super::validate::check_syntax;
-use super::{detect_queue, parse_ddl, row_value, translate_ddl};
+use super::{detect_queue, parse_ddl, parse_view, row_value, translate_ddl};
 use crate::model::Failure;
 use crate::sql::error::bad;
+use crate::sql::foreign_key_check::KeyCheck;
 use crate::sql::lexer::Tokens;
 use crate::sql::read_sqlite_file::quoted;
 
 /// The most columns or clauses in a list, as in SQLite.
 const MAX_ITEMS: usize = 2_000;
 
-/// Parses the statement that begins on this line. REFERENCES is ignored if foreign keys are off.
+/// Parses the statement that begins on this line.
 ///
 /// # Errors
 /// `bad_sql`: the statement is invalid, or ddb does not support it.
-pub(super) fn cut(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Result<Statement, Failure> {
+pub(super) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure> {
     let verb = verb(tokens);
     match [verb, 1, 2].map(|at| tokens.kind(at)) {
         [TK_SELECT | TK_VALUES | TK_EXPLAIN, ..] => Ok(Statement::Read(tokens.source.into())),
@@ -34,11 +37,13 @@ pub(super) fn cut(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Resul
             Ok(Statement::Statistics)
         }
         [TK_SET, ..] if tokens.is_any(1, &["foreign_keys"]) => {
-            translate_ddl::foreign_keys(tokens.text(tokens.len().min(4) - 1))
+            translate_ddl::switch(tokens.text(tokens.len().min(4) - 1)).map(Statement::ForeignKeys)
         }
         [TK_CREATE, TK_TRIGGER, _] | [TK_CREATE, TK_TEMP, TK_TRIGGER] => {
             Err(refused("ddb has no triggers", "put what the trigger does into the same request"))
         }
+        [TK_CREATE, TK_VIEW, _] => Ok(Statement::Declare(Box::new(parse_view::create_view(tokens, line)?))),
+        [TK_PRAGMA, ..] if let Some(check) = KeyCheck::parse(tokens) => Ok(Statement::CheckKeys(check)),
         [TK_INSERT | TK_REPLACE | TK_UPDATE | TK_DELETE, ..] => {
             let mut cutter = Cutter { tokens, at: verb, omitted: Vec::new(), end: tokens.len() };
             let statement = cutter.statement();
@@ -48,7 +53,7 @@ pub(super) fn cut(tokens: &Tokens<'_>, line: usize, foreign_keys: bool) -> Resul
             }
             statement
         }
-        _ => parse_ddl::parse(tokens, line, foreign_keys),
+        _ => parse_ddl::parse(tokens, line),
     }
 }
 
@@ -191,30 +196,49 @@ impl Cutter<'_> {
 
     fn upsert(&mut self) -> Result<UpsertClause, Failure> {
         self.expect(TK_CONFLICT)?;
-        let targets = self.list()?;
-        let columns = targets.map(|items| items.into_iter().map(|item| self.target(item)).collect()).transpose()?;
-        if self.accept(TK_WHERE) {
-            let hint = "leave the WHERE behind ON CONFLICT (…) out";
-            return Err(refused("ddb has no indexes over a part of a table", hint));
-        }
+        let first = self.at;
+        let columns =
+            self.list()?.map(|items| items.into_iter().map(|item| self.target(item)).collect::<Option<Vec<_>>>());
+        let has_filter = self.accept(TK_WHERE);
+        // DO may be the name of a column.
+        let is_action =
+            |at: &usize| self.tokens.kind(*at) == TK_DO && matches!(self.tokens.kind(at + 1), TK_NOTHING | TK_UPDATE);
+        self.at =
+            self.tokens.top_level(self.at..self.tokens.len()).find(is_action).filter(|_| has_filter).unwrap_or(self.at);
+        let target = match columns {
+            None => None,
+            Some(Some(columns)) if !has_filter => Some(UnboundIndex::of_columns(&columns)),
+            Some(_) => Some(self.index(first..self.at)?),
+        };
         self.expect(TK_DO)?;
         if self.accept(TK_NOTHING) {
-            return Ok(UpsertClause { columns, update: None });
+            return Ok(UpsertClause { target, update: None });
         }
         self.expect(TK_UPDATE)?;
         let set = self.assignments()?;
         let condition = self.accept(TK_WHERE).then(|| self.until(&[TK_ON, TK_RETURNING]));
-        Ok(UpsertClause { columns, update: Some((set, condition.map(|range| self.tokens.span(range).into()))) })
+        Ok(UpsertClause { target, update: Some((set, condition.map(|range| self.tokens.span(range).into()))) })
     }
 
-    /// A column after ON CONFLICT.
-    fn target(&self, item: Range<usize>) -> Result<String, Failure> {
+    /// A term after ON CONFLICT, if it is a column.
+    fn target(&self, item: Range<usize>) -> Option<String> {
         let end = item.end - usize::from(item.len() > 1 && matches!(self.tokens.previous(item.end), TK_ASC | TK_DESC));
         let item = self.tokens.without_parentheses(item.start..end);
-        match self.tokens.qualified_end(item.start) {
-            last if last + 1 == item.end => Ok(self.tokens.name(last).into_owned()),
-            last => Err(parse_ddl::not_a_column(self.tokens.kind(last + 1) == TK_COLLATE)),
-        }
+        let last = self.tokens.qualified_end(item.start);
+        (last + 1 == item.end).then(|| self.tokens.name(last).into_owned())
+    }
+
+    /// The terms and the condition after ON CONFLICT, which are those of an index.
+    fn index(&self, range: Range<usize>) -> Result<UnboundIndex, Failure> {
+        parse_ddl::check_size(self.tokens, range.clone())?;
+        parse_ddl::with_tree(&format!("CREATE INDEX i ON t {}", self.tokens.span(range.clone())), 1, |statement| {
+            match statement {
+                Some(Stmt::CreateIndex { columns, where_clause, .. }) => {
+                    UnboundIndex::new(columns, where_clause.as_ref())
+                }
+                _ => Err(self.syntax_error(range.start)),
+            }
+        })
     }
 
     fn assignments(&mut self) -> Result<Assignments, Failure> {

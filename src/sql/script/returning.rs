@@ -5,7 +5,6 @@ use rusqlite::types::ValueRef;
 use super::clauses::Dml;
 use super::executor::{Executor, Input, by_id, target};
 use super::validate::misused_aggregate;
-use super::write_set::size;
 use crate::model::{Code, ColumnType, Failure, MAX_TRANSACTION_BYTES, SqlResult, Table, Value};
 use crate::sql::error::SqlError;
 use crate::sql::read_sqlite_file::quoted;
@@ -88,7 +87,7 @@ impl Executor<'_> {
                 self.answers.grow(value::answer_bytes(value))?;
                 values.push(value::told(column.kind, value));
             }
-            bytes += values.iter().map(size).sum::<usize>();
+            bytes += values.iter().map(Value::size).sum::<usize>();
             rows.push(values);
             if bytes > MAX_ANSWER_BYTES { Err(answers_too_much()) } else { Ok(()) }
         })?;

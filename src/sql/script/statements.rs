@@ -9,12 +9,11 @@ use super::parse_statement::cut;
 use super::split_statements::{Names, Piece, numbered, split};
 use super::translate_ddl::Declared;
 use super::unsupported::refused_as;
-use super::write_set::size;
-use crate::model::{Alteration, Failure, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
+use crate::model::{Alteration, Failure, KeyMode, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::{at_statement, ended};
 use crate::sql::functions::has_slow_pattern;
-use crate::sql::lexer::Tokens;
+use crate::sql::lexer::{Tokens, with_normalized_names};
 use crate::sql::memory::{Budget, Reservation};
 use crate::sql::moment::has_relative_time;
 use crate::sql::watchdog::supervise;
@@ -29,6 +28,8 @@ const PARAMETER_BYTES: usize = 128;
 /// Statements that run as one transaction.
 pub struct Statements {
     pub(super) all: Vec<Statement>,
+    /// How foreign keys work in each statement, by the PRAGMAs before it.
+    pub(super) key_modes: Vec<KeyMode>,
     /// The values of the parameters, by the names in the statements.
     pub(super) given: HashMap<String, Value>,
     pub(super) has_slow_pattern: bool,
@@ -71,14 +72,16 @@ impl Statements {
         }
         let budget = Budget::default();
         let mut memory = budget.empty();
-        let (pieces, names) = split(&query.text, &mut memory)?;
+        let text = with_normalized_names(&query.text);
+        let (pieces, names) = split(&text, &mut memory)?;
         let mut own = Statements {
             all: Vec::new(),
             places: Vec::new(),
+            key_modes: Vec::new(),
             given: given(&query.params, &names, &mut memory)?,
             has_slow_pattern: has_slow_pattern(&query.params),
             has_relative_time: has_relative_time(&query.params),
-            words: Arc::new(words::spelled(&query.text, &mut memory)?),
+            words: Arc::new(words::spelled(&text, &mut memory)?),
             is_query: pieces.len() == 1,
             ends_transaction: false,
             rolls_back: false,
@@ -91,19 +94,20 @@ impl Statements {
     }
 
     fn add_all(&mut self, pieces: Vec<Piece>, cancellation: &QueryCancellation) -> Result<(), Failure> {
-        let (mut foreign_keys, mut has_begun, mut has_ended) = (true, false, false);
+        let (mut key_mode, mut has_begun, mut has_ended) = (KeyMode::default(), false, false);
         let several = pieces.iter().filter(|piece| !piece.is_frame).count() > 1;
         for piece in pieces {
             if cancellation.ended().is_some() {
                 return Err(ended(cancellation));
             }
             let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, &self.budget)?);
-            let statement = cut(&tokens, piece.place.0, foreign_keys)
+            let statement = cut(&tokens, piece.place.0)
                 .map_err(|failure| if several { at_statement(failure, piece.place) } else { failure })
                 .map_err(|failure| if several && !piece.is_frame { place.says(failure) } else { failure })?;
             self.is_query &= matches!(statement, Statement::Read(_)) && !words::ask_for_last_write(&tokens);
             match statement {
-                Statement::ForeignKeys(keeps) => foreign_keys = keeps,
+                Statement::ForeignKeys(is_on) => key_mode.is_off = !is_on,
+                Statement::DeferForeignKeys(is_on) => key_mode.is_deferred = is_on,
                 Statement::Begin if !has_begun && self.all.is_empty() => has_begun = true,
                 Statement::Commit | Statement::Rollback if !has_ended => {
                     has_ended = true;
@@ -117,6 +121,7 @@ impl Statements {
                 statement => {
                     self.all.push(statement);
                     self.places.push(piece.place);
+                    self.key_modes.push(key_mode);
                 }
             }
         }
@@ -144,7 +149,8 @@ impl Statements {
 
     /// Whether no statement writes, or everything is rolled back at the end.
     pub fn writes_nothing(&self) -> bool {
-        self.rolls_back || self.all.iter().all(|statement| matches!(statement, Statement::Read(_)))
+        self.rolls_back
+            || self.all.iter().all(|statement| matches!(statement, Statement::Read(_) | Statement::CheckKeys(_)))
     }
 
     /// Whether everything is rolled back at the end.
@@ -156,9 +162,28 @@ impl Statements {
     pub fn created_index(&self) -> Option<(&str, &str)> {
         let [only] = self.all.as_slice() else { return None };
         match only.declared()? {
-            Declared::Index { table, index, .. } => Some((table, index.name.as_deref()?)),
+            Declared::Index { table, name, .. } => Some((table, name)),
             _ => None,
         }
+    }
+
+    /// The table, if there is a single statement that may leave its rows to be checked.
+    pub fn checked_table(&self) -> Option<&str> {
+        match self.all.as_slice().first().filter(|_| self.all.len() == 1)?.declared()? {
+            _ if self.rolls_back => None,
+            Declared::Index { table, index, unique: true, .. } if index.as_columns().is_none() => Some(table),
+            Declared::Alter { table, change, constraints }
+                if !constraints.is_empty() || matches!(change, Some(Alteration::Constrain(_))) =>
+            {
+                Some(table)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether one of them renames a table.
+    pub(super) fn rename_a_table(&self) -> bool {
+        self.all.iter().any(|statement| matches!(statement.declared(), Some(Declared::Rename { .. })))
     }
 
     /// Whether there is a single statement, which takes the next row of a queue.
@@ -192,8 +217,10 @@ impl Statements {
                 Statement::Update(own) => ("update", &own.dml.table, own.selection.is_whole),
                 Statement::Delete(own) => ("delete", &own.dml.table, own.selection.is_whole),
                 Statement::Declare(own) => match &**own {
-                    Declared::Table { name, .. } => ("create_table", name, false),
-                    Declared::Alter { table, .. } => ("alter_table", table, false),
+                    Declared::Table(table) => ("create_table", &table.name, false),
+                    Declared::View { name, .. } => ("create_view", name, false),
+                    Declared::DropView { name, .. } => ("drop_view", name, false),
+                    Declared::Alter { table, .. } | Declared::Rename { table, .. } => ("alter_table", table, false),
                     Declared::DropTable { name, .. } => ("drop_table", name, true),
                     Declared::Index { table, .. } => ("create_index", table, false),
                     Declared::DropIndex { name, .. } => ("drop_index", name, false),
@@ -208,7 +235,9 @@ impl Statements {
     /// The first column that they drop: its table and its name.
     pub fn dropped_column(&self) -> Option<(&str, &str)> {
         self.all.iter().find_map(|statement| match statement.declared()? {
-            Declared::Alter { table, change: Alteration::Drop { column } } => Some((table.as_str(), column.as_str())),
+            Declared::Alter { table, change: Some(Alteration::Drop { column }), .. } => {
+                Some((table.as_str(), column.as_str()))
+            }
             _ => None,
         })
     }
@@ -258,7 +287,7 @@ fn given(params: &SqlParams, names: &Names, memory: &mut Reservation) -> Result<
                 "leave its value out",
             ));
         }
-        memory.grow(PARAMETER_BYTES + 2 * size(value))?;
+        memory.grow(PARAMETER_BYTES + 2 * value.size())?;
         given.insert(name, value.clone());
     }
     match names.used.iter().find(|name| !given.contains_key(*name)) {

@@ -8,7 +8,9 @@ use super::clauses::{Delete, Statement, Update};
 use super::detect_queue::{Constant, Next, Test};
 use super::executor::{Executor, id_of, place};
 use super::update_delete::{delete, text_of};
-use crate::model::{Choice, ColumnType, Failure, Filter, Op, RowKey, SqlResult, Table, TableRight, Value, Write};
+use crate::model::{
+    Choice, ColumnType, Failure, Filter, KeyMode, Op, RowKey, SqlResult, Table, TableRight, Value, Write,
+};
 use crate::sql::error::SqlError;
 
 /// Rows of a queue to offer.
@@ -45,6 +47,10 @@ impl Executor<'_> {
             Statement::Delete(own) if !rows.is_empty() => self.delete_offers(&table, own, &selection, rank)?,
             _ => Vec::new(),
         };
+        // What keys do for one row may depend on the others, which are not taken with it.
+        if self.draft.has_key_work() || self.statements.key_modes[0] != KeyMode::default() {
+            return Ok(None);
+        }
         let mut taken = Taken { filters: self.filters(&table, next), ..Taken::default() };
         for (row_id, write, result) in offers {
             taken.choices.push(choice(&table, &row_id, write)?);

@@ -13,8 +13,8 @@ use super::returning::has_rows;
 use super::validate::{Verdict, misused_aggregate};
 use super::write_set::check_count;
 use crate::model::{
-    Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, RowKey, SqlColumn, SqlResult, Table, TableRight,
-    Value, Write,
+    Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, Reason, RowKey, ScriptStep, SqlColumn, SqlResult,
+    Table, TableRight, Value, Write,
 };
 use crate::sql::error::{SqlError, bad};
 use crate::sql::lexer::lex;
@@ -145,6 +145,12 @@ impl Executor<'_> {
         table.fill(&table.ids().value(&new_id), cells, &mut values).map_err(Failure::from)?;
         let named = table.columns.iter().zip(values).filter(|(column, _)| column.name != "id");
         let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
+        if self.draft.view().has_keys(table)? {
+            return Ok((
+                new_id.clone(),
+                Write::Step(ScriptStep::MoveRow { table: table.name.clone(), row_id, new_id, cells }),
+            ));
+        }
         // Both or neither: if the new id is taken, the row stays.
         let name = || table.name.clone();
         let operations = vec![
@@ -157,13 +163,30 @@ impl Executor<'_> {
     pub(super) fn delete(&mut self, own: &Delete) -> Result<SqlResult, SqlError> {
         let table = self.table(TableRight::Write, &own.dml.table)?;
         self.check_delete(&table, own)?;
-        let (columns, rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
+        let (columns, mut rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
         check_count(rows.len())?;
         rows.iter().for_each(|(row_id, _)| self.note(&table, row_id, true));
-        self.write_each(&table, &rows, |_, (row_id, _)| Ok(delete(&table, row_id)))?;
+        if table.foreign_keys().next().is_some() && self.draft.is_referenced(&table)? {
+            rows = self.delete_remaining(&table, rows)?;
+        } else {
+            self.write_each(&table, &rows, |_, (row_id, _)| Ok(delete(&table, row_id)))?;
+        }
         let changed = Some(rows.len() as u64);
         let rows = if columns.is_empty() { Vec::new() } else { rows.into_iter().map(|(_, row)| row).collect() };
         Ok(SqlResult { columns, rows, changed })
+    }
+
+    /// Deletes rows, except those that the actions of earlier ones have deleted; returns them.
+    fn delete_remaining<T>(&mut self, table: &Table, rows: Vec<(String, T)>) -> Result<Vec<(String, T)>, SqlError> {
+        let mut deleted = Vec::with_capacity(rows.len());
+        for row in rows {
+            match self.try_write(table, delete(table, &row.0))? {
+                None => deleted.push(row),
+                Some(refusal) if matches!(refusal.reason(), Reason::DeletedNotFound { .. }) => {}
+                Some(refusal) => return Err(self.refused(&refusal)),
+            }
+        }
+        Ok(deleted)
     }
 
     /// Refuses an invalid DELETE; returns whether its RETURNING aggregates, which it may for one row that its id names.
@@ -227,7 +250,7 @@ pub(super) fn delete(table: &Table, row_id: &str) -> Write {
 }
 
 /// A row id as text; `None` for null.
-pub(super) fn row_id(table: &Table, value: Value) -> Option<String> {
+pub(in crate::sql) fn row_id(table: &Table, value: Value) -> Option<String> {
     let kind = if table.ids() == Ids::Int { ColumnType::Int } else { ColumnType::Text };
     match convert_value::constant(kind, value) {
         Cell::Exact(value) | Cell::Increment(value) => text_of(&value),

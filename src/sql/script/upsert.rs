@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use super::clauses::{Assignments, Insert, OnClash, UpsertClause};
 use super::executor::{Executor, INPUT, Input, by_id, id_of, target};
-use super::insert::{clash, set_default};
+use super::insert::clash;
 use super::new_values::{Layout, Targets, ValueQuery, places};
 use super::row_value::PACK;
 use super::unsupported::refused;
 use super::update_delete::{put, row_id};
 use super::validate::misused_aggregate;
-use crate::model::{Cell, Code, ColumnType, Failure, Index, IndexState, PutMode, Table, Value, Write};
+use crate::model::{
+    Cell, Code, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write,
+};
 use crate::sql::error::SqlError;
 use crate::sql::instants::COLLATE;
 use crate::sql::read_sqlite_file::quoted;
@@ -24,9 +26,21 @@ pub(super) struct Upserts<'s> {
     session: &'s Session,
     table: &'s Arc<Table>,
     insert: &'s Insert,
+    /// For each clause, its constraint.
+    targets: Vec<Target>,
     /// For each clause, the search for a conflicting row, and the query for its new values.
     searches: Vec<Option<Query<'s>>>,
     updates: Vec<Option<ValueQuery<'s>>>,
+}
+
+/// The constraint of a clause.
+#[derive(Clone)]
+enum Target {
+    Any,
+    /// The row id, or the columns of a unique index.
+    Columns(Vec<String>),
+    /// The position of an index with expressions, `COLLATE` or `WHERE`.
+    Index(usize),
 }
 
 // The inputs of these queries: the id of the existing row, that of the new one, and then the new row's columns.
@@ -37,9 +51,9 @@ impl<'s> Upserts<'s> {
     /// # Errors
     /// A clause names columns that are not unique.
     pub(super) fn new(session: &'s Session, table: &'s Arc<Table>, insert: &'s Insert) -> Result<Self, SqlError> {
-        insert.upserts.iter().try_for_each(|clause| check_unique(table, clause))?;
+        let targets = insert.upserts.iter().map(|clause| find_target(table, clause)).collect::<Result<_, _>>()?;
         let (searches, updates) = insert.upserts.iter().map(|_| (None, None)).unzip();
-        Ok(Upserts { session, table, insert, searches, updates })
+        Ok(Upserts { session, table, insert, targets, searches, updates })
     }
 
     /// Warns about each `DO UPDATE` that would fail, and returns whether there is one. SQLite refuses the statement,
@@ -70,14 +84,11 @@ impl<'s> Upserts<'s> {
         let (table, on_clash) = (self.table, self.insert.dml.on_clash);
         let mut write = put(table, id.clone(), cells, PutMode::Insert);
         if on_clash == OnClash::Replace {
-            table
-                .columns
-                .iter()
-                .filter(|column| column.not_null)
-                .for_each(|column| _ = set_default(column, &mut write));
+            let not_null = (0..table.columns.len()).filter(|place| table.columns[*place].not_null);
+            not_null.for_each(|place| _ = run.set_default(table, place, &mut write));
         }
         let Some(refusal) = run.try_write(table, write.clone())? else {
-            run.last.inserted(table, &id);
+            run.inserted(table, &id)?;
             return Ok(Some(id));
         };
         if let (Some((columns, other)), Write::Put { cells, .. }) = (clash(table, &refusal), &write) {
@@ -94,10 +105,11 @@ impl<'s> Upserts<'s> {
             let mut inputs: Vec<Input<'_>> = vec![(ColumnType::Text, &new_id); FIRST_COLUMN];
             inputs.extend(table.columns.iter().map(|column| column.kind).zip(&values));
             // The first clause with a conflicting row applies, whichever conflict the draft has reported.
-            for (clause, slot) in self.insert.upserts.iter().zip(0..) {
-                let existing = match &clause.columns {
-                    Some(key) if !same(key, &columns) => self.search(run, slot, key, &inputs)?,
-                    _ => Some(other.clone()),
+            for slot in 0..self.targets.len() {
+                let existing = match self.targets[slot].clone() {
+                    Target::Columns(key) if !same(&key, &columns) => self.search(run, slot, &key, &inputs)?,
+                    Target::Index(place) => holder(run, table, &table.indexes[place], &id, &values)?,
+                    Target::Columns(_) | Target::Any => Some(other.clone()),
                 };
                 if let Some(existing) = existing {
                     return self.resolve(run, slot, existing, &inputs);
@@ -105,7 +117,7 @@ impl<'s> Upserts<'s> {
             }
         }
         let written = run.push(table, write, on_clash)?.map(|_| id);
-        Ok(written.inspect(|id| run.last.inserted(table, id)))
+        written.iter().try_for_each(|id| run.inserted(table, id)).map(|()| written)
     }
 
     /// The row that has the same values as the new one in the columns of `key`.
@@ -174,7 +186,13 @@ impl<'s> Upserts<'s> {
         columns.sort_by_key(|(_, column)| !exact.contains(&column.name));
         let mut excluded = format!(":{INPUT}{NEW_ID} AS {}", id_of(table));
         for (input, column) in columns {
-            let collation = if column.kind == ColumnType::Timestamp { COLLATE } else { "" };
+            let collation = if column.kind == ColumnType::Timestamp {
+                COLLATE
+            } else if table.is_nocase(input - FIRST_COLUMN) {
+                " COLLATE NOCASE"
+            } else {
+                ""
+            };
             excluded += &format!(", :{INPUT}{input}{collation} AS {}", quoted(&column.name));
         }
         let mut query = run.prepare(self.session, &format!("{head} FROM (SELECT {excluded}) AS excluded"))?;
@@ -197,16 +215,53 @@ fn same(one: &[String], other: &[String]) -> bool {
     sorted(one) == sorted(other)
 }
 
-/// Refuses an ON CONFLICT on columns that are not unique.
-fn check_unique(table: &Table, clause: &UpsertClause) -> Result<(), Failure> {
-    let Some(columns) = &clause.columns else { return Ok(()) };
+/// The row that has the same entry in a unique index as a new one.
+fn holder(
+    run: &Executor<'_>,
+    table: &Table,
+    index: &Index,
+    id: &str,
+    values: &[Value],
+) -> Result<Option<String>, SqlError> {
+    let entry = RowKey::new(table, id).and_then(|key| index.entry(table, &key, values)).map_err(Failure::from)?;
+    let Some(entry) = entry.filter(|entry| entry.is_unique) else { return Ok(None) };
+    Ok(run.draft.view().holder(table, index, &entry)?.map(|key| key.text(table)))
+}
+
+/// The constraint that a clause names.
+fn find_target(table: &Table, clause: &UpsertClause) -> Result<Target, Failure> {
+    let Some(target) = &clause.target else { return Ok(Target::Any) };
     // One that could not be built, or is not yet, does not say which row has the same values.
-    let unique = table.indexes.iter().filter(|index| index.unique && index.state == IndexState::Ready);
-    let is_index =
-        |index: &Index| same(columns, &table.index_columns(index).into_iter().map(String::from).collect::<Vec<_>>());
-    if same(columns, &[id_of(table).into()]) || unique.into_iter().any(is_index) {
-        return Ok(());
+    let unique =
+        || table.indexes.iter().enumerate().filter(|(_, index)| index.unique && index.state == IndexState::Ready);
+    let names: Option<Vec<String>> = target.terms.iter().map(|(term, _)| term.as_name().map(String::from)).collect();
+    let is_plain = |names: &&Vec<String>| {
+        same(names, &[id_of(table).into()])
+            || unique().any(|(_, index)| !index.columns.is_empty() && same(names, &table.index_terms(index)))
+    };
+    let plain = names.as_ref().filter(is_plain).cloned().map(Target::Columns);
+    if let Some(plain) = plain.clone().filter(|_| target.as_columns().is_some()) {
+        return Ok(plain);
     }
-    let what = format!("ON CONFLICT names {}, which is neither the row id nor unique", columns.join(", "));
-    Err(refused(what, "name the row id, or the columns of a unique index that is ready"))
+    let matching = target.bind(table).ok().and_then(|wanted| {
+        let has = |terms: &[IndexTerm], (term, (_, nocase)): (&IndexTerm, &(_, Option<bool>))| {
+            terms
+                .iter()
+                .any(|own| own.expression == term.expression && nocase.is_none_or(|nocase| nocase == own.nocase))
+        };
+        unique().find(|(_, index)| {
+            table.index_expression(index).is_some_and(|own| {
+                own.terms.len() == wanted.terms.len()
+                    && wanted.terms.iter().zip(&target.terms).all(|term| has(&own.terms, term))
+                    && (own.filter.is_none() || own.filter == wanted.filter)
+            })
+        })
+    });
+    matching.map(|(place, _)| Target::Index(place)).or(plain).ok_or_else(|| {
+        let what = format!(
+            "ON CONFLICT names {}, which is neither the row id nor unique",
+            names.map_or("an expression".into(), |names| names.join(", "))
+        );
+        refused(what, "name the row id, or the columns of a unique index that is ready")
+    })
 }

@@ -98,7 +98,8 @@ impl Executor<'_> {
     /// Asks SQLite about a statement that changes `target`.
     pub(super) fn validate(&self, dml: &Dml, target: &Table) -> Result<Verdict, SqlError> {
         let named = self.session.named_tables(&Tokens::new(&dml.text, &self.notes.budget)?)?;
-        let others = named.iter().map(|(table, _)| &**table).filter(|table| table.id != target.id);
+        let others =
+            named.iter().map(|(table, _)| &**table).filter(|table| table.id != target.id && table.view().is_none());
         let (mut schema, mut memory) = (String::new(), self.notes.budget.empty());
         for table in others.chain([target]) {
             let Some(definition) = self.ordinary_table(table) else { return Ok(Verdict::Undecided) };
@@ -120,7 +121,10 @@ impl Executor<'_> {
         let names: Vec<&str> = row_id.into_iter().chain(table.columns.iter().map(|column| &*column.name)).collect();
         let mut parts: Vec<String> =
             distinct_names(&names, &self.notes.spelled).ok()?.iter().map(|name| quoted(name)).collect();
-        let unique = table.indexes.iter().filter(|index| index.unique && index.state == IndexState::Ready);
+        let unique = table
+            .indexes
+            .iter()
+            .filter(|index| index.unique && index.state == IndexState::Ready && !index.columns.is_empty());
         let id = (!table.hides_ids()).then(|| vec![id_of(table)]);
         for key in id.into_iter().chain(unique.map(|index| table.index_columns(index))) {
             parts.push(format!("UNIQUE ({})", key.into_iter().map(quoted).collect::<Vec<_>>().join(", ")));

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::model::{
-    Cell, Code, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation, Precondition, PutMode, PutRow,
-    Value, Write,
+    Cell, Code, Definition, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation, Precondition,
+    PutMode, PutRow, ScriptStep, Write,
 };
 use crate::sql::error::SqlError;
 use crate::sql::memory::Reservation;
@@ -62,6 +62,12 @@ impl WriteSet {
         self.all.insert(position, step);
     }
 
+    /// Counts the steps of a table as those of its new name.
+    pub(super) fn rename(&mut self, from: &str, to: &str) {
+        let positions = self.by_table.remove(from).unwrap_or_default();
+        self.by_table.insert(to.into(), positions);
+    }
+
     /// The steps of a table, from its creation on if that is one of them.
     pub(super) fn of(&self, table: &str) -> impl Iterator<Item = &Write> {
         self.by_table.get(table).into_iter().flatten().map(|position| &self.all[position])
@@ -69,31 +75,28 @@ impl WriteSet {
 
     /// The writes for the log, and their memory.
     pub(super) fn finish(self) -> (Vec<Write>, Reservation) {
-        (together(self.all.into_values()), self.memory)
+        let has_effect = self.all.values().any(|step| !matches!(step, Write::Step(ScriptStep::SetKeyMode(_))));
+        (if has_effect { together(self.all.into_values()) } else { Vec::new() }, self.memory)
     }
 }
 
 pub(super) fn creates_table(step: &Write) -> bool {
-    matches!(step, Write::CreateTable { .. } | Write::CreateKeyless { .. })
+    matches!(
+        step,
+        Write::CreateTable { .. } | Write::CreateKeyless { .. } | Write::Define(Definition::CreateTable { .. })
+    )
 }
 
 fn too_large() -> SqlError {
     let most = MAX_TRANSACTION_BYTES >> 20;
     let message = format!("a transaction changes {MAX_SCRIPT_ROWS} rows and {most} MiB at most; nothing was written");
-    let hint = "for more: ddb import, or ddb update and delete with --where";
+    let hint = "for more: ddb import --all FILE for a dump, ddb import, or ddb update and delete with --where";
     Failure::new(Code::TooLarge, message).hint(hint).into()
 }
 
 /// Refuses more rows than a script may change, before they are all in memory.
 pub(super) fn check_count(rows: usize) -> Result<(), SqlError> {
     if rows > MAX_SCRIPT_ROWS { Err(too_large()) } else { Ok(()) }
-}
-
-pub(super) fn size(value: &Value) -> usize {
-    match value {
-        Value::Text(text) | Value::Json(text) => 8 + text.len(),
-        Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) => 8,
-    }
 }
 
 /// The steps for a write: those of a transaction are written one by one, because all steps take effect or none.
@@ -111,11 +114,14 @@ fn plain(write: Write) -> Vec<Write> {
 /// The approximate size of a step's values in bytes.
 fn weight(step: &Write) -> usize {
     let cell = |(_, cell): &(String, Cell)| match cell {
-        Cell::Exact(value) | Cell::Increment(value) => size(value),
+        Cell::Exact(value) | Cell::Increment(value) => value.size(),
         Cell::Text(text) => 8 + text.len(),
     };
     match step {
-        Write::Put { row_id, cells, .. } => row_id.len() + cells.iter().map(cell).sum::<usize>(),
+        Write::Define(Definition::CreateView { view, .. }) => view.select.len(),
+        Write::Put { row_id, cells, .. } | Write::Step(ScriptStep::MoveRow { row_id, cells, .. }) => {
+            row_id.len() + cells.iter().map(cell).sum::<usize>()
+        }
         _ => 0,
     }
 }

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use crate::model::{
-    Actor, Answer, Applied, Condition, Effect, Failure, Filter, Part, Principal, Proposal, Reason, Refusal,
-    SECOND_EDITION, THIRD_EDITION, Table, Write, is_hidden,
+    Actor, Answer, Applied, Condition, Effect, Failure, Filter, MAX_TRANSACTION_BYTES, Naming, Part, Principal,
+    Proposal, Reason, Refusal, SECOND_EDITION, ScriptStep, THIRD_EDITION, Table, Write, is_hidden,
 };
 
 use super::batch::Batch;
@@ -109,6 +109,7 @@ pub(crate) fn apply_write(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &
             catalog.log.by(user);
         }
     }
+    catalog.key_work.begin_write();
     let outcome = execute(catalog, batch, write)?;
     if outcome.is_err() {
         catalog.log.refuse();
@@ -195,7 +196,7 @@ impl WriteExecutor<'_, '_> {
             Write::CreateKeyless { name, columns } => self.create_table(name, columns, None, true),
             Write::CreateExpiring { name, columns, ttl } => self.create_table(name, columns, Some(ttl), false),
             Write::Expire { table, row_ids } => self.expire(table, row_ids),
-            Write::DropTable { name } => self.drop_table(name),
+            Write::DropTable { name } => self.all_or_nothing(|step| step.drop_table(name)),
             Write::Put { table, row_id, cells, mode, when } => self.put(table, row_id, cells, *mode, *when),
             Write::InsertNew { table, row_id, cells } => self.insert_new(table, row_id, cells),
             Write::ReserveIds { table, count } => self.reserve_ids(table, *count),
@@ -206,7 +207,7 @@ impl WriteExecutor<'_, '_> {
             Write::AppendRows { table, columns, rows, on_conflict, text_ids } => {
                 self.all_or_nothing(|step| step.put_rows(table, columns, rows, *on_conflict, Some(text_ids)))
             }
-            Write::Transaction { checks, operations } => self.transaction(checks, operations),
+            Write::Transaction { checks, operations } => self.transaction(checks, operations, MAX_TRANSACTION_BYTES),
             Write::Revert { schemas, checks, operations } => self.revert(schemas, checks, operations),
             Write::ChangeRows { table, row_ids, filters, change, last } => {
                 self.change_rows(table, row_ids, filters, change, *last)
@@ -214,9 +215,11 @@ impl WriteExecutor<'_, '_> {
             Write::TakeRows { table, row_ids, filters, change, most } => {
                 self.take_rows(table, row_ids, filters, change, *most)
             }
-            Write::AlterTable { name, changes } => self.alter_table(name, changes),
+            Write::AlterTable { name, changes } => {
+                self.all_or_nothing(|step| step.alter_table(name, changes, Naming::Ascii))
+            }
             Write::CreateIndex { table, index } => self.create_index(table, index),
-            Write::DropIndex { table, index } => self.drop_index(table, index),
+            Write::DropIndex { table, index } => self.all_or_nothing(|step| step.drop_index(table, index)),
             Write::BuildIndex { table, index, rows } => self.build_index(table, index, *rows),
             #[cfg(feature = "next-edition")]
             Write::Truncate { table } => self.truncate(table),
@@ -224,8 +227,14 @@ impl WriteExecutor<'_, '_> {
             Write::Script(script) => self.script(script, None),
             Write::TakeNext { script, filters } => self.script(script, Some(filters)),
             Write::CheckedScript { script, filters, reads } => self.checked_script(script, filters, reads),
-            Write::CreateFilledIndex { table, index } => {
-                self.all_or_nothing(|step| step.create_filled_index(table, index))
+            Write::Define(definition) => self.all_or_nothing(|step| step.define(definition)),
+            Write::Step(ScriptStep::MoveRow { table, row_id, new_id, cells }) => {
+                self.move_row(table, row_id, new_id, cells)
+            }
+            Write::Step(ScriptStep::ClaimNumber { table, number }) => self.claim_number(table, *number),
+            Write::Step(ScriptStep::SetKeyMode(mode)) => {
+                self.catalog.key_work.mode = *mode;
+                Ok(Effect::Built)
             }
             // These writes are handled by `execute` above, and cannot be steps of a script.
             Write::RaiseEdition { .. } | Write::Restore(_) | Write::SetMembers { .. } => {
@@ -240,6 +249,7 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn table(&self, name: &str) -> Result<Arc<Table>, Refusal> {
         let tables = &self.catalog.tables;
         match tables.get(name) {
+            Some(entry) if entry.table.view().is_some() => Err(Reason::IsView { view: name.into() }.into()),
             Some(entry) if !is_hidden(name) => Ok(entry.table.clone()),
             _ => Err(limits::table_not_found(name, self.catalog.seen())),
         }

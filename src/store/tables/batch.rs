@@ -1,5 +1,9 @@
 //! A batch under construction: changes that become visible together.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included};
+
 use hashbrown::HashTable;
 
 use super::existing_keys::ExistingKeyCache;
@@ -18,6 +22,8 @@ pub(crate) struct Batch<'a> {
     staged: Vec<Hashed>,
     /// Their positions, by key.
     by_key: HashTable<u32>,
+    /// The same in key order, as far as `range` has needed that.
+    sorted: RefCell<BTreeMap<Vec<u8>, u32>>,
     undo: Option<Undo>,
     /// Keys that existed before the batch, except those that it deletes.
     known: &'a mut ExistingKeyCache,
@@ -39,7 +45,7 @@ impl<'a> Batch<'a> {
     /// An empty batch with capacity for this many changes.
     pub(crate) fn new(snapshot: &'a Snapshot, known: &'a mut ExistingKeyCache, changes: usize) -> Batch<'a> {
         let (staged, by_key) = (Vec::with_capacity(changes), HashTable::with_capacity(changes));
-        Batch { snapshot, staged, by_key, undo: None, known, gap: AbsentRange::default() }
+        Batch { snapshot, staged, by_key, sorted: RefCell::default(), undo: None, known, gap: AbsentRange::default() }
     }
 
     fn find(&self, hash: u64, key: &[u8]) -> Option<u32> {
@@ -124,23 +130,25 @@ impl<'a> Batch<'a> {
 
     /// The first pairs from `from` (inclusive) to `to` (exclusive), in key order, limited by number and size.
     pub(crate) fn range(&self, from: &[u8], to: &[u8], most: usize, bytes: usize) -> Result<Vec<Pair>, StoreError> {
-        let inside = |change: &&Hashed| change.key.as_slice() >= from && change.key.as_slice() < to;
-        let mut staged: Vec<&Hashed> = self.staged.iter().filter(inside).collect();
-        staged.sort_unstable_by(|a, b| b.key.cmp(&a.key));
+        let mut sorted = self.sorted.borrow_mut();
+        let unsorted = self.staged.iter().enumerate().skip(sorted.len());
+        sorted.extend(unsorted.map(|(place, change)| (change.key.clone(), place as u32)));
+        let inside = sorted.range::<[u8], _>((Included(from), Excluded(to.max(from))));
+        let mut staged = inside.map(|(_, place)| &self.staged[*place as usize]).peekable();
         let mut below = self.snapshot.range(from.to_vec(), to.to_vec())?.peekable();
         let (mut found, mut size) = (Vec::new(), 0);
         while found.len() < most && size < bytes {
-            let next = match (below.peek(), staged.last()) {
+            let next = match (below.peek(), staged.peek()) {
                 (Some(Err(_)), _) | (Some(Ok(_)), None) => below.next(),
                 (Some(Ok((key, _))), Some(own)) if *key < own.key => below.next(),
                 (None, None) => None,
                 (other, Some(_)) => {
                     // Changes in the batch hide the pairs below.
-                    let covered = matches!((other, staged.last()), (Some(Ok((key, _))), Some(own)) if *key == own.key);
+                    let covered = matches!((other, staged.peek()), (Some(Ok((key, _))), Some(own)) if *key == own.key);
                     if covered {
                         below.next();
                     }
-                    let Some(own) = staged.pop() else { break };
+                    let Some(own) = staged.next() else { break };
                     match &own.value {
                         Some(value) => Some(Ok((own.key.clone(), value.clone()))),
                         None => continue,
@@ -162,6 +170,11 @@ impl<'a> Batch<'a> {
     pub(crate) fn put_aside(&mut self, key: Vec<u8>, value: Vec<u8>) {
         let written = self.written();
         self.put(key, value);
+        self.set_written(written);
+    }
+
+    /// Makes what was written since `written` returned this size not count.
+    pub(crate) fn set_written(&mut self, written: usize) {
         if let Some(undo) = &mut self.undo {
             undo.bytes = written;
         }
@@ -225,6 +238,7 @@ impl<'a> Batch<'a> {
             self.staged[place as usize].value = value;
         }
         for (place, change) in self.staged.iter().enumerate().skip(staged) {
+            self.sorted.get_mut().remove(&change.key);
             if let Ok(found) = self.by_key.find_entry(change.hash, |other| *other as usize == place) {
                 found.remove();
             }

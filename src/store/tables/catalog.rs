@@ -9,7 +9,9 @@ use std::sync::Arc;
 use crate::model::{AccessControl, Failure, History, Principal, Refusal, RowKey, Table, hidden_parts, is_hidden};
 
 use super::batch::Batch;
+use super::foreign_keys::KeyWork;
 use super::keys;
+use super::links::Links;
 use super::recorder::{Mark, Recorder};
 use super::records::{CommitState, Counters, RaftMetadata, decode, encode};
 use crate::store::engine::snapshot::{Schemas, Snapshot};
@@ -44,6 +46,10 @@ pub(crate) struct Catalog {
     pub(crate) access: Arc<AccessControl>,
     /// The user whose write is applied, if that user may not see every table.
     pub(crate) asks: Option<Principal>,
+    /// The foreign keys from and to each table that was written since the last change of a schema, by table id.
+    pub(super) links: BTreeMap<u32, Option<Arc<Links>>>,
+    /// What foreign keys still have to do for the current write.
+    pub(crate) key_work: KeyWork,
     /// The tables whose schemas this batch may have changed.
     schemas_changed: Vec<String>,
     touched: Vec<String>,
@@ -56,6 +62,7 @@ struct Undo {
     counters: Counters,
     log: Mark,
     touched: usize,
+    key_checks: usize,
     /// The old state of changed tables, the latest change last; `None` for a new table.
     tables: Vec<(String, Option<Entry>)>,
 }
@@ -68,9 +75,11 @@ impl Catalog {
         Ok(catalog)
     }
 
-    /// Adds a table of the store, if there is one of this name and it is not loaded yet.
+    /// Adds a table of the store, if there is one of this name that is neither loaded yet nor removed by the batch.
     pub(crate) fn load_table(&mut self, snapshot: &Snapshot, name: &str) -> Result<(), StoreError> {
-        if let Some(table) = snapshot.schemas.get(name).filter(|_| !self.tables.contains_key(name)) {
+        if let Some(table) = snapshot.schemas.get(name).filter(|_| !self.tables.contains_key(name))
+            && !self.schemas_changed.iter().any(|changed| changed == name)
+        {
             let rows = read_count(snapshot, table.id)?;
             self.tables.insert(name.into(), Entry { table: table.clone(), rows, highest_id: None, touched: false });
         }
@@ -99,6 +108,8 @@ impl Catalog {
             forgotten,
             access,
             asks,
+            links: BTreeMap::new(),
+            key_work: KeyWork::default(),
             schemas_changed,
             touched,
             undo,
@@ -108,7 +119,13 @@ impl Catalog {
     /// Starts recording changes, until `keep` or `roll_back`.
     pub(crate) fn savepoint(&mut self) {
         let (counters, touched) = (self.counters.clone(), self.touched.len());
-        self.undo = Some(Undo { counters, log: self.log.mark(), touched, tables: Vec::new() });
+        self.undo = Some(Undo {
+            counters,
+            log: self.log.mark(),
+            touched,
+            key_checks: self.key_work.checks.len(),
+            tables: Vec::new(),
+        });
     }
 
     /// Keeps the changes since the savepoint.
@@ -118,10 +135,14 @@ impl Catalog {
 
     /// Undoes the changes since the savepoint.
     pub(crate) fn roll_back(&mut self) {
-        let Some(Undo { counters, log, touched, tables }) = self.undo.take() else { return };
+        let Some(Undo { counters, log, touched, key_checks, tables }) = self.undo.take() else { return };
         self.log.go_back(log);
         self.counters = counters;
         self.touched.truncate(touched);
+        self.key_work.checks.truncate(key_checks);
+        if !self.schemas_changed.is_empty() {
+            self.links.clear();
+        }
         for (name, before) in tables.into_iter().rev() {
             match before {
                 Some(entry) => self.tables.insert(name, entry),
@@ -139,17 +160,22 @@ impl Catalog {
         }
     }
 
+    /// Records a table whose schema is about to change.
+    fn note_schema(&mut self, name: &str) {
+        self.note(name);
+        self.schemas_changed.push(name.into());
+        self.links.clear();
+    }
+
     /// Adds an empty table.
     pub(crate) fn add_table(&mut self, table: Arc<Table>) {
-        self.note(&table.name);
-        self.schemas_changed.push(table.name.clone());
+        self.note_schema(&table.name);
         self.tables.insert(table.name.clone(), Entry { table, rows: 0, highest_id: None, touched: false });
     }
 
     /// Replaces the schema of a table.
     pub(crate) fn set_table(&mut self, table: Arc<Table>) {
-        self.note(&table.name);
-        self.schemas_changed.push(table.name.clone());
+        self.note_schema(&table.name);
         if let Some(entry) = self.tables.get_mut(&table.name) {
             entry.table = table;
         }
@@ -157,17 +183,14 @@ impl Catalog {
 
     /// Removes a table.
     pub(crate) fn remove_table(&mut self, name: &str) {
-        self.note(name);
-        self.schemas_changed.push(name.into());
+        self.note_schema(name);
         self.tables.remove(name);
     }
 
     /// Renames a table with its rows; `table` has the new schema.
     pub(crate) fn rename_table(&mut self, from: &str, table: Arc<Table>) {
-        self.note(from);
-        self.schemas_changed.push(from.into());
-        self.note(&table.name);
-        self.schemas_changed.push(table.name.clone());
+        self.note_schema(from);
+        self.note_schema(&table.name);
         let Some(Entry { rows, highest_id, touched, .. }) = self.tables.remove(from) else { return };
         if touched {
             self.touched.push(table.name.clone());
@@ -191,7 +214,7 @@ impl Catalog {
         self.tables.keys().map(String::as_str).filter(|name| self.may_see(name))
     }
 
-    fn may_see(&self, table: &str) -> bool {
+    pub(super) fn may_see(&self, table: &str) -> bool {
         self.asks.as_ref().is_none_or(|who| self.access.may_see(who, table))
     }
 

@@ -102,6 +102,14 @@ fn text<'r>(record: &'r [u8], at: &mut usize) -> Option<&'r str> {
     std::str::from_utf8(bytes(record, at, length)?).ok()
 }
 
+/// Decodes a decimal.
+#[inline(never)]
+fn decimal(record: &[u8], at: &mut usize) -> Option<ValueRef<'static>> {
+    let (number, rest) = postcard::take_from_bytes(record.get(*at..)?).ok()?;
+    *at = record.len() - rest.len();
+    Some(ValueRef::Decimal(number))
+}
+
 /// Skips a value.
 #[inline(always)]
 fn pass(record: &[u8], at: &mut usize) -> Option<()> {
@@ -110,7 +118,8 @@ fn pass(record: &[u8], at: &mut usize) -> Option<()> {
         1 => *at += 1,
         2 => pass_number(record, at)?,
         3 => *at += size_of::<f64>(),
-        4 | 5 => {
+        7 => _ = decimal(record, at)?,
+        4..=6 => {
             let length = number(record, at)?;
             bytes(record, at, length)?;
         }
@@ -137,6 +146,16 @@ pub fn write_value(value: ValueRef<'_>, out: &mut Vec<u8>) {
             write_number(text.len() as u64, out);
             out.extend_from_slice(text.as_bytes());
         }
+        ValueRef::Bytes(bytes) => {
+            out.push(6);
+            write_number(bytes.len() as u64, out);
+            out.extend_from_slice(bytes);
+        }
+        ValueRef::Decimal(number) => {
+            out.push(7);
+            // Two integers always serialize.
+            out.extend(postcard::to_stdvec(&number).unwrap_or_default());
+        }
     }
 }
 
@@ -161,6 +180,11 @@ pub fn read_value<'r>(record: &'r [u8], at: &mut usize) -> Option<ValueRef<'r>> 
         3 => ValueRef::Float(f64::from_le_bytes(bytes(record, at, 8)?.try_into().ok()?)),
         4 => ValueRef::Text(text(record, at)?),
         5 => ValueRef::Json(text(record, at)?),
+        6 => {
+            let length = number(record, at)?;
+            ValueRef::Bytes(bytes(record, at, length)?)
+        }
+        7 => decimal(record, at)?,
         _ => return None,
     })
 }

@@ -1,6 +1,6 @@
 //! Changing rows: every insert, update and delete of a row goes through here.
 //!
-//! This keeps the row count and the indexes consistent with the rows, so that no kind of write can forget them.
+//! This keeps the row count, the indexes and the constraints consistent with the rows, so that no kind of write can forget them.
 
 use std::sync::Arc;
 
@@ -51,12 +51,11 @@ impl Found {
 impl WriteExecutor<'_, '_> {
     /// Whether the change log records changes of this table's rows.
     pub(crate) fn logs(&self, table: &Table) -> bool {
-        self.catalog.log.is_on() && !is_hidden(&table.name)
+        self.catalog.log.is_on() && !is_hidden(&table.name) && table.view().is_none()
     }
 
     /// Replaces the stored row `before` by the values `after`, which are in the table's column order; `None` means that
-    /// there is no row. The values in `before` are only needed if the table has indexes. All checks that may refuse the
-    /// change are made before anything changes.
+    /// there is no row. The values in `before` are only needed if `needs_values`. A refusal changes nothing.
     pub(crate) fn change_row(
         &mut self,
         table: &Arc<Table>,
@@ -64,7 +63,32 @@ impl WriteExecutor<'_, '_> {
         before: Option<&Found>,
         after: Option<&[Value]>,
     ) -> Result<(), ApplyError> {
+        let Some(links) = self.links(table)? else { return self.write_row(table, key, before, after) };
+        self.all_or_nothing(|step| {
+            step.write_row(table, key, before, after)?;
+            step.follow_keys(&links, before.map(|row| (key, row.values.as_slice())), after.map(|values| (key, values)))
+        })
+    }
+
+    /// Whether replacing a row of this table needs its old values.
+    pub(super) fn needs_values(&mut self, table: &Arc<Table>) -> Result<bool, StoreError> {
+        Ok(!table.has_no_entries() || !table.options().is_empty() || self.links(table)?.is_some())
+    }
+
+    /// As `change_row`, without foreign keys. All checks that may refuse the change are made before anything changes.
+    pub(super) fn write_row(
+        &mut self,
+        table: &Arc<Table>,
+        key: &RowKey,
+        before: Option<&Found>,
+        after: Option<&[Value]>,
+    ) -> Result<(), ApplyError> {
         let place = keys::row(table.id, key);
+        // As in SQLite, these come before unique values. Edition 2 has them in the other order, and no checks.
+        if let Some(values) = after.filter(|_| table.checks().next().is_some()) {
+            table.check_nulls(values)?;
+            table.check_row(key, values)?;
+        }
         let entries = self.index_changes(table, key, before.map(|before| before.values.as_slice()), after)?;
         match after {
             Some(values) => {
@@ -77,6 +101,7 @@ impl WriteExecutor<'_, '_> {
                 }
                 self.log_row(table, key, before, Some(&record))?;
                 self.batch.put(place, record);
+                self.keep_number(table, values)?;
             }
             None => {
                 self.log_row(table, key, before, None)?;
@@ -127,7 +152,7 @@ impl WriteExecutor<'_, '_> {
         Ok(())
     }
 
-    /// Runs `work`, and undoes all of its changes if it is refused. Within another such call it leaves that to the
+    /// Runs `work` and checks the foreign keys; undoes all changes if it is refused. Within another such call it leaves that to the
     /// outer one, which is then refused as well.
     pub(crate) fn all_or_nothing<T>(
         &mut self,
@@ -138,7 +163,10 @@ impl WriteExecutor<'_, '_> {
         }
         self.batch.savepoint();
         self.catalog.savepoint();
-        let result = work(self);
+        let mut result = work(self);
+        if result.is_ok() && !self.catalog.key_work.checks.is_empty() && !self.catalog.key_work.is_draft {
+            result = self.check_keys(true).and(result);
+        }
         if result.is_ok() {
             self.batch.keep();
             self.catalog.keep();

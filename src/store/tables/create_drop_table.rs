@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{ColumnSpec, Effect, Reason, Retype, Table};
+use crate::model::{ColumnSpec, Effect, Naming, Reason, Retype, Table};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_record::TableChange;
@@ -19,13 +19,7 @@ impl WriteExecutor<'_, '_> {
         ttl: Option<&str>,
         hides_ids: bool,
     ) -> Result<Effect, ApplyError> {
-        if self.catalog.tables.contains_key(name) {
-            return Err(Reason::TableExists { table: name.into() }.into());
-        }
-        if self.catalog.tables.len() >= limits::MAX_TABLES && self.catalog.shown() >= limits::MAX_TABLES {
-            return Err(Reason::TooManyTables { most: limits::MAX_TABLES as u64 }.into());
-        }
-        let mut table = Table::declare(self.catalog.counters.next_table, name, columns, self.revision)?;
+        let mut table = self.declare_table(name, columns, Naming::Ascii)?;
         ttl.map_or(Ok(()), |ttl| table.expire_by(ttl, true))?;
         let table = if hides_ids { table.hiding_ids() } else { table };
         self.add_table(&table)?;
@@ -33,13 +27,30 @@ impl WriteExecutor<'_, '_> {
         Ok(Effect::Created(table.with(Retype::default())))
     }
 
+    /// The schema of a new table, if its name is free and there is room for it.
+    pub(super) fn declare_table(
+        &self,
+        name: &str,
+        columns: &[ColumnSpec],
+        naming: Naming,
+    ) -> Result<Table, ApplyError> {
+        if self.catalog.tables.contains_key(name) {
+            return Err(Reason::TableExists { table: name.into() }.into());
+        }
+        if self.catalog.tables.len() >= limits::MAX_TABLES && self.catalog.shown() >= limits::MAX_TABLES {
+            return Err(Reason::TooManyTables { most: limits::MAX_TABLES as u64 }.into());
+        }
+        Ok(Table::declare_named(self.catalog.counters.next_table, name, columns, self.revision, naming)?)
+    }
+
     /// Adds an empty table with the next id.
-    fn add_table(&mut self, table: &Table) -> Result<(), ApplyError> {
+    pub(super) fn add_table(&mut self, table: &Table) -> Result<(), ApplyError> {
         let next = table.id.checked_add(1).ok_or(Reason::OutOfTableIds {})?;
         self.batch.put(keys::table(&table.name), encode_table(self.batch.file(), table)?);
         self.batch.put(keys::count(table.id), encode(self.batch.file(), &0_u64)?);
         self.catalog.counters.next_table = next;
         self.catalog.add_table(Arc::new(table.clone()));
+        self.list_as_referrer(table, true)?;
         self.log_table(None, table, TableChange::Created)?;
         Ok(())
     }
@@ -57,6 +68,9 @@ impl WriteExecutor<'_, '_> {
 
     pub(super) fn drop_table(&mut self, name: &str) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
+        for link in self.links(&table)?.iter().flat_map(|links| &links.children) {
+            self.catalog.key_work.check_all_later(link, true);
+        }
         self.remove_table(&table)?;
         Ok(Effect::Dropped)
     }
@@ -67,10 +81,11 @@ impl WriteExecutor<'_, '_> {
         self.batch.delete(keys::table(&table.name));
         self.batch.delete(keys::count(table.id));
         self.forget_ids(table);
+        self.list_as_referrer(table, false)?;
         for index in &table.indexes {
             self.batch.delete(keys::build(table.id, index.id));
         }
-        if table.awaited().is_some() {
+        if table.is_checking_rows() {
             self.batch.delete(keys::types(table.id));
         }
         self.batch.put(keys::dropped(table.id), Vec::new());

@@ -1,6 +1,6 @@
 //! Applies the deletion of expired rows: each is checked again, by the time in the log.
 
-use crate::model::{Effect, Precondition};
+use crate::model::{Effect, MAX_TRANSACTION_BYTES, Precondition};
 
 use super::apply::{ApplyError, WriteExecutor};
 
@@ -10,17 +10,29 @@ impl WriteExecutor<'_, '_> {
     pub(super) fn expire(&mut self, name: &str, row_ids: &[String]) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
         let now_ms = self.catalog.counters.now_ms;
-        self.catalog.log.expire();
-        self.all_or_nothing(|step| {
-            let mut rows = 0;
-            for row_id in row_ids {
-                let row = step.whole_row(&table, row_id)?;
-                if row.is_some_and(|(row, _)| table.is_expired(&row.values, now_ms)) {
-                    step.delete(name, row_id, Precondition::Always)?;
-                    rows += 1;
-                }
+        self.catalog.log.set_expiring(true);
+        let expire_row = |step: &mut Self, row_id: &str| {
+            let is_expired =
+                step.whole_row(&table, row_id)?.is_some_and(|(row, _)| table.is_expired(&row.values, now_ms));
+            if is_expired { step.delete(name, row_id, Precondition::Always).map(|_| 1) } else { Ok(0) }
+        };
+        let mut rows = 0;
+        if self.links(&table)?.is_none() {
+            rows = self.all_or_nothing(|step| row_ids.iter().map(|row_id| expire_row(step, row_id)).sum())?;
+            return Ok(Effect::Changed { rows, through: None, last: true });
+        }
+        for row_id in row_ids {
+            if self.catalog.log.written() >= MAX_TRANSACTION_BYTES {
+                break;
             }
-            Ok(Effect::Changed { rows, through: None, last: true })
-        })
+            self.begin_row();
+            match expire_row(self, row_id) {
+                Ok(deleted) => rows += deleted,
+                // A row that a foreign key holds stays until it can go.
+                Err(ApplyError::Rejected(_)) => {}
+                Err(fatal) => return Err(fatal),
+            }
+        }
+        Ok(Effect::Changed { rows, through: None, last: true })
     }
 }

@@ -86,7 +86,7 @@ impl TableReads<'_> {
             let index = table.indexes.iter().find(|index| index.id == id);
             index
                 .and_then(|index| index.entry(table, &key, &row.values).ok())
-                .is_none_or(|entry| read.contains(&entry.key))
+                .is_none_or(|entry| entry.is_some_and(|entry| read.contains(&entry.key)))
         };
         Ok(candidates.any(|(read, conditions)| {
             Condition::all_pass(conditions, &row) && read.index.is_none_or(|id| is_in_index(read, id))

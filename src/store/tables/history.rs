@@ -2,9 +2,7 @@
 //!
 //! Records before its beginning stay in the file until a checkpoint removes them, and are never read.
 
-use crate::model::{
-    Applied, Effect, History, HistoryLimits, Need, Principal, THIRD_EDITION, Table, TableRight, is_hidden,
-};
+use crate::model::{Applied, Effect, History, HistoryLimits, Need, Principal, THIRD_EDITION, Table, TableRight};
 
 use super::apply::{Outcome, WriteExecutor};
 use super::batch::Batch;
@@ -117,7 +115,7 @@ impl WriteExecutor<'_, '_> {
         table: &Table,
         change: TableChange,
     ) -> Result<(), StoreError> {
-        if !self.catalog.log.is_on() || is_hidden(&table.name) {
+        if !self.logs(table) {
             return Ok(());
         }
         let file = self.batch.file();

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::model::{
-    Counts, Effect, Ids, MAX_TRANSACTION_BYTES, OnConflict, Part, PutRow, Reason, Refusal, RowKey, THIRD_EDITION,
-    Table, Thresholds, Value, is_hidden,
+    ColumnDefault, Counts, Effect, Ids, MAX_TRANSACTION_BYTES, OnConflict, Part, PutRow, Reason, Refusal, RowKey,
+    THIRD_EDITION, Table, Thresholds, Value, is_hidden,
 };
 
 use super::apply::{ApplyError, WriteExecutor};
@@ -26,7 +26,7 @@ impl WriteExecutor<'_, '_> {
         let mut counts = Counts::default();
         // A row that is replaced whole, or left as it is, and is in no index, need not be decoded.
         let needs_values = matches!(way, OnConflict::Same | OnConflict::Update);
-        let wanted = if !needs_values && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
+        let wanted = if !needs_values && !self.needs_values(&table)? { Wanted::Revision } else { Wanted::Values };
         let (file, logs) = (self.batch.file(), self.logs(&table));
         let numbers_rows = text_ids.is_some() && table.ids() == Ids::Int;
         let unread = !numbers_rows && wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
@@ -42,6 +42,10 @@ impl WriteExecutor<'_, '_> {
             // The size of the old rows is not known before. The counts tell the import where to continue.
             if is_cut && self.catalog.log.written() >= MAX_TRANSACTION_BYTES.min(Thresholds::current().record_bytes) {
                 break;
+            }
+            self.catalog.key_work.part = Some(Part::Line(row.line));
+            if way.overwrites() {
+                self.begin_row();
             }
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
             let row_id = match row.row_id.is_empty().then(|| text_ids.next()).flatten() {
@@ -72,7 +76,9 @@ impl WriteExecutor<'_, '_> {
                     continue;
                 }
                 (Some(before), OnConflict::Same) => {
-                    if before.values != self.values(&table, &columns, &key, row, None).map_err(at_line)? {
+                    if before.values
+                        != self.values(&table, &columns, &key, row, generated_as(&table, before)).map_err(at_line)?
+                    {
                         let (table, row_id) = there();
                         return Err(at_line(Reason::ImportedDiffers { table, row_id }.into()).into());
                     }
@@ -85,31 +91,32 @@ impl WriteExecutor<'_, '_> {
                 }
             }
             let merged = before.as_ref().filter(|_| way == OnConflict::Update);
-            let values = self.values(&table, &columns, &key, row, merged).map_err(at_line)?;
-            self.change_row(&table, &key, before.as_ref(), Some(&values))
+            let base = merged.map_or_else(|| table.defaults_at(self.catalog.counters.now_ms), |row| row.values.clone());
+            let mut values = self.values(&table, &columns, &key, row, base).map_err(at_line)?;
+            self.fill_number(&table, before.as_ref().map(|row| row.values.as_slice()), &mut values)
+                .and_then(|()| self.change_row(&table, &key, before.as_ref(), Some(&values)))
                 .map_err(|stop| stop.of(Part::Line(row.line)))?;
         }
         Ok(Effect::Imported(counts))
     }
 
     /// The hidden table that an import fills.
-    fn hidden_table(&self, name: &str) -> Result<Arc<Table>, Refusal> {
+    pub(super) fn hidden_table(&self, name: &str) -> Result<Arc<Table>, Refusal> {
         let entry = self.catalog.tables.get(name);
         entry.map(|entry| entry.table.clone()).ok_or_else(|| Reason::RestoreEnded {}.into())
     }
 
     /// The values of a row in an import, in the table's column order; `columns` are the positions of the cells'
-    /// columns. Other columns have their defaults, or the values of the `merged` row.
+    /// columns. Other columns keep their `values`.
     fn values(
         &self,
         table: &Table,
         columns: &[Result<usize, Refusal>],
         key: &RowKey,
         row: &PutRow,
-        merged: Option<&Found>,
+        mut values: Vec<Value>,
     ) -> Result<Vec<Value>, Refusal> {
         let (id, now_ms) = (key.id(table), self.now_ms());
-        let mut values = merged.map_or_else(|| table.defaults(), |row| row.values.clone());
         for (column, cell) in &row.cells {
             let place = columns.get(*column as usize).ok_or(Reason::CellWithoutColumn {})?.clone()?;
             let mut cell = cell.clone();
@@ -120,4 +127,15 @@ impl WriteExecutor<'_, '_> {
         }
         Ok(values)
     }
+}
+
+/// The defaults of a table, with the number and the times that an existing row has got.
+fn generated_as(table: &Table, row: &Found) -> Vec<Value> {
+    let mut values = table.defaults();
+    for (place, value) in values.iter_mut().enumerate().filter(|_| !table.options().is_empty()) {
+        if table.auto_column() == Some(place) || matches!(table.default_of(place), Some(ColumnDefault::Now(_))) {
+            value.clone_from(&row.values[place]);
+        }
+    }
+    values
 }

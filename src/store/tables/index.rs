@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::model::{
-    Alteration, Effect, Entry, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, SECOND_EDITION, Table,
+    Effect, Entry, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, SECOND_EDITION, THIRD_EDITION, Table,
     Value,
 };
 
@@ -20,10 +20,6 @@ use crate::store::error::StoreError;
 
 /// The most bytes of rows that a step of building an index reads.
 pub(crate) const STEP_BYTES: usize = 1 << 20;
-
-/// The most rows, and steps of `STEP_BYTES`, of an index that is built by one write. They are part of edition 3.
-const MAX_FILLED_ROWS: u64 = 10_000;
-const MAX_FILLED_STEPS: usize = 64;
 
 impl WriteExecutor<'_, '_> {
     /// The changes in the table's indexes when a row changes.
@@ -52,12 +48,12 @@ impl WriteExecutor<'_, '_> {
         changes: &mut Vec<Change>,
     ) -> Result<(), ApplyError> {
         // A value that was too long for the index was never in it.
-        let old = before.and_then(|values| index.entry(table, key, values).ok());
-        let new = after.map(|values| index.entry(table, key, values)).transpose()?;
+        let old = before.and_then(|values| self.entry(table, index, key, values).ok()?);
+        let new = after.map(|values| self.entry(table, index, key, values)).transpose()?.flatten();
         if old == new {
             return Ok(());
         }
-        if let Some(Entry { key: bytes, is_unique }) = old {
+        if let Some(Entry { key: bytes, is_unique, .. }) = old {
             let place = keys::entry(table.id, index.id, &bytes);
             // While an index is being built, a row that is not in it yet may have the same values.
             if index.state == IndexState::Ready || !is_unique || self.holder(&place)?.as_ref() == Some(key) {
@@ -65,16 +61,30 @@ impl WriteExecutor<'_, '_> {
             }
         }
         if let Some(entry) = new {
+            changes.extend(self.long_mark(table, index, &entry).map(|mark| (mark, Some(Vec::new()))));
             let (place, value) = self.enter(table, index, key, entry)?.map_err(|other| Reason::NotUnique {
                 table: table.name.clone(),
                 index: index.name.clone(),
-                columns: table.index_columns(index).into_iter().collect(),
+                columns: table.index_terms(index).iter().map(String::as_str).collect(),
                 row_id: key.text(table),
                 other: other.text(table),
             })?;
             changes.push((place, Some(value)));
         }
         Ok(())
+    }
+
+    /// The entry of a row, by the rules of the edition.
+    fn entry(&self, table: &Table, index: &Index, key: &RowKey, values: &[Value]) -> Result<Option<Entry>, Refusal> {
+        if self.catalog.edition < THIRD_EDITION {
+            index.check_lengths(table, values)?;
+        }
+        index.entry(table, key, values)
+    }
+
+    /// The key that marks the index as partly out of order, if this entry may be.
+    fn long_mark(&self, table: &Table, index: &Index, entry: &Entry) -> Option<Vec<u8>> {
+        (entry.is_long && self.catalog.edition >= THIRD_EDITION).then(|| keys::long_values(table.id, index.id))
     }
 
     /// The pair for a row's entry, or the row that already has the same values.
@@ -100,16 +110,13 @@ impl WriteExecutor<'_, '_> {
         self.batch.look(place, |value| Ok(held(value)))
     }
 
-    /// Changes the columns of a table without rewriting rows. If types change, all rows are checked first.
-    pub(crate) fn alter_table(&mut self, name: &str, changes: &[Alteration]) -> Result<Effect, ApplyError> {
-        let rows = self.catalog.tables.get(name).map_or(0, |entry| entry.rows);
-        let before = self.settled(name)?;
-        let table = before.alter(changes, rows, self.revision)?;
-        if table.retypes(&before) { self.await_rows(&before, table) } else { self.put_table(name, table) }
+    /// The number of rows in a table.
+    pub(super) fn row_count(&self, name: &str) -> u64 {
+        self.catalog.tables.get(name).map_or(0, |entry| entry.rows)
     }
 
     /// A table whose schema can change now.
-    fn settled(&self, name: &str) -> Result<Arc<Table>, Refusal> {
+    pub(super) fn settled(&self, name: &str) -> Result<Arc<Table>, Refusal> {
         let table = self.table(name)?;
         table.check_settled()?;
         Ok(table)
@@ -119,33 +126,18 @@ impl WriteExecutor<'_, '_> {
         let mut table = Table::clone(&*self.settled(name)?);
         let empty = self.catalog.tables.get(name).is_none_or(|entry| entry.rows == 0);
         table.add_index(spec, empty)?;
+        table.update_key_indexes(empty)?;
         table.revision = self.revision;
         self.put_table(name, table)
     }
 
-    /// Creates an index and builds it at once. A refusal has to be rolled back.
-    pub(crate) fn create_filled_index(&mut self, name: &str, spec: &IndexSpec) -> Result<Effect, ApplyError> {
-        let too_large = || Reason::TooManyRowsToIndex { table: name.into() }.into();
-        if self.catalog.tables.get(name).is_some_and(|entry| entry.rows > MAX_FILLED_ROWS) {
-            return Err(too_large());
-        }
-        let effect = self.create_index(name, spec)?;
-        for _ in 0..MAX_FILLED_STEPS {
-            let table = self.table(name)?;
-            match table.indexes.last().map(|index| (&index.name, &index.state)) {
-                Some((index, IndexState::Building)) => self.build_index(name, index, MAX_FILLED_ROWS as u32)?,
-                Some((_, IndexState::Refused(refusal))) => return Err(refusal.clone().into()),
-                _ => return Ok(effect),
-            };
-        }
-        Err(too_large())
-    }
-
     pub(crate) fn drop_index(&mut self, name: &str, index: &str) -> Result<Effect, ApplyError> {
-        let mut table = Table::clone(&*self.settled(name)?);
-        let place = table.index(index)?;
-        table.indexes.remove(place);
+        let before = self.settled(name)?;
+        let mut table = Table::clone(&before);
+        table.remove_index(table.index(index)?);
+        table.update_key_indexes(self.row_count(name) == 0)?;
         table.revision = self.revision;
+        let table = self.follow_parent(&before, table)?;
         self.put_table(name, table)
     }
 
@@ -173,8 +165,14 @@ impl WriteExecutor<'_, '_> {
         let change = if shown(&before) == shown(&table) { TableChange::Kept } else { TableChange::Altered };
         self.log_table(Some(&before), &table, change)?;
         self.catalog.set_table(Arc::new(table.clone()));
-        // The answer must be the same when it is stored, which keeps only the schema.
-        Ok(Effect::Altered(table.with(Retype::default())))
+        if !before.foreign_keys().eq(table.foreign_keys()) {
+            self.list_as_referrer(&before, false)?;
+            self.list_as_referrer(&table, true)?;
+        }
+        if before.auto_column().is_some() && table.auto_column().is_none() {
+            self.batch.delete(keys::last_number(table.id));
+        }
+        Ok(described(table))
     }
 
     /// Adds the next rows to an index that is being built. Ends after the last row, or at one that cannot be added.
@@ -195,15 +193,19 @@ impl WriteExecutor<'_, '_> {
         for (place, record) in found {
             let key = keys::row_key(&place);
             let values = RowRecord::read(self.batch.file(), &table, &record)?.values;
-            let entered = match index.entry(&table, &key, &values) {
-                Ok(entry) => self.enter(&table, index, &key, entry)?.map_err(|other| {
-                    let (row_id, other) = (key.text(&table), other.text(&table));
-                    Reason::SameValues { table: table.name.clone(), row_id, other }.into()
-                }),
+            let entered = match self.entry(&table, index, &key, &values) {
+                Ok(Some(entry)) => {
+                    self.long_mark(&table, index, &entry).into_iter().for_each(|mark| self.batch.put(mark, Vec::new()));
+                    self.enter(&table, index, &key, entry)?.map(Some).map_err(|other| {
+                        let (row_id, other) = (key.text(&table), other.text(&table));
+                        Reason::SameValues { table: table.name.clone(), row_id, other }.into()
+                    })
+                }
+                Ok(None) => Ok(None),
                 Err(refusal) => Err(refusal),
             };
             match entered {
-                Ok((place, value)) => self.batch.put(place, value),
+                Ok(pair) => pair.into_iter().for_each(|(place, value)| self.batch.put(place, value)),
                 Err(refusal) => {
                     let state = self.refused(refusal);
                     return self.end_building(&table, index.id, state);
@@ -232,10 +234,18 @@ impl WriteExecutor<'_, '_> {
         for index in table.indexes.iter_mut().filter(|index| index.id == id) {
             index.state = state.clone();
         }
+        // Only adding an index can fail, and no more are needed than before.
+        let _ = table.update_key_indexes(false);
         let name = table.name.clone();
         self.put_table(&name, table)?;
         Ok(Effect::Built)
     }
+}
+
+/// The answer to a change of a schema. It must be the same when it is stored, which keeps only parts of a `Table`.
+pub(super) fn described(table: Table) -> Effect {
+    let (options, table) = (table.options().to_vec(), table.with(Retype::default()).with_options(Vec::new()));
+    if options.is_empty() { Effect::Altered(table) } else { Effect::Defined(table, options) }
 }
 
 /// The value of a unique entry, whose key has only the values.

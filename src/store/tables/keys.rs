@@ -31,12 +31,14 @@ pub(crate) const CHANGE: u8 = 12;
 pub(crate) const SCHEMA: u8 = 13;
 /// Table id, row key → the revision of the row's last deletion (a tombstone).
 pub(crate) const TOMBSTONE: u8 = 14;
-/// Table id → the highest deleted row id, if row ids are integers.
+/// Table id → the highest deleted row id, if row ids are integers; `last_number` has that of a numbered column.
 pub(crate) const DELETED_ID: u8 = 15;
 /// User name → the revision that created the user; absent for users from before edition 3.
 pub(crate) const USER_CREATED: u8 = 16;
+/// Table name in lower case → the names of the tables with foreign keys to it. Since edition 3.
+pub(crate) const REFERRERS: u8 = 17;
 /// After all key spaces.
-pub(crate) const END: u8 = 17;
+pub(crate) const END: u8 = 18;
 
 /// The format of the file.
 pub(crate) fn format() -> Vec<u8> {
@@ -130,6 +132,15 @@ pub(crate) fn deleted_id(table: u32) -> Vec<u8> {
     joined(DELETED_ID, &table.to_be_bytes(), &[])
 }
 
+/// The highest value that the numbered column of a table has had.
+pub(crate) fn last_number(table: u32) -> Vec<u8> {
+    joined(DELETED_ID, &table.to_be_bytes(), b"n")
+}
+
+pub(crate) fn referrers(parent: &str) -> Vec<u8> {
+    joined(REFERRERS, parent.to_ascii_lowercase().as_bytes(), &[])
+}
+
 /// `times` is how often all keys were invalidated before; a key contains no zero.
 pub(crate) fn answer(times: u32, key: &str) -> Vec<u8> {
     match times {
@@ -163,6 +174,16 @@ pub(crate) fn garbage_prefixes(key: &[u8]) -> Vec<Vec<u8>> {
 /// The prefix of all entries of an index.
 pub(crate) fn index(table: u32, index: u32) -> Vec<u8> {
     joined(INDEX, &table.to_be_bytes(), &index.to_be_bytes())
+}
+
+/// The mark of an index that has had a text too long to be in order. It follows all entries.
+pub(crate) fn long_values(table: u32, index: u32) -> Vec<u8> {
+    entry(table, index, &[u8::MAX])
+}
+
+/// The end of the rows, or of the entries, with this prefix.
+pub(crate) fn end_of_part(prefix: &[u8]) -> Vec<u8> {
+    if prefix.first() == Some(&INDEX) { [prefix, &[u8::MAX]].concat() } else { end(prefix) }
 }
 
 /// The length of this prefix.

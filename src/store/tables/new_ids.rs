@@ -31,7 +31,11 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn reserve_ids(&mut self, name: &str, count: u32) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
         if table.ids() != Ids::Int {
-            return Err(Reason::ReadChanged {}.into());
+            return if table.auto_column().is_some() {
+                self.reserve_numbers(&table, count)
+            } else {
+                Err(Reason::ReadChanged {}.into())
+            };
         }
         let first = self.next_id(&table)?;
         let last = first.checked_add(i64::from(count.max(1)) - 1);
@@ -92,6 +96,9 @@ impl WriteExecutor<'_, '_> {
     /// Makes the ids of `new` follow those of `old`, which it replaces. A table from an earlier kind of restore has no
     /// stored id, and begins anew.
     pub(crate) fn continue_ids(&mut self, old: &Table, new: &Table) -> Result<(), StoreError> {
+        if old.auto_column().is_some() {
+            self.raise_number(new, self.last_number(old)?)?;
+        }
         if (old.ids(), new.ids()) != (Ids::Int, Ids::Int) {
             return Ok(());
         }
@@ -103,6 +110,9 @@ impl WriteExecutor<'_, '_> {
 
     /// Deletes the stored id of a table that is dropped.
     pub(crate) fn forget_ids(&mut self, table: &Table) {
+        if table.auto_column().is_some() {
+            self.batch.delete(keys::last_number(table.id));
+        }
         if self.catalog.edition >= SECOND_EDITION && table.ids() == Ids::Int {
             self.batch.delete(keys::deleted_id(table.id));
         }

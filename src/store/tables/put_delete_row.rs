@@ -21,7 +21,8 @@ impl WriteExecutor<'_, '_> {
         let place = keys::row(table.id, &key);
         // A row that is replaced completely and is in no index need not be decoded. Without a condition or a change
         // log, it need not even be read.
-        let wanted = if mode != PutMode::Update && table.has_no_entries() { Wanted::Revision } else { Wanted::Values };
+        let wanted =
+            if mode != PutMode::Update && !self.needs_values(&table)? { Wanted::Revision } else { Wanted::Values };
         let (file, logs) = (self.batch.file(), self.logs(&table));
         let before = if wanted == Wanted::Revision && when == Precondition::Always && !logs {
             self.batch.has(&place)?.then(Found::default)
@@ -38,7 +39,7 @@ impl WriteExecutor<'_, '_> {
                 return Err(Reason::UpdatedNotFound { table: name.into(), row_id: row_id.into() }.into());
             }
             (PutMode::Update, Some(before)) => before.values.clone(),
-            (PutMode::Insert, None) | (PutMode::Replace, _) => table.defaults(),
+            (PutMode::Insert, None) | (PutMode::Replace, _) => table.defaults_at(self.catalog.counters.now_ms),
         };
         let mut cells = cells.to_vec();
         if let Some(now_ms) = self.now_ms() {
@@ -46,6 +47,9 @@ impl WriteExecutor<'_, '_> {
             cells.iter_mut().for_each(|(name, cell)| cell.set_time(now_ms, || kind(name)));
         }
         table.fill(&key.id(&table), cells, &mut values)?;
+        if mode != PutMode::Update {
+            self.fill_number(&table, before.as_ref().map(|before| before.values.as_slice()), &mut values)?;
+        }
         self.change_row(&table, &key, before.as_ref(), Some(&values))?;
         let ids = table.ids();
         Ok(if before.is_some() { Effect::Updated(ids) } else { Effect::Inserted(ids) })

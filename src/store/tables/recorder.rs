@@ -92,11 +92,9 @@ impl Recorder {
         }
     }
 
-    /// Records the rows that the write deletes as expired.
-    pub(crate) fn expire(&mut self) {
-        if let Some(now) = &mut self.now {
-            now.expires = true;
-        }
+    /// Sets whether the next rows of the write are recorded as expired. Returns what it was before.
+    pub(crate) fn set_expiring(&mut self, expires: bool) -> bool {
+        self.now.as_mut().is_some_and(|now| std::mem::replace(&mut now.expires, expires))
     }
 
     /// Marks the write as a part of an undo.

@@ -11,6 +11,9 @@ use crate::store::error::StoreError;
 /// The initial capacity of a record, which is sufficient for most.
 const RECORD_BYTES: usize = 256;
 
+/// In place of the id of the expiry column, if options follow.
+const NO_TTL: u32 = u32::MAX;
+
 /// The caller's metadata for a batch, which the store does not interpret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RaftMetadata {
@@ -148,14 +151,15 @@ fn take<'b, T: Deserialize<'b>>(file: &str, bytes: &mut &'b [u8]) -> Result<T, S
 /// The record of a table: its schema in the format of release 0.1, followed by newer parts.
 pub(crate) fn encode_table(file: &str, table: &Table) -> Result<Vec<u8>, StoreError> {
     let mut record = encode(file, table)?;
-    match (table.retype(), table.ttl) {
-        (None, None) => {}
-        (retype, ttl) => {
-            record.extend(encode(file, &retype.cloned().unwrap_or_default())?);
-            if let Some(ttl) = ttl {
-                record.extend(encode(file, &ttl)?);
-            }
-        }
+    let has_options = !table.options().is_empty();
+    if table.retype().is_some() || table.ttl.is_some() || has_options {
+        record.extend(encode(file, &table.retype().cloned().unwrap_or_default())?);
+    }
+    if table.ttl.is_some() || has_options {
+        record.extend(encode(file, &table.ttl.unwrap_or(NO_TTL))?);
+    }
+    if has_options {
+        record.extend(encode(file, &table.options())?);
     }
     Ok(record)
 }
@@ -164,9 +168,9 @@ pub(crate) fn decode_table(file: &str, mut record: &[u8]) -> Result<Table, Store
     let table: Table = take(file, &mut record)?;
     let mut table = if record.is_empty() { table } else { table.with(take(file, &mut record)?) };
     if !record.is_empty() {
-        table.ttl = Some(take(file, &mut record)?);
+        table.ttl = Some(take(file, &mut record)?).filter(|id| *id != NO_TTL);
     }
-    Ok(table)
+    Ok(if record.is_empty() { table } else { table.with_options(take(file, &mut record)?) })
 }
 
 /// The revision at the beginning of a row's record.

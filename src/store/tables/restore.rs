@@ -3,10 +3,11 @@
 //! A hidden table is in the catalog like any other, with a name that requests cannot use. So snapshots and digests
 //! include it, and every leader sees the progress of the restore.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::model::{
-    Applied, Effect, Ids, IndexState, Reason, RestoreStep, RowKey, Table, Value, check_name, hidden_name, hidden_parts,
+    Applied, Effect, Ids, IndexState, Naming, Reason, RestoreStep, RowKey, Table, Value, hidden_name, hidden_parts,
 };
 
 use crate::mutants::{Mutant, on};
@@ -34,6 +35,13 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
     let done = match step {
         RestoreStep::Begin { least } => Ok((now + 1).max((*least).min(MOST))),
         RestoreStep::Table(table) => work.add_hidden(table).map(|()| now),
+        RestoreStep::TableWithOptions(table, options) => {
+            work.add_hidden(&table.clone().with_options(options.clone())).map(|()| now)
+        }
+        RestoreStep::LastNumber { table, number } => {
+            let table = work.hidden_table(table).map_err(ApplyError::from);
+            table.and_then(|table| Ok(work.raise_number(&table, *number)?)).map(|()| now)
+        }
         RestoreStep::Rows { table, rows } => work.put_hidden(table, rows).map(|()| now),
         RestoreStep::Show { restore, tables, whole, replace } => {
             work.show(restore, *tables, *whole, *replace).map(|()| now + 1)
@@ -70,7 +78,7 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
 impl WriteExecutor<'_, '_> {
     fn add_hidden(&mut self, table: &Table) -> Result<(), ApplyError> {
         let (_, name) = hidden_parts(&table.name).ok_or(Reason::RestoreEnded {})?;
-        check_name("table", name)?;
+        Naming::Wide.check("table", name)?;
         if self.catalog.tables.contains_key(&table.name) {
             return Err(Reason::TableExists { table: name.into() }.into());
         }
@@ -120,6 +128,9 @@ impl WriteExecutor<'_, '_> {
         // There are no rows to add to it.
         building.for_each(|index| index.state = IndexState::Ready);
         self.add_hidden(&copy)?;
+        if table.auto_column().is_some() {
+            self.raise_number(&*self.hidden_table(&copy.name)?, self.last_number(&table)?)?;
+        }
         if whole {
             self.finish_hidden(&copy.name, table.ttl, table.hides_ids(), 0)?;
         }
@@ -135,19 +146,49 @@ impl WriteExecutor<'_, '_> {
         if old.revision > copy.revision {
             return Err(Reason::SchemaChanged { table: name.into() }.into());
         }
-        self.name_hidden(&copy, name)
+        self.name_all(&[(copy, name.into())], false)
+    }
+
+    /// Gives hidden tables their real names, if no row is left without its parent then. `is_consistent` says that they
+    /// are of one revision, so that the keys among them hold.
+    fn name_all(&mut self, tables: &[(Arc<Table>, String)], is_consistent: bool) -> Result<(), ApplyError> {
+        let ids: BTreeSet<u32> = tables.iter().map(|(table, _)| table.id).collect();
+        self.all_or_nothing(|step| {
+            tables.iter().try_for_each(|(table, name)| step.name_hidden(table, name))?;
+            for (_, name) in tables {
+                let Some(links) = step.load(name)?.map(|table| step.links(&table)).transpose()?.flatten() else {
+                    continue;
+                };
+                for link in links.parents.iter().chain(&links.children) {
+                    let has_new_child = ids.contains(&link.child.id);
+                    if !(is_consistent
+                        && has_new_child
+                        && link.parent.as_ref().is_some_and(|parent| ids.contains(&parent.id)))
+                    {
+                        step.catalog.key_work.check_all_later(link, !has_new_child);
+                    }
+                }
+            }
+            Ok(())
+        })
     }
 
     /// Gives a hidden table its real name, and drops the table that had it.
     fn name_hidden(&mut self, table: &Table, name: &str) -> Result<(), ApplyError> {
         if let Some(old) = self.catalog.tables.get(name).map(|entry| entry.table.clone()) {
             self.continue_ids(&old, table)?;
-            self.remove_table(&old)?;
+            // A view is no parent.
+            if table.view().is_some() && old.view().is_none() {
+                self.drop_table(name).map(drop)?
+            } else {
+                self.remove_table(&old)?
+            }
         }
         let mut new = Table::clone(table);
         new.name = name.into();
         self.batch.delete(keys::table(&table.name));
         self.batch.put(keys::table(name), encode_table(self.batch.file(), &new)?);
+        self.list_as_referrer(&new, true)?;
         self.log_table(None, &new, TableChange::Replaced)?;
         self.catalog.rename_table(&table.name, Arc::new(new));
         Ok(())
@@ -192,9 +233,7 @@ impl WriteExecutor<'_, '_> {
         if shown - there.len() + hidden.len() > MAX_TABLES {
             return Err(Reason::TooManyTables { most: MAX_TABLES as u64 }.into());
         }
-        for (table, name) in &hidden {
-            self.name_hidden(table, name)?;
-        }
+        self.name_all(&hidden, true)?;
         if whole && !on(Mutant::KeysKept) {
             idempotency::forget_all(self.catalog, self.batch)?;
         }

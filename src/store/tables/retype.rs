@@ -29,7 +29,7 @@ impl WriteExecutor<'_, '_> {
             if step.look_at_rows(&table, FIRST_ROWS.min(Thresholds::current().batch_rows))? {
                 return step.arrive(&table);
             }
-            Ok(Effect::Altering(Table::clone(&table).with(Retype::default())))
+            Ok(Effect::Altering(Table::clone(&table).with(Retype::default()).with_options(Vec::new())))
         })
     }
 
@@ -37,6 +37,9 @@ impl WriteExecutor<'_, '_> {
     /// fit.
     pub(crate) fn fit_rows(&mut self, name: &str, rows: u32) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
+        if table.unchecked().next().is_some() {
+            return self.validate_step(&table, rows as usize);
+        }
         match self.look_at_rows(&table, rows as usize) {
             Ok(false) => {}
             Ok(true) => drop(self.arrive(&table)?),

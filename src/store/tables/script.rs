@@ -42,16 +42,11 @@ impl WriteExecutor<'_, '_> {
     fn write_steps(&mut self, script: &Script, filters: Option<&[Filter]>) -> Result<Effect, ApplyError> {
         let choice = self.choose(script, filters)?;
         let steps = choice.map_or(&script.steps, |(_, choice)| &choice.steps);
-        self.all_or_nothing(|step| {
-            for write in steps {
-                match step.execute(write) {
-                    // These writes succeeded when the script ran, so something else has changed.
-                    Err(ApplyError::Rejected(_)) => return Err(Reason::ReadChanged {}.into()),
-                    done => done?,
-                };
-            }
-            Ok(())
-        })?;
+        match self.all_or_nothing(|step| steps.iter().try_for_each(|write| step.execute(write).map(drop))) {
+            // These writes succeeded when the script ran, so something else has changed.
+            Err(ApplyError::Rejected(_)) => return Err(Reason::ReadChanged {}.into()),
+            done => done?,
+        }
         Ok(match choice {
             Some((number, choice)) => Effect::Scripted { answer: choice.answer.clone().map(Ok), choice: number },
             None => Effect::Scripted { answer: script.answer.clone(), choice: 0 },

@@ -12,7 +12,13 @@ use super::records::RowRecord;
 use crate::store::error::StoreError;
 
 impl WriteExecutor<'_, '_> {
-    pub(crate) fn transaction(&mut self, checks: &[Check], operations: &[Operation]) -> Result<Effect, ApplyError> {
+    /// Applies operations that read and write at most `max_bytes`.
+    pub(crate) fn transaction(
+        &mut self,
+        checks: &[Check],
+        operations: &[Operation],
+        max_bytes: usize,
+    ) -> Result<Effect, ApplyError> {
         for (index, check) in checks.iter().enumerate() {
             self.check(check).map_err(|stop| stop.of(Part::Condition(index)))?;
         }
@@ -20,11 +26,12 @@ impl WriteExecutor<'_, '_> {
             let mut done = Vec::with_capacity(operations.len());
             let mut read = 0;
             for (index, operation) in operations.iter().enumerate() {
+                step.catalog.key_work.part = Some(Part::Operation(index));
                 let did = step.operate(operation, &mut read);
                 let did = did.map_err(|stop| stop.of(Part::Operation(index)))?;
                 done.push(OperationResult { done: did, ids: step.table(operation.place().0)?.ids() });
-                if step.batch.written() + read > MAX_TRANSACTION_BYTES {
-                    let refusal = Refusal::from(Reason::TransactionTooLarge { most: MAX_TRANSACTION_BYTES as u64 });
+                if step.batch.written() + read > max_bytes {
+                    let refusal = Refusal::from(Reason::TransactionTooLarge { most: max_bytes as u64 });
                     return Err(refusal.of(Part::Operation(index)).into());
                 }
             }
@@ -48,7 +55,9 @@ impl WriteExecutor<'_, '_> {
             return Err(Reason::ReadChanged {}.into());
         }
         self.catalog.log.mark_as_undo();
-        self.transaction(checks, operations)?;
+        self.catalog.key_work.mode.is_off = true;
+        // The plan has divided the rows as far as foreign keys allow.
+        self.transaction(checks, operations, usize::MAX)?;
         Ok(Effect::Changed { rows: checks.len() as u64, through: None, last: true })
     }
 
@@ -70,6 +79,7 @@ impl WriteExecutor<'_, '_> {
                 if step.batch.written().max(step.catalog.log.written()) >= MAX_TRANSACTION_BYTES {
                     return Ok(Effect::Changed { rows, through, last: false });
                 }
+                step.begin_row();
                 let row = step.whole_row(&table, row_id)?;
                 if row.is_some_and(|(row, _)| Condition::all_pass(&conditions, &row)) {
                     match change {

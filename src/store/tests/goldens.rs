@@ -271,7 +271,7 @@ fn show_answer(answer: &Answer) -> String {
         Effect::Inserted(_) => "inserted",
         Effect::Updated(_) => "updated",
         Effect::Deleted(_) => "deleted",
-        Effect::Altered(_) => "altered",
+        Effect::Altered(_) | Effect::Defined(..) => "altered",
         Effect::Built => "built",
         Effect::Altering(_) => "altering",
         Effect::Scripted { .. } => "scripted",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::{AccessControl, Ids, RestoreStep, RowKey, Table, Value, hidden_name};
+use crate::model::{AccessControl, Ids, RestoreStep, RowKey, Table, Unchecked, Value, hidden_name};
 
 use super::stream::{Frame, bad, parse};
 use crate::store::error::StoreError;
@@ -28,6 +28,8 @@ pub enum Held {
     Rows(Arc<Table>, Vec<(RowKey, Vec<Value>)>),
     /// The end of a table, after all rows, with the highest deleted row id, or 0.
     End(Arc<Table>, i64),
+    /// The highest value that the numbered column of a table has had.
+    LastNumber(Arc<Table>, i64),
     /// Users, tokens and login settings, which come last, if there are any.
     Users(Arc<AccessControl>),
 }
@@ -36,7 +38,7 @@ impl Held {
     /// The table that it belongs to; none for users.
     pub fn table(&self) -> Option<&Arc<Table>> {
         match self {
-            Held::Table(table) | Held::Rows(table, _) | Held::End(table, _) => Some(table),
+            Held::Table(table) | Held::Rows(table, _) | Held::End(table, _) | Held::LastNumber(table, _) => Some(table),
             Held::Users(_) => None,
         }
     }
@@ -46,7 +48,12 @@ impl Held {
     pub fn step(self, restore: &str, name: &str, revision: u64) -> Option<RestoreStep> {
         let hidden = hidden_name(restore, name);
         match self {
-            Held::Table(table) => Some(RestoreStep::Table(table.hidden(restore, name, revision))),
+            Held::Table(table) => {
+                let step = RestoreStep::add_table(table.hidden(restore, name, revision));
+                // Under another name it is a copy, which must not hold the parents of the original.
+                Some(if table.name == name { step } else { step.without_enforcement() })
+            }
+            Held::LastNumber(_, number) => Some(RestoreStep::LastNumber { table: hidden, number }),
             Held::Rows(_, rows) => Some(RestoreStep::Rows { table: hidden, rows }),
             Held::End(table, highest_id) => {
                 let (ttl, hides_ids) = (table.ttl, table.hides_ids());
@@ -100,7 +107,7 @@ impl Contents {
                 Some(&keys::ROW) => self.row(key, value, &mut held)?,
                 Some(&keys::COUNT) => self.count(key, value)?,
                 Some(&keys::USER | &keys::TOKEN) => self.user(key, value)?,
-                Some(&keys::DELETED_ID) => self.deleted_id(key, value)?,
+                Some(&keys::DELETED_ID) => held.extend(self.deleted_id(key, value)?),
                 _ => return Err(bad("it contains something that is neither a table, a row nor a user")),
             }
         }
@@ -148,6 +155,10 @@ impl Contents {
                 value.clone_from(default);
             }
         }
+        // A column whose rows were still being checked is not restored.
+        let unchecked =
+            |place: &usize| table.unchecked().any(|part| *part == Unchecked::Column(table.columns[*place].id));
+        (0..table.columns.len()).rev().filter(unchecked).for_each(|place| drop(values.remove(place)));
         let row = (id, values);
         *count += 1;
         match held.last_mut() {
@@ -168,11 +179,14 @@ impl Contents {
         Ok(())
     }
 
-    fn deleted_id(&mut self, key: &[u8], record: &[u8]) -> Result<(), StoreError> {
+    fn deleted_id(&mut self, key: &[u8], record: &[u8]) -> Result<Option<Held>, StoreError> {
         let table = keys::table_id(key).filter(|id| self.tables.contains_key(id));
         let table = table.ok_or_else(|| bad("a deleted row id belongs to no table"))?;
+        if key == keys::last_number(table) {
+            return Ok(Some(Held::LastNumber(self.tables[&table].0.clone(), decode(BACKUP, record)?)));
+        }
         self.deleted_ids.insert(table, decode(BACKUP, record)?);
-        Ok(())
+        Ok(None)
     }
 
     fn user(&mut self, key: &[u8], record: &[u8]) -> Result<(), StoreError> {

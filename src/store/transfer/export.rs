@@ -50,7 +50,7 @@ impl ReplicatedPairs {
         let schemas = tables.iter().map(|table| one(keys::table(&table.name)));
         let rows = tables.iter().map(|table| whole(keys::rows(table.id)));
         let counts = tables.iter().map(|table| one(keys::count(table.id)));
-        let deleted = tables.iter().map(|table| one(keys::deleted_id(table.id)));
+        let deleted = tables.iter().map(|table| whole(keys::deleted_id(table.id)));
         let users = users.then(|| (vec![keys::USER], keys::end(&[keys::TOKEN])));
         let mut ranges: Vec<_> = schemas.chain(rows).chain(counts).chain(deleted).chain(users).collect();
         ranges.sort_unstable();

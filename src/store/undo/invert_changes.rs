@@ -108,6 +108,13 @@ pub(super) struct Walk {
     current: Option<(Records, u64)>,
 }
 
+impl Walk {
+    /// The number of segments that were not begun.
+    pub(super) fn segments_left(&self) -> usize {
+        self.segments.len()
+    }
+}
+
 /// The source of verdicts, which gives the same ones each time that it is walked.
 pub(super) struct Judge {
     pub(super) view: View,
@@ -136,6 +143,11 @@ impl Judge {
             }
         }
         Ok(judge)
+    }
+
+    /// Whether foreign keys connect selected rows, or may.
+    pub(super) fn has_keys(&self) -> Result<bool, StoreError> {
+        self.survey.tables.values().try_fold(false, |any, table| Ok(any || self.view.has_keys(table)?))
     }
 
     /// A walk from the newest segment to the oldest.
@@ -226,10 +238,14 @@ impl Judge {
             Ok(target) => target,
             Err(error) => return Ok(Some(Verdict::Conflict(unfit(&revert, error)))),
         };
-        Ok(Some(match revert.target.as_ref().map(|values| revert.table.check_nulls(values)) {
-            Some(Err(refusal)) => Verdict::Conflict(Failure::from(refusal).hint(SKIP)),
-            _ => Verdict::Revert(revert),
-        }))
+        Ok(Some(
+            match revert.target.as_ref().map(|values| {
+                revert.table.check_nulls(values).and_then(|()| revert.table.check_row(&revert.key, values))
+            }) {
+                Some(Err(refusal)) => Verdict::Conflict(Failure::from(refusal).hint(SKIP)),
+                _ => Verdict::Revert(revert),
+            },
+        ))
     }
 
     /// Whether an undo was the last to write the row. Edition 2 does not record that, so there it may have been.
@@ -256,7 +272,7 @@ pub(super) const SKIP: &str = "--on-conflict skip leaves such rows as they are";
 fn unfit(revert: &Revert, error: MigrationError) -> Failure {
     let why = match error {
         MigrationError::Unfit(Unfit { column, kind, value }) => {
-            format!("had {value} in column \"{column}\", which has since changed to {}", kind.as_str())
+            format!("had {value} in column \"{column}\", which has since changed to {kind}")
         }
         MigrationError::Ambiguous(column) => {
             format!(

@@ -128,7 +128,7 @@ impl View {
             expired: tally.expired,
             conflicts: left_out,
             cut,
-            reverts: Reverts::new(judge, skipped, groups),
+            reverts: Reverts::new(judge, skipped, groups)?,
         })
     }
 }

@@ -20,11 +20,18 @@ pub struct Reverts {
     ready: VecDeque<Vec<Revert>>,
     /// The groups that follow all others.
     last: Vec<Vec<Revert>>,
+    /// Whether the tables have foreign keys. Those hold between revisions, so transactions are large, and end with a
+    /// segment.
+    has_keys: bool,
 }
 
+/// With foreign keys: the rows after which a transaction ends with its segment, and the most bytes in any case.
+const KEYED_ROWS: usize = 20_000;
+const KEYED_BYTES: usize = 4 * MAX_TRANSACTION_BYTES;
+
 impl Reverts {
-    pub(super) fn new(judge: Judge, skipped: BTreeSet<RowHash>, last: Vec<Vec<Revert>>) -> Reverts {
-        Reverts { walk: judge.walk(), judge, skipped, ready: VecDeque::new(), last }
+    pub(super) fn new(judge: Judge, skipped: BTreeSet<RowHash>, last: Vec<Vec<Revert>>) -> Result<Reverts, StoreError> {
+        Ok(Reverts { walk: judge.walk(), has_keys: judge.has_keys()?, judge, skipped, ready: VecDeque::new(), last })
     }
 
     fn peek(&mut self) -> Result<Option<&[Revert]>, StoreError> {
@@ -47,13 +54,21 @@ impl Reverts {
     pub fn next_write(&mut self) -> Result<Option<(Write, u64)>, StoreError> {
         let (mut schemas, mut checks, mut operations) = (BTreeMap::new(), Vec::new(), Vec::new());
         let (mut old_bytes, mut new_bytes) = (0, 0);
+        let mut segment = self.walk.segments_left();
         while let Some(group) = self.peek()? {
+            let rows = checks.len() + group.len();
             for (old, new) in group.iter().map(Revert::sizes) {
                 (old_bytes, new_bytes) = (old_bytes + old, new_bytes + new);
             }
-            let is_full = checks.len() + group.len() > MAX_OPERATIONS.min(Thresholds::current().batch_rows)
-                || new_bytes > MAX_TRANSACTION_BYTES / 2
-                || old_bytes + new_bytes > MAX_TRANSACTION_BYTES;
+            let begins_segment = std::mem::replace(&mut segment, self.walk.segments_left()) != segment;
+            let is_full = if self.has_keys {
+                begins_segment && (rows > KEYED_ROWS || old_bytes + new_bytes > KEYED_BYTES / 2)
+                    || new_bytes > KEYED_BYTES
+            } else {
+                rows > MAX_OPERATIONS.min(Thresholds::current().batch_rows)
+                    || new_bytes > MAX_TRANSACTION_BYTES / 2
+                    || old_bytes + new_bytes > MAX_TRANSACTION_BYTES
+            };
             let Some(group) = self.ready.pop_front_if(|_| checks.is_empty() || !is_full) else { break };
             if group.len() > 1 {
                 // All rows of a cycle give up their unique values first. The history shows one change for each.

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::invert_changes::{Revert, SKIP};
 use super::select_changes::RowHash;
-use crate::model::{Code, Failure, Index, Refusal, Value};
+use crate::model::{Code, Failure, Index, Refusal, THIRD_EDITION, Value};
 use crate::store::tables::keys;
 use crate::store::{StoreError, View};
 
@@ -51,10 +51,11 @@ pub(super) struct Ordered {
 /// The store's keys of the entries that a row gives up and gets, for each unique index in which they differ.
 type Moves = Vec<(Option<Vec<u8>>, Option<Vec<u8>>)>;
 
-fn moves(revert: &Revert) -> Result<Moves, Refusal> {
+fn moves(revert: &Revert, edition: u32) -> Result<Moves, Refusal> {
     let Revert { table, key, current, target } = revert;
     let entry = |index: &Index, values: Option<&Vec<Value>>| -> Result<_, Refusal> {
-        let entry = values.map(|values| index.entry(table, key, values)).transpose()?;
+        values.iter().filter(|_| edition < THIRD_EDITION).try_for_each(|values| index.check_lengths(table, values))?;
+        let entry = values.map(|values| index.entry(table, key, values)).transpose()?.flatten();
         Ok(entry.filter(|entry| entry.is_unique).map(|entry| keys::entry(table.id, index.id, &entry.key)))
     };
     let mut moves = Vec::new();
@@ -74,7 +75,7 @@ pub(super) fn taken(revert: &Revert) -> Failure {
 impl UniqueValues {
     /// Claims the unique values of a row, and keeps the row if it has to wait.
     pub(super) fn claim(&mut self, view: &View, revert: Revert) -> Result<Claim, StoreError> {
-        let entries: Vec<Vec<u8>> = match moves(&revert) {
+        let entries: Vec<Vec<u8>> = match moves(&revert, view.edition()) {
             Ok(moves) => moves.into_iter().filter_map(|(_, new)| new).collect(),
             Err(refusal) => return Ok(Claim::Conflict(Failure::from(refusal).hint(SKIP))),
         };
@@ -100,7 +101,7 @@ impl UniqueValues {
 
     /// Notes which of the awaited values a row gives up. Call it for each row, after all claims.
     pub(super) fn release(&mut self, revert: &Revert) {
-        for entry in moves(revert).into_iter().flatten().filter_map(|(old, _)| old) {
+        for entry in moves(revert, THIRD_EDITION).into_iter().flatten().filter_map(|(old, _)| old) {
             self.released_by.entry(xxh3_128(&entry)).and_modify(|row| *row = Some(revert.hash()));
         }
     }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use super::cluster::command_for;
+use super::run::client;
 use super::tour::failed;
 use crate::backup::Reader;
 use crate::cli::child_process::code_of;
@@ -35,6 +36,13 @@ enum Kind {
 pub(super) struct Fixture {
     kind: Kind,
     path: PathBuf,
+}
+
+impl Fixture {
+    /// The table of a data file.
+    fn table(&self) -> String {
+        plain_name(file_name(&self.path).split('.').next().unwrap_or_default())
+    }
 }
 
 /// What is to be loaded from these files and directories, in order.
@@ -91,13 +99,29 @@ fn kind_of(file: &Path) -> Result<Kind, CliError> {
     })
 }
 
+/// The position of the next to load: the first, but among data files in a row, parents before their children.
+async fn next_fixture(waiting: &[&Fixture], endpoints: &str) -> Result<usize, CliError> {
+    let tables: Vec<String> = waiting.iter().take_while(|next| next.kind == Kind::Data).map(|next| next.table()).collect();
+    if tables.len() < 2 {
+        return Ok(0);
+    }
+    let known = client(endpoints)?.tables().await?.tables;
+    let has_waiting_parent = |name: &String| {
+        let mut keys = known.iter().filter(|table| table.name == *name).flat_map(|table| &table.foreign_keys);
+        keys.any(|key| key.table != *name && tables.contains(&key.table))
+    };
+    Ok(tables.iter().position(|name| !has_waiting_parent(name)).unwrap_or(0))
+}
+
 /// Loads all, one after the other.
 ///
 /// # Errors
 /// The first that fails, with its exit code.
 pub(super) async fn load(fixtures: &[Fixture], endpoints: &str, context: &Context) -> Result<(), CliError> {
-    for Fixture { kind, path } in fixtures {
-        let table = plain_name(file_name(path).split('.').next().unwrap_or_default());
+    let mut waiting: Vec<&Fixture> = fixtures.iter().collect();
+    while !waiting.is_empty() {
+        let fixture @ Fixture { kind, path } = waiting.remove(next_fixture(&waiting, endpoints).await?);
+        let table = fixture.table();
         let words: &[&str] = match kind {
             Kind::Backup => &["restore", "--replace", "--yes"],
             Kind::Migrations => &["migrate"],

@@ -97,14 +97,13 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
 /// Starts a cluster, waits until it is healthy, and fills it.
 async fn start(size: usize, fixtures: &[Fixture], context: &Context) -> Result<(Cluster, Client), CliError> {
     let cluster = Cluster::start(size).await.map_err(failed)?;
-    let client = client(&cluster)?;
+    let client = client(&cluster.endpoints())?;
     until(&client, "the cluster is up", |status| status.healthy).await?;
     load(fixtures, &cluster.endpoints(), context).await?;
     Ok((cluster, client))
 }
 
-fn client(cluster: &Cluster) -> Result<Client, CliError> {
-    let endpoints = cluster.endpoints();
+pub(super) fn client(endpoints: &str) -> Result<Client, CliError> {
     let endpoints: Result<Vec<Endpoint>, _> = endpoints.split(',').map(Endpoint::parse).collect();
     let endpoints = endpoints.map_err(|bad| CliError::Usage { message: bad.to_string(), hint: None })?;
     Ok(Client::new(&endpoints, Duration::from_secs(60), Level::Linearizable)?)

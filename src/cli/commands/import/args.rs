@@ -13,7 +13,8 @@ Files:
               lines
   workbooks   Excel and OpenDocument: the first sheet, or --sheet NAME
   SQLite      the table with the same name, or --from NAME; --all imports every
-              table
+              table, and --keep-schema their constraints and the views too
+  SQL         with --all: a dump of ddb dump or of sqlite3, whole or not at all
 Files compressed with gzip or zstd are decompressed, and byte-order marks are
 recognized. One line on stderr reports what was detected. Ambiguous values are
 refused instead of guessed. --dry-run checks everything and shows the first
@@ -34,6 +35,10 @@ imports the rest; the exit code is 8 if no line was good. --resume continues an
 interrupted import: rows that are already in the table are skipped if they are
 equal to the file, and stop the import if they differ.
 
+A dump, and an SQLite file with --keep-schema, are checked in temporary files
+first. Then all tables appear at one revision with their keys enforced, or none
+does. This needs the right admin.
+
 Examples:
   ddb import people people.xlsx --create
   ddb import prices december.csv --replace-table --yes
@@ -44,9 +49,10 @@ Examples:
   ddb import students students.jsonl --on-conflict replace
   ddb export students | ddb import pupils -
   ddb import students new.csv --dry-run --max-errors 100
-  ddb import --all school.db";
+  ddb import --all school.db --keep-schema
+  ddb import --all dump.sql.gz --skip-unsupported";
 
-/// Import rows from a CSV, JSON, Excel or SQLite file.
+/// Import rows from a CSV, JSON, Excel or SQLite file, or an SQL dump.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -65,6 +71,12 @@ pub(crate) struct Args {
     /// Replace all rows of the table by those of the file, at once
     #[arg(long, conflicts_with_all = ["resume", "all"])]
     pub(super) replace_table: bool,
+    /// With --all: keep the names, types, constraints, indexes and views of an SQLite file
+    #[arg(long, requires = "all")]
+    pub(super) keep_schema: bool,
+    /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each
+    #[arg(long, requires = "all")]
+    pub(super) skip_unsupported: bool,
     /// Do not ask
     #[arg(long)]
     pub(super) yes: bool,
@@ -113,6 +125,9 @@ pub(crate) struct Reading {
     /// Leave out columns that the table does not have
     #[arg(long)]
     ignore_extra: bool,
+    /// With --create or --all: keep the letters of any script in the names of columns
+    #[arg(long)]
+    pub(super) keep_names: bool,
     /// The number of lines before the header
     #[arg(long, value_name = "N", default_value_t = 0)]
     skip_lines: u64,
@@ -144,7 +159,7 @@ pub(crate) struct Reading {
     /// contains the rows: items, data.items
     #[arg(long, value_name = "NAME")]
     pub(super) from: Option<String>,
-    /// Create and fill every table of an SQLite file
+    /// Create and fill every table of an SQLite file or an SQL dump
     #[arg(long, conflicts_with_all = ["from", "sheet", "id", "columns"])]
     pub(super) all: bool,
 }
@@ -152,7 +167,7 @@ pub(crate) struct Reading {
 impl Reading {
     /// The options; `typed` says that the source has types of its own.
     fn options(&self, typed: bool) -> Options {
-        let Reading { format, delimiter, decimal, escape, encoding, ignore_extra, skip_lines, .. } = *self;
+        let Reading { format, delimiter, decimal, escape, encoding, ignore_extra, keep_names, skip_lines, .. } = *self;
         let (map, columns, null, dates) =
             (self.map.clone(), self.columns.clone(), self.null.clone(), self.dates.clone());
         let options = Options {
@@ -165,6 +180,7 @@ impl Reading {
             map,
             columns,
             ignore_extra,
+            keep_names,
             skip_lines,
             dates,
             from: self.from.clone().filter(|_| !typed),

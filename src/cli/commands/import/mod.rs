@@ -5,6 +5,7 @@
 
 mod args;
 mod create;
+mod dump;
 mod replace;
 mod run;
 mod send;

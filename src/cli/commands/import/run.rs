@@ -4,13 +4,13 @@ use std::path::Path;
 
 use super::args::Args;
 use super::send::{PIECE_TIME, Sender};
-use super::source::{Input, check_file};
-use super::{create, replace};
+use super::source::{Input, Raw, check_file};
+use super::{create, dump, replace};
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit, usage};
 use crate::cli::print::{Layout, View, number, plural, text};
 use crate::client::{ClientError, Import};
-use crate::ingest::{Target, free_name, plain_name};
+use crate::ingest::{Target, free_name, kept_name, plain_name};
 use crate::model::{Code, ColumnSpec, Failure, OnConflict};
 use crate::protocol::{APPEND_HINT, Imported};
 use crate::sql::SqliteFile;
@@ -24,12 +24,20 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
         return Err(usage("--all takes a file and no table", "write: ddb import --all FILE"));
     }
     let files = [table];
-    check_file(&files[0])?;
+    let raw = Raw::open(&files[0])?;
+    if args.keep_schema || !raw.is_sqlite() {
+        return dump::run(&args, &files[0], raw, context).await;
+    }
+    raw.check_is_plain_file()?;
     args.create = true;
-    let mut taken: Vec<String> = Vec::new();
-    for name in SqliteFile::open(Path::new(&files[0]))?.tables()? {
+    let (sqlite, mut taken) = (SqliteFile::open(Path::new(&files[0]))?, Vec::<String>::new());
+    if let left_out @ [_, ..] = &sqlite.constraints()?[..] {
+        context.note(&format!("the file has {}, which are left out; --keep-schema keeps them", left_out.join(", ")));
+    }
+    for name in sqlite.tables()? {
         args.reading.from = Some(name.clone());
-        let table = free_name(&plain_name(&name), |own| taken.iter().any(|taken| taken == own));
+        let made = if args.reading.keep_names { kept_name(&name) } else { plain_name(&name) };
+        let table = free_name(&made, |own| taken.iter().any(|taken| taken == own));
         import(&args, &table, &files, context).await.map_err(|error| {
             error.map_failure(|failure| failure.message = format!("table {name}: {}", failure.message))
         })?;
@@ -107,7 +115,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
 /// The column for the name after `--id`, which may be spelled as in the file that the table was created from.
 fn id_column(name: &str, columns: &[ColumnSpec]) -> String {
     let has = |name: &str| columns.iter().any(|column| column.name == name);
-    Some(plain_name(name)).filter(|plain| !has(name) && has(plain)).unwrap_or_else(|| name.into())
+    [name.into(), kept_name(name), plain_name(name)].into_iter().find(|column| has(column)).unwrap_or_else(|| name.into())
 }
 
 /// The table as far as it is known: the names and types of its columns.

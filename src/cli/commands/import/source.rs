@@ -108,26 +108,60 @@ impl Input<'_> {
     }
 }
 
+/// A file or stdin, decompressed.
+pub(super) struct Raw {
+    pub(super) bytes: BufReader<Box<dyn Read>>,
+    /// Its first bytes.
+    magic: Vec<u8>,
+    pub(super) size: Option<u64>,
+    pub(super) read: Rc<Cell<u64>>,
+    /// How it was compressed.
+    told: Vec<String>,
+}
+
+impl Raw {
+    /// Opens a file, or stdin for `-`.
+    pub(super) fn open(file: &str) -> Result<Raw, CliError> {
+        let read = Rc::new(Cell::new(0));
+        let (opened, size): (Box<dyn Read>, _) = if file == "-" {
+            (Box::new(io::stdin()), None)
+        } else {
+            let size = check_file(file)?;
+            (Box::new(File::open(file).map_err(|error| unreadable(file, &error))?), size)
+        };
+        let counted = Box::new(Counted { source: opened, read: read.clone() });
+        let failed = |error: io::Error| unreadable(file, &error);
+        let (mut magic, mut bytes) = begin(counted).map_err(failed)?;
+        let mut told = Vec::new();
+        if let Some(packing) = Packing::of(&magic) {
+            told.push(packing.as_str().to_string());
+            (magic, bytes) = begin(unpacked(bytes, packing)).map_err(failed)?;
+        }
+        Ok(Raw { bytes, magic, size, read, told })
+    }
+
+    pub(super) fn is_sqlite(&self) -> bool {
+        self.magic == b"SQLite format 3\0"
+    }
+
+    /// Refuses an SQLite file that SQLite cannot open.
+    pub(super) fn check_is_plain_file(&self) -> Result<(), CliError> {
+        if self.size.is_none() || !self.told.is_empty() {
+            return Err(usage("a SQLite file is read by its name, and not from a pipe or packed", "save it first"));
+        }
+        Ok(())
+    }
+}
+
 /// Opens a file, or stdin for `-`; `table` is the target of the rows.
 ///
 /// # Errors
 /// The file cannot be read, or does not have the requested part.
 pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, CliError> {
-    let read = Rc::new(Cell::new(0));
-    let (opened, size): (Box<dyn Read>, _) = if file == "-" {
-        (Box::new(io::stdin()), None)
-    } else {
-        let size = check_file(file)?;
-        (Box::new(File::open(file).map_err(|error| unreadable(file, &error))?), size)
-    };
-    let counted = Box::new(Counted { source: opened, read: read.clone() });
-    let failed = |error: io::Error| unreadable(file, &error);
-    let (mut magic, mut whole) = begin(counted).map_err(failed)?;
-    let mut told = Vec::new();
-    if let Some(packing) = Packing::of(&magic) {
-        told.push(packing.as_str().to_string());
-        (magic, whole) = begin(unpacked(whole, packing)).map_err(failed)?;
-    }
+    let raw = Raw::open(file)?;
+    let is_sqlite = raw.is_sqlite();
+    is_sqlite.then(|| raw.check_is_plain_file()).transpose()?;
+    let Raw { bytes: whole, magic, size, read, mut told } = raw;
     let (mut declared, mut others, mut warning) = (Vec::new(), None, None);
     let sheet = matches!(magic.as_slice(), [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..]);
     let (text, typed): (Box<dyn Read>, bool) = match magic.as_slice() {
@@ -137,10 +171,7 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
             (others, warning) = (rest, doubt);
             (rows, true)
         }
-        b"SQLite format 3\0" => {
-            if size.is_none() || !told.is_empty() {
-                return Err(usage("a SQLite file is read by its name, and not from a pipe or packed", "save it first"));
-            }
+        _ if is_sqlite => {
             let from = how.from.as_deref().unwrap_or(table);
             told.push(format!("table \"{from}\" of a SQLite file"));
             let opened = SqliteFile::open(Path::new(file))?;

@@ -6,7 +6,7 @@ use crate::cli::context::Context;
 use crate::cli::error::{CliError, usage};
 use crate::cli::print::{Layout, View, number, plural, text};
 use crate::client::Search;
-use crate::model::{Alteration, ColumnSpec, Filter, Op};
+use crate::model::{Alteration, ColumnSpec, Constraint, Filter, Op};
 use crate::protocol::{CreatedTable, TableInfo};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -20,6 +20,8 @@ Changes, done together or not at all:
                      the first such row, and nothing changes
   ttl COLUMN, no-ttl turns on that rows expire at the time in this column, or
                      turns it off
+  enforce            checks the rows against the foreign keys that are not
+                     enforced, and enforces them
 
 Texts are converted as in an import: 007 and 3.0 are valid for int, and yes for
 bool. No row is rewritten, but the type changes only after all rows have been
@@ -34,7 +36,7 @@ Examples:
 pub(crate) struct Args {
     /// The table
     table: String,
-    /// The changes: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl; there may be several
+    /// The changes: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce; there may be several
     #[arg(value_name = "CHANGE", required = true)]
     changes: Vec<String>,
     /// Do not ask before a column is dropped, or rows expire at once
@@ -59,7 +61,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     let mut altered = context.client()?.alter_table(&args.table, &changes).await?;
     if altered.type_change.is_some() {
-        let still = format!("the rows of table {} are still being checked; its columns change if all fit", args.table);
+        let still = format!("the rows of table {} are still being checked; it changes if all fit", args.table);
         let TableInfo { columns, indexes, revision, .. } = work::ended(context, &args.table, still, checked).await?;
         altered = CreatedTable { columns, indexes, revision, type_change: None, ..altered };
     }
@@ -101,7 +103,7 @@ fn checked(info: &TableInfo) -> Work {
 
 /// Parses `add email:text rename grade to mark drop notes type age int`.
 fn parse(words: &[String]) -> Result<Vec<Alteration>, CliError> {
-    let hint = "changes are: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl";
+    let hint = "changes are: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce";
     let mut changes = Vec::new();
     let mut words = words.iter().map(String::as_str);
     while let Some(what) = words.next() {
@@ -110,6 +112,7 @@ fn parse(words: &[String]) -> Result<Vec<Alteration>, CliError> {
             "add" => Alteration::Add(ColumnSpec::parse(next()?)?),
             "drop" => Alteration::Drop { column: next()?.into() },
             "ttl" => Alteration::Ttl { column: Some(next()?.into()) },
+            "enforce" => Alteration::Constrain(Constraint::Enforce),
             "no-ttl" => Alteration::Ttl { column: None },
             "rename" => {
                 let (from, word) = (next()?, next()?);

@@ -4,7 +4,7 @@ use crate::cli::commands::work;
 use crate::cli::commands::work::Work;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
-use crate::cli::print::{Layout, View, number, text};
+use crate::cli::print::{Layout, View, escape, number, text};
 use crate::model::{IndexSpec, Value};
 use crate::protocol::{CreatedTable, IndexInfo, TableInfo};
 
@@ -12,8 +12,8 @@ pub(crate) const EXAMPLES: &str = "\
 An index finds rows by columns other than the row id: by equality, in, ranges
 and prefixes, and in ascending or descending order. An index on several columns
 also serves filters on its first columns. It is built while writes continue. A
-table has at most 32 indexes of 8 columns, and an indexed value at most 512
-bytes; json cannot be indexed.
+table has at most 32 indexes of 8 columns; json cannot be indexed. ddb sql
+makes indexes with expressions and WHERE.
 
 Examples:
   ddb table index students add name
@@ -140,7 +140,9 @@ fn done(changed: &CreatedTable, index: &str, did: &str, context: &Context) -> Re
 /// An index as text: `by_grade (grade, name) unique, building: 1000 of 5000 rows`.
 pub(crate) fn index_text(index: &IndexInfo, rows: u64) -> String {
     let unique = if index.unique { " unique" } else { "" };
-    format!("{} ({}){unique}, {}", index.name, index.columns.join(", "), state(index, rows))
+    let filter = index.filter.as_ref().map(|filter| format!(" where {filter}")).unwrap_or_default();
+    escape(&format!("{} ({}){unique}{filter}, {}", index.name, index.columns.join(", "), state(index, rows)))
+        .into_owned()
 }
 
 fn state(index: &IndexInfo, rows: u64) -> String {

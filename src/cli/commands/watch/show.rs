@@ -37,8 +37,7 @@ pub(super) fn lines(line: &FeedLine, with_table: bool, format_time: fn(&str) -> 
 /// What a change did, as shown after the row.
 fn what(change: &ChangeLine) -> String {
     let Some(id) = &change.row_id else {
-        let columns: Vec<String> =
-            change.columns.iter().map(|(name, kind)| format!("{name}:{}", kind.as_str())).collect();
+        let columns: Vec<String> = change.columns.iter().map(|(name, kind)| format!("{name}:{kind}")).collect();
         return columns.iter().map(|column| format!("  {column}")).collect();
     };
     match (&change.before, &change.after, change.why.as_deref()) {

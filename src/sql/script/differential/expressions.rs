@@ -71,6 +71,8 @@ impl Generator {
             Text => Value::Text(self.pick(&TEXTS).into()),
             Timestamp => Value::Text(format!("2024-06-0{}T{}0:00:00Z", 1 + self.below(3), self.below(2))),
             Date => Value::Text(format!("2024-0{}-1{}", 1 + self.below(3), self.below(3))),
+            ColumnType::Bytes => return self.pick(&["X''", "X'00FF'", "x'61'"]).into(),
+            ColumnType::Decimal(_) => return self.pick(&["0.5", "(-2.25)", "7.75"]).into(),
             Float => return self.pick(&["0.5", "(-2.25)", "1e3", "7.0", ".5"]).into(),
             Bool => return self.pick(&["0", "1", "TRUE", "false"]).into(),
             Json => return self.pick(&["'[1,2]'", "'{\"a\":7}'", "7", "'\"x\"'"]).into(),

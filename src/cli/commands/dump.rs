@@ -1,0 +1,42 @@
+//! `ddb dump`: writes tables as SQL.
+
+use std::time::Duration;
+
+use crate::cli::context::Context;
+use crate::cli::error::CliError;
+use crate::cli::output;
+
+/// How long the node may send nothing, unless a timeout is given.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+const EXAMPLES: &str = "\
+A dump has the tables of one revision with their rows, constraints, indexes and
+views, but neither users nor expiry. Both sqlite3 and ddb import --all load it.
+Only a complete one ends with COMMIT. --timeout limits how long the transfer
+may make no progress; here it is 30s unless you set it.
+
+Examples:
+  ddb dump > school.sql
+  ddb dump --schema-only
+  ddb dump --table students,courses | sqlite3 school.db
+  ddb dump | ddb --context staging import --all -";
+
+/// Write tables with their constraints and views as SQL.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Only these tables, separated by commas
+    #[arg(long, value_name = "TABLE", value_delimiter = ',')]
+    table: Vec<String>,
+    /// Leave out the rows
+    #[arg(long)]
+    schema_only: bool,
+}
+
+pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    let mut dump = context.client_for(STALL_TIMEOUT)?.dump(&args.table, args.schema_only).await?;
+    while let Some(piece) = dump.next().await? {
+        output::result_bytes(&piece)?;
+    }
+    Ok(())
+}

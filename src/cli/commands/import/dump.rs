@@ -1,0 +1,122 @@
+//! Imports a dump, or an SQLite file with its schema: it becomes a backup, which the cluster restores beside its tables.
+
+use std::fs::File;
+use std::io::{BufWriter, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use super::args::Args;
+use super::source::{self, Raw};
+use crate::backup::{About, Backup};
+use crate::cli::commands::restore;
+use crate::cli::context::Context;
+use crate::cli::error::{CliError, exit, unwritable};
+use crate::cli::offline_backup::temporary_file;
+use crate::cli::print::{Layout, View, number, plural, text};
+use crate::cli::progress::Progress;
+use crate::cli::signals::Unfinished;
+use crate::client::Restore;
+use crate::disk::RealFile;
+use crate::model::{Code, Failure, TableRows, excerpt};
+use crate::sql::{SqlError, StagedDump};
+use crate::store::{Store, StoreError};
+use crate::world::World;
+
+/// Imports all tables of `raw`, or none.
+pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) -> Result<(), CliError> {
+    let existing = context.client()?.tables().await?;
+    let mut staged = stage(file, raw, args.skip_unsupported, context)?;
+    let names = staged.names()?;
+    if names.is_empty() {
+        return Err(Failure::new(Code::BadLine, format!("\"{file}\" has no tables; nothing was imported")).into());
+    }
+    let mut known = existing.tables.iter().map(|table| &table.name).chain(existing.views.iter().map(|view| &view.name));
+    if let Some(name) = known.find(|known| names.iter().any(|name| name.eq_ignore_ascii_case(known))) {
+        let message = format!("table \"{}\" already exists; nothing was imported", excerpt(name, 80));
+        return Err(Failure::new(Code::TableExists, message).hint("drop or rename it first").into());
+    }
+    let view = load(&mut staged, context)?;
+    staged.skipped().for_each(|what| context.warn(&format!("left out {what}")));
+    drop(staged);
+    let all = view.tables_and_views().map_err(broken)?;
+    let rows = |(table, rows): &(std::sync::Arc<crate::model::Table>, u64)| {
+        table.view().is_none().then(|| TableRows { table: table.name.clone(), rows: *rows })
+    };
+    let tables: Vec<TableRows> = all.iter().filter_map(rows).collect();
+    let views = all.len() - tables.len();
+    if args.dry_run {
+        return report(&tables, views, None, context);
+    }
+    let path = std::env::temp_dir().join(format!("ddb-import-{}.ddb", std::process::id()));
+    let _removed = Unfinished::new(&path);
+    let about = About { cluster: "import".into(), time: String::new(), stale: false };
+    let backup = Backup::new(&view, &all, false, about).map_err(|error| Failure::internal(error.to_string()))?;
+    write_backup(backup, &path, context)?;
+    drop(view);
+    let restored =
+        restore::send(&Restore { beside: true, ..Restore::default() }, &path.to_string_lossy(), context).await?;
+    report(&tables, views, Some(restored.revision), context)
+}
+
+fn stage(file: &str, raw: Raw, skips_unsupported: bool, context: &Context) -> Result<StagedDump, CliError> {
+    if raw.is_sqlite() {
+        raw.check_is_plain_file()?;
+        return Ok(StagedDump::open(Path::new(file), skips_unsupported)?);
+    }
+    let source::Raw { mut bytes, size, read, .. } = raw;
+    let (mut progress, mut shown) = (Progress::new(context, size), 0);
+    let staged = StagedDump::run(&mut bytes, skips_unsupported, &mut || {
+        if std::mem::replace(&mut shown, read.get()) != read.get() {
+            progress.show("reading the statements".into(), shown);
+        }
+    });
+    progress.end();
+    Ok(staged?)
+}
+
+fn load(staged: &mut StagedDump, context: &Context) -> Result<crate::store::View, CliError> {
+    let store = Store::in_file(Box::new(RealFile(temporary_file()?))).map_err(broken)?;
+    let mut progress = Progress::new(context, None);
+    let loaded = staged.load(&store, World::default().clock.now_ms(), &mut |message| progress.show(message, 0));
+    progress.end();
+    match loaded {
+        Ok(()) => store.checkpoint().map(|_| store.view()).map_err(broken),
+        Err(SqlError::Refused(failure)) => Err(failure.into()),
+        Err(SqlError::Store(error)) => Err(broken(error)),
+    }
+}
+
+fn write_backup(backup: Backup, path: &Path, context: &Context) -> Result<(), CliError> {
+    let failed = |error| unwritable(path, &error);
+    let mut file = BufWriter::new(File::options().write(true).create_new(true).mode(0o600).open(path).map_err(failed)?);
+    let mut progress = Progress::new(context, None);
+    let written = backup.into_iter().try_for_each(|piece| {
+        progress.show("packing the rows".into(), 0);
+        file.write_all(&piece.map_err(broken)?).map_err(failed)
+    });
+    progress.end();
+    written.and_then(|()| file.flush().map_err(failed))
+}
+
+fn broken(error: StoreError) -> CliError {
+    CliError::Result { exit: exit::ERROR, message: format!("the temporary file of the import failed: {error}") }
+}
+
+/// Shows the result; there is no `revision` after a dry run.
+fn report(tables: &[TableRows], views: usize, revision: Option<u64>, context: &Context) -> Result<(), CliError> {
+    let rows: u64 = tables.iter().map(|table| table.rows).sum();
+    let mut what = format!("{} with {}", plural(tables.len() as u64, "table"), plural(rows, "row"));
+    if views > 0 {
+        what += &format!(" and {}", plural(views as u64, "view"));
+    }
+    let sentence = match revision {
+        Some(revision) => format!("imported {what} (revision {revision})"),
+        None => format!("{what} would be imported; nothing was written"),
+    };
+    let list = View::list(
+        &["table", "rows"],
+        tables.iter().map(|table| vec![text(&table.table), number(table.rows)]).collect(),
+    );
+    let json = serde_json::json!({ "tables": tables, "rows": rows, "views": views, "revision": revision });
+    context.done(&list.layout(Layout::Sentence(sentence)).json(&json))
+}

@@ -1,0 +1,12 @@
+//! Expressions over the columns of one row, for `CHECK` and indexes.
+//!
+//! `sql` compiles them to a `tree`, in which all conversions are explicit. Replicas `evaluate` that without SQLite, whose
+//! answers change between versions; `operand` has the values. `print` makes SQL of it again, with today's column names.
+
+mod evaluate;
+mod operand;
+mod print;
+mod tree;
+
+pub use print::{quote_if_needed, sql_literal};
+pub use tree::{Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule};

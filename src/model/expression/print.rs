@@ -1,0 +1,133 @@
+//! Prints expressions, names and values as SQL.
+
+use std::borrow::Cow;
+use std::fmt::Write as _;
+
+use super::tree::{Comparison, Expression, Function, Node, Operator};
+use crate::model::{Table, Value};
+
+/// How tightly operators bind, as in SQLite.
+const OR: u8 = 1;
+const AND: u8 = 2;
+const NOT: u8 = 3;
+const EQUAL: u8 = 4;
+const LESS: u8 = 5;
+const SUM: u8 = 6;
+const PRODUCT: u8 = 7;
+const CONCAT: u8 = 8;
+const SIGN: u8 = 9;
+const ATOM: u8 = 10;
+
+/// A name, in double quotes unless it is a plain word.
+pub fn quote_if_needed(name: &str) -> Cow<'_, str> {
+    let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+        && name.starts_with(|first: char| !first.is_ascii_digit())
+        && !["true", "false"].iter().any(|word| word.eq_ignore_ascii_case(name))
+        && sqlite3_parser::dialect::keyword_token(name.as_bytes()).is_none();
+    if is_plain { name.into() } else { format!("\"{}\"", name.replace('"', "\"\"")).into() }
+}
+
+/// A value as SQL writes it.
+pub fn sql_literal(value: &Value) -> String {
+    let blob = |bytes: &[u8]| {
+        let digits = bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut digits, byte| {
+            // Writing to a String cannot fail.
+            let _ = write!(digits, "{byte:02X}");
+            digits
+        });
+        format!("X'{digits}'")
+    };
+    match value {
+        Value::Null => "NULL".into(),
+        Value::Bool(truth) => if *truth { "TRUE" } else { "FALSE" }.into(),
+        Value::Int(number) => number.to_string(),
+        Value::Float(number) => format!("{number:?}"),
+        Value::Decimal(number) => number.to_string(),
+        Value::Bytes(bytes) => blob(bytes),
+        // A statement ends at a NUL, and the shell of SQLite drops a carriage return before a line feed.
+        Value::Text(text) | Value::Json(text) if text.contains(['\0', '\r']) => {
+            format!("CAST({} AS TEXT)", blob(text.as_bytes()))
+        }
+        Value::Text(text) | Value::Json(text) => format!("'{}'", text.replace('\'', "''")),
+    }
+}
+
+/// A printed operand, and how tightly its outermost operator binds.
+type Printed = (String, u8);
+
+impl Expression {
+    /// The expression as SQL, with the names that the columns have in `table`.
+    pub fn to_sql(&self, table: &Table) -> String {
+        let mut stack: Vec<Printed> = Vec::new();
+        for node in &self.0 {
+            let printed = match node {
+                Node::Constant(value) => {
+                    (sql_literal(value), if sql_literal(value).starts_with('-') { SIGN } else { ATOM })
+                }
+                Node::Column(id) => (quote_if_needed(table.column_name(*id)).into(), ATOM),
+                Node::Apply(operator, count) => {
+                    let operands = stack.split_off(stack.len().saturating_sub(usize::from(*count)));
+                    print(*operator, &operands)
+                }
+            };
+            stack.push(printed);
+        }
+        stack.pop().unwrap_or_default().0
+    }
+}
+
+fn print(operator: Operator, operands: &[Printed]) -> Printed {
+    let operand = |at: usize, least: u8| match operands.get(at) {
+        Some((text, binding)) if *binding < least => format!("({text})"),
+        other => other.map(|(text, _)| text.clone()).unwrap_or_default(),
+    };
+    let binary =
+        |sign: &str, binding: u8| (format!("{} {sign} {}", operand(0, binding), operand(1, binding + 1)), binding);
+    let list = |from: usize| (from..operands.len()).map(|at| operand(at, OR)).collect::<Vec<_>>().join(", ");
+    let arms = |from: usize| -> String {
+        let word = |at: usize| {
+            if (at - from) % 2 == 1 {
+                "THEN"
+            } else if at + 1 == operands.len() {
+                "ELSE"
+            } else {
+                "WHEN"
+            }
+        };
+        (from..operands.len()).flat_map(|at| [" ".into(), word(at).into(), " ".into(), operand(at, OR)]).collect()
+    };
+    match operator {
+        Operator::Not => (format!("NOT {}", operand(0, SUM)), NOT),
+        Operator::Negate => (format!("-{}", operand(0, ATOM)), SIGN),
+        Operator::And => binary("AND", AND),
+        Operator::Or => binary("OR", OR),
+        Operator::Add => binary("+", SUM),
+        Operator::Subtract => binary("-", SUM),
+        Operator::Multiply => binary("*", PRODUCT),
+        Operator::Divide => binary("/", PRODUCT),
+        Operator::Modulo => binary("%", PRODUCT),
+        Operator::Concat => binary("||", CONCAT),
+        Operator::Compare(Comparison::Equal, _) => binary("=", EQUAL),
+        Operator::Compare(Comparison::Unequal, _) => binary("<>", EQUAL),
+        Operator::Compare(Comparison::Is, _) => binary("IS", EQUAL),
+        Operator::Compare(Comparison::IsNot, _) => binary("IS NOT", EQUAL),
+        Operator::Compare(Comparison::Less, _) => binary("<", LESS),
+        Operator::Compare(Comparison::AtMost, _) => binary("<=", LESS),
+        Operator::Compare(Comparison::Greater, _) => binary(">", LESS),
+        Operator::Compare(Comparison::AtLeast, _) => binary(">=", LESS),
+        Operator::Between(..) => {
+            (format!("{} BETWEEN {} AND {}", operand(0, SUM), operand(1, SUM), operand(2, SUM)), EQUAL)
+        }
+        Operator::In(_) => (format!("{} IN ({})", operand(0, SUM), list(1)), EQUAL),
+        Operator::Like if operands.len() > 2 => {
+            (format!("{} LIKE {} ESCAPE {}", operand(0, SUM), operand(1, SUM), operand(2, SUM)), NOT)
+        }
+        Operator::Like => (format!("{} LIKE {}", operand(0, SUM), operand(1, SUM)), EQUAL),
+        Operator::Case => (format!("CASE{} END", arms(0)), ATOM),
+        Operator::CaseOf(_) => (format!("CASE {}{} END", operand(0, OR), arms(1)), ATOM),
+        Operator::Call(function) => {
+            let name = Function::NAMES.iter().find(|(_, own, ..)| *own == function).map_or("", |(name, ..)| name);
+            (format!("{name}({})", list(0)), ATOM)
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The macro that makes the type `Reason` and its texts from a table.
+
+/// Each entry: the reason with its facts; the code and the message; the action that did not happen; the hint.
+macro_rules! reasons {
+    ($($(#[$doc:meta])* $name:ident { $($fact:ident: $kind:ty),* }
+        $code:ident $says:literal $(was $said:literal)? $(nothing $undone:ident)?
+        $(hint $hint:literal $(was $hinted:literal)?)?;)*) => {
+        /// Why a write is refused, with the facts for the message.
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[expect(missing_docs, reason = "the message of a reason shows what its facts are")]
+        pub enum Reason { $($(#[$doc])* $name { $($fact: $kind),* },)* }
+
+        impl Reason {
+            /// The texts for a cluster that uses `edition`.
+            fn words(&self, edition: u32) -> Words {
+                let is_first = edition < SECOND_EDITION;
+                match self {
+                    $(Reason::$name { $($fact),* } => {
+                        $(let _ = $fact;)*
+                        let message = format!($says);
+                        $(let message = if is_first { format!($said) } else { message };)?
+                        let undone: &[&str] = &[$(stringify!($undone))?];
+                        let hint: Option<String> = None;
+                        $(let hint = hint.or(Some(format!($hint)));
+                        $(let hint = if is_first { Some(format!($hinted)) } else { hint };)?)?
+                        Words { code: Code::$code, message, undone: undone.first().copied(), hint }
+                    })*
+                }
+            }
+
+            /// One of each reason, in the order of the table; the value of a text fact is its own name.
+            #[cfg(test)]
+            fn samples() -> Vec<Reason> {
+                vec![$(Reason::$name { $($fact: tests::Sample::of(stringify!($fact))),* }),*]
+            }
+        }
+    };
+}
+
+pub(super) use reasons;

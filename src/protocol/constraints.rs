@@ -1,0 +1,62 @@
+//! Constraints and views in the descriptions of tables.
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::{ForeignKey, Table};
+
+/// A check or a view: `{"name","sql"}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NamedSql {
+    /// Its name.
+    pub name: String,
+    /// The expression of a check, or the query of a view.
+    pub sql: String,
+}
+
+/// A foreign key: `{"name","columns","table","references","on_delete","on_update","enforced","deferred"?}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForeignKeyInfo {
+    /// Its name.
+    pub name: String,
+    /// The names of its columns.
+    pub columns: Vec<String>,
+    /// The parent's name.
+    pub table: String,
+    /// The names of the parent's columns; none for a primary key that is not known.
+    pub references: Vec<String>,
+    /// `no-action`, `restrict`, `cascade`, `set-null` or `set-default`.
+    pub on_delete: String,
+    /// The same for a change of the parent's key.
+    pub on_update: String,
+    /// Whether it restricts anything.
+    pub enforced: bool,
+    /// Whether SQL checks it at the end of the transaction.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deferred: bool,
+}
+
+impl ForeignKeyInfo {
+    pub(super) fn new(table: &Table, key: &ForeignKey) -> ForeignKeyInfo {
+        ForeignKeyInfo {
+            name: key.name.clone(),
+            columns: key.columns.iter().map(|id| table.column_name(*id).into()).collect(),
+            table: key.table.clone(),
+            references: key.references.clone(),
+            on_delete: key.on_delete.as_str().into(),
+            on_update: key.on_update.as_str().into(),
+            enforced: key.is_enforced,
+            deferred: key.is_deferred,
+        }
+    }
+}
+
+/// The columns of a table's primary key. One without options is described as in release 0.2, which has none.
+pub(super) fn primary_key(table: &Table) -> Vec<String> {
+    let row_id =
+        || table.id_column().filter(|_| !table.options().is_empty()).map(|_| "id".into()).into_iter().collect();
+    table.primary_key().map_or_else(row_id, |index| table.index_terms(index))
+}
+
+pub(super) fn checks(table: &Table) -> Vec<NamedSql> {
+    table.checks().map(|check| NamedSql { name: check.name.clone(), sql: check.expression.to_sql(table) }).collect()
+}

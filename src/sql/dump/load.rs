@@ -1,0 +1,212 @@
+//! Loads a staged dump into an empty store, which checks each row and key as the cluster would.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::stage::{StagedDump, TRIGGER, VIRTUAL_TABLE, bad};
+use crate::model::{
+    Alteration, Code, ColumnType, Constraint, Failure, HistoryLimits, NEWEST_EDITION, OnConflict, Proposal, PutRow,
+    SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
+};
+use crate::sql::read_sqlite_file::quoted;
+use crate::sql::script::{column_of, convert_value, row_id};
+use crate::sql::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
+use crate::store::{Build, RaftMetadata, Store};
+
+/// The most rows and bytes of one write.
+const BATCH_ROWS: usize = 1_000;
+const BATCH_BYTES: usize = 1 << 20;
+/// The most bytes in memory that are not written yet.
+const MAX_PENDING_BYTES: usize = 16 << 20;
+
+/// A table, index, view or trigger of the dump.
+struct Object {
+    kind: String,
+    name: String,
+    sql: String,
+}
+
+/// The store, and who is told what is going on.
+struct Loader<'a> {
+    store: &'a Store,
+    now_ms: u64,
+    progress: &'a mut dyn FnMut(String),
+}
+
+impl StagedDump {
+    /// The names of its tables and views.
+    ///
+    /// # Errors
+    /// `bad_line`: it cannot be read, or has something that ddb does not support.
+    pub fn names(&mut self) -> Result<Vec<String>, Failure> {
+        Ok(self.objects()?.into_iter().filter(|object| object.kind != "index").map(|object| object.name).collect())
+    }
+
+    /// What is to be loaded, in the order of its creation.
+    fn objects(&mut self) -> Result<Vec<Object>, Failure> {
+        let query = "SELECT type, name, sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY rowid";
+        let read = |row: &rusqlite::Row<'_>| {
+            Ok((Object { kind: row.get(0)?, name: row.get(1)?, sql: row.get(2)? }, row.get(3)?))
+        };
+        let all = self.connection.prepare(query).and_then(|mut query| query.query_map([], read)?.collect());
+        let all: Vec<(Object, String)> = all.map_err(|error| bad(&error))?;
+        for (Object { kind, name, sql }, _) in &all {
+            let unsupported = if kind == TRIGGER {
+                Some(TRIGGER)
+            } else {
+                sql.starts_with("CREATE VIRTUAL").then_some(VIRTUAL_TABLE)
+            };
+            if let Some(kind) = unsupported.filter(|kind| !self.skipped.contains(&(kind, name.clone()))) {
+                self.skip(kind, name.clone())?;
+            }
+        }
+        Ok(all
+            .into_iter()
+            .filter(|(object, table)| object.kind != TRIGGER && !self.is_skipped_table(table))
+            .map(|(object, _)| object)
+            .collect())
+    }
+
+    /// Fills an empty store. `progress` is told what is being done.
+    ///
+    /// # Errors
+    /// `foreign_key_violation` for a key that does not hold; `bad_line` for anything else that ddb refuses.
+    pub fn load(&mut self, store: &Store, now_ms: u64, progress: &mut dyn FnMut(String)) -> Result<(), SqlError> {
+        let (objects, mut loader) = (self.objects()?, Loader { store, now_ms, progress });
+        loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
+        loader.apply(Write::LimitHistory(HistoryLimits { max_bytes: 0, ..HistoryLimits::default() }))?;
+        for object in &objects {
+            // Keys are enforced once all rows are there.
+            loader
+                .execute(&format!("PRAGMA foreign_keys = OFF; {}", object.sql))
+                .map_err(|error| refused(error, &object.kind, &object.name))?;
+        }
+        let mut rows = 0;
+        for Object { name, .. } in objects.iter().filter(|object| object.kind == "table") {
+            let table = store.view().table(&normalize_name(name))?;
+            self.copy_rows(name, &table, &mut loader, &mut rows).map_err(|error| refused(error, "table", name))?;
+            let last =
+                self.connection.query_row("SELECT max(seq) FROM sqlite_sequence WHERE name = ?", [name], |row| {
+                    row.get::<_, i64>(0)
+                });
+            // There is no such table, or no row for this one.
+            if let Ok(last) = last {
+                loader.execute(&format!(
+                    "INSERT INTO sqlite_sequence VALUES ({}, {last})",
+                    sql_literal(&Value::Text(table.name.clone()))
+                ))?;
+            }
+        }
+        let view = store.view();
+        view.shown()
+            .filter(|table| table.foreign_keys().next().is_some())
+            .try_for_each(|table| loader.enforce(&table.name))
+    }
+
+    fn copy_rows(
+        &self,
+        name: &str,
+        table: &Arc<Table>,
+        loader: &mut Loader<'_>,
+        total: &mut u64,
+    ) -> Result<(), SqlError> {
+        let mut query =
+            self.connection.prepare(&format!("SELECT * FROM {}", quoted(name))).map_err(|error| bad(&error))?;
+        let place =
+            |name: &str| column_of(table, &normalize_name(name)).ok().filter(|place| Some(*place) != table.id_column());
+        let places: Vec<Option<usize>> = query.column_names().map(place).collect();
+        let columns: Vec<String> = table.columns.iter().map(|column| column.name.clone()).collect();
+        let (mut source, mut rows, mut bytes) = (query.raw_query(), Vec::new(), 0);
+        for line in 1.. {
+            let row = source.next().map_err(|error| bad(&error))?;
+            if let Some(row) = row {
+                // The ids of a table that declares none keep the order of its rows.
+                let mut put = PutRow { line, row_id: format!("{line:010}"), cells: Vec::with_capacity(places.len()) };
+                for (at, place) in places.iter().enumerate() {
+                    let kind = place.map_or(ColumnType::Text, |place| table.columns[place].kind);
+                    let value = convert_value::own(row.get_ref(at).map_err(|error| bad(&error))?)
+                        .map_err(|failure| failure.at_line(line))?;
+                    convert_value::check_blob(kind, &value).map_err(|failure| failure.at_line(line))?;
+                    bytes += value.size();
+                    match place {
+                        Some(place) => put.cells.push((*place as u32, convert_value::constant(kind, value))),
+                        None => put.row_id = row_id(table, value).unwrap_or_default(),
+                    }
+                }
+                rows.push(put);
+            }
+            if !rows.is_empty() && (row.is_none() || rows.len() >= BATCH_ROWS || bytes >= BATCH_BYTES) {
+                (*total, bytes) = (*total + rows.len() as u64, 0);
+                let rows = std::mem::take(&mut rows);
+                loader.apply(Write::PutRows {
+                    table: table.name.clone(),
+                    columns: columns.clone(),
+                    rows,
+                    on_conflict: OnConflict::Error,
+                })?;
+                (loader.progress)(format!("checking table {}, {total} rows so far", table.name));
+            }
+            if row.is_none() {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Loader<'_> {
+    fn apply(&self, write: Write) -> Result<(), SqlError> {
+        let mut answers =
+            self.store.apply(&[Proposal { write, key: None, at_ms: self.now_ms }], RaftMetadata::default())?;
+        if self.store.pending_bytes() > MAX_PENDING_BYTES {
+            self.store.checkpoint()?;
+        }
+        Ok(answers.pop().transpose().map(drop)?)
+    }
+
+    fn execute(&self, text: &str) -> Result<(), SqlError> {
+        let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?;
+        let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(600)));
+        let transaction = Transaction::begin(self.store.view(), NewIds::new(String::new), self.now_ms)?;
+        let (output, _) =
+            transaction.execute_all(&statements, ExecutionContext { cancellation: &cancellation, choices: 1 })?;
+        self.apply(output.script.into_write(Vec::new()))
+    }
+
+    /// Enforces the keys of a table, and does what a leader would do afterwards.
+    fn enforce(&mut self, name: &str) -> Result<(), SqlError> {
+        let broken = |failure: Failure| {
+            Failure { hint: None, code: Code::ForeignKeyViolation, ..failure }.with_consequence("nothing was imported")
+        };
+        match self.apply(Write::alter_table(name.into(), vec![Alteration::Constrain(Constraint::Enforce)])) {
+            Err(SqlError::Refused(failure)) => return Err(broken(failure).into()),
+            other => other?,
+        }
+        while let Some(Build { table, index, rows }) = self.store.view().builds()?.pop() {
+            (self.progress)(format!("checking the keys of table {table}, {rows} rows so far"));
+            let rows = 10 * BATCH_ROWS as u32;
+            self.apply(match index {
+                Some(index) => Write::BuildIndex { table, index, rows },
+                None => Write::FitRows { table, rows },
+            })?;
+        }
+        self.store
+            .view()
+            .table(name)?
+            .retype_refusal()
+            .map_or(Ok(()), |refusal| Err(broken(refusal.clone().into()).into()))
+    }
+}
+
+/// The error for a part of the dump that ddb refuses.
+fn refused(error: SqlError, kind: &str, name: &str) -> SqlError {
+    let SqlError::Refused(failure) = error else { return error };
+    let place = failure.line().map(|(row, _)| format!(", row {row}")).unwrap_or_default();
+    let cause = failure.line().map_or(failure.cause(), |(_, cause)| cause);
+    let message = format!("{kind} \"{}\"{place}: {cause}; nothing was imported", excerpt(name, 80));
+    let hint = match failure.code {
+        Code::RowExists => Some("a column called id is the row id, which is unique; give it another name".into()),
+        _ => failure.hint.clone(),
+    };
+    Failure { hint, ..Failure::new(Code::BadLine, message) }.into()
+}

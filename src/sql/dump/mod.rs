@@ -1,0 +1,15 @@
+//! Dumps: tables, rows, constraints and views as SQL, which both ddb and SQLite load.
+//!
+//! `write` makes one from a view. To import one, the client first runs it in a temporary SQLite database (`stage`, with
+//! `split`). Then `load` puts that, or any SQLite file, into a temporary store, where the rules of the cluster check
+//! every row and key. A backup of that store is what the cluster restores, at one revision.
+
+mod load;
+mod split;
+mod stage;
+#[cfg(test)]
+mod tests;
+mod write;
+
+pub use stage::StagedDump;
+pub use write::Dump;

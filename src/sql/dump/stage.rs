@@ -1,0 +1,198 @@
+//! A dump as an SQLite database: an existing file, or a temporary one in which its statements have run.
+
+use std::io::Read;
+use std::path::Path;
+
+use rusqlite::config::DbConfig;
+use rusqlite::limits::Limit;
+use rusqlite::{Connection, ffi};
+use sqlite3_parser::dialect::TokenType::*;
+
+use super::split::Splitter;
+use crate::model::{Code, Failure, excerpt};
+use crate::sql::SqliteFile;
+use crate::sql::error::said;
+use crate::sql::lexer::{Tokens, lex, unquote};
+use crate::sql::memory::Budget;
+
+/// Types that ddb keeps as text, and in which SQLite would make a number of `'007'`.
+const TEXT_TYPES: [&str; 5] = ["json", "jsonb", "uuid", "string", "time"];
+
+/// A dump that is ready to be loaded.
+pub struct StagedDump {
+    pub(super) connection: Connection,
+    skips_unsupported: bool,
+    /// The kinds and names of what is left out.
+    pub(super) skipped: Vec<(&'static str, String)>,
+}
+
+pub(super) const TRIGGER: &str = "trigger";
+pub(super) const VIRTUAL_TABLE: &str = "virtual table";
+
+/// The failure for an error of SQLite.
+pub(super) fn bad(error: &rusqlite::Error) -> Failure {
+    let is_key = error.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_CONSTRAINT_FOREIGNKEY);
+    let message: String = said(error).0.chars().take(300).collect();
+    Failure::new(
+        if is_key { Code::ForeignKeyViolation } else { Code::BadLine },
+        format!("{message}; nothing was imported"),
+    )
+}
+
+impl StagedDump {
+    /// Opens an SQLite file.
+    ///
+    /// # Errors
+    /// `bad_line`: it is not one.
+    pub fn open(path: &Path, skips_unsupported: bool) -> Result<StagedDump, Failure> {
+        Ok(StagedDump { connection: SqliteFile::open(path)?.into_connection(), skips_unsupported, skipped: Vec::new() })
+    }
+
+    /// Runs SQL in a temporary database, which is removed with this. `progress` is called after each statement.
+    ///
+    /// # Errors
+    /// `bad_line`: a statement fails or is not supported, or the text is cut short.
+    pub fn run(
+        source: &mut dyn Read,
+        skips_unsupported: bool,
+        progress: &mut dyn FnMut(),
+    ) -> Result<StagedDump, Failure> {
+        let connection = open_temporary().map_err(|error| bad(&error))?;
+        let (mut staged, mut statements) =
+            (StagedDump { connection, skips_unsupported, skipped: Vec::new() }, Splitter::new(source));
+        while let Some((line, text)) = statements.next()? {
+            staged
+                .execute(text)
+                .map_err(|failure| if failure.code == Code::BadLine { failure.at_line(line) } else { failure })?;
+            progress();
+        }
+        if !staged.connection.is_autocommit() {
+            return Err(Failure::new(
+                Code::BadLine,
+                "the dump is cut short: it has a BEGIN and no COMMIT; nothing was imported",
+            ));
+        }
+        Ok(staged)
+    }
+
+    fn execute(&mut self, text: &str) -> Result<(), Failure> {
+        let head: Vec<_> =
+            lex(text).take(16).filter_map(|(range, kind)| Some((kind.ok()?, unquote(&text[range])))).collect();
+        let kinds: Vec<_> = head.iter().map(|(kind, _)| *kind).collect();
+        // The name that follows the first `words` tokens, after any IF NOT EXISTS and schema.
+        let name = |words: usize| {
+            let at = words + if kinds.get(words) == Some(&TK_IF) { 3 } else { 0 };
+            let at = at + if kinds.get(at + 1) == Some(&TK_DOT) { 2 } else { 0 };
+            head.get(at).map(|(_, name)| name.to_string()).unwrap_or_default()
+        };
+        let is_internal = |name: String| name.to_ascii_lowercase().starts_with("sqlite_");
+        let run = |text: &str| self.connection.execute_batch(text).map_err(|error| bad(&error));
+        match kinds[..] {
+            [TK_CREATE, TK_TRIGGER, ..] => self.skip(TRIGGER, name(2)),
+            [TK_CREATE, TK_TEMP, TK_TRIGGER, ..] => self.skip(TRIGGER, name(3)),
+            [TK_CREATE, TK_VIRTUAL, ..] => self.skip(VIRTUAL_TABLE, name(3)),
+            // So the shell of SQLite dumps a virtual table.
+            [TK_INSERT, TK_INTO, ..] if ["sqlite_master", "sqlite_schema"].contains(&name(2).as_str()) => {
+                let texts = lex(text).filter(|(_, kind)| matches!(kind, Ok(TK_STRING)));
+                self.skip(
+                    VIRTUAL_TABLE,
+                    texts.map(|(range, _)| unquote(&text[range]).into_owned()).nth(1).unwrap_or_default(),
+                )
+            }
+            [TK_INSERT, TK_INTO, ..] | [TK_DELETE, TK_FROM, ..] | [TK_DROP, TK_TABLE, ..]
+                if self.is_skipped_table(&name(2)) =>
+            {
+                Ok(())
+            }
+            [TK_INSERT, TK_INTO, ..] if name(2).starts_with("sqlite_stat") => Ok(()),
+            [TK_CREATE, TK_TABLE, ..] if is_internal(name(2)) => Ok(()),
+            [TK_CREATE | TK_ALTER, TK_TABLE, ..] => run(&with_text_types(text)?),
+            [TK_PRAGMA, ..]
+                if ["foreign_keys", "defer_foreign_keys", "legacy_alter_table"]
+                    .contains(&name(1).to_ascii_lowercase().as_str()) =>
+            {
+                self.connection
+                    .prepare(text)
+                    .and_then(|mut pragma| pragma.raw_query().next().map(drop))
+                    .map_err(|error| bad(&error))
+            }
+            [TK_DROP, TK_TRIGGER, ..] => {
+                let dropped = head.iter().rev().find(|(kind, _)| *kind != TK_SEMI).map(|(_, name)| name);
+                self.skipped.retain(|(kind, name)| *kind != TRIGGER || dropped.is_none_or(|dropped| dropped != name));
+                Ok(())
+            }
+            [TK_PRAGMA | TK_SELECT | TK_ANALYZE | TK_VACUUM | TK_REINDEX, ..] => Ok(()),
+            [TK_ROLLBACK, ..] => Err(Failure::new(Code::BadLine, "the dump is rolled back; nothing was imported")),
+            _ => run(text),
+        }
+    }
+
+    /// Leaves out something that ddb does not have, if that is allowed.
+    pub(super) fn skip(&mut self, kind: &'static str, name: String) -> Result<(), Failure> {
+        if !self.skips_unsupported {
+            let message = format!("ddb has no {kind}s, such as \"{}\"; nothing was imported", excerpt(&name, 80));
+            return Err(
+                Failure::new(Code::BadLine, message).hint("--skip-unsupported leaves out triggers and virtual tables")
+            );
+        }
+        self.skipped.push((kind, name));
+        Ok(())
+    }
+
+    /// Whether a table is a virtual one that is left out, or has the data of one.
+    pub(super) fn is_skipped_table(&self, name: &str) -> bool {
+        const SHADOWS: [&str; 12] = [
+            "",
+            "_data",
+            "_idx",
+            "_content",
+            "_docsize",
+            "_config",
+            "_segments",
+            "_segdir",
+            "_stat",
+            "_node",
+            "_parent",
+            "_rowid",
+        ];
+        let is_part = |table: &str| SHADOWS.iter().any(|suffix| name.eq_ignore_ascii_case(&format!("{table}{suffix}")));
+        self.skipped.iter().any(|(kind, table)| *kind == VIRTUAL_TABLE && is_part(table))
+    }
+
+    /// What is left out, each as `trigger "name"`.
+    pub fn skipped(&self) -> impl Iterator<Item = String> {
+        self.skipped.iter().map(|(kind, name)| format!("{kind} \"{}\"", excerpt(name, 80)))
+    }
+}
+
+/// A database in a file without a name, which can reach no other file.
+fn open_temporary() -> rusqlite::Result<Connection> {
+    crate::sql::allocator::install();
+    let connection = Connection::open("")?;
+    connection.execute_batch(
+        "PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF;
+         CREATE TABLE numbered (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE numbered",
+    )?;
+    connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
+    Ok(connection)
+}
+
+/// A `CREATE TABLE` or `ALTER TABLE`, with `TEXT` after each type of `TEXT_TYPES`.
+fn with_text_types(text: &str) -> Result<String, Failure> {
+    let tokens = Tokens::new(text, &Budget::default())?;
+    let list = tokens
+        .top_level(tokens.indexes())
+        .take_while(|at| !matches!(tokens.kind(*at), TK_AS | TK_ADD))
+        .find_map(|at| tokens.inside(at));
+    let added = tokens.indexes().find(|at| tokens.kind(0) == TK_ALTER && tokens.kind(*at) == TK_ADD);
+    let added = added.map(|at| at + 1 + usize::from(tokens.kind(at + 1) == TK_COLUMNKW));
+    let names = list.into_iter().flat_map(|list| tokens.items(list)).map(|item| item.start).chain(added);
+    let is_text = |name: &usize| {
+        tokens.kind(*name) != TK_CONSTRAINT && tokens.is_any(name + 1, &TEXT_TYPES) && tokens.kind(name + 2) != TK_ID
+    };
+    let types: Vec<usize> = names.filter(is_text).map(|name| name + 1).collect();
+    Ok(tokens.rewrite(tokens.len(), |at| {
+        types.contains(&at).then(|| if tokens.is_any(at, &["json", "jsonb"]) { "JSON TEXT" } else { "TEXT" })
+    }))
+}

@@ -1,0 +1,1 @@
+//! Tests that dumps keep tables as they are, and that damaged ones are refused.

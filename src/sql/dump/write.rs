@@ -1,0 +1,235 @@
+//! Writes tables as SQL, piece by piece.
+
+use std::collections::HashSet;
+use std::iter::once;
+use std::sync::Arc;
+
+use crate::model::{
+    Action, ColumnDefault, ColumnType, ForeignKey, Ids, Index, IndexState, KeyRange, Row, Table, Value,
+    quote_if_needed, sql_literal,
+};
+use crate::sql::views::create_view;
+use crate::sql::write_sqlite_file::declared;
+use crate::store::{StoreError, View};
+
+/// The size of a piece.
+const PIECE_BYTES: usize = 64 << 10;
+
+/// The text of a dump, in pieces.
+pub struct Dump(Box<dyn Iterator<Item = Result<String, StoreError>> + Send>);
+
+impl Dump {
+    /// The dump of these tables and views.
+    pub fn new(view: View, all: &[Arc<Table>], schema_only: bool) -> Dump {
+        let (views, tables): (Vec<Arc<Table>>, Vec<Arc<Table>>) =
+            all.iter().cloned().partition(|table| table.view().is_some());
+        let settled: Vec<Table> = tables.iter().map(|table| table.without_unchecked()).collect();
+        let mut head = format!("-- ddb dump of revision {}\nPRAGMA foreign_keys = OFF;\nBEGIN;\n", view.revision());
+        head.extend(settled.iter().map(create_table));
+        // In SQLite, indexes and tables share their names.
+        let mut names: HashSet<String> = all.iter().map(|table| table.name.to_ascii_lowercase()).collect();
+        let mut tail: String = settled.iter().flat_map(|table| create_indexes(table, &mut names)).collect();
+        for table in &views {
+            tail.extend(table.view().map(|view| create_view(&table.name, view, &view.select) + ";\n"));
+        }
+        let filled = if schema_only { Vec::new() } else { tables };
+        let numbers = last_numbers(&view, &filled);
+        let rows = filled.into_iter().zip(settled).flat_map(move |(table, settled)| {
+            view.scan(&table, None).map(move |row| Ok(insert(&table, &settled, &row?.1)))
+        });
+        Dump(Box::new(once(Ok(head)).chain(rows).chain([numbers, Ok(tail + "COMMIT;\n")])))
+    }
+}
+
+impl Iterator for Dump {
+    type Item = Result<Vec<u8>, StoreError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut piece = Vec::new();
+        while piece.len() < PIECE_BYTES {
+            match self.0.next() {
+                Some(Ok(text)) => piece.extend_from_slice(text.as_bytes()),
+                Some(Err(error)) => {
+                    self.0 = Box::new(std::iter::empty());
+                    return Some(Err(error));
+                }
+                None => break,
+            }
+        }
+        (!piece.is_empty()).then_some(Ok(piece))
+    }
+}
+
+fn shows_row_id(table: &Table) -> bool {
+    table.id_column().is_none() && !table.hides_ids()
+}
+
+fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
+    names.into_iter().map(quote_if_needed).collect::<Vec<_>>().join(", ")
+}
+
+/// Whether the column at `place` is the primary key, and SQLite numbers it.
+fn is_integer_key(table: &Table, place: usize) -> bool {
+    match table.primary_key() {
+        Some(index) => index.columns == [table.columns[place].id] && table.auto_column() == Some(place),
+        None => table.id_column() == Some(place) && table.ids() == Ids::Int,
+    }
+}
+
+/// Whether an index is written as a `UNIQUE` of its table, which gives it the same name again.
+fn is_inline(table: &Table, index: &Index) -> bool {
+    index.unique && index.state == IndexState::Ready && table.index_columns(index).join("_") == index.name
+}
+
+fn create_table(table: &Table) -> String {
+    let mut parts: Vec<String> = shows_row_id(table).then(|| "row_id TEXT PRIMARY KEY".into()).into_iter().collect();
+    parts.extend((0..table.columns.len()).map(|place| column(table, place)));
+    let key = table.primary_key();
+    if let Some(index) = key.filter(|_| !(0..table.columns.len()).any(|place| is_integer_key(table, place))) {
+        let name = if is_inline(table, index) {
+            String::new()
+        } else {
+            format!("CONSTRAINT {} ", quote_if_needed(&index.name))
+        };
+        parts.push(format!("{name}PRIMARY KEY ({})", list(table.index_columns(index))));
+    }
+    let unique = table.indexes.iter().filter(|index| Some(*index) != key && is_inline(table, index));
+    parts.extend(unique.map(|index| format!("UNIQUE ({})", list(table.index_columns(index)))));
+    parts.extend(table.checks().map(|check| {
+        format!("CONSTRAINT {} CHECK ({})", quote_if_needed(&check.name), check.expression.to_sql(table))
+    }));
+    parts.extend(table.foreign_keys().filter(|key| key.is_enforced).map(|key| foreign_key(table, key)));
+    // An import enforces all keys, and these may not hold.
+    let others: String = table
+        .foreign_keys()
+        .filter(|key| !key.is_enforced)
+        .map(|key| format!("-- not enforced: {}\n", foreign_key(table, key)))
+        .collect();
+    format!("CREATE TABLE {} (\n  {}\n);\n{others}", quote_if_needed(&table.name), parts.join(",\n  "))
+}
+
+fn column(table: &Table, place: usize) -> String {
+    let column = &table.columns[place];
+    let kind = match column.kind {
+        _ if is_integer_key(table, place) => "INTEGER PRIMARY KEY AUTOINCREMENT".into(),
+        ColumnType::Int if column.name == "id" => "INTEGER UNIQUE".into(),
+        _ if column.name == "id" => {
+            if table.primary_key().is_some() { "TEXT UNIQUE" } else { "TEXT PRIMARY KEY" }.into()
+        }
+        _ if table.auto_column() == Some(place) => "SERIAL".into(),
+        // As a primary key, INTEGER would be numbered.
+        ColumnType::Int if table.primary_key().is_some_and(|index| index.columns == [column.id]) => "BIGINT".into(),
+        kind => declared(kind),
+    };
+    let default = match table.default_of(place) {
+        Some(ColumnDefault::Now(form)) => format!("DEFAULT {}", form.sql()),
+        // Here ddb takes nothing but a literal.
+        Some(ColumnDefault::Constant(Value::Text(text))) if column.kind != ColumnType::Json => {
+            format!("DEFAULT '{}'", text.replace('\'', "''"))
+        }
+        Some(ColumnDefault::Constant(value)) => format!("DEFAULT {}", literal(column.kind, &value)),
+        None => String::new(),
+    };
+    let (not_null, nocase) =
+        (if column.not_null { "NOT NULL" } else { "" }, if table.is_nocase(place) { "COLLATE NOCASE" } else { "" });
+    let words = [&*quote_if_needed(&column.name), &kind, not_null, nocase, &default].map(String::from);
+    words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+fn foreign_key(table: &Table, key: &ForeignKey) -> String {
+    let columns = list(key.columns.iter().map(|id| table.column_name(*id)));
+    let mut sql = format!(
+        "CONSTRAINT {} FOREIGN KEY ({columns}) REFERENCES {}",
+        quote_if_needed(&key.name),
+        quote_if_needed(&key.table)
+    );
+    if !key.references.is_empty() {
+        sql += &format!(" ({})", list(key.references.iter().map(String::as_str)));
+    }
+    for (event, action) in [("DELETE", key.on_delete), ("UPDATE", key.on_update)]
+        .into_iter()
+        .filter(|(_, action)| *action != Action::NoAction)
+    {
+        sql += &format!(" ON {event} {}", action.as_str().replace('-', " ").to_ascii_uppercase());
+    }
+    sql + if key.is_deferred { " DEFERRABLE INITIALLY DEFERRED" } else { "" }
+}
+
+/// The statements for the other indexes of a table; `taken` has the names so far, in lower case.
+fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
+    let is_left = |index: &&Index| {
+        !index.is_failed()
+            && Some(*index) != table.primary_key()
+            && !is_inline(table, index)
+            && !table.is_key_index(index)
+    };
+    let create = |index: &Index| {
+        let qualified = (1..).map(|number| {
+            format!("{}_{}{}", table.name, index.name, if number == 1 { String::new() } else { format!("_{number}") })
+        });
+        let name = once(index.name.clone())
+            .chain(qualified)
+            .find(|name| taken.insert(name.to_ascii_lowercase()))
+            .unwrap_or_default();
+        let (terms, filter) = match table.index_expression(index) {
+            Some(own) => {
+                (own.terms.iter().map(|term| table.term_sql(term)).collect::<Vec<_>>().join(", "), own.filter.as_ref())
+            }
+            None => (list(table.index_columns(index)), None),
+        };
+        let filter = filter.map(|filter| format!(" WHERE {}", filter.to_sql(table))).unwrap_or_default();
+        let unique = if index.unique { "UNIQUE " } else { "" };
+        format!(
+            "CREATE {unique}INDEX {} ON {} ({terms}){filter};\n",
+            quote_if_needed(&name),
+            quote_if_needed(&table.name)
+        )
+    };
+    table.indexes.iter().filter(is_left).map(create).collect()
+}
+
+fn literal(kind: ColumnType, value: &Value) -> String {
+    match value {
+        Value::Null => sql_literal(value),
+        _ if kind == ColumnType::Json => {
+            let mut json = String::new();
+            value.write_json(&mut json);
+            sql_literal(&Value::Text(json))
+        }
+        Value::Bool(truth) => u8::from(*truth).to_string(),
+        value => sql_literal(value),
+    }
+}
+
+/// The statement for a row of `table`, with the columns of `settled`.
+fn insert(table: &Table, settled: &Table, row: &Row) -> String {
+    let cells = table.columns.iter().zip(&row.values).filter(|(column, _)| settled.place_of(column.id).is_some());
+    let values = shows_row_id(table)
+        .then(|| sql_literal(&row.id))
+        .into_iter()
+        .chain(cells.map(|(column, value)| literal(column.kind, value)));
+    format!("INSERT INTO {} VALUES({});\n", quote_if_needed(&table.name), values.collect::<Vec<_>>().join(","))
+}
+
+/// The statements that keep new rows from getting the numbers of deleted ones.
+fn last_numbers(view: &View, tables: &[Arc<Table>]) -> Result<String, StoreError> {
+    let mut rows = String::new();
+    for table in tables.iter().filter(|table| table.auto_column().is_some() || table.ids() == Ids::Int) {
+        let mut last = view.last_number(table)?;
+        if let (None, Some((_, Row { id: Value::Int(id), .. }))) =
+            (table.auto_column(), view.range_back(table, &KeyRange::default()).next().transpose()?)
+        {
+            last = last.max(id);
+        }
+        rows +=
+            &format!("INSERT INTO sqlite_sequence VALUES({},{last});\n", sql_literal(&Value::Text(table.name.clone())));
+    }
+    let has_sequence = tables.iter().any(|table| (0..table.columns.len()).any(|place| is_integer_key(table, place)));
+    // SQLite has that table only once there was one with AUTOINCREMENT.
+    let create = if has_sequence {
+        ""
+    } else {
+        "CREATE TABLE _numbered (id INTEGER PRIMARY KEY AUTOINCREMENT);\nDROP TABLE _numbered;\n"
+    };
+    Ok(if rows.is_empty() { rows } else { format!("{create}DELETE FROM sqlite_sequence;\n{rows}") })
+}

@@ -1,0 +1,124 @@
+//! Adds the constraints of a statement to their table.
+
+use super::compile_expression::UnboundIndex;
+use super::execute_ddl::alike;
+use super::executor::{Executor, column_of};
+use super::indexes::unique_key;
+use super::translate_columns::{Constraints, UniqueKey};
+use crate::model::{
+    Alteration, CheckConstraint, Constraint, Failure, ForeignKey, KeyMode, Reason, Refusal, THIRD_EDITION, Table, Write,
+};
+use crate::sql::error::SqlError;
+
+impl Executor<'_> {
+    /// Changes a table. If its rows are too many to be checked at once, the statement has to be the only one.
+    pub(super) fn alter(&mut self, name: &str, changes: Vec<Alteration>) -> Result<(), SqlError> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        self.step(name, Write::alter_table(name.into(), changes))?;
+        if !self.is_single_statement && self.altered(name)?.is_checking_rows() {
+            return Err(Failure::from(Refusal::from(Reason::TooManyRowsToCheck { table: name.into() })).into());
+        }
+        Ok(())
+    }
+
+    pub(super) fn add_constraints(
+        &mut self,
+        name: &str,
+        constraints: &Constraints,
+        key_mode: KeyMode,
+    ) -> Result<(), SqlError> {
+        constraints.keys.iter().try_for_each(|key| self.add_key(name, key, constraints.is_added))?;
+        let table = self.altered(name)?;
+        let mut changes = Vec::new();
+        for (at, (name, check)) in constraints.checks.iter().enumerate() {
+            // SQLite lets several have the same name.
+            let is_repeated = constraints.checks[..at].iter().any(|(earlier, _)| alike(earlier, name));
+            let check = CheckConstraint {
+                name: if is_repeated { String::new() } else { name.clone() },
+                expression: check.bind(&table)?,
+            };
+            changes.push(Alteration::Constrain(Constraint::AddCheck(check)));
+        }
+        changes.extend(self.foreign_keys(Some(&table), constraints, key_mode)?);
+        self.alter(name, changes)
+    }
+
+    /// The changes that add foreign keys, with names as their tables spell them.
+    pub(super) fn foreign_keys(
+        &self,
+        child: Option<&Table>,
+        constraints: &Constraints,
+        key_mode: KeyMode,
+    ) -> Result<Vec<Alteration>, SqlError> {
+        let view = self.draft.view();
+        if constraints.foreign_keys.is_empty() || key_mode.is_off && view.edition() < THIRD_EDITION {
+            return Ok(Vec::new());
+        }
+        // Release 0.2 ignored these keys. It could not rename, as migrations that rebuild a table do.
+        let is_enforced = !key_mode.is_off || self.statements.rename_a_table();
+        if !is_enforced {
+            let table = child.map_or("TABLE".into(), |child| crate::model::quote_if_needed(&child.name));
+            self.notes.warn(format!("foreign keys that are declared after PRAGMA foreign_keys = OFF are not enforced until: ddb table alter {table} enforce"));
+        }
+        let spelled =
+            |table: &Table, name: &String| column_of(table, name).map(|place| table.columns[place].name.clone());
+        let change = |(at, key): (usize, &ForeignKey<String>)| {
+            let mut key = ForeignKey { is_enforced, ..key.clone() };
+            if constraints.foreign_keys[..at].iter().any(|earlier| alike(&earlier.name, &key.name)) {
+                key.name.clear();
+            }
+            if let Some(child) = child {
+                key.columns = key.columns.iter().map(|name| spelled(child, name)).collect::<Result<_, _>>()?;
+            }
+            if let [parent] = &view.tables_ignoring_case(&key.table)[..] {
+                key.references =
+                    key.references.iter().map(|name| spelled(parent, name).unwrap_or_else(|_| name.clone())).collect();
+                key.table.clone_from(&parent.name);
+            }
+            Ok(Alteration::Constrain(Constraint::AddForeignKey(key)))
+        };
+        constraints.foreign_keys.iter().enumerate().map(change).collect()
+    }
+
+    /// Adds a unique index over these columns, unless there is one.
+    pub(super) fn add_plain_key(&mut self, name: &str, columns: Vec<String>) -> Result<(), SqlError> {
+        self.add_key(
+            name,
+            &UniqueKey { name: String::new(), index: UnboundIndex::of_columns(&columns), is_primary: false },
+            false,
+        )
+    }
+
+    /// Adds the index of a key, unless there is one. `is_added` says that existing rows may have its values.
+    fn add_key(&mut self, name: &str, key: &UniqueKey, is_added: bool) -> Result<(), SqlError> {
+        let (table, has_constraints) = (self.altered(name)?, self.draft.view().edition() >= THIRD_EDITION);
+        let definition = key.index.bind(&table)?;
+        let columns: Vec<String> = definition
+            .terms
+            .iter()
+            .filter_map(|term| term.expression.as_column())
+            .map(|id| table.column_name(id).into())
+            .collect();
+        let is_plain = key.index.as_columns().is_some();
+        let is_named = has_constraints && !key.name.is_empty();
+        let existing = table.indexes.iter().find(|index| {
+            is_plain && !is_named && index.unique && !index.is_failed() && table.index_columns(index) == columns
+        });
+        let mut spec = unique_key(columns, |name| table.indexes.iter().any(|index| index.name == name));
+        spec.name = existing.map(|index| index.name.clone()).or(is_named.then(|| key.name.clone())).or(spec.name);
+        let index = spec.name.clone().unwrap_or_default();
+        let primary = (key.is_primary && has_constraints && is_plain)
+            .then(|| Alteration::Constrain(Constraint::PrimaryKey(index.clone())));
+        if existing.is_none() && is_plain && !has_constraints && !is_added {
+            return self.step(name, Write::create_index(name.into(), spec));
+        }
+        let fill = existing.is_none().then_some(Alteration::Constrain(Constraint::FillIndex {
+            name: index,
+            unique: true,
+            definition,
+        }));
+        self.alter(name, fill.into_iter().chain(primary).collect())
+    }
+}

@@ -1,0 +1,320 @@
+//! Compiles the expression of a `CHECK` or an index, for replicas to evaluate without SQLite.
+//!
+//! The syntax tree first becomes an `Unbound` expression. Once its table is known, `bind` resolves the names, and makes
+//! explicit how each comparison converts and orders its operands, by SQLite's rules.
+
+use sqlite3_parser::ast::{self, Expr, LikeOperator, Literal, SortedColumn, UnaryOperator};
+
+use super::executor::column_of;
+use super::parse_ddl::{plain, single_word, unquoted};
+use super::unsupported::refused;
+use crate::model::{
+    Affinity, Collation, ColumnType, Comparison, Expression, Failure, Function, IndexExpression, IndexTerm, Node,
+    Operator, Rule, Table, Value,
+};
+
+/// The most levels of an expression.
+const MAX_DEPTH: usize = 500;
+
+/// An expression whose columns are still names, in postfix order.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Unbound(Vec<Item>);
+
+#[derive(Clone, Debug)]
+enum Item {
+    Node(Node),
+    /// A name, and what it means if there is no such column: `true`, or a text in double quotes.
+    Name(String, Option<Value>),
+}
+
+/// The terms and the condition of an index, or of the one that `ON CONFLICT` names.
+#[derive(Clone, Debug, Default)]
+pub(super) struct UnboundIndex {
+    /// Each with whether it ignores case, if it says so.
+    pub(super) terms: Vec<(Unbound, Option<bool>)>,
+    pub(super) filter: Option<Unbound>,
+}
+
+fn unsupported(what: &str) -> Failure {
+    let instead = "CHECK and indexes have columns, constants, comparisons, AND OR NOT IS IN BETWEEN LIKE CASE + - * / % ||, \
+                   coalesce, ifnull, length, lower, upper, trim, abs and json_valid";
+    refused(format!("ddb has no {what} in CHECK and indexes"), instead)
+}
+
+/// Whether a collation ignores case.
+pub(super) fn is_nocase(collation: &str) -> Result<bool, Failure> {
+    match unquoted(collation).to_ascii_uppercase().as_str() {
+        "NOCASE" => Ok(true),
+        "BINARY" => Ok(false),
+        other => Err(refused(format!("ddb has no collation {other}"), "write COLLATE NOCASE, or leave it out")),
+    }
+}
+
+/// The value of a literal, with any signs and parentheses; `None` for anything else.
+pub(super) fn constant(mut value: &Expr<'_>) -> Option<Value> {
+    // A loop, as there may be any number of signs.
+    let (mut is_signed, mut is_negative) = (false, false);
+    loop {
+        value = match value {
+            Expr::Parenthesized(own) if own.len() == 1 => own.first()?,
+            Expr::Unary(UnaryOperator::Positive, own) => own,
+            Expr::Unary(UnaryOperator::Negative, own) => {
+                (is_signed, is_negative) = (true, !is_negative);
+                own
+            }
+            _ => break,
+        };
+    }
+    match value {
+        Expr::Literal(Literal::Numeric(digits)) => {
+            let text = format!("{}{}", if is_negative { "-" } else { "" }, digits.replace('_', ""));
+            let hexadecimal = || i64::from_str_radix(&text.to_ascii_lowercase().replacen("0x", "", 1), 16).ok();
+            let float = || text.parse().ok().filter(|float: &f64| float.is_finite()).map(Value::Float);
+            if text.contains(['x', 'X']) {
+                hexadecimal().map(Value::Int)
+            } else {
+                text.parse().ok().map(Value::Int).or_else(float)
+            }
+        }
+        _ if is_signed => None,
+        Expr::Literal(Literal::Null) => Some(Value::Null),
+        Expr::Literal(Literal::String(text)) => Some(Value::Text(unquoted(text))),
+        Expr::Literal(Literal::Blob(digits)) => {
+            let digits = digits.trim_start_matches(['x', 'X']).trim_matches('\'');
+            let bytes = (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok());
+            bytes.collect::<Option<_>>().map(Value::Bytes)
+        }
+        _ => None,
+    }
+}
+
+/// The value of the word `true` or `false`.
+pub(super) fn truth(word: &str) -> Option<Value> {
+    word.to_ascii_lowercase().parse::<bool>().ok().map(|truth| Value::Int(truth.into()))
+}
+
+impl Unbound {
+    pub(super) fn new(expression: &Expr<'_>) -> Result<Unbound, Failure> {
+        let mut unbound = Unbound::default();
+        unbound.push(expression, 0).map(|()| unbound)
+    }
+
+    pub(super) fn column(name: &str) -> Unbound {
+        Unbound(vec![Item::Name(name.into(), None)])
+    }
+
+    /// The name, if it is nothing else.
+    pub(super) fn as_name(&self) -> Option<&str> {
+        if let [Item::Name(name, _)] = &self.0[..] { Some(name) } else { None }
+    }
+
+    fn apply<'e, 'b: 'e>(
+        &mut self,
+        operator: Operator,
+        operands: impl IntoIterator<Item = &'e Expr<'b>>,
+        depth: usize,
+    ) -> Result<(), Failure> {
+        let count = operands
+            .into_iter()
+            .try_fold(0_u16, |count, operand| self.push(operand, depth + 1).map(|()| count.saturating_add(1)))?;
+        self.0.push(Item::Node(Node::Apply(operator, count)));
+        Ok(())
+    }
+
+    fn negate(&mut self, times: usize) {
+        self.0.extend(std::iter::repeat_n(Item::Node(Node::Apply(Operator::Not, 1)), times));
+    }
+
+    fn push(&mut self, expression: &Expr<'_>, depth: usize) -> Result<(), Failure> {
+        let (rule, null) = (Rule::default(), Expr::Literal(Literal::Null));
+        if let Some(value) = constant(expression) {
+            self.0.push(Item::Node(Node::Constant(value)));
+            return Ok(());
+        }
+        match expression {
+            _ if depth > MAX_DEPTH => return Err(unsupported("expressions that are nested this deeply")),
+            Expr::Id(ast::Id(word)) | Expr::Name(ast::Name(word)) => {
+                let text = word.starts_with('"').then(|| Value::Text(unquoted(word)));
+                self.0.push(Item::Name(plain(&ast::Name(word)), text.or_else(|| truth(word))));
+            }
+            Expr::Qualified(_, name) | Expr::DoublyQualified(_, _, name) => self.0.push(Item::Name(plain(name), None)),
+            Expr::Parenthesized(inner) if inner.len() == 1 => self.push(&inner[0], depth + 1)?,
+            Expr::Unary(UnaryOperator::Not, operand) => self.apply(Operator::Not, [*operand], depth)?,
+            Expr::Unary(UnaryOperator::Negative, operand) => self.apply(Operator::Negate, [*operand], depth)?,
+            Expr::IsNull(operand) => self.apply(Operator::Compare(Comparison::Is, rule), [*operand, &null], depth)?,
+            Expr::NotNull(operand) => {
+                self.apply(Operator::Compare(Comparison::IsNot, rule), [*operand, &null], depth)?
+            }
+            Expr::Binary(left, operator @ (ast::Operator::Is | ast::Operator::IsNot), Expr::Id(word))
+                if let Some(truth) = truth(word.0) =>
+            {
+                // `IS TRUE` holds for every number but 0.
+                self.push(left, depth + 1)?;
+                self.negate(if truth == Value::Int(1) { 2 } else { 1 });
+                self.0.extend([Node::Constant(Value::Int(1)), Node::Apply(binary(*operator)?, 2)].map(Item::Node));
+            }
+            Expr::Binary(left, operator, right) => self.apply(binary(*operator)?, [*left, *right], depth)?,
+            Expr::Between { lhs, not, start, end } => {
+                self.apply(Operator::Between(rule, rule), [*lhs, *start, *end], depth)?;
+                self.negate(usize::from(*not));
+            }
+            Expr::InList { lhs, not, rhs } => {
+                self.apply(Operator::In(rule), [*lhs].into_iter().chain(rhs.unwrap_or_default()), depth)?;
+                self.negate(usize::from(*not));
+            }
+            Expr::Like { lhs, not, op: LikeOperator::Like, rhs, escape } => {
+                if escape.is_some_and(
+                    |escape| !matches!(constant(escape), Some(Value::Text(text)) if text.chars().count() == 1),
+                ) {
+                    return Err(unsupported("ESCAPE other than one character"));
+                }
+                self.apply(Operator::Like, [*lhs, *rhs].into_iter().chain(*escape), depth)?;
+                self.negate(usize::from(*not));
+            }
+            Expr::Case { base, when_then_pairs, else_expr } => {
+                let arms = when_then_pairs.iter().flat_map(|(when, then)| [when, then]);
+                let operator = if base.is_some() { Operator::CaseOf(rule) } else { Operator::Case };
+                self.apply(operator, base.iter().copied().chain(arms).chain(*else_expr), depth)?;
+            }
+            Expr::FunctionCall { name, distinctness: None, args, order_by: None, filter_over: None } => {
+                let (name, arguments) = (unquoted(name.0).to_ascii_lowercase(), args.unwrap_or_default());
+                let known = Function::NAMES
+                    .iter()
+                    .find(|(known, _, least, most)| *known == name && (*least..=*most).contains(&arguments.len()));
+                let (_, function, ..) = known.ok_or_else(|| unsupported(&format!("{name}() with these arguments")))?;
+                self.apply(Operator::Call(*function), arguments, depth)?;
+            }
+            Expr::Like { .. } => return Err(unsupported("GLOB, REGEXP and MATCH")),
+            Expr::Cast { .. } => return Err(unsupported("CAST")),
+            Expr::Collate(..) => return Err(unsupported("COLLATE within an expression")),
+            _ => return Err(unsupported("subqueries, parameters, times and this kind of operator")),
+        }
+        Ok(())
+    }
+
+    /// The expression over the columns of `table`.
+    pub(super) fn bind(&self, table: &Table) -> Result<Expression, Failure> {
+        // For each operand: its column's affinity and collation, if it is a column.
+        let (mut nodes, mut operands): (Vec<Node>, Vec<Option<Rule>>) = Default::default();
+        for item in &self.0 {
+            let (node, rule) = match item {
+                Item::Name(name, otherwise) => match (column_of(table, name), otherwise) {
+                    (Ok(place), _) => (Node::Column(table.columns[place].id), Some(rule_of(table, place))),
+                    (Err(_), Some(value)) => (Node::Constant(value.clone()), None),
+                    (Err(failure), None) => return Err(failure),
+                },
+                Item::Node(Node::Apply(operator, count)) => {
+                    let own = operands.split_off(operands.len().saturating_sub(usize::from(*count)));
+                    (Node::Apply(with_rules(*operator, &own), *count), None)
+                }
+                Item::Node(node) => (node.clone(), None),
+            };
+            nodes.push(node);
+            operands.push(rule);
+        }
+        Ok(Expression(nodes))
+    }
+}
+
+fn binary(operator: ast::Operator) -> Result<Operator, Failure> {
+    let compare = |comparison| Operator::Compare(comparison, Rule::default());
+    Ok(match operator {
+        ast::Operator::And => Operator::And,
+        ast::Operator::Or => Operator::Or,
+        ast::Operator::Add => Operator::Add,
+        ast::Operator::Subtract => Operator::Subtract,
+        ast::Operator::Multiply => Operator::Multiply,
+        ast::Operator::Divide => Operator::Divide,
+        ast::Operator::Modulus => Operator::Modulo,
+        ast::Operator::Concat => Operator::Concat,
+        ast::Operator::Equals => compare(Comparison::Equal),
+        ast::Operator::NotEquals => compare(Comparison::Unequal),
+        ast::Operator::Less => compare(Comparison::Less),
+        ast::Operator::LessEquals => compare(Comparison::AtMost),
+        ast::Operator::Greater => compare(Comparison::Greater),
+        ast::Operator::GreaterEquals => compare(Comparison::AtLeast),
+        ast::Operator::Is => compare(Comparison::Is),
+        ast::Operator::IsNot => compare(Comparison::IsNot),
+        _ => return Err(unsupported("operators on bits and JSON")),
+    })
+}
+
+/// The affinity and the collation of a column, as its virtual table has them.
+fn rule_of(table: &Table, place: usize) -> Rule {
+    let column = &table.columns[place];
+    let affinity = match column.kind {
+        ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Decimal(_) => Affinity::Numeric,
+        ColumnType::Text | ColumnType::Timestamp | ColumnType::Date => Affinity::Text,
+        ColumnType::Any if column.name == "id" => Affinity::Text,
+        ColumnType::Any | ColumnType::Json | ColumnType::Bytes => Affinity::None,
+    };
+    let collation = match column.kind {
+        ColumnType::Timestamp => Collation::Instant,
+        _ if table.is_nocase(place) => Collation::NoCase,
+        _ => Collation::Binary,
+    };
+    Rule { affinity, collation }
+}
+
+/// The operator with the rules for these operands.
+fn with_rules(operator: Operator, operands: &[Option<Rule>]) -> Operator {
+    let between = |at: usize| match (operands.first().copied().flatten(), operands.get(at).copied().flatten()) {
+        (Some(left), Some(right)) => Rule {
+            affinity: if [left, right].iter().any(|own| own.affinity == Affinity::Numeric) {
+                Affinity::Numeric
+            } else {
+                Affinity::None
+            },
+            collation: if right.collation == Collation::Instant { right.collation } else { left.collation },
+        },
+        (left, right) => left.or(right).unwrap_or_default(),
+    };
+    match operator {
+        Operator::Compare(comparison, _) => Operator::Compare(comparison, between(1)),
+        Operator::Between(..) => Operator::Between(between(1), between(2)),
+        Operator::In(_) => Operator::In(between(usize::MAX)),
+        Operator::CaseOf(_) => Operator::CaseOf(between(usize::MAX)),
+        other => other,
+    }
+}
+
+impl UnboundIndex {
+    pub(super) fn new(columns: &[SortedColumn<'_>], filter: Option<&Expr<'_>>) -> Result<UnboundIndex, Failure> {
+        let term = |sorted: &SortedColumn<'_>| {
+            let (expression, nocase) = match &sorted.expr {
+                Expr::Collate(expression, collation) => (*expression, Some(is_nocase(collation)?)),
+                expression => (expression, None),
+            };
+            // Here SQLite takes a text for a name.
+            let name = single_word(expression).map(|name| Unbound::column(&crate::model::normalize_name(&name)));
+            Ok((name.map_or_else(|| Unbound::new(expression), Ok)?, nocase))
+        };
+        Ok(UnboundIndex {
+            terms: columns.iter().map(term).collect::<Result<_, Failure>>()?,
+            filter: filter.map(Unbound::new).transpose()?,
+        })
+    }
+
+    pub(super) fn of_columns<'n>(names: impl IntoIterator<Item = &'n String>) -> UnboundIndex {
+        UnboundIndex { terms: names.into_iter().map(|name| (Unbound::column(name), None)).collect(), filter: None }
+    }
+
+    /// The names of its columns, if it has nothing else.
+    pub(super) fn as_columns(&self) -> Option<Vec<String>> {
+        let names =
+            self.terms.iter().map(|(term, nocase)| term.as_name().filter(|_| nocase.is_none()).map(String::from));
+        names.collect::<Option<_>>().filter(|_| self.filter.is_none())
+    }
+
+    /// The index over the columns of `table`.
+    pub(super) fn bind(&self, table: &Table) -> Result<IndexExpression, Failure> {
+        let term = |(term, nocase): &(Unbound, Option<bool>)| {
+            let expression = term.bind(table)?;
+            let own =
+                expression.as_column().and_then(|id| table.place_of(id)).is_some_and(|place| table.is_nocase(place));
+            Ok(IndexTerm { expression, nocase: nocase.unwrap_or(own) })
+        };
+        let terms = self.terms.iter().map(term).collect::<Result<_, Failure>>()?;
+        Ok(IndexExpression { terms, filter: self.filter.as_ref().map(|filter| filter.bind(table)).transpose()? })
+    }
+}

@@ -1,0 +1,56 @@
+//! The numbers and times that new rows get. They are written into the steps, so that `RETURNING`, later statements and
+//! all replicas have the same ones.
+
+use std::ops::Range;
+
+use super::convert_value;
+use super::executor::Executor;
+use super::new_values::Targets;
+use crate::model::{Cell, ColumnDefault, ColumnType, Failure, Ids, Reason, Refusal, ScriptStep, Table, Value, Write};
+use crate::sql::error::SqlError;
+
+impl Executor<'_> {
+    /// Adds the values that the rows of an INSERT leave to the table.
+    pub(super) fn generate_values(
+        &mut self,
+        table: &Table,
+        targets: &mut Targets,
+        rows: &mut [Vec<Value>],
+    ) -> Result<(), SqlError> {
+        for place in (0..table.columns.len()).filter(|_| !table.options().is_empty()) {
+            if let Some(ColumnDefault::Now(form)) = table.default_of(place) {
+                let now = form.value(table.columns[place].kind, self.notes.now_ms).unwrap_or(Value::Null);
+                targets.add_if_missing(place, rows, &now);
+            }
+        }
+        let Some(place) = table.auto_column() else { return Ok(()) };
+        let index = targets.add_if_missing(place, rows, &Value::Null);
+        self.number_rows(table, rows.iter_mut().map(|row| &mut row[index]))
+    }
+
+    /// Replaces each null by a number: a reserved one, or one after all that the column has had.
+    fn number_rows<'v>(&mut self, table: &Table, values: impl Iterator<Item = &'v mut Value>) -> Result<(), SqlError> {
+        let (mut last, mut needed, mut claimed) = (self.draft.view().last_number(table)?, 0, None);
+        // With integer row ids, the reserved integers are those.
+        let (mut may_be_reserved, is_reservable) = (table.ids() == Ids::Text, table.ids() == Ids::Text);
+        for value in values {
+            if let Cell::Exact(Value::Int(given)) = convert_value::constant(ColumnType::Int, value.clone()) {
+                (last, may_be_reserved) = (last.max(given), false);
+            } else if *value == Value::Null {
+                needed += 1;
+                let reserved = self.ids.reserved.get_mut(&table.name).filter(|_| may_be_reserved).and_then(Range::next);
+                if reserved.is_none() {
+                    let exhausted = || Failure::from(Refusal::from(Reason::OutOfRowIds { table: table.name.clone() }));
+                    last = last.checked_add(1).ok_or_else(exhausted)?;
+                    claimed.get_or_insert(last);
+                }
+                *value = Value::Int(reserved.unwrap_or(last));
+            }
+        }
+        if needed > 0 && is_reservable {
+            *self.ids.needed.entry(table.name.clone()).or_default() += needed;
+        }
+        let claim = |number| Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number });
+        claimed.map_or(Ok(()), |number| self.step(&table.name, claim(number)))
+    }
+}

@@ -1,0 +1,224 @@
+//! Translates the declarations of columns and constraints in `CREATE TABLE` and `ALTER TABLE`.
+
+use sqlite3_parser::ast::{
+    ColumnConstraint, ColumnDefinition, DeferSubclause, Expr, ForeignKeyClause, IndexedColumn, InitDeferredPred,
+    Literal, Name, NamedTableConstraint, RefAct, RefArg, ResolveType, TableConstraint,
+};
+
+use super::compile_expression::{Unbound, UnboundIndex, constant, is_nocase, truth};
+use super::convert_value;
+use super::parse_ddl::{IDENTITY, new_name, plain, unquoted};
+use super::type_names::{column_type, type_name};
+use super::unsupported::refused;
+use crate::model::{Action, ColumnDefault, ColumnSpec, ColumnType, Failure, ForeignKey, NowForm, Value, check_name};
+
+/// The constraints of a statement, beyond those in its `ColumnSpec`s.
+#[derive(Debug, Default)]
+pub(super) struct Constraints {
+    pub(super) keys: Vec<UniqueKey>,
+    /// Each with its name, which may be empty.
+    pub(super) checks: Vec<(String, Unbound)>,
+    pub(super) foreign_keys: Vec<ForeignKey<String>>,
+    /// Whether they are added to existing columns.
+    pub(super) is_added: bool,
+}
+
+/// A primary key, or a `UNIQUE`.
+#[derive(Debug)]
+pub(super) struct UniqueKey {
+    /// Its name, which may be empty.
+    pub(super) name: String,
+    pub(super) index: UnboundIndex,
+    pub(super) is_primary: bool,
+}
+
+/// The name of a constraint. One that ddb cannot have is left out, as release 0.2 ignored all.
+fn constraint_name(name: Option<&Name<'_>>) -> String {
+    name.map(plain).filter(|name| check_name("constraint", name).is_ok()).unwrap_or_default()
+}
+
+fn check_conflict_clause(clause: Option<ResolveType>) -> Result<(), Failure> {
+    match clause {
+        None | Some(ResolveType::Abort | ResolveType::Rollback) => Ok(()),
+        Some(_) => Err(refused("a constraint has no ON CONFLICT", "write INSERT OR IGNORE, or INSERT … ON CONFLICT")),
+    }
+}
+
+fn is_deferred(clause: Option<&DeferSubclause>) -> bool {
+    clause.is_some_and(|clause| clause.deferrable && clause.init_deferred == Some(InitDeferredPred::InitiallyDeferred))
+}
+
+impl Constraints {
+    pub(super) fn is_empty(&self) -> bool {
+        self.keys.is_empty() && self.checks.is_empty() && self.foreign_keys.is_empty()
+    }
+
+    /// Translates a column, and adds its constraints.
+    pub(super) fn add_column(&mut self, definition: &ColumnDefinition<'_>) -> Result<ColumnSpec, Failure> {
+        let name = new_name("column", &definition.col_name)?;
+        // SQL ignores case, but only a column named `id` in lower case is the row id.
+        let name = if name.eq_ignore_ascii_case("id") { "id".into() } else { name };
+        let mut spec = ColumnSpec::plain(&name, column_type(&name, definition.col_type.as_ref())?);
+        spec.options.auto = type_name(definition.col_type.as_ref()).ends_with("SERIAL");
+        let mut default = ColumnDefault::Constant(Value::Null);
+        for own in definition.constraints {
+            let constraint = constraint_name(own.name.as_ref());
+            let key = |is_primary| UniqueKey {
+                name: constraint.clone(),
+                index: UnboundIndex::of_columns([&name]),
+                is_primary,
+            };
+            spec.options.auto |= constraint == IDENTITY;
+            match &own.constraint {
+                ColumnConstraint::PrimaryKey { conflict_clause, auto_increment, .. } => {
+                    check_conflict_clause(*conflict_clause)?;
+                    spec.options.auto |= auto_increment;
+                    (spec.not_null, spec.unique) = (true, true);
+                    self.keys.push(key(true));
+                }
+                ColumnConstraint::NotNull { nullable, conflict_clause } => {
+                    check_conflict_clause(*conflict_clause)?;
+                    spec.not_null |= !nullable;
+                }
+                ColumnConstraint::Unique(conflict_clause) => {
+                    check_conflict_clause(*conflict_clause)?;
+                    spec.unique = true;
+                    self.keys.push(key(false));
+                }
+                ColumnConstraint::Default(value) => default = column_default(&name, value)?,
+                ColumnConstraint::Defer(clause) => {
+                    self.foreign_keys.last_mut().into_iter().for_each(|key| key.is_deferred = is_deferred(Some(clause)))
+                }
+                ColumnConstraint::ForeignKey { clause, defer_clause } => {
+                    self.add_foreign_key(constraint, vec![name.clone()], clause, defer_clause.as_ref())
+                }
+                ColumnConstraint::Check(expression) => self.checks.push((constraint, Unbound::new(expression)?)),
+                // Only texts have a case.
+                ColumnConstraint::Collate { collation_name } => {
+                    spec.options.nocase =
+                        is_nocase(collation_name.0)? && matches!(spec.kind, ColumnType::Text | ColumnType::Any);
+                }
+                ColumnConstraint::Generated { .. } => {
+                    return Err(refused(
+                        "ddb computes no columns",
+                        "compute the value where you write or read, or in a view",
+                    ));
+                }
+            }
+        }
+        match default {
+            ColumnDefault::Now(form) => spec.options.default_now = Some(form),
+            ColumnDefault::Constant(value) => {
+                convert_value::check_blob(spec.kind, &value)?;
+                let cell = convert_value::constant(spec.kind, value);
+                spec = spec.with_default(Some(cell))?;
+            }
+        }
+        Ok(spec)
+    }
+
+    /// Adds a constraint of the table; returns whether it is a primary key with `AUTOINCREMENT`.
+    pub(super) fn add(&mut self, named: &NamedTableConstraint<'_>) -> Result<bool, Failure> {
+        let name = constraint_name(named.name.as_ref());
+        match &named.constraint {
+            TableConstraint::PrimaryKey { columns, conflict_clause, .. }
+            | TableConstraint::Unique { columns, conflict_clause } => {
+                check_conflict_clause(*conflict_clause)?;
+                let is_primary = matches!(named.constraint, TableConstraint::PrimaryKey { .. });
+                self.keys.push(UniqueKey { name, index: UnboundIndex::new(columns, None)?, is_primary });
+            }
+            TableConstraint::Check(expression, _) => self.checks.push((name, Unbound::new(expression)?)),
+            TableConstraint::ForeignKey { columns, clause, defer_clause } => {
+                self.add_foreign_key(name, names(columns), clause, defer_clause.as_ref())
+            }
+        }
+        Ok(matches!(named.constraint, TableConstraint::PrimaryKey { auto_increment: true, .. }))
+    }
+
+    fn add_foreign_key(
+        &mut self,
+        name: String,
+        columns: Vec<String>,
+        clause: &ForeignKeyClause<'_>,
+        defer: Option<&DeferSubclause>,
+    ) {
+        let (table, references) = (plain(&clause.tbl_name), names(clause.columns.unwrap_or_default()));
+        let mut key =
+            ForeignKey { name, columns, table, references, is_deferred: is_deferred(defer), ..ForeignKey::default() };
+        let action = |action: &RefAct| match action {
+            RefAct::SetNull => Action::SetNull,
+            RefAct::SetDefault => Action::SetDefault,
+            RefAct::Cascade => Action::Cascade,
+            RefAct::Restrict => Action::Restrict,
+            RefAct::NoAction => Action::NoAction,
+        };
+        for argument in clause.args {
+            match argument {
+                RefArg::OnDelete(own) => key.on_delete = action(own),
+                RefArg::OnUpdate(own) => key.on_update = action(own),
+                // SQLite ignores these, too.
+                RefArg::OnInsert(_) | RefArg::Match(_) => {}
+            }
+        }
+        self.foreign_keys.push(key);
+    }
+}
+
+fn names(columns: &[IndexedColumn<'_>]) -> Vec<String> {
+    columns.iter().map(|column| plain(&column.col_name)).collect()
+}
+
+/// The default that an expression gives; a constant is not converted to the column's type yet.
+pub(super) fn column_default(column: &str, value: &Expr<'_>) -> Result<ColumnDefault, Failure> {
+    let mut inner = value;
+    while let Expr::Parenthesized(own) = inner
+        && let [only] = &own[..]
+    {
+        inner = only;
+    }
+    let word = match inner {
+        // There, SQLite takes a name for a text.
+        Expr::Id(word) => truth(word.0).or_else(|| std::ptr::eq(inner, value).then(|| Value::Text(unquoted(word.0)))),
+        _ => None,
+    };
+    let default =
+        constant(inner).or(word).map(ColumnDefault::Constant).or_else(|| now_form(inner).map(ColumnDefault::Now));
+    default.ok_or_else(|| {
+        let what = format!("the default of column \"{column}\" is neither a constant nor the current time");
+        refused(
+            what,
+            "write DEFAULT CURRENT_TIMESTAMP or (unixepoch()), or leave it out and write the value with each row",
+        )
+    })
+}
+
+/// The form in which an expression gives the current time, if it does.
+fn now_form(value: &Expr<'_>) -> Option<NowForm> {
+    let (value, cast) = match value {
+        Expr::Cast { expr, type_name } => (*expr, Some(column_type("", type_name.as_ref()).ok()?)),
+        value => (value, None),
+    };
+    let form = match value {
+        Expr::Literal(Literal::CurrentTimestamp) => NowForm::Timestamp,
+        Expr::Literal(Literal::CurrentDate) => NowForm::Date,
+        Expr::Literal(Literal::CurrentTime) => NowForm::Time,
+        Expr::FunctionCall { name, args, .. } => {
+            let text = |argument| if let Some(Value::Text(text)) = constant(argument) { Some(text) } else { None };
+            let mut arguments: Vec<String> = args.unwrap_or_default().iter().map(text).collect::<Option<_>>()?;
+            arguments.pop_if(|last| last.eq_ignore_ascii_case("now"));
+            match (
+                unquoted(name.0).to_ascii_lowercase().as_str(),
+                &arguments.iter().map(String::as_str).collect::<Vec<_>>()[..],
+            ) {
+                ("datetime" | "now", []) => NowForm::Timestamp,
+                ("date", []) => NowForm::Date,
+                ("time", []) => NowForm::Time,
+                ("unixepoch", []) | ("strftime", ["%s"]) => NowForm::Seconds,
+                _ => return None,
+            }
+        }
+        _ => return None,
+    };
+    // A date as a number would be its year.
+    Some(form).filter(|form| *form == NowForm::Seconds || matches!(cast, None | Some(ColumnType::Text)))
+}

@@ -1,0 +1,73 @@
+//! What a view tells about foreign keys, numbered columns and the order of indexes.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use super::StoreError;
+use super::tables::batch::Batch;
+use super::tables::existing_keys::ExistingKeyCache;
+use super::tables::index::row_of;
+use super::tables::keys;
+use super::tables::records::decode;
+use super::view::View;
+use crate::model::{Entry, ForeignKey, Index, Link, RowKey, Table};
+
+impl View {
+    /// A key of `child`, bound to its parent even if the reader may not read that.
+    pub fn link(&self, child: &Arc<Table>, key: &ForeignKey) -> Link {
+        let mut alike = self.named_ignoring_case(&key.table);
+        alike.sort_by_key(|table| table.name != key.table);
+        Link::new(child.clone(), key, alike.into_iter().next().filter(|parent| parent.view().is_none()))
+    }
+
+    /// Whether a table has foreign keys, or any table has one to its name.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn has_keys(&self, table: &Table) -> Result<bool, StoreError> {
+        Ok(table.foreign_keys().any(|key| key.is_enforced)
+            || self.snapshot().look(&keys::referrers(&table.name), |_| Ok(()))?.is_some())
+    }
+
+    /// Calls `each` for every row of the child, with whether it is without its parent, until it breaks off.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn check_children<T>(
+        &self,
+        link: &Link,
+        mut each: impl FnMut(RowKey, bool) -> ControlFlow<T>,
+    ) -> Result<Option<T>, StoreError> {
+        let mut known = ExistingKeyCache::default();
+        let batch = Batch::new(self.snapshot(), &mut known, 0);
+        batch.for_each_row(&link.child, |key, values| {
+            batch.is_orphan(link, &key, values).map(|is_orphan| each(key, is_orphan))
+        })
+    }
+
+    /// The row that has this entry of a unique index.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn holder(&self, table: &Table, index: &Index, entry: &Entry) -> Result<Option<RowKey>, StoreError> {
+        let place = keys::entry(table.id, index.id, &entry.key);
+        Ok(self.snapshot().look(&place, |value| Ok(row_of(place.clone(), value)))?.flatten())
+    }
+
+    /// Whether an index has had a text that is too long to be in order.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn has_long_values(&self, table: &Table, index: &Index) -> Result<bool, StoreError> {
+        Ok(self.snapshot().look(&keys::long_values(table.id, index.id), |_| Ok(()))?.is_some())
+    }
+
+    /// The highest value that the numbered column of a table has had, or else its highest deleted row id; 0 without any.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn last_number(&self, table: &Table) -> Result<i64, StoreError> {
+        let key = if table.auto_column().is_some() { keys::last_number(table.id) } else { keys::deleted_id(table.id) };
+        Ok(self.snapshot().look(&key, |record| decode(self.snapshot().file(), record))?.unwrap_or(0))
+    }
+}

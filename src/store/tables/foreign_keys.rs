@@ -1,0 +1,288 @@
+//! Keeps foreign keys: runs their actions after each changed row, and checks them at the end of the write.
+//!
+//! A row without its parent is only noted, as a later operation may add the parent or remove the row. Actions that cause
+//! others wait in a queue, so there is no recursion.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use super::apply::{ApplyError, WriteExecutor};
+use super::change_row::{Found, Wanted};
+use super::keys;
+use super::links::{Links, check_parent_key};
+use crate::model::{
+    Action, Cell, Effect, KeyMode, Link, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Part, Reason, RowKey, Table, Value,
+};
+use crate::mutants::{Mutant, on};
+use crate::store::error::StoreError;
+
+/// A row with its values in column order.
+pub(super) type RowState<'r> = (&'r RowKey, &'r [Value]);
+
+/// What foreign keys have to do for the current write.
+#[derive(Default)]
+pub(crate) struct KeyWork {
+    pub(crate) mode: KeyMode,
+    /// Whether the writes are those of a draft, which asks for the checks itself.
+    pub(crate) is_draft: bool,
+    /// The part of the write that is being applied.
+    pub(super) part: Option<Part>,
+    pub(crate) checks: Vec<KeyCheck>,
+    actions: VecDeque<ParentChange>,
+    is_running_actions: bool,
+    /// The rows that actions have changed, and their size.
+    pub(crate) rows: usize,
+    bytes: usize,
+    /// In a draft, the rows that actions and new ids have written, with the ids of their tables.
+    pub(crate) rewritten: Vec<(u32, RowKey)>,
+}
+
+/// A check of a key that is still to be made.
+#[derive(Clone)]
+pub(crate) struct KeyCheck {
+    /// The names of the child and of its key.
+    pub(super) child: String,
+    key: String,
+    scope: Scope,
+    is_deferred: bool,
+    part: Option<Part>,
+}
+
+#[derive(Clone)]
+enum Scope {
+    Child(RowKey),
+    /// The children of the row that had these values in the table with this id.
+    Parent(u32, Vec<Value>),
+    All {
+        is_parent_removed: bool,
+    },
+}
+
+/// A parent that was deleted, or got `new` values.
+struct ParentChange {
+    link: Arc<Link>,
+    old: Vec<Value>,
+    new: Option<Vec<Value>>,
+}
+
+impl KeyWork {
+    /// Forgets the previous write.
+    pub(super) fn begin_write(&mut self) {
+        if !self.is_draft {
+            (self.mode, self.rows, self.bytes) = (KeyMode::default(), 0, 0);
+            self.checks.clear();
+        }
+        self.part = None;
+    }
+
+    fn check_later(&mut self, link: &Link, scope: Scope) {
+        let is_deferred = link.key.is_deferred || self.mode != KeyMode::default() || matches!(scope, Scope::All { .. });
+        let (child, key) = (link.child.name.clone(), link.key.name.clone());
+        self.checks.push(KeyCheck { child, key, scope, is_deferred, part: self.part });
+    }
+
+    /// Checks all children of a key at the end of the transaction.
+    pub(super) fn check_all_later(&mut self, link: &Link, is_parent_removed: bool) {
+        self.check_later(link, Scope::All { is_parent_removed });
+    }
+}
+
+impl WriteExecutor<'_, '_> {
+    /// Begins a row of a bulk change, whose actions have a limit of their own.
+    pub(super) fn begin_row(&mut self) {
+        (self.catalog.key_work.rows, self.catalog.key_work.bytes) = (0, 0);
+    }
+
+    /// Does what the keys require after a row has changed.
+    pub(super) fn follow_keys(
+        &mut self,
+        links: &Links,
+        before: Option<RowState<'_>>,
+        after: Option<RowState<'_>>,
+    ) -> Result<(), ApplyError> {
+        if let Some((key, values)) = after {
+            for link in &links.parents {
+                let is_same = |(old, before): RowState<'_>| {
+                    old == key && link.child_values(old, before) == link.child_values(key, values)
+                };
+                if !before.is_some_and(is_same) && self.batch.is_orphan(link, key, values)? {
+                    self.catalog.key_work.check_later(link, Scope::Child(key.clone()));
+                }
+            }
+        }
+        let Some((key, values)) = before else { return Ok(()) };
+        for link in &links.children {
+            let (old, new) =
+                (link.parent_values(key, values), after.map(|(key, values)| link.parent_values(key, values)));
+            if link.parent_key(&old).is_some_and(|old| Some(old) != new.as_ref().and_then(|new| link.parent_key(new))) {
+                self.catalog.key_work.actions.push_back(ParentChange { link: link.clone(), old, new });
+            }
+        }
+        if self.catalog.key_work.is_running_actions || self.catalog.key_work.actions.is_empty() {
+            return Ok(());
+        }
+        self.catalog.key_work.is_running_actions = true;
+        // The children of an expired row have not expired.
+        let (expires, written, mut result) = (self.catalog.log.set_expiring(false), self.batch.written(), Ok(()));
+        while let Some(change) = self.catalog.key_work.actions.pop_front() {
+            result = result.and_then(|()| self.run_action(&change));
+        }
+        self.catalog.log.set_expiring(expires);
+        self.batch.set_written(written);
+        self.catalog.key_work.is_running_actions = false;
+        result
+    }
+
+    fn run_action(&mut self, ParentChange { link, old, new }: &ParentChange) -> Result<(), ApplyError> {
+        let work = &self.catalog.key_work;
+        let action = match link.action(new.is_none()) {
+            _ if work.mode.is_off => Action::NoAction,
+            Action::Restrict if work.mode.is_deferred => Action::NoAction,
+            action => action,
+        };
+        let changes_rows = !matches!(action, Action::NoAction | Action::Restrict);
+        let most = if changes_rows { MAX_SCRIPT_ROWS.saturating_sub(work.rows) + 1 } else { 1 };
+        let children = self.batch.children(link, old, most)?;
+        let Some(first) = children.first() else { return Ok(()) };
+        if action == Action::Restrict {
+            return Err(self.violation(link, first, true));
+        }
+        // The default may be the key that is gone.
+        if matches!(action, Action::NoAction | Action::SetDefault) && !on(Mutant::ChildrenNotChecked) {
+            let parent = link.parent.as_ref().map_or(0, |parent| parent.id);
+            self.catalog.key_work.check_later(link, Scope::Parent(parent, old.clone()));
+        }
+        let cells = match (action, new) {
+            (Action::NoAction | Action::Restrict, _) => return Ok(()),
+            (Action::Cascade, None) => None,
+            (Action::Cascade, Some(new)) => Some(link.in_child(new).ok_or_else(|| self.violation(link, first, true))?),
+            (Action::SetNull, _) => Some(vec![Value::Null; old.len()]),
+            (Action::SetDefault, _) => {
+                let defaults = link.child.defaults_at(self.catalog.counters.now_ms);
+                Some(
+                    link.child_places()
+                        .map(|place| place.map_or(Value::Null, |place| defaults[place].clone()))
+                        .collect(),
+                )
+            }
+        };
+        children.iter().try_for_each(|key| match self.change_child(link, key, cells.as_deref()) {
+            // Other refusals name rows.
+            Err(ApplyError::Rejected(refusal))
+                if !self.catalog.may_see(&link.child.name)
+                    && !matches!(refusal.reason(), Reason::ActionsTooLarge { .. }) =>
+            {
+                Err(link.violation(None, true).into())
+            }
+            result => result,
+        })
+    }
+
+    /// Gives a child these values in its key, or deletes it.
+    fn change_child(&mut self, link: &Link, key: &RowKey, cells: Option<&[Value]>) -> Result<(), ApplyError> {
+        let table = &link.child;
+        let Some(before) = self.find(table, key)? else { return Ok(()) };
+        let work = &mut self.catalog.key_work;
+        (work.rows, work.bytes) = (work.rows + 1, work.bytes + before.values.iter().map(Value::size).sum::<usize>());
+        if work.rows > MAX_SCRIPT_ROWS || work.bytes > MAX_TRANSACTION_BYTES {
+            return Err(
+                Reason::ActionsTooLarge { rows: MAX_SCRIPT_ROWS as u64, bytes: MAX_TRANSACTION_BYTES as u64 }.into()
+            );
+        }
+        let Some(cells) = cells else { return self.change_row(table, key, Some(&before), None) };
+        let (mut new_key, mut values) = (key.clone(), before.values.clone());
+        for (place, value) in link.child_places().zip(cells) {
+            match (place, value) {
+                (Some(place), value) => values[place] = value.clone(),
+                (None, Value::Int(id)) => new_key = RowKey::int(*id),
+                (None, Value::Text(id)) => new_key = RowKey::new(table, id)?,
+                (None, _) => return Err(self.violation(link, key, true)),
+            }
+        }
+        self.rewrite_row(table, (key, &before), (&new_key, &values))
+    }
+
+    /// Gives a row another id, and these values.
+    pub(super) fn move_row(
+        &mut self,
+        name: &str,
+        row_id: &str,
+        new_id: &str,
+        cells: &[(String, Cell)],
+    ) -> Result<Effect, ApplyError> {
+        let table = self.table(name)?;
+        let (key, new_key) = (RowKey::new(&table, row_id)?, RowKey::new(&table, new_id)?);
+        let before = self
+            .find(&table, &key)?
+            .ok_or_else(|| Reason::UpdatedNotFound { table: name.into(), row_id: row_id.into() })?;
+        let mut values = before.values.clone();
+        table.fill(&new_key.id(&table), cells.to_vec(), &mut values)?;
+        self.all_or_nothing(|step| step.rewrite_row(&table, (&key, &before), (&new_key, &values)))?;
+        Ok(Effect::Updated(table.ids()))
+    }
+
+    /// Updates a row, whose id may change.
+    fn rewrite_row(
+        &mut self,
+        table: &Arc<Table>,
+        (key, before): (&RowKey, &Found),
+        (new_key, values): RowState<'_>,
+    ) -> Result<(), ApplyError> {
+        if self.catalog.key_work.is_draft {
+            self.catalog.key_work.rewritten.push((table.id, new_key.clone()));
+        }
+        if key == new_key {
+            return self.change_row(table, key, Some(before), Some(values));
+        }
+        if self.batch.has(&keys::row(table.id, new_key))? {
+            return Err(Reason::RowExists { table: table.name.clone(), row_id: new_key.text(table) }.into());
+        }
+        self.write_row(table, key, Some(before), None)?;
+        self.write_row(table, new_key, None, Some(values))?;
+        let links = self.links(table)?;
+        links.map_or(Ok(()), |links| self.follow_keys(&links, Some((key, &before.values)), Some((new_key, values))))
+    }
+
+    fn find(&self, table: &Table, key: &RowKey) -> Result<Option<Found>, StoreError> {
+        let (file, logs) = (self.batch.file(), self.logs(table));
+        self.batch.look(&keys::row(table.id, key), |record| Found::read(file, table, Wanted::Values, logs, record))
+    }
+
+    /// The refusal for this child, which names it only to those who may read it.
+    pub(super) fn violation(&self, link: &Link, child: &RowKey, is_parent_removed: bool) -> ApplyError {
+        link.violation(Some(child).filter(|_| self.catalog.may_see(&link.child.name)), is_parent_removed).into()
+    }
+
+    /// Makes the checks that are due: all of them at the end of a transaction.
+    pub(crate) fn check_keys(&mut self, is_end: bool) -> Result<(), ApplyError> {
+        let due: Vec<KeyCheck> =
+            self.catalog.key_work.checks.extract_if(.., |check| is_end || !check.is_deferred).collect();
+        due.iter().try_for_each(|check| {
+            self.check_key(check).map_err(|error| check.part.into_iter().fold(error, ApplyError::of))
+        })
+    }
+
+    fn check_key(&mut self, check: &KeyCheck) -> Result<(), ApplyError> {
+        // The key, or its table, may have been dropped since.
+        let links = self.load(&check.child)?.map(|child| self.links(&child)).transpose()?.flatten();
+        let Some(link) = links.iter().flat_map(|links| &links.parents).find(|link| link.key.name == check.key) else {
+            return Ok(());
+        };
+        check_parent_key(link)?;
+        let (orphan, is_parent_removed) = match &check.scope {
+            Scope::Child(key) => {
+                let values = self.batch.row_values(&link.child, key)?;
+                let is_orphan = values.map_or(Ok(false), |values| self.batch.is_orphan(link, key, &values))?;
+                (is_orphan.then(|| key.clone()), false)
+            }
+            Scope::Parent(id, values) if link.parent.as_ref().is_some_and(|parent| parent.id == *id) => {
+                let is_back = link.parent_key(values).map_or(Ok(false), |key| self.batch.has_parent_key(link, key))?;
+                (if is_back { None } else { self.batch.children(link, values, 1)?.pop() }, true)
+            }
+            // Dropping that table has noted all children.
+            Scope::Parent(..) => return Ok(()),
+            Scope::All { is_parent_removed } => (self.batch.first_orphan(link)?, *is_parent_removed),
+        };
+        orphan.map_or(Ok(()), |key| Err(self.violation(link, &key, is_parent_removed)))
+    }
+}
