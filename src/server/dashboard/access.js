@@ -16,7 +16,11 @@ import { Local } from './values.js';
  * @typedef {{user: string | null, via: string, rights: string[]}} Whoami
  */
 
-const words = (text = '') => text.split(/\s+/).filter(Boolean);
+/** Splits rights at spaces, except in double quotes: `"read:Order Details"`. */
+const words = (text = '') => (text.match(/(?:"[^"]*"|\S)+/g) ?? []).map((word) => word.replaceAll('"', ''));
+
+/** The inverse of `words`. @param {string[]} rights */
+const joinRights = (rights) => rights.map((right) => (right.includes(' ') ? `"${right}"` : right)).join(' ');
 
 /** What logins do in each mode. @type {Record<string, string>} */
 const MODES = { off: 'Everybody may do everything. Nobody has to log in.', trial: 'Nobody is refused. Below stands who would be.', on: 'Everybody has to log in.' };
@@ -42,7 +46,7 @@ export function AccessPage() {
   });
   return html`
     <header class="head"><${Title} of="Access" />
-      <span class="soft">${me?.user ? `You are ${me.user}: ${me.rights.join(' ')}` : 'You are not logged in'}</span>
+      <span class="soft">${me?.user ? `You are ${me.user}: ${joinRights(me.rights)}` : 'You are not logged in'}</span>
       <span class="tools">${/* The login behind ddb dashboard is that of the shell. */ !relayed() && (me?.user && token.value ? html`<button type="button" onClick=${leave}>Log out</button>` : html`<button type="button" onClick=${() => locked.set(true)}>Log in</button>`)}
         <button type="button" onClick=${() => show('token')}>New token</button><button type="button" class="primary" onClick=${() => show('user')}>New user</button></span></header>
     <${Failed} of=${auth.failure} />
@@ -57,7 +61,7 @@ export function AccessPage() {
     <section aria-labelledby="tokens"><header class="head"><h2 id="tokens">Tokens</h2><span class="tools"><${Copy} ...${both(['token', 'list', '--all'], 'GET', '/v1/tokens', { query: [['all', 'true']] })} /></span></header>
     ${tokens.value?.length ? html`<div class="scroll"><table class="data snug">
       <thead><tr><th scope="col">name</th><th scope="col">user</th><th scope="col">rights</th><th scope="col">ends</th><th><span class="hidden">revoke</span></th></tr></thead>
-      <tbody>${tokens.value.map((one) => html`<tr key=${`${one.user} ${one.name}`}><th scope="row">${one.name}${one.login && html` <small>login</small>`}</th><td>${one.user}</td><td>${one.rights.join(' ')}</td><td>${one.expires ? html`${one.expires}<${Local} time=${one.expires} />` : 'never'}</td>
+      <tbody>${tokens.value.map((one) => html`<tr key=${`${one.user} ${one.name}`}><th scope="row">${one.name}${one.login && html` <small>login</small>`}</th><td>${one.user}</td><td>${joinRights(one.rights)}</td><td>${one.expires ? html`${one.expires}<${Local} time=${one.expires} />` : 'never'}</td>
         <td class="act"><button type="button" class="plain" aria-label=${`Revoke ${one.name}`} onClick=${() => revoke(one)}>✕</button></td></tr>`)}</tbody></table></div>`
       : html`<${Empty} of=${tokens} />`}</section>
     ${open && html`<${NewAccount} kind=${open} close=${() => show('')} />`}
@@ -83,7 +87,7 @@ const revoke = (one) => attempt(() => change(`Revoked ${one.name}`, ['token', 'r
 
 /** Rights that are changed where they stand. @param {{user: User}} props */
 function Rights({ user }) {
-  const before = user.rights.join(' ');
+  const before = joinRights(user.rights);
   /** @param {string} text */
   const save = (text) => attempt(async () => {
     const rights = words(text);
@@ -152,7 +156,7 @@ function NewAccount({ kind, close }) {
   return html`<${Dialog} title=${`New ${kind}`} close=${close}><form onSubmit=${submit}>
     <label>Name <input name="name" required autocomplete="off" autocapitalize="off" spellcheck=${false} /></label>
     <label>Rights <input name="rights" placeholder="read write:orders" autocomplete="off" autocapitalize="off" spellcheck=${false} /></label>
-    <p class="soft">read, insert, write, schema, monitor, backup, admin, or as:USER. A colon names tables: write:orders,log_%</p>
+    <p class="soft">read, insert, write, schema, monitor, backup, admin, or as:USER. A colon names tables: write:orders,log_% or "read:Order Details"</p>
     ${kind === 'user' && html`<label>Password <input name="password" type="password" minlength="10" autocomplete="new-password" /></label><p class="soft">At least 10 characters. Without one nobody logs in as this user.</p>`}
     <${Failed} of=${wrong} />
     <footer><button type="button" onClick=${close}>Cancel</button><button class="primary">Create ${kind}</button></footer>

@@ -22,7 +22,7 @@ const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live',
 /** The list of keyboard shortcuts. */
 const KEYS = [
   ['?', 'shows these keys'], ['g, then c t v s w l a', 'cluster, tables, live, SQL, slow requests, logs, access'], ['/', 'filters a table, or finds one'], ['n', 'a new row, or a new table'],
-  ['arrows, Home, End', 'move between the cells of a table'], ['Enter or F2', 'edits a cell, or opens a row'], ['Enter, Escape', 'in a cell: saves, or leaves it as it was'],
+  ['arrows, Home, End', 'move between the cells of a table'], ['Enter or F2', 'edits a cell, or opens a row; on a foreign key Enter opens and F2 edits'], ['Enter, Escape', 'in a cell: saves, or leaves it as it was'],
   ['Ctrl Enter', 'runs a query'], ['Ctrl Space', 'completes a name in a query'],
 ];
 

@@ -5,6 +5,7 @@
 import { Failure, look, read, send, Signal, write, writeKey } from './api.js';
 import { both, cellWords, idWord, rowPath, tablePath } from './copy.js';
 import { members } from './exact.js';
+import { undoOf } from './history.js';
 import { tell } from './parts.js';
 import { bodyOf, plain, rowOf } from './values.js';
 
@@ -32,6 +33,18 @@ function called(table, id) {
   return `${table} ${plain(id)}`;
 }
 
+/**
+ * Undoes a write by its inverse, unless foreign keys have actions on the table: only the node knows the rows that
+ * these changed, and its undo runs no new ones.
+ * @param {string} table @param {number | string} revision @param {() => Promise<unknown>} inverse
+ */
+async function revert(table, revision, inverse) {
+  /** @type {import('./values.js').Table[]} */
+  const tables = JSON.parse((await read('/v1/tables')).text).tables;
+  const hasActions = tables.some((child) => child.foreign_keys?.some((key) => key.table === table && /cascade|set-/.test(key.on_delete + key.on_update)));
+  return ((hasActions && undoOf(revision)) || inverse)();
+}
+
 /** The commands of an update. @param {string} table @param {Row} row @param {Map<string, Cell>} cells */
 export function updateCommands(table, row, cells) {
   return both(
@@ -50,14 +63,14 @@ export function updateCommands(table, row, cells) {
  */
 export async function update(table, row, cells, key) {
   const headers = { 'if-match': `"${row.revision}"` };
-  await write('PATCH', rowPath(table, row.id), { body: bodyOf(cells), headers, key });
+  const { revision } = await write('PATCH', rowPath(table, row.id), { body: bodyOf(cells), headers, key });
   const now = (await rowNow(table, row.id)) ?? row;
   latest.set({ table, row: now });
   const before = new Map([...cells.keys()].map((name) => [name, { raw: row.data.get(name) ?? 'null' }]));
   tell({
     text: `Changed ${[...cells.keys()].join(', ')} of ${called(table, row.id)}`,
     commands: updateCommands(table, row, cells),
-    undo: () => update(table, now, before),
+    undo: () => revert(table, revision, () => update(table, now, before)),
   });
   return now;
 }
@@ -91,7 +104,7 @@ export async function insert(table, id, cells, key = writeKey()) {
   tell({
     text: `Added ${called(table, own)}`,
     commands: insertCommands(table, id, cells),
-    undo: async () => now && remove(table, now),
+    undo: async () => now && revert(table, now.revision, () => remove(table, now)),
   });
 }
 
@@ -105,11 +118,11 @@ export function removeCommands(table, row) {
 export async function remove(table, row) {
   // The page may show only some of its columns, and all of them have to come back.
   const whole = (await rowNow(table, row.id)) ?? row;
-  await write('DELETE', rowPath(table, row.id), { headers: { 'if-match': `"${row.revision}"` } });
+  const { revision } = await write('DELETE', rowPath(table, row.id), { headers: { 'if-match': `"${row.revision}"` } });
   const cells = new Map([...whole.data].map(([name, raw]) => [name, { raw }]));
   tell({
     text: `Deleted ${called(table, row.id)}`,
     commands: removeCommands(table, row),
-    undo: () => insert(table, row.id, cells),
+    undo: () => revert(table, revision, () => insert(table, row.id, cells)),
   });
 }

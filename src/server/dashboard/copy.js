@@ -16,6 +16,16 @@ export function quote(word) {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
+/** A name as a quoted SQL identifier. @param {string} name */
+export function identifier(name) {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+/** Whether a name is valid outside SQL, and needs no quotes unless it is a keyword. @param {string} name */
+export function isPlainName(name) {
+  return /^\p{L}[\p{L}\p{M}\p{N}_]*$/u.test(name);
+}
+
 /** A command of `ddb` for this cluster, in whatever directory it is pasted. @param {string[]} words */
 export function ddb(...words) {
   return ['ddb', '-e', endpoints(), ...words].map(quote).join(' ');

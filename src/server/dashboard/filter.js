@@ -17,7 +17,7 @@ const WORDS = [
 
 /** What may be meant by the beginning of a filter. @param {string} text @param {Column[]} columns @returns {Offer[]} */
 export function offers(text, columns) {
-  const [, name = '', rest = ''] = /^(\w*)(.*)$/s.exec(text) ?? [];
+  const [, name = '', rest = ''] = /^([\p{L}\p{M}\p{N}_ -]*)(.*)$/su.exec(text) ?? [];
   const column = columns.find((known) => known.name === name);
   if (column && rest === '=' && column.type === 'bool') return ['true', 'false'].map((word) => ({ text: `${name}=${word}`, about: '', whole: true }));
   if (column && (rest || columns.every((known) => known === column || !known.name.startsWith(name)))) {
@@ -41,8 +41,9 @@ const SIGNS = { '>=': '.ge=', '<=': '.le=', '<>': '!=', '==': '=', '>': '.gt=', 
 function parse(text, columns) {
   const sign = String.raw`(?:\.\w+=|!=|[<>=]=|<>|[<>=])`;
   const known = columns.map((column) => column.name).join('|');
-  const next = String.raw`(?:,?\s+(?=\w+${sign})|(?:,\s*|\s+(?:(?:and|AND)\s+)?)(?=(?:${known})\s*${sign})|$)`;
-  const found = text.trim().matchAll(new RegExp(String.raw`(\w+)\s*(${sign}) *(?:"([^"]*)"|'([^']*)'|(.*?))${next}`, 'gsy'));
+  const word = String.raw`[\p{L}\p{M}\p{N}_]+`;
+  const next = String.raw`(?:,?\s+(?=${word}${sign})|(?:,\s*|\s+(?:(?:and|AND)\s+)?)(?=(?:${known})\s*${sign})|$)`;
+  const found = text.trim().matchAll(new RegExp(String.raw`(${known}|${word})\s*(${sign}) *(?:"([^"]*)"|'([^']*)'|(.*?))${next}`, 'gsuy'));
   return [...found].map(([, name, operator, ...value]) => name + (SIGNS[operator] ?? operator) + value.join(''));
 }
 

@@ -9,7 +9,7 @@ import { tablePath } from './copy.js';
 import { attempt, changes, complain, count, counted, Failed, useLoad } from './parts.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Conflict, isConflict } from './row.js';
-import { hasId, inField, isNumber, pageOf, plain, typed, Value, withEnds } from './values.js';
+import { hasId, inField, isNumber, pageOf, parentLinks, plain, typed, Value, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -55,7 +55,7 @@ function Editor({ column, raw, busy, save, cancel }) {
     if (!inside && document.hasFocus() && !busy) done();
   };
   return html`<div class="editor" onKeyDown=${press} onfocusout=${leave}>
-    <textarea ref=${field} rows=${Math.min(8, (word ?? '').split('\n').length)} aria-label=${column.name} readonly=${busy} spellcheck=${false}
+    <textarea ref=${field} class=${column.type === 'bytes' ? 'bytes' : ''} rows=${Math.min(8, (word ?? '').split('\n').length)} aria-label=${column.name} readonly=${busy} spellcheck=${false}
       placeholder=${word === null ? 'null' : 'empty text'} value=${inField(word)} onInput=${(/** @type {any} */ e) => set(withEnds(e.target.value, before))}></textarea>
     ${!column.not_null && html`<button type="button" class="plain" aria-pressed=${word === null} onClick=${() => { set(word === null ? '' : null); field.current?.focus(); }}>null</button>`}
   </div>`;
@@ -81,7 +81,7 @@ function moves(event) {
   }
   else if (event.key === 'Enter' || event.key === 'F2') {
     const inner = /** @type {HTMLElement | null} */ (cell.querySelector('a, button'));
-    if (inner) inner.click();
+    if (inner && !(event.key === 'F2' && inner.matches('.parent'))) inner.click();
     else cell.dispatchEvent(new MouseEvent('dblclick', { bubbles: true }));
   } else return;
   event.preventDefault();
@@ -95,6 +95,12 @@ function remember(event) {
   cell.tabIndex = 0;
 }
 
+/** The columns to read: links need all columns of a foreign key, also hidden ones. @param {Table} table @param {string} columns */
+function withForeignKeys(table, columns) {
+  const keys = (table.foreign_keys ?? []).flatMap((key) => key.columns).filter((name) => name !== 'row_id');
+  return columns && [...new Set([...columns.split(','), ...keys])].join();
+}
+
 /**
  * @param {{table: Table, search: Search, sort: (order: string) => void}} props
  */
@@ -105,7 +111,7 @@ export function Grid({ table, search, sort }) {
   const of = JSON.stringify([filters, order, columns, cursor]);
   const fresh = useLoad(async (signal) => {
     /** @type {Array<[string, string | undefined]>} */
-    const query = [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['order', order], ['columns', columns], ['limit', String(PAGE)], ['cursor', cursor]];
+    const query = [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['order', order], ['columns', withForeignKeys(table, columns)], ['limit', String(PAGE)], ['cursor', cursor]];
     const after = changes.value;
     const answer = await read(`${tablePath(table.name)}/rows`, { query, signal });
     return /** @type {Page} */ ({ ...pageOf(answer.text), stale: answer.stale, of, after });
@@ -234,14 +240,18 @@ function Line({ table, columns, row, isInt, edited, begin, replace }) {
   };
   const name = plain(row.id);
   return html`<tr ref=${line} class=${edited ? 'edited' : ''}>
-    <td tabindex="-1" class=${isInt ? 'id number' : 'id'}><a tabindex="-1" href=${link(['tables', table.name, name])}>${name}</a></td>
+    <td tabindex="-1" class=${isInt ? 'id number' : 'id'}><a tabindex="-1" href=${link(['tables', table.name, name])}>${name}</a>
+      ${parentLinks(table, row, hasId(table.columns) ? 'id' : 'row_id').map(({ href, label }) => html` <a tabindex="-1" href=${href} title=${label} aria-label=${label}>→</a>`)}</td>
     ${columns.map((column) => {
       const raw = row.data.get(column.name) ?? 'null';
       if (edited === column.name) {
         return html`<td key=${column.name} class="edits"><${Editor} column=${column} raw=${raw} busy=${busy || conflict !== null} cancel=${end}
           save=${(/** @type {string | null} */ word) => attempt(async () => save(row, new Map([[column.name, typed(column, word, raw)]])))} /></td>`;
       }
-      return html`<td key=${column.name} tabindex="-1" class=${isNumber(column.type) ? 'number' : ''} onDblClick=${() => open(column)}><${Value} raw=${raw} type=${column.type} /></td>`;
+      const [parent] = parentLinks(table, row, column.name);
+      const value = html`<${Value} raw=${raw} type=${column.type} />`;
+      return html`<td key=${column.name} tabindex="-1" class=${isNumber(column.type) ? 'number' : ''} onDblClick=${() => open(column)}>
+        ${parent ? html`<a class="parent" tabindex="-1" href=${parent.href} title=${parent.label}>${value}</a>` : value}</td>`;
     })}
     <td tabindex="-1" class="act"><button type="button" class="plain" tabindex="-1" aria-label=${`Delete row ${name}`} title="Delete this row"
       onClick=${() => attempt(() => erase(row))}>✕</button>

@@ -2,7 +2,7 @@
  * All versions of a row, each of which can be restored, and undoing whole commands.
  */
 
-import { read, skills, write } from './api.js';
+import { Failure, read, skills, write } from './api.js';
 import { both, idWord, rowPath } from './copy.js';
 import { items, members } from './exact.js';
 import { Difference } from './live.js';
@@ -65,6 +65,8 @@ export function History({ table, id, row, restore }) {
     const raw = version.data?.get(name);
     return raw === undefined || raw === row?.data.get(name) ? [] : [/** @type {[string, {raw: Raw}]} */ ([name, { raw }])];
   }));
+  // A row from a dump has no versions until it changes.
+  if (!past && row && failure instanceof Failure && failure.status === 404) return html`<p class="soft">The history has no version of this row.</p>`;
   if (!past) return html`<${Failed} of=${failure} />`;
   const value = past.versions;
   return html`<section aria-labelledby="history">
@@ -73,7 +75,7 @@ export function History({ table, id, row, restore }) {
       <thead><tr><th scope="col" class="number">revision</th><th scope="col">time</th><th scope="col">what</th><th scope="col">changed</th><th><span class="hidden">put back</span></th></tr></thead>
       <tbody>${value.map((version, at) => html`<tr key=${version.revision}>
         <td class="number">${version.revision}</td><td>${version.time}<${Local} time=${version.time} /></td><td>${version.op}</td>
-        <td class="wrap"><${Difference} op=${version.op} before=${value[at + 1]?.data ?? null} after=${version.data} table="" id="" why="" /></td>
+        <td class="wrap"><${Difference} op=${version.op} before=${value[at + 1]?.data ?? null} after=${version.data} columns=${table.columns} table="" id="" why="" /></td>
         <td class="act always">${version.data && (!row || cellsOf(version).size > 0) && html`<button type="button" onClick=${() => restore(cellsOf(version))}>Put back</button>`}</td>
       </tr>`)}</tbody>
     </table></div>

@@ -8,7 +8,7 @@ import { undoOf } from './history.js';
 import { changes, Copy, count, counted, Dialog, Failed, size, span, tell } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
 import { go } from './route.js';
-import { dropEmpty, TYPES } from './schema.js';
+import { dropEmpty, Precision, TypeSelect } from './schema.js';
 import { dropped, useDrop } from './table.js';
 
 /**
@@ -198,10 +198,10 @@ export function Import({ table, close }) {
 
 /** The first rows of a file; the types can be chosen where `set` is there. @param {{sample: Sample, types: string[], set: ((types: string[]) => void) | null}} props */
 function Preview({ sample, types, set }) {
+  const setter = (/** @type {number} */ at) => (/** @type {string} */ type) => set?.(types.with(at, type));
   return html`<div class="scroll preview" tabindex="0" role="region" aria-label="The first rows"><table class="data">
     <thead><tr>${sample.columns.map(({ name }, at) => html`<th scope="col" key=${at} hidden=${!set && sample.numbered && !at}>${name}
-      ${set && html`<select aria-label=${`Type of ${name}`} value=${types[at]} onChange=${(/** @type {any} */ e) => set(types.map((type, other) => (other === at ? e.target.value : type)))}>
-        ${TYPES.map((type) => html`<option key=${type} value=${type}>${type}</option>`)}</select>`}</th>`)}</tr></thead>
+      ${set && html`<${TypeSelect} label=${`Type of ${name}`} type=${types[at]} set=${setter(at)} /><${Precision} type=${types[at]} set=${setter(at)} />`}</th>`)}</tr></thead>
     <tbody>${sample.rows.map((row, at) => html`<tr key=${at}>${sample.columns.map(({ name }, column) => html`<td key=${name} hidden=${!set && sample.numbered && !column}>${Object.hasOwn(row, name) && row[name]}</td>`)}</tr>`)}</tbody>
   </table></div>`;
 }

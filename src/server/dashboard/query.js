@@ -91,7 +91,8 @@ export function changedRows({ results }) {
 
 /** What statements do to a schema, in words. @type {Record<string, string>} */
 const SCHEMA = {
-  create_table: 'Create the table', alter_table: 'Change the columns of', drop_table: 'Drop, with all its rows, the table', create_index: 'Create an index on', drop_index: 'Drop the index',
+  create_table: 'Create the table', alter_table: 'Change the schema of', drop_table: 'Drop, with all its rows, the table', create_index: 'Create an index on', drop_index: 'Drop the index',
+  create_view: 'Create the view', drop_view: 'Drop the view',
 };
 
 /** Whether a statement changes a schema. @param {Action} action */
@@ -107,5 +108,5 @@ export function sentence({ action, name, all_rows }, { changed = 0 }) {
 
 /** Whether to ask before it is done: many rows change, or something is dropped that no undo brings back. @param {Answer} trial */
 export function wantsWord(trial) {
-  return changedRows(trial) > 1 || trial.actions.some(({ action }) => ['drop_table', 'alter_table', 'drop_index'].includes(action));
+  return changedRows(trial) > 1 || trial.actions.some(({ action }) => ['drop_table', 'alter_table', 'drop_index', 'drop_view'].includes(action));
 }

@@ -9,7 +9,7 @@ import { both, idWord, rowPath } from './copy.js';
 import { History } from './history.js';
 import { attempt, changes, complain, Copy, Dialog, Failed, Stale, useLoad } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
-import { hasId, inField, Local, plain, typed, Value, withEnds } from './values.js';
+import { hasId, inField, Local, parentLinks, plain, typed, Value, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -22,26 +22,29 @@ import { hasId, inField, Local, plain, typed, Value, withEnds } from './values.j
 /** What a field takes, by the type of its column. @type {Record<string, string>} */
 const LIKE = {
   any: 'text, or a number', int: '42', float: '0.5', bool: 'true or false', date: '2001-02-03', timestamp: '2001-02-03T04:05:06Z', json: '{"a":1}',
+  decimal: '12.5', bytes: 'base64',
 };
 
 /**
  * An input for the value of a column, which can also be null.
- * @param {{column: Column, word: Word, was?: string | null, set: (word: Word) => void}} props `was`: the value that is stored
+ * @param {{column: Column, word: Word, was?: string | null, set: (word: Word) => void, children?: unknown}} props `was`: the value that is stored
  */
-function Field({ column, word, was, set }) {
+function Field({ column, word, was, set, children }) {
   const none = word === null || word === undefined;
-  const fallback = column.default !== undefined ? `default: ${column.default}` : column.not_null ? 'needs a value' : 'null';
-  const shown = word === undefined ? fallback : word === null ? 'null' : LIKE[column.type] ?? 'empty text';
+  const preset = column.default_sql ?? (column.default && plain(column.default, column.type));
+  const fallback = column.auto ? 'the next number' : preset !== undefined ? `default: ${preset}` : column.not_null ? 'needs a value' : 'null';
+  const shown = word === undefined ? fallback : word === null ? 'null' : LIKE[column.type.split('(')[0]] ?? 'empty text';
   const lines = none ? 1 : Math.min(12, word.split('\n').length + Math.floor(word.length / 90));
   const about = [column.type, column.not_null && 'not null', column.unique && 'unique'].filter(Boolean).join(', ');
-  const id = `field-${column.name}`;
+  const id = `field-${encodeURIComponent(column.name)}`;
   return html`<div class=${`field ${was !== undefined && was !== word ? 'changed' : ''}`}>
     <label for=${id}>${column.name} <small>${about}</small></label>
-    <textarea id=${id} rows=${lines} class=${column.type === 'json' ? 'code' : ''} placeholder=${shown} spellcheck=${false}
+    <textarea id=${id} rows=${lines} class=${{ json: 'code', bytes: 'code bytes' }[column.type]} placeholder=${shown} spellcheck=${false}
       value=${inField(word)} onInput=${(/** @type {any} */ e) => set(withEnds(e.target.value, was))}></textarea>
     ${!column.not_null && html`<button type="button" class="plain" aria-pressed=${word === null} aria-label=${`${column.name} is null`}
       onClick=${() => set(word === null ? '' : null)}>null</button>`}
     ${column.type === 'timestamp' && !none && html`<small><${Local} time=${word} /></small>`}
+    ${children}
   </div>`;
 }
 
@@ -64,7 +67,7 @@ export function Conflict({ table, seen, mine, theirs, keep, overwrite, close }) 
       <thead><tr><th scope="col">column</th><th scope="col">${mine ? 'yours' : 'as you saw it'}</th><th scope="col">there now</th></tr></thead>
       <tbody>${[...cells].map(([name, cell]) => html`<tr key=${name}>
         <th scope="row">${name}</th>
-        <td class="whole">${'text' in cell ? cell.text : cell.raw.length > 200 ? plain(cell.raw, type(name)) : html`<${Value} raw=${cell.raw} type=${type(name)} />`}</td>
+        <td class="whole">${type(name) === 'bytes' ? html`<${Value} raw=${'text' in cell ? JSON.stringify(cell.text) : cell.raw} type="bytes" />` : 'text' in cell ? cell.text : cell.raw.length > 200 ? plain(cell.raw, type(name)) : html`<${Value} raw=${cell.raw} type=${type(name)} />`}</td>
         <td>${theirs ? html`<${Value} raw=${theirs.data.get(name)} type=${type(name)} />` : 'deleted'}</td>
       </tr>`)}</tbody>
     </table></div>`}
@@ -121,7 +124,7 @@ export function NewRow({ table, close, done }) {
         <div class="field"><label for="field-id">${own ? 'id' : 'row_id'} <small>${kind}</small></label>
           <input id="field-id" placeholder=${kind === 'int' ? 'the next number' : 'a new UUID'} value=${id} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => setId(e.target.value)} /></div>
         ${columns.map((column) => html`<${Field} key=${column.name} column=${column} word=${words.get(column.name)}
-          set=${(/** @type {Word} */ word) => set(new Map(words).set(column.name, word))} />`)}
+          set=${(/** @type {Word} */ word) => set(new Map(words).set(column.name, word === '' && (column.auto || column.default_sql) ? undefined : word))} />`)}
       </div>
       <${Failed} of=${failure} />
       <footer>${commands && html`<${Copy} ...${commands} />`}
@@ -211,12 +214,14 @@ export function RowPage({ table, id }) {
   } catch {
     // The input is not valid JSON yet.
   }
+  /** @param {string} column */
+  const parents = (column) => parentLinks(table, seen, column).map(({ href, label }) => html`<small class="parent"> → <a href=${href}>${label}</a></small>`);
   const newer = row !== undefined && row?.revision !== seen.revision && dirty;
   return html`<section class="row"><${Stale} />
-    <p class="soft">revision ${seen.revision}${newer && html` · <b>changed meanwhile</b>; both versions are shown before anything is written`}</p>
+    <p class="soft">revision ${seen.revision}${parents(hasId(table.columns) ? 'id' : 'row_id')}${newer && html` · <b>changed meanwhile</b>; both versions are shown before anything is written`}</p>
     <form class="fields" onSubmit=${(/** @type {Event} */ event) => { event.preventDefault(); void attempt(() => save(seen, cells())); }}>
       ${columns.map((column) => html`<${Field} key=${column.name} column=${column} was=${before(column)}
-        word=${words.has(column.name) ? words.get(column.name) : before(column)} set=${(/** @type {Word} */ word) => edit(column, word ?? null)} />`)}
+        word=${words.has(column.name) ? words.get(column.name) : before(column)} set=${(/** @type {Word} */ word) => edit(column, word ?? null)}>${parents(column.name)}</${Field}>`)}
       <footer>
         <button class="primary" disabled=${!dirty}>Save</button>
         <button type="button" disabled=${!dirty} onClick=${() => set(new Map())}>Discard</button>

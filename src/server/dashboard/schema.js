@@ -4,10 +4,10 @@
 
 import { Failure, read, write } from './api.js';
 import { go, link } from './route.js';
-import { both, tablePath } from './copy.js';
+import { both, identifier, isPlainName, tablePath } from './copy.js';
 import { attempt, changes, Confirm, Copy, count, counted, Dialog, Failed, Stale, tell } from './parts.js';
 import { html, useState } from './preact.js';
-import { pageOf } from './values.js';
+import { hasId, pageOf } from './values.js';
 
 /**
  * @typedef {import('./values.js').Table} Table
@@ -16,7 +16,31 @@ import { pageOf } from './values.js';
  * @typedef {{name: string, type: string, more: string}} Draft A column as it is being declared.
  */
 
-export const TYPES = ['any', 'text', 'int', 'float', 'bool', 'date', 'timestamp', 'json'];
+const TYPES = ['any', 'text', 'int', 'float', 'decimal', 'decimal(p,s)', 'bool', 'date', 'timestamp', 'json', 'bytes'];
+
+/** @typedef {{label?: string, type: string, set: (type: string) => void}} TypeProps */
+
+/** Chooses a type; `Precision` then edits the numbers of `decimal(p,s)`. @param {TypeProps} props */
+export function TypeSelect({ label, type, set }) {
+  /** @param {{target: HTMLSelectElement}} event */
+  const choose = ({ target }) => {
+    set(target.value.replace('p,s', '15,2'));
+    target.value = type;
+  };
+  return html`<select aria-label=${label} value=${type} onChange=${choose}>${[...new Set([...TYPES, type])].map((name) => html`<option key=${name} value=${name}>${name}</option>`)}</select>`;
+}
+
+/** The precision and scale of a decimal type; nothing for other types. @param {TypeProps} props */
+export function Precision({ type, set }) {
+  const numbers = /^decimal\((.*),(.*)\)$/.exec(type)?.slice(1);
+  return numbers && html`<span class="precision">${['digits', 'places'].map((label, at) => html`<label class="check">${label}
+    <input type="number" required min=${1 - at} max=${at ? 8 : undefined} value=${numbers[at]} onInput=${(/** @type {any} */ e) => set(`decimal(${numbers.with(at, e.target.value)})`)} /></label>`)}</span>`;
+}
+
+/** Runs a statement, for what only SQL can declare. @param {string} query */
+async function execute(query) {
+  await write('POST', '/v1/sql', { body: JSON.stringify({ query, write: true }), within: 600_000 });
+}
 
 /** A column as the command line declares it. @param {Draft} draft */
 export function declared({ name, type, more }) {
@@ -25,7 +49,8 @@ export function declared({ name, type, more }) {
 
 /** A column as it was declared. @param {Column} column */
 function facts(column) {
-  return [column.not_null && 'not null', column.unique && 'unique', column.default !== undefined && `default ${JSON.stringify(column.default)}`].filter(Boolean).join(', ');
+  const preset = column.default_sql ?? column.default;
+  return [column.not_null && 'not null', column.unique && 'unique', column.auto && 'auto', column.nocase && 'nocase', preset && `default ${preset}`].filter(Boolean).join(', ');
 }
 
 /** @param {{drafts: Draft[], set: (drafts: Draft[]) => void}} props */
@@ -36,9 +61,10 @@ export function Drafts({ drafts, set }) {
     ${drafts.map((draft, at) => html`<fieldset key=${at}>
       <legend class="hidden">Column ${at + 1}</legend>
       <input aria-label="Name" placeholder="name" value=${draft.name} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => edit(at, { name: e.target.value })} />
-      <select aria-label="Type" value=${draft.type} onChange=${(/** @type {any} */ e) => edit(at, { type: e.target.value })}>${TYPES.map((type) => html`<option key=${type} value=${type}>${type}</option>`)}</select>
+      <${TypeSelect} label="Type" type=${draft.type} set=${(/** @type {string} */ type) => edit(at, { type })} />
       <input aria-label="Constraints" placeholder="not-null:unique:default=A" value=${draft.more} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => edit(at, { more: e.target.value })} />
       <button type="button" class="plain" aria-label=${`Remove column ${at + 1}`} disabled=${drafts.length === 1} onClick=${() => set(drafts.filter((_, other) => other !== at))}>✕</button>
+      <${Precision} type=${draft.type} set=${(/** @type {string} */ type) => edit(at, { type })} />
     </fieldset>`)}
     <button type="button" onClick=${() => set([...drafts, { name: '', type: 'text', more: '' }])}>Add a column</button>
   </div>`;
@@ -108,7 +134,7 @@ async function change(table, text, commands, work, undo) {
 /** @param {{table: Table}} props */
 export function Schema({ table }) {
   const [drafts, set] = useState(/** @type {Draft[] | null} */ (null));
-  const [asked, ask] = useState(/** @type {{title: string, action: string, text: string, act: () => Promise<void>, commands: Commands} | null} */ (null));
+  const [asked, ask] = useState(/** @type {{title: string, action: string, text: string, input?: unknown, act: () => Promise<void>, commands: Commands} | null} */ (null));
   const path = tablePath(table.name);
   /** @param {string} text @param {string[]} words @param {object[]} changes @param {object[] | (() => Promise<void>)} [back] what takes it back */
   const alter = (text, words, changes, back) => {
@@ -119,7 +145,8 @@ export function Schema({ table }) {
     return { commands, act: () => change(table, text, commands, () => send(body), undo) };
   };
   /** @param {Column} column @param {string} to */
-  const rename = (column, to) => alter(`${column.name} is called ${to}`, ['rename', column.name, 'to', to], [{ rename: { from: column.name, to } }], [{ rename: { from: to, to: column.name } }]);
+  const rename = (column, to) => alter(`${column.name} is called ${to}`, ['rename', column.name, 'to', to], [{ rename: { from: column.name, to } }],
+    isPlainName(column.name) ? [{ rename: { from: to, to: column.name } }] : () => execute(`ALTER TABLE ${identifier(table.name)} RENAME COLUMN ${identifier(to)} TO ${identifier(column.name)}`));
   /** @param {Column} column @param {string} to */
   const retype = (column, to) => {
     // Every other type may write a value differently, or lose a part of it.
@@ -127,6 +154,7 @@ export function Schema({ table }) {
     const back = keeps && column.type !== 'any' ? [{ type: { column: column.name, to: column.type } }] : undefined;
     ask({
       title: `Change ${column.name} to ${to}`, action: 'Change the type',
+      input: html`<${Precision} type=${to} set=${(/** @type {string} */ type) => retype(column, type)} />`,
       text: keeps ? `Every value of ${column.name} is kept as it is written.` : `Every value of ${column.name} is read as ${to}: as a number, for example, 007 becomes 7. This cannot be undone.`,
       ...alter(`${column.name} becomes ${to}`, ['type', column.name, to], [{ type: { column: column.name, to } }], back),
     });
@@ -164,7 +192,7 @@ export function Schema({ table }) {
       <thead><tr><th scope="col">name</th><th scope="col">type</th><th scope="col">constraints</th><th><span class="hidden">drop</span></th></tr></thead>
       <tbody>${table.columns.map((column) => html`<tr key=${column.name}>
         <td><${Name} name=${column.name} save=${(/** @type {string} */ to) => attempt(rename(column, to).act)} /></td>
-        <td><select aria-label=${`Type of ${column.name}`} value=${column.type} onChange=${(/** @type {any} */ e) => { retype(column, e.target.value); e.target.value = column.type; }}>${TYPES.map((type) => html`<option key=${type} value=${type}>${type}</option>`)}</select></td>
+        <td><${TypeSelect} label=${`Type of ${column.name}`} type=${column.type} set=${(/** @type {string} */ type) => retype(column, type)} /></td>
         <td>${facts(column)}</td>
         <td class="act"><button type="button" class="plain" aria-label=${`Drop column ${column.name}`} onClick=${() => drop(column)}>✕</button></td>
       </tr>`)}</tbody>
@@ -172,10 +200,26 @@ export function Schema({ table }) {
     ${drafts ? html`<form class="panel" onSubmit=${(/** @type {Event} */ event) => { event.preventDefault(); void attempt(add); }}>
       <${Drafts} drafts=${drafts} set=${set} /><footer><button type="button" onClick=${() => set(null)}>Cancel</button><button class="primary">Add to the table</button></footer>
     </form>` : html`<button type="button" onClick=${() => set([{ name: '', type: 'text', more: '' }])}>Add a column</button>`}
+    <${Constraints} table=${table} />
     <${Expiry} table=${table} set=${expire} />
     <${Indexes} table=${table} />
-    ${asked && html`<${Confirm} title=${asked.title} action=${asked.action} commands=${asked.commands} act=${asked.act} close=${() => ask(null)}><p>${asked.text}</p></${Confirm}>`}
+    ${asked && html`<${Confirm} title=${asked.title} action=${asked.action} commands=${asked.commands} act=${asked.act} close=${() => ask(null)}><p>${asked.text}</p>${asked.input}</${Confirm}>`}
   </section>`;
+}
+
+/** The primary key, foreign keys and checks. @param {{table: Table}} props */
+function Constraints({ table }) {
+  /** @param {string} name @param {unknown} definition */
+  const row = (name, definition) => html`<tr><td>${name}</td><td class="wrap">${definition}</td></tr>`;
+  /** @param {import('./values.js').ForeignKey} key */
+  const options = (key) => [`on delete ${key.on_delete}`, `on update ${key.on_update}`, key.deferred && 'deferred', !key.enforced && 'not enforced'].filter(Boolean).join(', ');
+  return html`<h2>Constraints</h2>
+    <div class="scroll" tabindex="0" role="region" aria-label="Table constraints"><table class="data">
+      <thead><tr><th scope="col">name</th><th scope="col">definition</th></tr></thead>
+      <tbody>${row('', `primary key (${table.primary_key?.join(', ') ?? (hasId(table.columns) ? 'id' : 'row_id')})`)}
+        ${table.foreign_keys?.map((key) => row(key.name, html`foreign key (${key.columns.join(', ')}) references <a class="parent" href=${link(['tables', key.table], [['schema', '1']])}>${key.table}</a>${key.references.length > 0 && ` (${key.references.join(', ')})`}, ${options(key)}`))}
+        ${table.checks?.map(({ name, sql }) => row(name, `check (${sql})`))}</tbody>
+    </table></div>`;
 }
 
 /**
@@ -202,7 +246,8 @@ function Indexes({ table }) {
   const [columns, name] = useState('');
   const [unique, only] = useState(false);
   const path = `${tablePath(table.name)}/indexes`;
-  const list = columns.split(/[\s,]+/).filter(Boolean);
+  const isColumn = (/** @type {string} */ name) => table.columns.some((column) => column.name === name);
+  const list = columns.split(',').flatMap((part) => (isColumn(part.trim()) ? part.trim() : part.split(/\s+/))).filter(Boolean);
   const body = JSON.stringify({ columns: list, unique });
   const commands = both(['table', 'index', table.name, 'add', list.join(',') || 'COLUMNS', ...(unique ? ['--unique'] : [])], 'POST', path, { body });
   /** @param {Event} event */
@@ -223,15 +268,20 @@ function Indexes({ table }) {
     const own = `${path}/${encodeURIComponent(index.name)}`;
     const commands = both(['table', 'index', table.name, 'drop', index.name], 'DELETE', own);
     const back = JSON.stringify({ name: index.name, columns: index.columns, unique: index.unique });
-    void attempt(() => change(table, `dropped the index ${index.name}`, commands, () => write('DELETE', own), () => write('POST', path, { body: back })));
+    const keys = index.columns.map((key) => (isColumn(key) ? identifier(key) : key));
+    const undo = isPlainName(index.name) && !index.where && index.columns.every(isColumn) ? () => write('POST', path, { body: back })
+      : () => execute(`CREATE ${index.unique ? 'UNIQUE ' : ''}INDEX ${identifier(index.name)} ON ${identifier(table.name)} (${keys})${index.where ? ` WHERE ${index.where}` : ''}`);
+    void attempt(() => change(table, `dropped the index ${index.name}`, commands, () => write('DELETE', own), undo));
   };
+  /** The primary key would go with its index, and no undo declares it again. @param {import('./values.js').Index} index */
+  const isPrimary = (index) => index.unique && !index.where && index.columns.join() === table.primary_key?.join();
   return html`<h2>Indexes</h2>
     ${(table.indexes ?? []).length > 0 && html`<div class="scroll"><table class="data snug">
       <thead><tr><th scope="col">name</th><th scope="col">columns</th><th scope="col">state</th><th><span class="hidden">drop</span></th></tr></thead>
       <tbody>${(table.indexes ?? []).map((index) => html`<tr key=${index.name}>
-        <th scope="row">${index.name}</th><td>${index.columns.join(', ')}</td>
+        <th scope="row">${index.name}</th><td class="whole">${index.columns.join(', ')}${index.where && ` where ${index.where}`}</td>
         <td>${index.unique && 'unique, '}${index.error ?? index.state}${index.state === 'building' && ` (${count(index.rows_built ?? 0)} of ${count(table.rows)} rows)`}</td>
-        <td class="act"><button type="button" class="plain" aria-label=${`Drop index ${index.name}`} onClick=${() => drop(index)}>✕</button></td>
+        <td class="act">${isPrimary(index) ? html`<small>primary key</small>` : html`<button type="button" class="plain" aria-label=${`Drop index ${index.name}`} onClick=${() => drop(index)}>✕</button>`}</td>
       </tr>`)}</tbody></table></div>`}
     <form class="line" onSubmit=${add}>
       <input aria-label="Columns of the new index" placeholder="grade,name" value=${columns} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => name(e.target.value)} />

@@ -3,7 +3,7 @@
  */
 
 import { cluster, Failure, read, useSignal, writeKey } from './api.js';
-import { both } from './copy.js';
+import { both, identifier, isPlainName } from './copy.js';
 import { save } from './download.js';
 import { undoOf } from './history.js';
 import { changes, Confirm, Copy, count, counted, Failed, tell, useLoad } from './parts.js';
@@ -51,7 +51,7 @@ export function Sql({ query }) {
   const [wrong, fail] = useState(/** @type {unknown} */ (null));
   const [busy, work] = useState(/** @type {AbortController | null} */ (null));
   const key = useRef({ text: '', name: '' });
-  const tables = useLoad(async (signal) => /** @type {import('./values.js').Table[]} */ (JSON.parse((await read('/v1/tables', { signal })).text).tables), []).value ?? [];
+  const { tables = [], views = [] } = useLoad(async (signal) => JSON.parse((await read('/v1/tables', { signal })).text), []).value ?? {};
   const quorum = useSignal(cluster)?.quorum ?? true;
   useEffect(() => () => busy?.abort(), [busy]);
 
@@ -101,7 +101,7 @@ export function Sql({ query }) {
     <header class="head"><${Title} of="SQL" /><span class="soft">SQLite’s, over all tables</span>
       <span class="tools"><${Copy} ...${commandsOf(text, writes)} /></span></header>
     <div class="sql">
-      <${Editor} text=${text} type=${type} tables=${tables} words=${writes ? [...KEYWORDS, ...WRITING] : KEYWORDS} run=${() => start('run')} />
+      <${Editor} text=${text} type=${type} tables=${tables} words=${[...views.map((/** @type {{name: string}} */ view) => view.name), ...KEYWORDS, ...(writes ? WRITING : [])]} run=${() => start('run')} />
       <div class="bar">
         ${busy ? html`<button type="button" class="primary" onClick=${() => busy.abort()}>Stop</button>`
           : html`<button type="button" class="primary" onClick=${() => start('run')}>Run <kbd>Ctrl Enter</kbd></button>`}
@@ -163,7 +163,9 @@ function Editor({ text, type, tables, words, run }) {
     const end = area.selectionStart;
     const begin = end - wordAt(text, end).length;
     area.focus();
-    area.setRangeText(`${name} `, begin, end, 'end');
+    // An odd number of quotes means that the user has opened one.
+    const quoted = text[begin - 1] === '"' && text.slice(0, begin).split('"').length % 2 === 0;
+    area.setRangeText(`${quoted || !isPlainName(name) ? identifier(name) : name} `, quoted ? begin - 1 : begin, quoted && text[end] === '"' ? end + 1 : end, 'end');
     type(area.value);
   };
   const names = [...new Set([...tables.flatMap((table) => [table.name, ...table.columns.map((column) => column.name)]), ...words])];
@@ -185,7 +187,7 @@ function Editor({ text, type, tables, words, run }) {
 
 /** The word before a position. */
 function wordAt(text = '', at = 0) {
-  return /\w*$/.exec(text.slice(0, at))?.[0] ?? '';
+  return /[\p{L}\p{M}\p{N}_]*$/u.exec(text.slice(0, at))?.[0] ?? '';
 }
 
 /** The rows as CSV; for `excel` no text is a formula. @param {Result} result */
@@ -210,7 +212,7 @@ function Rows({ result }) {
   const saver = (how = '', ending = '', text = jsonOf) => html`<button type="button" onClick=${() => save(`result.${ending}`, new Blob([text(result)]))}>Save ${how}</button>`;
   return html`<div class="scroll" tabindex="0" role="region" aria-label="Result"><table class="data snug">
       <thead><tr>${columns.map((column, at) => html`<th scope="col" key=${at} class=${isNumber(column.type) || /^[-\d]/.test(rows.find((row) => row[at] !== 'null')?.[at] ?? '') ? 'number' : ''}>${column.name}</th>`)}</tr></thead>
-      <tbody>${rows.slice(0, shown).map((row, at) => html`<tr key=${at}>${row.map((raw, cell) => html`<td key=${cell} class=${/^[-\d]/.test(raw) ? 'number' : ''}><${Value} raw=${raw} type=${MOMENT.test(raw) ? 'timestamp' : ''} /></td>`)}</tr>`)}</tbody>
+      <tbody>${rows.slice(0, shown).map((row, at) => html`<tr key=${at}>${row.map((raw, cell) => html`<td key=${cell} class=${/^[-\d]/.test(raw) ? 'number' : ''}><${Value} raw=${raw} type=${MOMENT.test(raw) ? 'timestamp' : columns[cell].type === 'bytes' ? 'bytes' : ''} /></td>`)}</tr>`)}</tbody>
     </table></div>
     <footer class="pages">
       ${rows.length > shown && html`<button type="button" onClick=${() => more(rows.length)}>Show all ${count(rows.length)}</button>`}

@@ -4,7 +4,7 @@
 
 import { cluster, read, write } from './api.js';
 import { download } from './download.js';
-import { both, curl, ddb, tablePath } from './copy.js';
+import { both, curl, ddb, quote, tablePath } from './copy.js';
 import { Filters } from './filter.js';
 import { Grid } from './grid.js';
 import { undoOf } from './history.js';
@@ -14,7 +14,7 @@ import { html, useEffect, useState } from './preact.js';
 import { go, link, Title } from './route.js';
 import { NewRow, RowPage } from './row.js';
 import { DropTable, Schema } from './schema.js';
-import { hasId } from './values.js';
+import { hasId, tableOf } from './values.js';
 
 /**
  * @typedef {import('./values.js').Table} Table
@@ -38,7 +38,7 @@ const Crumbs = ({ table }) => html`<nav class="crumbs" aria-label="Where this is
 /** @param {{path: string[], query: URLSearchParams}} props */
 export function TablePage({ path, query }) {
   const [name, id] = path;
-  const { value: table, failure } = useLoad(async (signal) => /** @type {Table} */ (JSON.parse((await read(tablePath(name), { signal })).text)), [name], 5_000);
+  const { value: table, failure } = useLoad(async (signal) => tableOf((await read(tablePath(name), { signal })).text), [name], 5_000);
   if (!table) return html`<${Crumbs} /><${Title} of=${name} /><${Failed} of=${failure} />`;
   if (id !== undefined) {
     return html`<${Crumbs} table=${name} /><${Title} of=${id} /><${RowPage} key=${id} table=${table} id=${id} />`;
@@ -124,7 +124,7 @@ function Export({ table, filters }) {
   return html`<${Menu} label="Export">
     ${item('CSV', 'csv')}${item('CSV for Excel', 'excel', 'csv')}${item('JSON Lines, every value exact', 'jsonl')}
     <hr />
-    <${Copy} ddb=${`${ddb('export', table, ...filters, '-o', 'csv')} > ${table}.csv`} curl=${`${curl('GET', path, { query: query('csv') })} > ${table}.csv`} />
+    <${Copy} ddb=${`${ddb('export', table, ...filters, '-o', 'csv')} > ${quote(`${table}.csv`)}`} curl=${`${curl('GET', path, { query: query('csv') })} > ${quote(`${table}.csv`)}`} />
   </${Menu}>`;
 }
 

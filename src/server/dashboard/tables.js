@@ -3,7 +3,7 @@
  */
 
 import { read } from './api.js';
-import { both } from './copy.js';
+import { both, identifier } from './copy.js';
 import { Import } from './import.js';
 import { Copy, count, counted, Failed, News, size, useKeys, useLoad, useSteady } from './parts.js';
 import { html, useState } from './preact.js';
@@ -29,7 +29,9 @@ export function Tables() {
   const [doomed, doom] = useState(/** @type {Table | null} */ (null));
   const { value, failure } = useLoad(async (signal) => {
     const answer = await read('/v1/tables', { query: [['sizes', '1']], signal });
-    return { ...answer, tables: /** @type {Table[]} */ (JSON.parse(answer.text).tables) };
+    /** @type {{tables: Table[], views?: {name: string, sql: string}[]}} */
+    const { tables, views = [] } = JSON.parse(answer.text);
+    return { ...answer, tables, views };
   }, [], 5_000);
   useKeys((event) => {
     if (event.key === 'n') show('new');
@@ -42,6 +44,7 @@ export function Tables() {
   const all = steady.shown;
   // The order is that of the click: lines do not move while they are read.
   const tables = all.filter((table) => table.name.includes(word)).sort((a, b) => order.names.indexOf(a.name) - order.names.indexOf(b.name));
+  const views = (value?.views ?? []).filter((view) => view.name.includes(word));
   /** @param {string} by */
   const head = (by) => html`<th scope="col" class=${by === 'name' ? '' : 'number'} aria-sort=${order.by !== by ? undefined : by === 'name' ? 'ascending' : 'descending'}>
     <button type="button" class="plain" onClick=${() => sort({ by, names: [...all].sort(ORDERS[by]).map((table) => table.name) })}>${by}</button></th>`;
@@ -73,6 +76,12 @@ export function Tables() {
     ${value && !all.length && html`<div class="empty">
       <h2>No tables yet</h2><p>Drop a CSV or JSON file here and it becomes a table, or declare one.</p>
     </div>`}
+    ${views.length > 0 && html`<section><h2>Views</h2><div class="scroll"><table class="data">
+      <thead><tr><th scope="col">name</th><th scope="col">query</th></tr></thead>
+      <tbody>${views.map(({ name, sql }) => html`<tr key=${name}>
+        <th scope="row"><a href=${link(['sql'], [['q', `SELECT * FROM ${identifier(name)} LIMIT 100`]])}>${name}</a></th><td class="wrap code">${sql}</td>
+      </tr>`)}</tbody>
+    </table></div></section>`}
     ${open === 'new' && html`<${NewTable} close=${() => show('')} />`}
     ${open === 'import' && html`<${Import} close=${() => show('')} />`}
     ${doomed && html`<${DropTable} table=${doomed} close=${() => doom(null)} />`}`;

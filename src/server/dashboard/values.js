@@ -4,7 +4,9 @@
 
 import { items, members } from './exact.js';
 import { Failure } from './api.js';
+import { size } from './parts.js';
 import { html } from './preact.js';
+import { link } from './route.js';
 
 /**
  * @typedef {import('./exact.js').Raw} Raw
@@ -14,12 +16,26 @@ import { html } from './preact.js';
  * @property {string} type
  * @property {boolean} [not_null]
  * @property {boolean} [unique]
- * @property {unknown} [default]
+ * @property {boolean} [auto]
+ * @property {boolean} [nocase]
+ * @property {Raw} [default] as `tableOf` reads it
+ * @property {string} [default_sql]
+ *
+ * @typedef {object} ForeignKey
+ * @property {string} name
+ * @property {string[]} columns
+ * @property {string} table
+ * @property {string[]} references may be empty if the parent table is missing
+ * @property {string} on_delete
+ * @property {string} on_update
+ * @property {boolean} enforced
+ * @property {boolean} [deferred]
  *
  * @typedef {object} Index
  * @property {string} name
  * @property {string[]} columns
  * @property {boolean} unique
+ * @property {string} [where]
  * @property {string} state
  * @property {number} [rows_built]
  * @property {string} [error]
@@ -28,6 +44,9 @@ import { html } from './preact.js';
  * @property {string} name
  * @property {Column[]} columns
  * @property {Index[]} [indexes]
+ * @property {string[]} [primary_key]
+ * @property {{name: string, sql: string}[]} [checks]
+ * @property {ForeignKey[]} [foreign_keys]
  * @property {string} [ttl] the column with the time at which a row expires
  * @property {{state: string, rows_checked?: number, error?: string}} [type_change]
  * @property {number} rows
@@ -41,6 +60,26 @@ import { html } from './preact.js';
  *
  * @typedef {{raw: Raw} | {text: string}} Cell What is sent: a JSON value, or text that is made to fit the column's type.
  */
+
+/** Parses a table's description, and keeps the digits of its defaults. @param {string} text @returns {Table} */
+export function tableOf(text) {
+  const columns = items(members(text).get('columns') ?? '[]').map((raw) => ({ ...JSON.parse(raw), default: members(raw).get('default') }));
+  return { ...JSON.parse(text), columns };
+}
+
+/** Links to the parent rows that a column of a row refers to. @param {Table} table @param {Row} row @param {string} column */
+export function parentLinks(table, row, column) {
+  const isId = (/** @type {string} */ name) => name === 'id' || name === 'row_id';
+  return (table.foreign_keys ?? []).flatMap(({ columns, table: parent, references }) => {
+    const raws = columns.map((name) => (isId(name) ? row.id : row.data.get(name) ?? 'null'));
+    if (!columns.includes(column) || raws.includes('null') || references.length !== raws.length) return [];
+    const values = raws.map((raw) => plain(raw));
+    // Only a filter converts 1.00 or 007 to the parent's type.
+    const byId = values.length === 1 && isId(references[0]) && (/^-?[1-9]\d*$/.test(values[0]) || Number.isNaN(Number(values[0])));
+    const href = byId ? link(['tables', parent, values[0]]) : link(['tables', parent], references.map((name, at) => ['filter', `${name}=${values[at]}`]));
+    return [{ href, label: `${parent} ${values.join(', ')}` }];
+  });
+}
 
 /** A row object of an answer. @param {Raw} raw @returns {Row} */
 export function rowOf(raw) {
@@ -77,7 +116,7 @@ export function distinct(names) {
 
 /** Whether values of a column stand at the right. @param {string} [type] */
 export function isNumber(type) {
-  return type === 'int' || type === 'float';
+  return type === 'int' || type === 'float' || Boolean(type?.startsWith('decimal'));
 }
 
 /**
@@ -93,6 +132,7 @@ export function typed(column, word, before = '""') {
     if (!isJson(word)) throw new Failure({ code: 'bad_json', message: `${column.name}: this is not JSON`, hint: 'a text needs double quotes: "like this"' });
     return { raw: word };
   }
+  if (column.type === 'bytes') return { text: word.replace(/\s/g, '') };
   // A number in a column without a type remains a number.
   const kept = column.type === 'any' && before[0] !== '"' && before !== 'null' && word[0] !== '"' && isJson(word);
   return kept ? { raw: word } : { text: word };
@@ -140,6 +180,10 @@ export function Value({ raw = 'null', type }) {
   if (raw === 'null') return html`<i class="none">null</i>`;
   if (raw === '""' && type !== 'json') return html`<i class="none" title="an empty text">""</i>`;
   const text = plain(raw, type);
+  if (type === 'bytes') {
+    const length = Math.floor(text.replace(/=+$/, '').length * 3 / 4);
+    return html`<span class="code">${text.slice(0, 12)}${text.length > 12 && '…'}</span> <small>${length === 1 ? '1 byte' : size(length)}</small>`;
+  }
   const short = text.length > SHOWN ? `${text.slice(0, SHOWN)}…` : text;
   if (type === 'timestamp') return html`${short}<${Local} time=${text} />`;
   return html`<span class=${raw[0] === '{' || raw[0] === '[' || type === 'json' ? 'code' : ''}>${visible(short)}</span>`;
