@@ -5,7 +5,7 @@ import zlib
 
 import schemathesis
 
-NAME = re.compile(r"[A-Za-z][A-Za-z0-9_]{0,62}\Z")
+NAME = re.compile(r"[^\W\d][\w -]{0,62}\Z")
 COLUMNS = ("name", "grade")
 
 

@@ -3,8 +3,11 @@
 use super::error::{CliError, unreadable, usage};
 use super::print::escape;
 use super::text_file;
-use crate::client::Client;
-use crate::model::{Cell, ColumnType, Failure, Naming, Value, check_name, encode_base64, io_message, normalize_name};
+use crate::client::{Client, Import, Piece};
+use crate::model::{
+    Cell, Code, ColumnType, Failure, Naming, OnConflict, Value, check_name, encode_base64, io_message, normalize_name,
+};
+use crate::protocol::LineFormat;
 
 /// The help of every command with values.
 pub(crate) const HELP: &str = "\
@@ -30,16 +33,48 @@ pub(crate) async fn with_binary_files(words: &[String], table: &str, client: &Cl
     if !words.iter().any(|word| file(word).is_some()) {
         return Ok(words.to_vec());
     }
-    // A missing table is reported by the write.
-    let columns = client.table(table).await.map(|table| table.columns).unwrap_or_default();
+    let mut binary = Vec::new();
+    match client.table(table).await {
+        Ok(table) => binary.extend(
+            table.columns.into_iter().filter(|column| column.kind == ColumnType::Bytes).map(|column| column.name),
+        ),
+        Err(error) if error.has_code(Code::Forbidden) => {
+            for (name, _) in words.iter().filter_map(|word| file(word)) {
+                binary.extend(takes_only_base64(client, table, name).await?.then(|| name.to_string()));
+            }
+        }
+        // The write reports it.
+        Err(error) if error.has_code(Code::TableNotFound) => {}
+        Err(error) => return Err(error.into()),
+    }
     let encode = |word: &String| match file(word) {
-        Some((name, file)) if columns.iter().any(|column| column.name == name && column.kind == ColumnType::Bytes) => {
+        Some((name, file)) if binary.iter().any(|column| *column == normalize_name(name)) => {
             let bytes = text_file::bytes(file).map_err(|error| unreadable(file, &error))?;
             Ok(format!("{name}={}", encode_base64(&bytes)))
         }
         _ => Ok(word.clone()),
     };
     words.iter().map(encode).collect()
+}
+
+/// Whether a column is `bytes`, for those who may write a table but not see its columns: a dry run tells.
+async fn takes_only_base64(client: &Client, table: &str, column: &str) -> Result<bool, CliError> {
+    let import = Import {
+        table: table.into(),
+        on_conflict: OnConflict::Error,
+        id: None,
+        generate_ids: Some(String::new()),
+        append: false,
+        max_errors: 0,
+        dry_run: true,
+        replacement: None,
+    };
+    let text = format!("{}\n", serde_json::json!({ column: "!" }));
+    let piece =
+        Piece { format: LineFormat::Jsonl, first_line: 1, body: text.into(), refused: Vec::new(), unit: "line" };
+    let Err(error) = client.import(&import, piece).await else { return Ok(false) };
+    let is_bytes = error.failure().is_some_and(|failure| failure.message.contains("\", which is bytes"));
+    Some(CliError::from(error)).filter(CliError::is_outage).map_or(Ok(is_bytes), Err)
 }
 
 /// Parses column values; each column may occur once.
@@ -185,7 +220,7 @@ mod tests {
         for (words, said) in [
             (&["name"][..], "\"name\" is not COLUMN=VALUE"),
             (&["=x"], "not a column name: it is empty"),
-            (&["a-b=x"], "only letters"),
+            (&["a/b=x"], "only letters"),
             (&["a=1", "a:=2"], "column \"a\" is given twice"),
             (&["a:=Ahmed"], "column \"a\": \"Ahmed\" is not valid"),
             (&["a:=9223372036854775808"], "does not fit in 64 bits"),

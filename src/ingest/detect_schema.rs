@@ -293,8 +293,11 @@ impl Surveyor {
         let renamed = self.reader.renamed();
         let mut remarks = self.reader.remarks();
         let is_mapped = |name: &String| self.options.map.iter().any(|(from, _)| from == name);
-        if renamed.iter().any(|(name, column)| column.is_ascii() && !is_mapped(name) && !super::kept_name(name).is_ascii()) {
-            remarks.push("--keep-names keeps the letters of the names".into());
+        if renamed
+            .iter()
+            .any(|(name, column)| column.is_ascii() && !is_mapped(name) && !super::kept_name(name).is_ascii())
+        {
+            remarks.push("the names of the columns get only the letters A to Z; --keep-names keeps the others".into());
         }
         let (mut columns, mut warnings, mut decimals) = (Vec::new(), Vec::new(), Vec::new());
         let mut open: Vec<(String, Vec<&str>)> = Vec::new();

@@ -42,7 +42,13 @@ impl Naming {
                 && !name.eq_ignore_ascii_case("_revision")
                 && !name.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("_ddb_"))
         };
-        if self == Naming::Wide && is_wide() { Ok(()) } else { check_ascii_name(what, name) }
+        match self {
+            Naming::Wide if is_wide() => Ok(()),
+            Naming::Wide if name.len() > 63 && !name.is_ascii() => {
+                Err(Reason::NameTooLong { what: what.into(), name: excerpt(name, 80) }.into())
+            }
+            _ => check_ascii_name(what, name),
+        }
     }
 }
 
@@ -105,10 +111,10 @@ mod tests {
 
     #[test]
     fn names_follow_the_rule_and_nothing_else() {
-        for good in ["a", "students", "Grade_2", &"x".repeat(63)] {
+        for good in ["a", "students", "Grade_2", "_x", "a-b", "a b", "é", &"x".repeat(63)] {
             assert!(check_name("table", good).is_ok(), "{good}");
         }
-        for bad in ["", "_x", "1a", "a-b", "a b", "é", "a\0", "../x", &"x".repeat(64)] {
+        for bad in ["", "_revision", "_ddb_x", "1a", "a-", " a", "€", "a\0", "../x", &"x".repeat(64)] {
             assert_eq!(
                 check_name("table", bad).map_err(|refusal| Failure::from(refusal).code),
                 Err(Code::BadName),

@@ -472,7 +472,8 @@ reasons! {
         nothing written hint "foreign key \"{constraint}\" requires that such rows are changed or deleted first";
     /// The columns that a key refers to are missing or not unique.
     NoParentKey { table: String, columns: Names, parent: String } BadRequest
-        "table \"{parent}\" has no primary key or unique columns that match ({columns}) of table \"{table}\"" nothing changed;
+        "({columns}) of table \"{table}\" must refer to a primary key or unique columns of table \"{parent}\"" nothing changed
+        hint "a foreign key needs a unique index over exactly the columns that it refers to";
     /// The actions of foreign keys would change too much.
     ActionsTooLarge { rows: u64, bytes: u64 } TooLarge "foreign keys would change more than {rows} rows or {bytes} bytes"
         nothing written hint "change or delete the referring rows first: ddb delete TABLE --where FILTER";
@@ -504,6 +505,8 @@ reasons! {
     /// An existing row has no value in a column that is to refuse null.
     RowHasNull { table: String, column: String, row_id: String } NotNullViolation
         "row \"{row_id}\" of table \"{table}\" has no value in column \"{column}\"" nothing changed;
+    /// An index was added for a foreign key.
+    IndexOfKey { index: String } BadRequest "a foreign key needs index \"{index}\"" nothing changed hint "it goes with that key";
     /// A view is used as a table.
     IsView { view: String } TableNotFound "\"{view}\" is a view, not a table" hint "SELECT reads it, and DROP VIEW drops it";
     /// There is no such view.

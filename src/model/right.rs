@@ -215,7 +215,8 @@ mod tests {
         back(&["write:orders,carts", "read"], &["read", "write:carts,orders"]);
         back(&["read:b", "read:a", "read", "insert:log_%"], &["read", "read:a,b", "insert:log_%"]);
         back(&["as:sara", "admin", "backup", "monitor", "read:%"], &["read", "monitor", "backup", "admin", "as:sara"]);
-        for bad in ["", "raed", "read:", "read:a b", "read:a,", "admin:a", "as", "read:a%b", "read:%a", "write:_x"] {
+        for bad in ["", "raed", "read:", "read:a/b", "read:a,", "admin:a", "as", "read:a%b", "read:%a", "write:_ddb_x"]
+        {
             assert_eq!(words(&[bad]), Err(Code::BadRight), "{bad}");
         }
         let hint = Right::parse_all(&["raed:a"]).unwrap_err().hint;

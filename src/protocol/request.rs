@@ -313,7 +313,7 @@ mod tests {
             Code::BadJson,
             "row_id must be a string or an integer",
         );
-        refused(insert, r#"{"table_name":"_t","row_id":1,"data":{}}"#, Code::BadName, "reserved");
+        refused(insert, r#"{"table_name":"_ddb_t","row_id":1,"data":{}}"#, Code::BadName, "reserved");
         refused(insert, r#"{"table_name":"t","row_id":"","data":{}}"#, Code::BadName, "it is empty");
         refused(parse_delete, r#"{"table_name":"t","row_id":"1","data":{}}"#, Code::BadJson, "unknown field `data`");
         refused(parse_delete, r#"{"table_name":"t","row_id":true}"#, Code::BadJson, "row_id must be");

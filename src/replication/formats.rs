@@ -131,9 +131,12 @@ async fn writes_the_log_of_this_release() {
     let raise = Item::Write(Proposal { write: Write::RaiseEdition { to: NEWEST_EDITION }, key: None, at_ms: 0 });
     let mut payloads = vec![EntryPayload::Membership(members()), EntryPayload::Blank, batch(&[raise])];
     let (mut now_ms, mut names) = (1_764_547_200_000, Vec::new());
-    for (name, batches) in
-        goldens::writes().into_iter().chain([("history", history_writes()), ("counters and checks", checked_writes())])
-    {
+    let own = [
+        ("history", history_writes()),
+        ("counters and checks", checked_writes()),
+        ("constraints", constraint_writes()),
+    ];
+    for (name, batches) in goldens::writes().into_iter().chain(own) {
         if batches.iter().map(Vec::len).sum::<usize>() <= MOST_WRITES {
             names.push(name);
             payloads.extend(part(name, batches, &mut now_ms).iter().map(|items| batch(items)));
@@ -204,6 +207,41 @@ fn checked_writes() -> Vec<Vec<Proposal>> {
         checked(u64::MAX, "1"),
     ];
     writes.map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).into()
+}
+
+/// Writes that define and use each constraint, type and operator; some are refused.
+fn constraint_writes() -> Vec<Vec<Proposal>> {
+    let tables = crate::sql::TestTables::with("SELECT 1");
+    let sql = |text: &str| {
+        let script = tables.run(text).unwrap().script;
+        tables.write(text).unwrap();
+        // The log has other tables and revisions, so the script claims to have read nothing.
+        Script { seen: Vec::new(), revision: u64::MAX, ..script }.into_write(Vec::new())
+    };
+    let put = |table: &str, row_id: &str, words: &[(&str, &str)]| {
+        let cells = words.iter().map(|(name, text)| (name.to_string(), Cell::Text(text.to_string()))).collect();
+        Write::Put {
+            table: table.into(),
+            row_id: row_id.into(),
+            cells,
+            mode: PutMode::Replace,
+            when: Precondition::Always,
+        }
+    };
+    let mut writes: Vec<Write> =
+        include_str!("../../tests/data/formats/constraints.sql").split("\n\n").map(sql).collect();
+    for (at, (d, s)) in
+        (10..).zip([("1.5", "ab"), ("-1", "AB"), ("9.99", " 7"), ("1.005", "x"), ("3", "[1]"), ("2", "é%")])
+    {
+        writes.push(put("c d", &at.to_string(), &[("p", &(at % 4).to_string()), ("d", d), ("s", s), ("b", "AP8=")]));
+    }
+    writes.extend(["1", "2", "9"].map(|row_id| Write::Delete {
+        table: "parents".into(),
+        row_id: row_id.into(),
+        when: Precondition::Always,
+    }));
+    writes.push(Write::DropTable { name: "parents".into() });
+    writes.into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
 }
 
 fn members() -> openraft::Membership<u64, openraft::BasicNode> {

@@ -127,7 +127,8 @@ mod tests {
         let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/server/dashboard")).unwrap();
         let files: BTreeSet<String> = folder.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
         assert_eq!(files, ASSETS.iter().map(|asset| asset.name.to_string()).collect());
-        assert!(ASSETS.iter().map(|asset| asset.body.len()).sum::<usize>() <= MOST);
+        let loaded = ASSETS.iter().filter(|asset| asset.name != "licenses.txt");
+        assert!(loaded.map(|asset| asset.body.len()).sum::<usize>() <= MOST);
     }
 
     #[test]

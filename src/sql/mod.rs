@@ -93,6 +93,8 @@ pub use scans::Scan;
 pub use script::fuzz;
 pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Transaction};
 // The names of release 0.2.
+#[cfg(test)]
+pub(crate) use script::tests::Tables as TestTables;
 #[doc(hidden)]
 pub use script::{ExecutionContext as Given, ScriptOutput as Done};
 pub use write_sqlite_file::SqliteTable;

@@ -8,6 +8,7 @@ use super::tables::batch::Batch;
 use super::tables::existing_keys::ExistingKeyCache;
 use super::tables::index::row_of;
 use super::tables::keys;
+use super::tables::links::Links;
 use super::tables::records::decode;
 use super::view::View;
 use crate::model::{Entry, ForeignKey, Index, Link, RowKey, Table};
@@ -27,6 +28,25 @@ impl View {
     pub fn has_keys(&self, table: &Table) -> Result<bool, StoreError> {
         Ok(table.foreign_keys().any(|key| key.is_enforced)
             || self.snapshot().look(&keys::referrers(&table.name), |_| Ok(()))?.is_some())
+    }
+
+    /// The enforced keys from and to a table.
+    pub(super) fn links(&self, table: &Arc<Table>) -> Result<Links, StoreError> {
+        let snapshot = self.snapshot();
+        let enforced = |child: &Arc<Table>| -> Vec<Arc<Link>> {
+            child.foreign_keys().filter(|key| key.is_enforced).map(|key| Arc::new(self.link(child, key))).collect()
+        };
+        let referrers: Option<Vec<String>> =
+            snapshot.look(&keys::referrers(&table.name), |record| decode(snapshot.file(), record))?;
+        let referrers = referrers
+            .iter()
+            .flatten()
+            .flat_map(|name| self.named_ignoring_case(name).into_iter().filter(move |own| own.name == *name));
+        let is_to_table = |link: &Arc<Link>| link.parent.as_ref().is_some_and(|parent| parent.id == table.id);
+        Ok(Links {
+            parents: enforced(table),
+            children: referrers.flat_map(|child| enforced(&child)).filter(is_to_table).collect(),
+        })
     }
 
     /// Calls `each` for every row of the child, with whether it is without its parent, until it breaks off.

@@ -54,8 +54,8 @@ async fn every_recipe_works_as_it_stands_on_the_page() {
 }
 
 /// The pages whose blocks of shell are tried, each from its beginning to its end on a new cluster.
-const PAGES: [&str; 10] =
-    ["changes", "files", "tables", "rows", "search", "sql", "scripts", "shell", "http", "security"];
+const PAGES: [&str; 11] =
+    ["changes", "files", "tables", "rows", "search", "sql", "schemas", "scripts", "shell", "http", "security"];
 
 #[tokio::test]
 async fn every_page_works_as_it_stands() {

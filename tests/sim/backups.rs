@@ -16,7 +16,8 @@ use crate::money::{ACCOUNTS, EACH};
 
 /// The tables that there can be where money is moved: the clients', the accounts, the counter and the added rows, those
 /// that came back, one of upgrades, and one that only some users may write.
-const TABLES: [&str; 8] = ["t", "money", "counts", "entries", "bookings", "saved", "emptied", "guarded"];
+const TABLES: [&str; 10] =
+    ["t", "parents", "children", "money", "counts", "entries", "bookings", "saved", "emptied", "guarded"];
 
 /// Makes a backup; `last` is the newest acknowledged revision. Sometimes the accounts are restored beside the existing
 /// ones.

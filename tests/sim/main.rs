@@ -40,6 +40,7 @@ mod money;
 mod mutants;
 mod nemesis;
 mod operator;
+mod orphans;
 mod partial;
 mod releases;
 mod replay;

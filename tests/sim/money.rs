@@ -76,6 +76,7 @@ pub(crate) async fn work(mut asker: Asker, record: &Record, bank: &Bank) {
             50..60 => scripts::count(&mut asker, record, &bank.counter).await,
             60..70 => scripts::add(&mut asker, record, &bank.counter).await,
             70..80 => scripts::book(&mut asker, record, &bank.counter).await,
+            80..88 => crate::orphans::race(&mut asker, record).await,
             _ => transfer(&mut asker, record, bank).await,
         }
         asker.rest(60).await;

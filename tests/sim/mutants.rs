@@ -57,7 +57,8 @@ fn may_show(mutant: Mutant, seed: u64) -> bool {
     if is_of_upgrades(mutant) {
         return are_mixed(seed);
     }
-    !(is_of_backups(mutant) || matches!(mutant, Mutant::ReadNotChecked | Mutant::RangeNotChecked))
+    !(is_of_backups(mutant)
+        || matches!(mutant, Mutant::ReadNotChecked | Mutant::RangeNotChecked | Mutant::ChildrenNotChecked))
         || matches!(Extra::of(seed), Extra::Money(_))
 }
 

@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 
-use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, Scope, create_table};
+use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope, create_table};
 use super::history::Command;
 use super::table::{EXPIRED, TableState};
 use super::{Checked, Release, Request, Response, Transport, oracle};
@@ -245,6 +245,10 @@ impl<T: Transport> Workload<T> {
         self.count(kind);
         if scope == Scope::Table {
             self.forget_table();
+        }
+        // Their table is still there, but its states are forgotten.
+        if kind == RENAME_TABLE {
+            self.slot().commands.clear();
         }
         let after = self.observe(revision).await?;
         if after.is_none() != (kind == "drop table") {

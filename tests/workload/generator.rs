@@ -10,7 +10,7 @@ use rand::seq::IteratorRandom as _;
 use serde_json::{Value, json};
 
 use super::Request;
-use super::oracle::{into_values, literal};
+use super::oracle::{into_values, literal, replace_row};
 use super::table::{Cells, EXPIRED, TableState, identity, text};
 
 /// The oldest release that a node may run meanwhile. Only what it does correctly is generated.
@@ -48,7 +48,9 @@ pub(super) type Kind = (&'static str, Release, Scope, fn(&mut Generator<'_>) -> 
 pub(super) const GENERATED_IDS: Kind =
     ("SQL with generated ids", Release::Current, Scope::Rows, |g| g.sql_generated_ids());
 
-pub(super) const KINDS: [Kind; 30] = [
+pub(super) const RENAME_TABLE: &str = "rename table";
+
+pub(super) const KINDS: [Kind; 35] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -79,6 +81,11 @@ pub(super) const KINDS: [Kind; 30] = [
     ("import that appends", Release::Current, Scope::Rows, |g| g.append()),
     ("import that merges", Release::Current, Scope::Rows, |g| g.merge()),
     GENERATED_IDS,
+    ("foreign key", Release::Current, Scope::Schema, |g| g.add_or_drop_foreign_key()),
+    ("check", Release::Current, Scope::Schema, |g| g.add_or_drop_check()),
+    ("column of edition 3", Release::Current, Scope::Schema, |g| g.add_column_with_index()),
+    ("view", Release::Current, Scope::Rows, |g| g.update_from_view()),
+    (RENAME_TABLE, Release::Current, Scope::Table, |g| g.rename_table()),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {
@@ -89,7 +96,7 @@ fn operation(request: Request, sql: String) -> Operation {
     Operation { requests: vec![request], sql, ttl: None }
 }
 
-fn sql(query: String) -> Operation {
+pub(super) fn sql(query: String) -> Operation {
     operation(Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true})), query)
 }
 
@@ -126,11 +133,11 @@ pub(super) struct Generator<'a> {
 }
 
 impl Generator<'_> {
-    fn below(&mut self, end: u64) -> u64 {
+    pub(super) fn below(&mut self, end: u64) -> u64 {
         self.rng.random_range(0..end)
     }
 
-    fn one_of<T>(&mut self, all: impl IntoIterator<Item = T>) -> T {
+    pub(super) fn one_of<T>(&mut self, all: impl IntoIterator<Item = T>) -> T {
         all.into_iter().choose(self.rng).unwrap()
     }
 
@@ -164,7 +171,9 @@ impl Generator<'_> {
                 ("g", _) => json!(self.below(3)),
                 _ if self.below(2) == 0 => continue,
                 _ if self.below(if column["not_null"] == true { 40 } else { 6 }) == 0 => Value::Null,
-                ("until", _) if self.table.schema["ttl"] == "until" && self.below(3) == 0 => json!(EXPIRED),
+                (name, _) if self.table.is_foreign_key(name) => self.parent_key(),
+                (_, "bytes") => json!(self.one_of(["AA==", "/w=="])),
+                ("until", _) if self.table.may_expire() && self.below(3) == 0 => json!(EXPIRED),
                 ("until", _) => json!("2100-01-01T00:00:00Z"),
                 (_, "text") => json!(self.one_of(["a", "1", "2"])),
                 _ => json!(self.below(5)),
@@ -193,7 +202,7 @@ impl Generator<'_> {
         let into = into_values(self.table, Some(&id), &cells);
         match self.below(3) {
             0 => operation(request.header("if-none-match", "*".into()), format!("INSERT {into}")),
-            _ => operation(request, format!("REPLACE {into}")),
+            _ => operation(request, replace_row(self.table, &id, &cells)),
         }
     }
 
@@ -228,7 +237,7 @@ impl Generator<'_> {
             let (operation, statement) = match self.below(4) {
                 0 => (json!({"delete": {"table": table, "row_id": id}}), self.delete_where(&self.is_row(&id))),
                 1 => (json!({"update": row}), self.update_where(&cells, &self.is_row(&id))),
-                _ => (json!({"replace": row}), format!("REPLACE {}", into_values(self.table, Some(&id), &cells))),
+                _ => (json!({"replace": row}), replace_row(self.table, &id, &cells)),
             };
             operations.push(operation);
             statements.push(statement);
@@ -261,7 +270,8 @@ impl Generator<'_> {
         let ((mode, verb), mut lines, mut sql) = (self.one_of(modes), String::new(), String::new());
         for _ in 0..2 + self.below(6) {
             let (id, mut cells) = (self.any_id(), self.cells(true));
-            sql += &format!("{verb} {};", into_values(self.table, Some(&id), &cells));
+            let insert = format!("{verb} {}", into_values(self.table, Some(&id), &cells));
+            sql += &format!("{};", if mode == "replace" { replace_row(self.table, &id, &cells) } else { insert });
             let id = if self.table.has_integer_ids() { id.parse().unwrap() } else { json!(id) };
             cells.insert(self.table.id_column().into(), id);
             lines += &format!("{}\n", json!(cells));
@@ -423,7 +433,7 @@ impl Generator<'_> {
         }
     }
 
-    fn by_scan(&mut self) -> String {
+    pub(super) fn by_scan(&mut self) -> String {
         if self.below(4) == 0 {
             let (id, cells) = (self.any_id(), self.cells(true));
             let (into, key) = (into_values(self.table, Some(&id), &cells), self.table.id_column());

@@ -12,6 +12,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot continue has failed")]
 
 mod background;
+mod constraints;
 mod driver;
 mod generator;
 mod history;

@@ -1,14 +1,23 @@
 //! What SQLite makes of an operation: an acknowledged write has exactly that effect, once (L2).
 
 use rusqlite::Connection;
+use rusqlite::functions::FunctionFlags;
 use rusqlite::types::ValueRef;
 use serde_json::{Value, json};
 
 use super::Checked;
-use super::table::{Cells, Rows, TableState, require_equal, text, unexpired};
+use super::table::{Cells, Rows, TableState, list, require_equal, text, unexpired};
 
 pub(super) fn literal(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), |text| format!("'{text}'"))
+    let quote = |text: &str| if text.ends_with('=') { format!("unbase64('{text}')") } else { format!("'{text}'") };
+    value.as_str().map_or_else(|| value.to_string(), quote)
+}
+
+/// The statement that puts a row. One that exists is updated, so no action runs for it.
+pub(super) fn replace_row(table: &TableState, id: &str, cells: &Cells) -> String {
+    let names = table.columns().iter().map(|column| text(&column["name"])).filter(|name| name != "id");
+    let all: Vec<String> = names.map(|name| format!("{name} = excluded.{name}")).collect();
+    format!("INSERT {} ON CONFLICT DO UPDATE SET {}", into_values(table, Some(id), cells), all.join(", "))
 }
 
 /// `INTO … VALUES …` for a row, with or without its id.
@@ -23,15 +32,31 @@ pub(super) fn into_values(table: &TableState, id: Option<&str>, cells: &Cells) -
 fn execute(before: &TableState, sql: &str) -> rusqlite::Result<(Vec<String>, Rows)> {
     let (sqlite, name) = (Connection::open_in_memory()?, &before.name);
     let declare = |column: &Value| {
-        format!(", {} {} DEFAULT {}", text(&column["name"]), text(&column["type"]), literal(&column["default"]))
+        let is_own = |key: &&Value| key["columns"][0] == column["name"] && before.id_column() == "id";
+        let key = list(&before.schema["foreign_keys"]).iter().find(is_own).map_or(String::new(), |key| {
+            format!(
+                "REFERENCES {name} ON DELETE {} DEFERRABLE INITIALLY DEFERRED",
+                text(&key["on_delete"]).replace('-', " ")
+            )
+        });
+        format!(", {} {} DEFAULT {} {key}", text(&column["name"]), text(&column["type"]), literal(&column["default"]))
     };
     let columns: String = before.columns().iter().filter(|column| column["name"] != "id").map(declare).collect();
     let id_type = if before.has_integer_ids() { "INT" } else { "TEXT" };
-    sqlite.execute_batch(&format!("CREATE TABLE {name} ({} {id_type} PRIMARY KEY{columns})", before.id_column()))?;
+    let checks: String =
+        list(&before.schema["checks"]).iter().map(|check| format!(", CHECK ({})", text(&check["sql"]))).collect();
+    // Here bytes stay base64.
+    sqlite.create_scalar_function("unbase64", 1, FunctionFlags::SQLITE_UTF8, |call| call.get::<String>(0))?;
+    // A key to `k` has no actions, and `k` is not unique here.
+    sqlite.pragma_update(None, "foreign_keys", before.id_column() == "id")?;
+    sqlite.execute_batch(&format!(
+        "BEGIN; CREATE TABLE {name} ({} {id_type} PRIMARY KEY{columns}{checks})",
+        before.id_column()
+    ))?;
     for (id, cells) in &before.rows {
         sqlite.execute_batch(&format!("INSERT {}", into_values(before, Some(id), cells)))?;
     }
-    sqlite.execute_batch(sql)?;
+    sqlite.execute_batch(&format!("{sql}; COMMIT"))?;
     let mut select = sqlite.prepare(&format!("SELECT * FROM {name}"))?;
     let names: Vec<String> = select.column_names().skip(1).map(String::from).collect();
     let (mut found, mut rows) = (select.query([])?, Rows::new());

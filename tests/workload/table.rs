@@ -104,13 +104,23 @@ impl TableState {
         unexpired(&self.rows).len() < self.rows.len()
     }
 
+    pub(super) fn is_foreign_key(&self, column: &str) -> bool {
+        list(&self.schema["foreign_keys"]).iter().any(|key| key["columns"][0] == column)
+    }
+
+    /// Whether rows may be written that expire at once. With a foreign key, that would change others at any time.
+    pub(super) fn may_expire(&self) -> bool {
+        self.schema["ttl"] == "until" && self.schema["foreign_keys"].is_null()
+    }
+
     /// The schema without what the leader changes by itself: the state of indexes, and so whether a column is unique.
     fn declaration(&self) -> Value {
         let pick = |all: &[Value], keys: &[&str]| -> Vec<Vec<Value>> {
             all.iter().map(|one| keys.iter().map(|key| one[key].clone()).collect()).collect()
         };
         let columns = pick(self.columns(), &["name", "type", "not_null", "default"]);
-        json!([columns, pick(self.indexes(), &["name", "columns", "unique"]), self.schema["ttl"]])
+        let rules = ["ttl", "checks", "foreign_keys"].map(|rule| &self.schema[rule]);
+        json!([columns, pick(self.indexes(), &["name", "columns", "unique", "where"]), rules])
     }
 
     /// Requires the same schema and rows.
@@ -144,6 +154,7 @@ impl TableState {
                     (Some(Value::Null), _) => column["not_null"] != true,
                     (Some(value), "int") => value.is_i64(),
                     (Some(value), "float") => value.is_f64(),
+                    (Some(value), "decimal(6,2)") => value.is_number(),
                     (Some(value), _) => value.is_string(),
                 };
                 if !fits {
@@ -158,6 +169,15 @@ impl TableState {
                 if !key.contains(&&Value::Null) && !seen.insert(json!(key).to_string()) {
                     return Err(format!("L7: row {id} violates {index}"));
                 }
+            }
+        }
+        for key in list(&self.schema["foreign_keys"]) {
+            let (column, referenced) = (text(&key["columns"][0]), text(&key["references"][0]));
+            let has_parent = |value: &Value| self.rows.values().any(|parent| text(&parent[&referenced]) == text(value));
+            if let Some((id, _)) =
+                self.rows.iter().find(|(_, cells)| !cells[&column].is_null() && !has_parent(&cells[&column]))
+            {
+                return Err(format!("L7: row {id} has no parent for {key}"));
             }
         }
         if self.schema["ttl"].is_null() && self.schema["rows"] != self.rows.len() {

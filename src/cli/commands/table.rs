@@ -40,7 +40,7 @@ Examples:
   ddb table create users id:int name:text:not-null grade:text:default=A email:text:unique
   ddb table create people id:int name:text born:timestamp --if-not-exists
   ddb table create sessions id user until:timestamp --ttl until
-  ddb table create orders id:int owner:int:references=users 'total:decimal(10,2)' at:timestamp:default=now";
+  ddb table create orders id:int owner:int:references=users 'total:decimal(10,2)'";
 
 const LIST_EXAMPLES: &str = "\
 Examples:

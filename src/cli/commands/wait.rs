@@ -173,7 +173,7 @@ mod tests {
         assert_eq!(Condition::parse("nodes=3"), Ok(Condition::Nodes(3)));
         assert_eq!(Condition::parse("nodes=all"), Ok(Condition::AllNodes));
         assert_eq!(Condition::parse("table=students"), Ok(Condition::Table("students".into())));
-        for bad in ["", "nodes", "nodes=0", "nodes=x", "table=", "table=a-b", "leader=1", "quorum"] {
+        for bad in ["", "nodes", "nodes=0", "nodes=x", "table=", "table=a.b", "leader=1", "quorum"] {
             assert!(Condition::parse(bad).is_err(), "{bad}");
         }
     }

@@ -93,7 +93,7 @@ fn what_may_follow_is_offered_and_nothing_else() {
         ("ddb search people r", &[]),
         ("ddb search plain --columns a,", &["a,b…", "a,row_id…"]),
         ("ddb table create t born:ti", &["born:timestamp"]),
-        ("ddb table alter people type active d", &["date"]),
+        ("ddb table alter people type active d", &["date", "decimal"]),
         ("ddb wait --for n", &["nodes=…"]),
         ("ddb wait --for nodes=", &["nodes=1", "nodes=2"]),
         ("ddb wait --for leader --for table=pl", &["table=plain"]),

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use sqlite3_parser::dialect::TokenType::TK_ON;
+
 use super::stage::{StagedDump, TRIGGER, VIRTUAL_TABLE, bad};
 use crate::model::{
     Alteration, Code, ColumnType, Constraint, Failure, HistoryLimits, NEWEST_EDITION, OnConflict, Proposal, PutRow,
     SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
 };
+use crate::sql::lexer::lex;
 use crate::sql::read_sqlite_file::quoted;
 use crate::sql::script::{column_of, convert_value, row_id};
 use crate::sql::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
@@ -76,10 +79,7 @@ impl StagedDump {
         loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
         loader.apply(Write::LimitHistory(HistoryLimits { max_bytes: 0, ..HistoryLimits::default() }))?;
         for object in &objects {
-            // Keys are enforced once all rows are there.
-            loader
-                .execute(&format!("PRAGMA foreign_keys = OFF; {}", object.sql))
-                .map_err(|error| refused(error, &object.kind, &object.name))?;
+            loader.create(object).map_err(|error| refused(error, &object.kind, &object.name))?;
         }
         let mut rows = 0;
         for Object { name, .. } in objects.iter().filter(|object| object.kind == "table") {
@@ -171,6 +171,19 @@ impl Loader<'_> {
         let (output, _) =
             transaction.execute_all(&statements, ExecutionContext { cancellation: &cancellation, choices: 1 })?;
         self.apply(output.script.into_write(Vec::new()))
+    }
+
+    /// Creates an object, whose keys are enforced once all rows are there.
+    fn create(&self, Object { kind, name, sql }: &Object) -> Result<(), SqlError> {
+        match self.execute(&format!("PRAGMA foreign_keys = OFF; {sql}")) {
+            // The index of a UNIQUE has the name of its column, which SQLite does not know.
+            Err(SqlError::Refused(failure)) if kind == "index" && failure.code == Code::IndexExists => {
+                let on = lex(sql).find(|(_, kind)| matches!(kind, Ok(TK_ON))).ok_or(failure)?.0.start;
+                let unique = if sql.starts_with("CREATE UNIQUE") { "UNIQUE" } else { "" };
+                self.execute(&format!("CREATE {unique} INDEX {} {}", quoted(&format!("{name}_index")), &sql[on..]))
+            }
+            other => other,
+        }
     }
 
     /// Enforces the keys of a table, and does what a leader would do afterwards.

@@ -1,1 +1,77 @@
-//! Tests that dumps keep tables as they are, and that damaged ones are refused.
+//! Tests that a dump loads into SQLite and into ddb, and that a bad one loads nothing.
+
+use super::{Dump, StagedDump};
+use crate::model::{Code, Failure};
+use crate::sql::SqlError;
+use crate::sql::script::tests::Tables;
+use crate::store::{Store, View};
+
+const SCHEMA: &str = r#"
+    CREATE TABLE "Order Details" (nr INTEGER PRIMARY KEY, q INT NOT NULL DEFAULT 1 CHECK (q > 0), price DECIMAL(10,2),
+        photo BLOB, doc JSON, ok BOOLEAN, at TIMESTAMP DEFAULT CURRENT_TIMESTAMP, "group" TEXT COLLATE NOCASE UNIQUE, f REAL);
+    CREATE TABLE straße (id TEXT PRIMARY KEY, nr INT REFERENCES "Order Details" ON DELETE SET NULL, free);
+    CREATE UNIQUE INDEX lowered ON straße (lower(free)) WHERE nr > 0;
+    CREATE VIEW v AS SELECT sum(price) FROM "Order Details";
+    INSERT INTO "Order Details" VALUES (1, 2, 12.5, X'00FF', '1.50', TRUE, '2020-01-02 03:04', '007', 0.1),
+        (2, 1, NULL, X'', '{"a":"it''s"}', NULL, NULL, 'a' || char(13, 10) || ';--', 1e300), (9, 1, 1, 'x', NULL, 0, NULL, NULL, 2);
+    DELETE FROM "Order Details" WHERE nr = 9;
+    INSERT INTO straße VALUES ('a', 1, '1'), ('b', NULL, 1)"#;
+
+/// The dump without its first line, which has the revision.
+fn dump(view: &View) -> String {
+    let all: Vec<_> = view.tables_and_views().unwrap().into_iter().map(|(table, _)| table).collect();
+    let bytes: Vec<u8> = Dump::new(view.clone(), &all, false).flat_map(Result::unwrap).collect();
+    String::from_utf8(bytes).unwrap().split_once('\n').unwrap().1.into()
+}
+
+fn load(text: &str, skips_unsupported: bool) -> Result<View, Failure> {
+    let store = Store::in_memory().unwrap();
+    match StagedDump::run(&mut text.as_bytes(), skips_unsupported, &mut || ())?.load(&store, 0, &mut drop) {
+        Ok(()) => Ok(store.view()),
+        Err(SqlError::Refused(failure)) => Err(failure),
+        Err(SqlError::Store(error)) => panic!("{error}"),
+    }
+}
+
+#[test]
+fn a_dump_loads_into_sqlite_and_gives_the_same_dump_again() {
+    let text = dump(&Tables::with(SCHEMA).store.view());
+    assert_eq!(dump(&load(&text, false).unwrap()), text);
+    let sqlite = rusqlite::Connection::open_in_memory().unwrap();
+    sqlite.execute_batch(&text).unwrap();
+    let insert = "INSERT INTO \"Order Details\" DEFAULT VALUES RETURNING nr + (SELECT * FROM v)";
+    assert_eq!(sqlite.query_row(insert, [], |row| row.get::<_, f64>(0)), Ok(22.5));
+}
+
+#[test]
+fn a_dump_that_is_cut_short_is_refused() {
+    let text = dump(&Tables::with(SCHEMA).store.view());
+    let begun = text.find("CREATE").unwrap();
+    for end in (begun..text.len() - "COMMIT;\n".len()).step_by(41).filter(|end| text.is_char_boundary(*end)) {
+        assert_eq!(load(&text[..end], false).err().map(|failure| failure.code), Some(Code::BadLine), "{end}");
+    }
+}
+
+#[test]
+fn what_ddb_cannot_keep_is_refused_or_skipped() {
+    let trigger =
+        "CREATE TABLE t (a); CREATE TRIGGER x AFTER INSERT ON t BEGIN DELETE FROM t; END; INSERT INTO t VALUES (1);";
+    for (text, code) in [
+        (trigger, Code::BadLine),
+        ("ATTACH ':memory:' AS other;", Code::BadLine),
+        ("CREATE TABLE t (a INT); INSERT INTO t VALUES ('x');", Code::BadLine),
+        (
+            "CREATE TABLE p (id INT); CREATE TABLE c (p REFERENCES p (id)); INSERT INTO c VALUES (1);",
+            Code::ForeignKeyViolation,
+        ),
+    ] {
+        assert_eq!(load(text, false).err().map(|failure| failure.code), Some(code), "{text}");
+    }
+    assert!(dump(&load(trigger, true).unwrap()).contains("VALUES(1)"));
+}
+
+#[test]
+fn an_index_may_have_the_name_of_a_unique_column() {
+    let view = load("CREATE TABLE t (name TEXT UNIQUE, n); CREATE INDEX name ON t (n);", false).unwrap();
+    assert!(dump(&view).contains("CREATE INDEX name_index ON t (n);"));
+}

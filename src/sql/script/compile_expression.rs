@@ -178,10 +178,11 @@ impl Unbound {
             }
             Expr::FunctionCall { name, distinctness: None, args, order_by: None, filter_over: None } => {
                 let (name, arguments) = (unquoted(name.0).to_ascii_lowercase(), args.unwrap_or_default());
-                let known = Function::NAMES
-                    .iter()
-                    .find(|(known, _, least, most)| *known == name && (*least..=*most).contains(&arguments.len()));
-                let (_, function, ..) = known.ok_or_else(|| unsupported(&format!("{name}() with these arguments")))?;
+                let known = Function::NAMES.iter().find(|(known, ..)| *known == name);
+                let (_, function, least, most) = known.ok_or_else(|| unsupported(&format!("{name}()")))?;
+                if !(*least..=*most).contains(&arguments.len()) {
+                    return Err(unsupported(&format!("{name}() with these arguments")));
+                }
                 self.apply(Operator::Call(*function), arguments, depth)?;
             }
             Expr::Like { .. } => return Err(unsupported("GLOB, REGEXP and MATCH")),
@@ -212,7 +213,18 @@ impl Unbound {
             nodes.push(node);
             operands.push(rule);
         }
-        Ok(Expression(nodes))
+        let is_now =
+            |node: &Node| matches!(node, Node::Constant(Value::Text(text)) if text.eq_ignore_ascii_case("now"));
+        let is_time = |id| {
+            table
+                .place_of(id)
+                .is_some_and(|at| matches!(table.columns[at].kind, ColumnType::Timestamp | ColumnType::Date))
+        };
+        let expression = Expression(nodes);
+        if expression.0.iter().any(is_now) && expression.columns().any(is_time) {
+            return Err(unsupported("'now'"));
+        }
+        Ok(expression)
     }
 }
 

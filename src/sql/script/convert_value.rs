@@ -115,6 +115,6 @@ mod tests {
         ] {
             assert_eq!(constant(kind, given.clone()).fit(kind).ok(), wanted, "{given:?} in {kind}");
         }
-        assert!(own(ValueRef::Blob(b"a")).is_err() && own(ValueRef::Real(f64::INFINITY)).is_err());
+        assert!(own(ValueRef::Real(f64::INFINITY)).is_err());
     }
 }

@@ -76,7 +76,10 @@ impl Executor<'_> {
 
     fn create_table(&mut self, table: &NewTable, key_mode: KeyMode) -> Result<(), SqlError> {
         self.answers.grow(table.columns.len() * COLUMN_BYTES)?;
-        let name = self.existing(&table.name)?.map_or_else(|| self.free_name(&table.name), |table| table.name.clone());
+        let name = match self.draft.view().view_named(&table.name) {
+            Some(view) => view.name.clone(),
+            None => self.existing(&table.name)?.map_or_else(|| self.free_name(&table.name), |table| table.name.clone()),
+        };
         let mut columns = table.columns.clone();
         if self.draft.view().edition() >= THIRD_EDITION {
             table.integer_key.into_iter().for_each(|place| columns[place].options.auto = true);

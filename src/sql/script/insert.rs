@@ -105,7 +105,8 @@ impl Executor<'_> {
             };
             match (on_clash, clash(table, &refusal), null) {
                 (OnClash::Ignore, _, Some(_)) => return Ok(None),
-                (OnClash::Ignore, ..) if matches!(refusal.reason(), Reason::CheckFailed { table: own, .. } if *own == table.name) => {
+                (OnClash::Ignore, ..) if matches!(refusal.reason(), Reason::CheckFailed { table: own, .. } if *own == table.name) =>
+                {
                     return Ok(None);
                 }
                 (OnClash::Ignore, Some((_, other)), _) => {

@@ -47,6 +47,8 @@ mod validate;
 mod write_set;
 
 #[cfg(test)]
+mod constraint_tests;
+#[cfg(test)]
 mod declare_tests;
 #[cfg(test)]
 mod differential;
@@ -59,7 +61,7 @@ mod limit_tests;
 #[cfg(test)]
 mod semantics_tests;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 #[cfg(test)]
 mod update_delete_tests;
 

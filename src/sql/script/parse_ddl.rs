@@ -15,6 +15,8 @@ use crate::sql::lexer::{Tokens, unquote};
 
 /// The name of the constraint that replaces `GENERATED … AS IDENTITY`, which SQLite's grammar does not have.
 pub(super) const IDENTITY: &str = "generated as identity";
+/// The same for one whose options have numbers other than 1.
+pub(super) const OTHER_IDENTITY: &str = "generated as identity, with options";
 
 /// Limits that bound the tree's memory, and the recursion over it. They allow 40 tokens for each of 1,000 columns.
 const MAX_TOKENS: usize = 40_000;
@@ -42,7 +44,9 @@ pub(super) fn parse(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failu
             return Some(String::new());
         }
         replaced_until = identity_end(tokens, at)?;
-        Some(format!("CONSTRAINT \"{IDENTITY}\" NULL "))
+        let counts_otherwise =
+            (at..replaced_until).any(|at| tokens.text(at).parse::<u64>().is_ok_and(|number| number != 1));
+        Some(format!("CONSTRAINT \"{}\" NULL ", if counts_otherwise { OTHER_IDENTITY } else { IDENTITY }))
     });
     if let Some(declared) = parse_alter::declared(tokens, line)? {
         return Ok(Statement::Declare(Box::new(declared)));

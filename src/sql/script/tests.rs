@@ -14,8 +14,8 @@ use crate::sql::{QueryCancellation, SqlError};
 use crate::store::{Draft, RaftMetadata, Store, View};
 
 /// Tables for running statements.
-pub(super) struct Tables {
-    pub(super) store: Store,
+pub(crate) struct Tables {
+    pub(crate) store: Store,
     ids: Arc<AtomicU64>,
     /// The integer ids that the next statements use first.
     reserved: RefCell<ReservedIds>,
@@ -29,13 +29,21 @@ impl Tables {
         tables
     }
 
+    /// Tables in the newest edition, after these statements.
+    pub(crate) fn with(schema: &str) -> Tables {
+        let tables = Tables::new();
+        tables.apply(Write::RaiseEdition { to: crate::model::NEWEST_EDITION }, None).unwrap();
+        tables.write(schema).unwrap_or_else(|failure| panic!("{schema}: {failure}"));
+        tables
+    }
+
     pub(super) fn apply(&self, write: Write, key: Option<&str>) -> Answer {
         let key = key.map(|key| IdempotencyKey { key: key.into(), digest: 1 });
         self.store.apply(&[Proposal { write, key, at_ms: 0 }], RaftMetadata::default()).unwrap().remove(0)
     }
 
     /// Runs statements over the current tables without applying their writes.
-    pub(super) fn run(&self, text: &str) -> Result<ScriptOutput, Failure> {
+    pub(crate) fn run(&self, text: &str) -> Result<ScriptOutput, Failure> {
         self.run_with(text, SqlParams::Listed(Vec::new()))
     }
 
@@ -55,7 +63,7 @@ impl Tables {
     }
 
     /// Runs statements and applies their writes.
-    pub(super) fn write(&self, text: &str) -> Result<Vec<SqlResult>, Failure> {
+    pub(crate) fn write(&self, text: &str) -> Result<Vec<SqlResult>, Failure> {
         let ScriptOutput { results, script, filters, reads, .. } = self.run(text)?;
         self.apply(script.into_checked_write(filters, reads), None)?;
         Ok(results)
@@ -320,18 +328,9 @@ fn rows_without_an_id_get_one_that_no_row_had() {
 fn what_ddb_does_not_keep_is_refused_with_what_to_write_instead() {
     let tables = school();
     for (text, code, hint) in [
-        ("CREATE TABLE t (a NUMERIC(10, 2))", Code::BadSql, "smallest unit"),
-        ("CREATE TABLE t (a BLOB)", Code::BadSql, "base64"),
-        ("CREATE TABLE t (a INT CHECK (a > 0))", Code::BadSql, "WHERE"),
-        ("CREATE TABLE t (a TEXT COLLATE NOCASE)", Code::BadSql, "compare"),
         ("CREATE TABLE t (a INT, b INT GENERATED ALWAYS AS (a * 2))", Code::BadSql, "compute"),
-        ("CREATE TABLE t (a INT REFERENCES students)", Code::BadSql, "PRAGMA foreign_keys = OFF"),
         ("CREATE TABLE t (id INT, v INT, PRIMARY KEY (id, v))", Code::BadSql, "another name"),
-        ("CREATE TABLE t (n SERIAL)", Code::BadSql, "call it id"),
-        ("CREATE TABLE t (at TIMESTAMP DEFAULT CURRENT_TIMESTAMP)", Code::BadSql, "datetime('now')"),
-        ("CREATE VIEW v AS SELECT 1", Code::BadSql, "WITH"),
         ("CREATE TRIGGER x AFTER INSERT ON students BEGIN DELETE FROM students; END", Code::BadSql, "same request"),
-        ("CREATE INDEX i ON students (lower(name))", Code::BadSql, "column of its own"),
         ("PRAGMA journal_mode = WAL; DELETE FROM students", Code::BadSql, "leave it out"),
         ("COMMIT; DELETE FROM students", Code::BadSql, "BEGIN"),
         ("SAVEPOINT a", Code::BadSql, "apart"),

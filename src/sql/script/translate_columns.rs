@@ -2,12 +2,12 @@
 
 use sqlite3_parser::ast::{
     ColumnConstraint, ColumnDefinition, DeferSubclause, Expr, ForeignKeyClause, IndexedColumn, InitDeferredPred,
-    Literal, Name, NamedTableConstraint, RefAct, RefArg, ResolveType, TableConstraint,
+    Literal, Name, NamedTableConstraint, RefAct, RefArg, ResolveType, TableConstraint, TypeSize,
 };
 
 use super::compile_expression::{Unbound, UnboundIndex, constant, is_nocase, truth};
 use super::convert_value;
-use super::parse_ddl::{IDENTITY, new_name, plain, unquoted};
+use super::parse_ddl::{IDENTITY, OTHER_IDENTITY, new_name, plain, unquoted};
 use super::type_names::{column_type, type_name};
 use super::unsupported::refused;
 use crate::model::{Action, ColumnDefault, ColumnSpec, ColumnType, Failure, ForeignKey, NowForm, Value, check_name};
@@ -59,7 +59,22 @@ impl Constraints {
         // SQL ignores case, but only a column named `id` in lower case is the row id.
         let name = if name.eq_ignore_ascii_case("id") { "id".into() } else { name };
         let mut spec = ColumnSpec::plain(&name, column_type(&name, definition.col_type.as_ref())?);
-        spec.options.auto = type_name(definition.col_type.as_ref()).ends_with("SERIAL");
+        let type_name = type_name(definition.col_type.as_ref());
+        spec.options.auto = type_name.ends_with("SERIAL") || type_name.ends_with(" IDENTITY");
+        let is_one = |size: &Expr<'_>| constant(size) == Some(Value::Int(1));
+        let has_steps = matches!(definition.col_type.as_ref().and_then(|own| own.size.as_ref()),
+            Some(TypeSize::TypeSize(start, step)) if spec.options.auto && !(is_one(start) && is_one(step)));
+        let has_options = definition
+            .constraints
+            .iter()
+            .any(|own| own.name.as_ref().is_some_and(|name| plain(name) == OTHER_IDENTITY));
+        // Release 0.2 ignored those of `id`.
+        if name != "id" && (has_steps || has_options) {
+            return Err(refused(
+                format!("column \"{name}\" is numbered by ones"),
+                "leave the options out; numbers continue after the highest",
+            ));
+        }
         let mut default = ColumnDefault::Constant(Value::Null);
         for own in definition.constraints {
             let constraint = constraint_name(own.name.as_ref());

@@ -10,7 +10,7 @@ use crate::model::{ColumnType, Failure, Precision, Value};
 /// The SQL names of column types that SQLite's rules do not give.
 const NAMES: [(ColumnType, &[&str]); 9] = [
     (ColumnType::Any, &["", "ANY"]),
-    (ColumnType::Int, &["SERIAL", "BIGSERIAL", "SMALLSERIAL"]),
+    (ColumnType::Int, &["SERIAL", "BIGSERIAL", "SMALLSERIAL", "YEAR"]),
     (ColumnType::Bool, &["BOOL", "BOOLEAN"]),
     // A dump has the last one, so that SQLite leaves numbers in it as they are written.
     (ColumnType::Json, &["JSON", "JSONB", "JSON TEXT"]),

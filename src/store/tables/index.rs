@@ -134,7 +134,11 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn drop_index(&mut self, name: &str, index: &str) -> Result<Effect, ApplyError> {
         let before = self.settled(name)?;
         let mut table = Table::clone(&before);
-        table.remove_index(table.index(index)?);
+        let place = table.index(index)?;
+        if table.is_key_index(&table.indexes[place]) {
+            return Err(Reason::IndexOfKey { index: index.into() }.into());
+        }
+        table.remove_index(place);
         table.update_key_indexes(self.row_count(name) == 0)?;
         table.revision = self.revision;
         let table = self.follow_parent(&before, table)?;

@@ -103,7 +103,7 @@ impl Batch<'_> {
     }
 
     /// Whether there is a parent with this key.
-    pub(super) fn has_parent_key(&self, link: &Link, key: Vec<u8>) -> Result<bool, StoreError> {
+    pub(crate) fn has_parent_key(&self, link: &Link, key: Vec<u8>) -> Result<bool, StoreError> {
         let place = match (&link.parent, &link.parents) {
             (Some(parent), Some(Lookup::RowId)) => keys::row(parent.id, &RowKey(key)),
             (Some(parent), Some(Lookup::Index(index, _))) => keys::entry(parent.id, *index, &key),
@@ -122,7 +122,7 @@ impl Batch<'_> {
     }
 
     /// The first `most` children of a parent with these values.
-    pub(super) fn children(&self, link: &Link, parent: &[Value], most: usize) -> Result<Vec<RowKey>, StoreError> {
+    pub(crate) fn children(&self, link: &Link, parent: &[Value], most: usize) -> Result<Vec<RowKey>, StoreError> {
         let (child, mut found) = (&link.child, Vec::new());
         let Some(parent_key) = link.parent_key(parent) else { return Ok(found) };
         let mut take = |key: RowKey, values: &[Value]| {

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::invert_changes::{Judge, Revert, Verdict};
+use super::invert_changes::{Judge, Revert, SKIP, Verdict};
+use super::key_conflicts::{KeyConflict, find_key_conflicts};
 use super::select_changes::Survey;
 use super::transactions::Reverts;
 use super::unique_order::{Claim, Ordered, UniqueValues, taken};
@@ -87,12 +88,17 @@ impl View {
             if scope.skips_conflicts { Ok(()) } else { Err(cut.iter().fold(failure, Failure::hint)) }
         };
         let (mut unique, mut tally) = (UniqueValues::default(), Tally { now_ms, rows: 0, expired: None });
-        let (mut skipped, mut reverted_before, mut walk) = (BTreeSet::new(), None, judge.walk());
+        let held = find_key_conflicts(&mut judge)?;
+        let (mut skipped, mut reverted_before, mut walk) =
+            (held.keys().copied().collect::<BTreeSet<_>>(), None, judge.walk());
         while let Some(verdicts) = judge.next(&mut walk)? {
             for verdict in verdicts {
                 match verdict {
                     Verdict::Conflict(failure) => conflict(failure)?,
                     Verdict::Reverted(failure) => reverted_before = Some(failure),
+                    Verdict::Revert(revert) if let Some(key) = held.get(&revert.hash()) => {
+                        conflict(held_by(key, &revert))?
+                    }
                     Verdict::Revert(revert) => {
                         let (row, expired_in) =
                             (revert.hash(), tally.is_expired(&revert).then(|| revert.table.name.clone()));
@@ -131,6 +137,11 @@ impl View {
             reverts: Reverts::new(judge, skipped, groups)?,
         })
     }
+}
+
+fn held_by((link, is_parent): &KeyConflict, revert: &Revert) -> Failure {
+    let why = Failure::from(link.violation(None, *is_parent)).message;
+    Failure::new(Code::ForeignKeyViolation, format!("{} cannot be reverted: {why}", revert.name())).hint(SKIP)
 }
 
 /// Refuses rows that have to be written together, and do not fit into one transaction.

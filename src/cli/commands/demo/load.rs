@@ -101,7 +101,8 @@ fn kind_of(file: &Path) -> Result<Kind, CliError> {
 
 /// The position of the next to load: the first, but among data files in a row, parents before their children.
 async fn next_fixture(waiting: &[&Fixture], endpoints: &str) -> Result<usize, CliError> {
-    let tables: Vec<String> = waiting.iter().take_while(|next| next.kind == Kind::Data).map(|next| next.table()).collect();
+    let tables: Vec<String> =
+        waiting.iter().take_while(|next| next.kind == Kind::Data).map(|next| next.table()).collect();
     if tables.len() < 2 {
         return Ok(0);
     }

@@ -115,7 +115,10 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
 /// The column for the name after `--id`, which may be spelled as in the file that the table was created from.
 fn id_column(name: &str, columns: &[ColumnSpec]) -> String {
     let has = |name: &str| columns.iter().any(|column| column.name == name);
-    [name.into(), kept_name(name), plain_name(name)].into_iter().find(|column| has(column)).unwrap_or_else(|| name.into())
+    [name.into(), kept_name(name), plain_name(name)]
+        .into_iter()
+        .find(|column| has(column))
+        .unwrap_or_else(|| name.into())
 }
 
 /// The table as far as it is known: the names and types of its columns.

@@ -130,8 +130,10 @@ impl Migrator<'_> {
         if index == 0 && error.has_code(Code::RowExists) {
             return Ok(None);
         }
-        // A unique index over many rows is only built for a statement that is sent alone.
-        if error.has_code(Code::BadSql) && statements.created_index().is_some() {
+        // Many rows are only checked for a statement that is sent alone.
+        if error.has_code(Code::BadSql)
+            && (statements.created_index().is_some() || statements.checked_table().is_some())
+        {
             return self.apply_alone(file, &statements).await;
         }
         let line = index.checked_sub(1).and_then(|index| statements.start_of(index)).map(|(line, _)| line);

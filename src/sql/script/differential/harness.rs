@@ -37,7 +37,11 @@ fn comparable(result: &SqlResult) -> Answer {
     (result.columns.iter().map(|column| column.name.clone()).collect(), rows, result.changed)
 }
 
-fn run_on_sqlite(sqlite: &Connection, text: &str, parameters: &[(String, Value)]) -> rusqlite::Result<SqlResult> {
+pub(super) fn run_on_sqlite(
+    sqlite: &Connection,
+    text: &str,
+    parameters: &[(String, Value)],
+) -> rusqlite::Result<SqlResult> {
     let mut statement = sqlite.prepare(text)?;
     for at in 1..=statement.parameter_count() {
         let name = &statement.parameter_name(at).unwrap()[1..];
@@ -123,12 +127,16 @@ fn compare_tables(ours: &Tables, sqlite: &Connection) -> Option<String> {
     })
 }
 
+/// The seeds to run: `usual` of them, unless the environment says otherwise.
+pub(super) fn seeds(usual: u64) -> std::ops::RangeInclusive<u64> {
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
+    number("SEED").map_or(1..=number("SEEDS").unwrap_or(usual), |seed| seed..=seed)
+}
+
 #[test]
 fn random_writes_do_what_sqlite_does() {
-    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let seeds = number("SEED").map_or(1..=number("SEEDS").unwrap_or(8), |seed| seed..=seed);
     let (mut counts, mut differences) = (BTreeMap::<Outcome, usize>::new(), Vec::new());
-    for seed in seeds {
+    for seed in seeds(8) {
         let (mut generator, ours, sqlite) = (Generator::new(seed), Tables::new(), oracle());
         ours.write(SCHEMA).unwrap();
         sqlite.execute_batch(&for_sqlite()).unwrap();

@@ -2,8 +2,11 @@
 //! answers and refusals must agree, apart from the differences that `docs/sql.md` lists.
 //!
 //! `schema` has the tables, `expressions` and `statements` are the grammar, and `harness` compares.
+//! `foreign_keys` and `checks` do the same for random constraints.
 
+mod checks;
 mod expressions;
+mod foreign_keys;
 mod harness;
 mod schema;
 mod statements;

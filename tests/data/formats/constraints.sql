@@ -1,0 +1,19 @@
+CREATE TABLE p (id INTEGER PRIMARY KEY, code TEXT COLLATE NOCASE UNIQUE);
+CREATE TABLE "c d" (nr INTEGER PRIMARY KEY, p INT DEFAULT 3 REFERENCES p ON DELETE SET DEFAULT ON UPDATE CASCADE,
+    d DECIMAL(4,2) CHECK (d * 2 + 1 >= 0), s TEXT, b BLOB, at TIMESTAMP DEFAULT CURRENT_TIMESTAMP);
+CREATE TABLE g (code TEXT REFERENCES p (code) ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED)
+
+CREATE UNIQUE INDEX folded ON "c d" (s COLLATE NOCASE) WHERE s IS NOT NULL;
+CREATE INDEX numbers ON "c d" (d - p, d / 4, p % 2, -abs(d), length(s) + s, coalesce(NULL, ifnull(b, 1)));
+CREATE INDEX texts ON "c d" (upper(trim(s)) || lower(d), json_valid(s), s LIKE '_!%' ESCAPE '!');
+CREATE INDEX truths ON "c d" (s IN (7, 'ab') OR NOT d BETWEEN 1 AND 2 AND p <> 1, CASE p WHEN 1 THEN 'a' END,
+    CASE WHEN s < d THEN 1 ELSE 2.5 END)
+
+INSERT INTO g VALUES ('A'); INSERT INTO p VALUES (1, 'a'), (2, 'b'), (3, 'c'), (4, 'd');
+INSERT INTO "c d" (p, d, s) VALUES (4, 0.125, hex(zeroblob(300))); UPDATE p SET id = 9 WHERE id = 4
+
+PRAGMA foreign_keys = OFF; CREATE TABLE loose (p REFERENCES nothing_else); INSERT INTO loose VALUES (1)
+
+ALTER TABLE p RENAME TO parents; CREATE VIEW v (n) AS SELECT 1; CREATE VIEW w AS SELECT 2; DROP VIEW w;
+ALTER TABLE parents ALTER COLUMN code SET NOT NULL; ALTER TABLE parents ALTER COLUMN code SET DEFAULT 'z';
+ALTER TABLE parents ADD CONSTRAINT short CHECK (length(code) = 1); ALTER TABLE parents DROP CONSTRAINT short

@@ -1,0 +1,72 @@
+//! Operations on the constraints, types and views of edition 3. A foreign key refers to its own table, so that the laws
+//! about one table cover its actions.
+
+use serde_json::{Value, json};
+
+use super::generator::{Generator, Operation, sql};
+use super::table::{list, text};
+
+impl Generator<'_> {
+    /// Drops the table's constraint in the list `kind` of its schema, if it has one.
+    fn drop_constraint(&self, kind: &str) -> Option<Operation> {
+        let name = text(&list(&self.table.schema[kind]).first()?["name"]);
+        Some(Operation { sql: String::new(), ..sql(format!("ALTER TABLE {} DROP CONSTRAINT {name}", self.table.name)) })
+    }
+
+    pub(super) fn add_or_drop_foreign_key(&mut self) -> Operation {
+        let (table, column) = (&self.table.name, format!("x{}", self.serial));
+        let parent = match self.table.id_column() {
+            "id" => format!("(id) ON DELETE {}", self.one_of(["CASCADE", "CASCADE", "SET NULL", "NO ACTION"])),
+            _ => "(k)".into(),
+        };
+        let fill = if self.table.has_expired_rows() { "NULL" } else { self.one_of(["k - 1", "k / 2"]) };
+        self.drop_constraint("foreign_keys").unwrap_or_else(|| {
+            sql(format!(
+                "ALTER TABLE {table} ADD COLUMN {column} INT REFERENCES {table} {parent}; \
+                 UPDATE {table} SET {column} = {fill} WHERE {fill} IN (SELECT CAST({} AS INT) FROM {table} WHERE until IS NULL)",
+                if parent == "(k)" { "k" } else { "id" },
+            ))
+        })
+    }
+
+    /// Mostly the key of a row. None while rows expire, as their actions would run at any time.
+    pub(super) fn parent_key(&mut self) -> Value {
+        let by_id = self.table.id_column() == "id";
+        let keys =
+            self.table.rows.iter().filter_map(|(id, cells)| if by_id { id.parse().ok() } else { cells["k"].as_i64() });
+        if self.table.has_expired_rows() { Value::Null } else { json!(self.one_of(keys.chain([13]))) }
+    }
+
+    pub(super) fn add_or_drop_check(&mut self) -> Operation {
+        let check = self.one_of(["n <> 4 OR s IS NULL", "coalesce(length(s), 0) + n BETWEEN -2 AND 9"]);
+        let add = sql(format!("ALTER TABLE {} ADD CONSTRAINT c{} CHECK ({check})", self.table.name, self.serial));
+        self.drop_constraint("checks").unwrap_or(Operation { sql: String::new(), ..add })
+    }
+
+    pub(super) fn add_column_with_index(&mut self) -> Operation {
+        let (table, column) = (&self.table.name, format!("x{}", self.serial));
+        let kind = self.one_of(["DECIMAL(6,2)", "BLOB", "TEXT COLLATE NOCASE"]);
+        let index = self.one_of([
+            format!("INDEX by_{column} ON {table} ({column})"),
+            format!("UNIQUE INDEX by_{column} ON {table} (k) WHERE g > 0"),
+        ]);
+        sql(format!("ALTER TABLE {table} ADD COLUMN {column} {kind}; CREATE {index}"))
+    }
+
+    pub(super) fn update_from_view(&mut self) -> Operation {
+        let (table, group) = (&self.table.name, self.below(3));
+        sql(format!(
+            "DROP VIEW IF EXISTS {table}_view; CREATE VIEW {table}_view AS SELECT k FROM {table} WHERE g = {group}; \
+             UPDATE {table} SET s = 'v' WHERE k IN {table}_view"
+        ))
+    }
+
+    /// Writes rows before the table is renamed, and while it has another name.
+    pub(super) fn rename_table(&mut self) -> Operation {
+        let (table, before) = (&self.table.name, self.by_scan());
+        sql(format!(
+            "{before}; ALTER TABLE {table} RENAME TO \"{table} away\"; DELETE FROM \"{table} away\" WHERE n = 2; \
+             ALTER TABLE \"{table} away\" RENAME TO {table}"
+        ))
+    }
+}
