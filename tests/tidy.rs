@@ -128,7 +128,8 @@ fn code(text: &str) -> impl Iterator<Item = &str> {
 fn arrows_between_rooms_go_down_only() {
     let mut wrong = Vec::new();
     for (path, text) in sources("src") {
-        let Some(own) = room(&path) else { continue };
+        // That test makes some writes of its log by SQL.
+        let Some(own) = room(&path).filter(|_| !path.ends_with("formats/writes.rs")) else { continue };
         for other in ROOMS.into_iter().filter(|other| *other != own && !below(own).contains(other)) {
             let names_it =
                 |line: &&str| line.contains(&format!("crate::{other}::")) || line.contains(&format!("crate::{other};"));

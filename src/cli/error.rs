@@ -131,7 +131,7 @@ pub(crate) fn exit_code(failure: &Failure, write: bool) -> u8 {
         Code::TableExists | Code::RowExists | Code::UniqueViolation | Code::RevisionMismatch => exit::CONFLICT,
         Code::ConditionFailed | Code::ColumnExists | Code::IndexExists | Code::NeedsUpgrade => exit::CONFLICT,
         Code::NotEmpty | Code::Compacted | Code::NodeExists | Code::NodeUnfit => exit::CONFLICT,
-        Code::ForeignKeyViolation if failure.line().is_some() => exit::REFUSED,
+        Code::ForeignKeyViolation if failure.stopped_import() => exit::REFUSED,
         Code::WouldLoseQuorum | Code::ChangeInProgress | Code::ForeignKeyViolation => exit::CONFLICT,
         Code::BadLine | Code::UnknownColumn | Code::TypeMismatch | Code::TooLarge | Code::CheckViolation => {
             exit::REFUSED

@@ -30,7 +30,9 @@ pub(crate) async fn with_binary_files(words: &[String], table: &str, client: &Cl
         word.split_once('=')
             .and_then(|(name, value)| Some((name, value.strip_prefix('@').filter(|file| !file.starts_with('@'))?)))
     }
-    if !words.iter().any(|word| file(word).is_some()) {
+    let mut files = words.iter().filter_map(|word| file(word)).peekable();
+    // A missing file is reported before anything is sent.
+    if files.peek().is_none() || files.any(|(_, file)| file != "-" && !std::path::Path::new(file).exists()) {
         return Ok(words.to_vec());
     }
     let mut binary = Vec::new();
@@ -73,7 +75,7 @@ async fn takes_only_base64(client: &Client, table: &str, column: &str) -> Result
     let piece =
         Piece { format: LineFormat::Jsonl, first_line: 1, body: text.into(), refused: Vec::new(), unit: "line" };
     let Err(error) = client.import(&import, piece).await else { return Ok(false) };
-    let is_bytes = error.failure().is_some_and(|failure| failure.message.contains("\", which is bytes"));
+    let is_bytes = error.failure().is_some_and(|failure| failure.is_misfit_for(ColumnType::Bytes));
     Some(CliError::from(error)).filter(CliError::is_outage).map_or(Ok(is_bytes), Err)
 }
 

@@ -427,14 +427,13 @@ fn check_nameless(word: &str, next: &mut Option<i64>, at: usize, ignore: bool) -
 fn exact(word: Option<&str>, quoted: bool, kind: ColumnType) -> Value {
     let Some(word) = word else { return Value::Null };
     let exact = match kind {
-        ColumnType::Text | ColumnType::Timestamp | ColumnType::Date => None,
+        ColumnType::Text | ColumnType::Timestamp | ColumnType::Date | ColumnType::Bytes => None,
         ColumnType::Any if quoted => None,
         ColumnType::Any
         | ColumnType::Json
         | ColumnType::Int
         | ColumnType::Float
         | ColumnType::Bool
-        | ColumnType::Bytes
         | ColumnType::Decimal(_) => Value::parse_json(word).ok(),
     };
     exact.unwrap_or_else(|| Value::Text(word.into()))

@@ -35,7 +35,7 @@ impl<'de> Deserialize<'de> for Answered {
         let value = Value::parse_json(text).map_err(|said| D::Error::custom(without_place(&said)))?;
         let is_decimal = matches!(value, Value::Float(number) if (text.ends_with('0') || number.abs() < 1e-4)
             && !text.contains(['e', 'E'])
-            && serde_json::json!(number).to_string() != text);
+            && serde_json::to_string(&number).is_ok_and(|shortest| shortest != text));
         Ok(Answered(is_decimal.then(|| Decimal::parse(text)).flatten().map_or(value, Value::Decimal)))
     }
 }

@@ -28,6 +28,9 @@ use super::{authorizer, instants, moment, value_limit, vtab};
 use crate::model::{ColumnType, SqlColumn, Table};
 use crate::store::View;
 
+/// The tables of a statement, the hints for their plans, and whether it is complex.
+type Registered = (Vec<Arc<Table>>, Arc<PlanHints>, bool);
+
 /// The connection of one request.
 pub(super) struct Session {
     pub(super) connection: Connection,
@@ -147,11 +150,7 @@ impl Session {
     }
 
     /// Registers the tables and functions for these tokens. Returns the tables, the hints, and whether they are complex.
-    fn register(
-        &self,
-        tokens: &Tokens<'_>,
-        named: Vec<(Arc<Table>, bool)>,
-    ) -> Result<(Vec<Arc<Table>>, Arc<PlanHints>, bool), SqlError> {
+    fn register(&self, tokens: &Tokens<'_>, named: Vec<(Arc<Table>, bool)>) -> Result<Registered, SqlError> {
         let tables = self.register_tables(named)?;
         self.functions
             .borrow_mut()

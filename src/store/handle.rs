@@ -80,6 +80,14 @@ impl Store {
         Store::with_backend(pages(file))
     }
 
+    /// A store in an empty file that nothing else uses.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub fn temporary(file: std::fs::File) -> Result<Store, StoreError> {
+        Store::in_file(Box::new(crate::disk::RealFile(file)))
+    }
+
     fn with_backend(backend: impl StorageBackend) -> Result<Store, StoreError> {
         Store::start(Database::open("the store in memory", Arc::new(backend))?, None)
     }

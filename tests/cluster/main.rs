@@ -55,6 +55,7 @@ mod recipes;
 mod recover;
 mod row_ids;
 mod schema;
+mod schemas;
 mod scripts;
 mod search;
 mod shell;

@@ -164,7 +164,7 @@ async fn an_index_finds_what_a_scan_finds_and_says_so() {
     let many = "filter=n=7&".repeat(101);
     refused_read(cluster.get(1, &format!("/v1/tables/t/rows?{many}")).await);
     let long = put(&cluster, 1, "9", json!({"x": "x".repeat(513)})).await;
-    assert!(refused(long, 413, "too_large").contains("takes 512"));
+    assert_eq!(long.status, 200, "{}", long.text);
 }
 
 fn refused_read(answer: Answer) {
@@ -301,7 +301,7 @@ async fn a_column_changes_its_type_if_all_rows_fit() {
     cluster.type_in("insert t 9001 n=seven", 0);
     let said = cluster.type_in("table alter t type n int rename x to y", 8);
     assert!(said.contains("row \"9001\" of table \"t\" has text \"seven\""), "{said}");
-    assert!(cluster.type_in("table show t", 0).contains("a change of types failed: row \"9001\""));
+    assert!(cluster.type_in("table show t", 0).contains("a change of types or constraints failed: row \"9001\""));
     cluster.type_in("delete t 9001", 0);
     let altered = cluster.type_in("table alter t type n text rename x to y", 0);
     assert!(altered.starts_with("altered table t"), "{altered}");

@@ -54,7 +54,7 @@ async fn one_statement_answers_like_a_query_and_several_a_result_each() {
         ("INSERT INTO ids (ok) VALUES (1)", 413, "too_large"),
         ("UPDATE t SET n = NULL", 422, "not_null_violation"),
         ("INSERT INTO t VALUES (1, 1)", 409, "row_exists"),
-        ("CREATE TABLE u (a BLOB)", 400, "bad_sql"),
+        ("CREATE TABLE u (a MONEY)", 400, "bad_sql"),
         ("DELETE FROM u", 404, "table_not_found"),
     ] {
         let answer = write(&cluster, 2, query).await.expect(status);

@@ -28,12 +28,12 @@ pub(crate) async fn race(asker: &mut Asker, record: &Record) {
     let add_child = if asker.dice.random() {
         sql(&format!("INSERT INTO children VALUES ({id}, {id})"), true)
     } else {
-        Sent::new("PUT", &format!("/v1/tables/children/rows/{id}"), MAY).json(&json!({"data": {"parent": id}}))
+        Sent::new("PUT", format!("/v1/tables/children/rows/{id}"), MAY).json(&json!({"data": {"parent": id}}))
     };
     let delete = if asker.dice.random() {
         sql(&format!("DELETE FROM parents WHERE id = {id}"), true)
     } else {
-        Sent::new("DELETE", &format!("/v1/tables/parents/rows/{id}"), MAY)
+        Sent::new("DELETE", format!("/v1/tables/parents/rows/{id}"), MAY)
     };
     let (nodes, mut rival) =
         ([(); 3].map(|()| asker.someone()), Asker::new("rival", asker.dice.random(), asker.shared.clone()));

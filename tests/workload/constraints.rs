@@ -19,10 +19,12 @@ impl Generator<'_> {
             "id" => format!("(id) ON DELETE {}", self.one_of(["CASCADE", "CASCADE", "SET NULL", "NO ACTION"])),
             _ => "(k)".into(),
         };
+        // SQLite does not convert the key of a row that refers to itself.
+        let kind = if self.table.has_text_ids() { "TEXT" } else { "INT" };
         let fill = if self.table.has_expired_rows() { "NULL" } else { self.one_of(["k - 1", "k / 2"]) };
         self.drop_constraint("foreign_keys").unwrap_or_else(|| {
             sql(format!(
-                "ALTER TABLE {table} ADD COLUMN {column} INT REFERENCES {table} {parent}; \
+                "ALTER TABLE {table} ADD COLUMN {column} {kind} REFERENCES {table} {parent}; \
                  UPDATE {table} SET {column} = {fill} WHERE {fill} IN (SELECT CAST({} AS INT) FROM {table} WHERE until IS NULL)",
                 if parent == "(k)" { "k" } else { "id" },
             ))
@@ -34,7 +36,11 @@ impl Generator<'_> {
         let by_id = self.table.id_column() == "id";
         let keys =
             self.table.rows.iter().filter_map(|(id, cells)| if by_id { id.parse().ok() } else { cells["k"].as_i64() });
-        if self.table.has_expired_rows() { Value::Null } else { json!(self.one_of(keys.chain([13]))) }
+        match self.one_of(keys.chain([0])) {
+            _ if self.table.has_expired_rows() => Value::Null,
+            key if self.table.has_text_ids() => json!(key.to_string()),
+            key => json!(key),
+        }
     }
 
     pub(super) fn add_or_drop_check(&mut self) -> Operation {

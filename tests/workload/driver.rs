@@ -233,7 +233,7 @@ impl<T: Transport> Workload<T> {
                 self.count("refusal");
                 let after = self.observe(0).await?;
                 // These say so if they stopped between two batches.
-                let is_partial = matches!(kind, "bulk change" | "import") && !response.is_not_applied();
+                let is_partial = (kind == "bulk change" || kind.starts_with("import")) && !response.is_not_applied();
                 return if is_partial {
                     Ok(())
                 } else {

@@ -100,6 +100,10 @@ impl TableState {
         self.id_column() == "id" && self.columns()[0]["type"] == "int"
     }
 
+    pub(super) fn has_text_ids(&self) -> bool {
+        self.id_column() == "id" && !self.has_integer_ids()
+    }
+
     pub(super) fn has_expired_rows(&self) -> bool {
         unexpired(&self.rows).len() < self.rows.len()
     }

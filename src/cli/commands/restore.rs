@@ -40,7 +40,7 @@ Examples:
 pub(crate) struct Args {
     /// The backup, or - for stdin
     file: String,
-    /// Restore only this table
+    /// Restore only these tables, separated by commas
     #[arg(long, value_name = "TABLE")]
     table: Option<String>,
     /// Restore it under this name, beside the existing one
@@ -136,7 +136,7 @@ fn check_header(file: &str, table: Option<&str>) -> Result<BackupHeader, CliErro
     let (mut reader, mut piece) = (Reader::default(), vec![0; 64 << 10]);
     loop {
         if let Some(header) = reader.header() {
-            table.map_or(Ok(()), |table| header.check_table(table))?;
+            table.iter().flat_map(|tables| tables.split(',')).try_for_each(|table| header.check_table(table))?;
             return Ok(header.clone());
         }
         let length = source.read(&mut piece).map_err(failed)?;

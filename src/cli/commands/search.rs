@@ -101,7 +101,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     args.assertions.check(found)
 }
 
-/// Refuses an order in SQL syntax: column names have no spaces.
+/// Refuses an order in SQL syntax.
 fn check_order(order: &str) -> Result<(), CliError> {
     let ours = |part: &str| {
         let mut words = part.split_whitespace();
@@ -109,7 +109,9 @@ fn check_order(order: &str) -> Result<(), CliError> {
         let falls = way.eq_ignore_ascii_case("desc") && !name.starts_with('-');
         format!("{}{name}", if falls { "-" } else { "" })
     };
-    if !order.contains(char::is_whitespace) {
+    let has_way =
+        |part: &str| part.rsplit_once(' ').is_some_and(|(_, way)| ["asc", "desc"].contains(&&*way.to_lowercase()));
+    if !order.split(',').any(|part| part != part.trim() || has_way(part)) {
         return Ok(());
     }
     let meant: Vec<String> = order.split(',').map(ours).collect();

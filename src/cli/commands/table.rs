@@ -58,7 +58,7 @@ const RENAME_EXAMPLES: &str = "\
 No row is rewritten. Watchers of the old name end, as if it was dropped.
 
 Examples:
-  ddb table rename students pupils";
+  ddb table rename students alumni";
 
 const DROP_EXAMPLES: &str = "\
 Examples:

@@ -150,6 +150,7 @@ fn choose<'v>(arms: &[Operand<'v>], applies: impl Fn(&Operand<'v>) -> bool) -> O
 
 /// Integers and decimals are exact while the result fits; otherwise it is a float.
 fn arithmetic(operator: Operator, one: &Operand<'_>, other: &Operand<'_>) -> Operand<'static> {
+    let wholes = || (one.integer(), other.integer());
     let (one, other) = (one.number(), other.number());
     let Some((left, right)) = one.float().zip(other.float()) else { return Operand::Null };
     let exact = match (&one, &other) {
@@ -172,16 +173,12 @@ fn arithmetic(operator: Operator, one: &Operand<'_>, other: &Operand<'_>) -> Ope
         }
         _ => None,
     };
-    let whole =
-        |operand: &Operand<'_>, float: f64| if let Operand::Int(number) = operand { *number } else { float as i64 };
     exact.unwrap_or_else(|| match operator {
         Operator::Add => Operand::real(left + right),
         Operator::Subtract => Operand::real(left - right),
         Operator::Multiply => Operand::real(left * right),
         Operator::Divide if right != 0.0 => Operand::real(left / right),
-        Operator::Modulo if right as i64 != 0 => {
-            Operand::Real(whole(&one, left).wrapping_rem(whole(&other, right)) as f64)
-        }
+        Operator::Modulo if wholes().1 != 0 => Operand::Real(wholes().0.wrapping_rem(wholes().1) as f64),
         _ => Operand::Null,
     })
 }

@@ -61,6 +61,19 @@ impl<'v> Operand<'v> {
         }
     }
 
+    /// As an integer: a text counts as the one at its beginning, so `1e2` is 1.
+    pub(super) fn integer(&self) -> i64 {
+        match self {
+            Operand::Int(number) => *number,
+            Operand::Text(text) => match leading_number(text.split(['.', 'e', 'E']).next().unwrap_or_default()) {
+                Some((number, _)) => number.integer(),
+                None => 0,
+            },
+            Operand::Blob(bytes) => Operand::Text(String::from_utf8_lossy(bytes)).integer(),
+            other => other.float().unwrap_or_default() as i64,
+        }
+    }
+
     pub(super) fn float(&self) -> Option<f64> {
         match self.number() {
             Operand::Int(number) => Some(number as f64),

@@ -4,7 +4,7 @@
 //! A layer that knows more about the request replaces a section, and never searches the text itself.
 
 use super::{Failure, Position, WriteOutcome};
-use crate::model::Part;
+use crate::model::{Code, ColumnType, Part};
 
 /// The beginnings of the consequences.
 const NOT_IMPORTED: &str = "; lines from ";
@@ -16,6 +16,16 @@ impl Failure {
     pub fn part(&self) -> Option<(Part, &str)> {
         let part = self.position().part?;
         Some((part, self.message.strip_prefix(&format!("{part}: "))?))
+    }
+
+    /// Whether it stopped an import at a line.
+    pub fn stopped_import(&self) -> bool {
+        self.message.contains(NOT_IMPORTED) || self.message.contains(PERHAPS_IMPORTED)
+    }
+
+    /// Whether it says that a value does not fit a column of this type.
+    pub fn is_misfit_for(&self, kind: ColumnType) -> bool {
+        self.code == Code::TypeMismatch && self.cause().ends_with(&format!(", which is {kind}"))
     }
 
     /// The same error, without naming a part of the request.

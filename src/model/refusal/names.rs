@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// Names, formatted as a list in messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Names(Vec<String>);
+pub struct Names(Box<[String]>);
 
 impl<'a> FromIterator<&'a str> for Names {
     fn from_iter<T: IntoIterator<Item = &'a str>>(names: T) -> Names {
@@ -22,11 +22,11 @@ impl fmt::Display for Names {
 
 /// A row in the facts of a refusal; its id is left out if the sender may not read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RowName(Option<String>);
+pub struct RowName(Option<Box<str>>);
 
 impl From<Option<String>> for RowName {
     fn from(row_id: Option<String>) -> RowName {
-        RowName(row_id)
+        RowName(row_id.map(Into::into))
     }
 }
 

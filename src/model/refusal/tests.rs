@@ -16,6 +16,12 @@ impl Sample for String {
     }
 }
 
+impl Sample for Box<str> {
+    fn of(fact: &str) -> Box<str> {
+        fact.into()
+    }
+}
+
 impl Sample for u64 {
     fn of(fact: &str) -> u64 {
         fact.len() as u64

@@ -256,10 +256,10 @@ impl Link {
 
     /// The refusal for a child that has no parent, or whose parent cannot go. `row` is left out if it must not be shown.
     pub fn violation(&self, row: Option<&RowKey>, is_parent_removed: bool) -> Refusal {
-        let (table, columns, parent) = (self.child.name.clone(), self.child_names(), self.key.table.clone());
+        let (table, columns, parent) = (self.child.name.clone(), self.child_names(), self.key.table.as_str().into());
         let names = self.referenced_names();
         let references = names.iter().map(String::as_str).chain(names.is_empty().then_some("primary key")).collect();
-        let (constraint, row) = (self.key.name.clone(), row.map(|key| key.text(&self.child)).into());
+        let (constraint, row) = (self.key.name.as_str().into(), row.map(|key| key.text(&self.child)).into());
         match is_parent_removed {
             true => Reason::StillReferenced { table, columns, parent, references, constraint, row },
             false => Reason::NoParent { table, columns, parent, references, constraint, row },

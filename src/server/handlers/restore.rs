@@ -22,11 +22,11 @@ pub(in crate::server) async fn restore(
 
 fn restore_options(request: &RequestContext) -> Result<RestoreOptions, Failure> {
     let (table, name) = (request.params.get("table"), request.params.get("as"));
-    for name in table.iter().chain(&name) {
+    for name in table.iter().flat_map(|tables| tables.split(',')).chain(name) {
         check_name("table", name)?;
     }
-    if table.is_none() && name.is_some() {
-        return Err(Failure::new(Code::BadRequest, "parameter \"as\" requires \"table\""));
+    if table.is_none_or(|tables| tables.contains(',')) && name.is_some() {
+        return Err(Failure::new(Code::BadRequest, "parameter \"as\" requires \"table\" with one name"));
     }
     let replace = request.params.flag("replace")?;
     if replace && !request.params.flag("yes")? && !request.params.flag("dry_run")? {

@@ -30,7 +30,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The options of a restore.
 pub(crate) struct RestoreOptions {
-    /// The only table to restore, and its new name.
+    /// The only tables to restore, separated by commas, and the same again or the new name of a single one.
     pub(crate) table: Option<(String, String)>,
     pub(crate) replace: bool,
     /// Whether the restored tables have no expiry.
@@ -48,7 +48,9 @@ impl RestoreOptions {
         let reason = match &self.table {
             _ if self.replace => return Ok(()),
             None if existing > 0 && !self.beside => Reason::ClusterNotEmpty { tables: existing },
-            Some((_, name)) if view.table(name).is_ok() => Reason::RestoredExists { table: name.clone() },
+            Some((_, names)) if let Some(name) = names.split(',').find(|name| view.table(name).is_ok()) => {
+                Reason::RestoredExists { table: name.into() }
+            }
             _ => return Ok(()),
         };
         Err(Refusal::from(reason).into())
@@ -58,13 +60,18 @@ impl RestoreOptions {
     fn name<'a>(&'a self, table: &'a str) -> Option<&'a str> {
         match &self.table {
             None => Some(table),
-            Some((source, name)) => (source == table).then_some(name),
+            Some((sources, names)) => {
+                sources.split(',').zip(names.split(',')).find(|(source, _)| *source == table).map(|(_, name)| name)
+            }
         }
     }
 
     /// The tables that will be restored.
     fn tables(&self, header: &BackupHeader) -> Result<Vec<TableRows>, Failure> {
-        self.table.iter().try_for_each(|(source, _)| header.check_table(source))?;
+        self.table
+            .iter()
+            .flat_map(|(sources, _)| sources.split(','))
+            .try_for_each(|source| header.check_table(source))?;
         let named = |saved: &TableRows| Some(TableRows { table: self.name(&saved.table)?.into(), rows: saved.rows });
         Ok(header.tables.iter().filter_map(named).collect())
     }

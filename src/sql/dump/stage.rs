@@ -16,7 +16,7 @@ use crate::sql::lexer::{Tokens, lex, unquote};
 use crate::sql::memory::Budget;
 
 /// Types that ddb keeps as text, and in which SQLite would make a number of `'007'`.
-const TEXT_TYPES: [&str; 5] = ["json", "jsonb", "uuid", "string", "time"];
+const TEXT_TYPES: [&str; 6] = ["json", "jsonb", "uuid", "string", "time", "enum"];
 
 /// A dump that is ready to be loaded.
 pub struct StagedDump {

@@ -206,7 +206,7 @@ impl Unbound {
                 },
                 Item::Node(Node::Apply(operator, count)) => {
                     let own = operands.split_off(operands.len().saturating_sub(usize::from(*count)));
-                    (Node::Apply(with_rules(*operator, &own), *count), None)
+                    (Node::Apply(with_rules(*operator, &own)?, *count), None)
                 }
                 Item::Node(node) => (node.clone(), None),
             };
@@ -269,7 +269,7 @@ fn rule_of(table: &Table, place: usize) -> Rule {
 }
 
 /// The operator with the rules for these operands.
-fn with_rules(operator: Operator, operands: &[Option<Rule>]) -> Operator {
+fn with_rules(operator: Operator, operands: &[Option<Rule>]) -> Result<Operator, Failure> {
     let between = |at: usize| match (operands.first().copied().flatten(), operands.get(at).copied().flatten()) {
         (Some(left), Some(right)) => Rule {
             affinity: if [left, right].iter().any(|own| own.affinity == Affinity::Numeric) {
@@ -281,13 +281,17 @@ fn with_rules(operator: Operator, operands: &[Option<Rule>]) -> Operator {
         },
         (left, right) => left.or(right).unwrap_or_default(),
     };
-    match operator {
+    let has_one_rule = || (1..operands.len() - 1).step_by(2).all(|at| between(at) == between(usize::MAX));
+    Ok(match operator {
+        Operator::CaseOf(_) if !has_one_rule() => {
+            return Err(refused("ddb has no CASE x WHEN column in CHECK and indexes", "write CASE WHEN x = column"));
+        }
         Operator::Compare(comparison, _) => Operator::Compare(comparison, between(1)),
         Operator::Between(..) => Operator::Between(between(1), between(2)),
         Operator::In(_) => Operator::In(between(usize::MAX)),
         Operator::CaseOf(_) => Operator::CaseOf(between(usize::MAX)),
         other => other,
-    }
+    })
 }
 
 impl UnboundIndex {

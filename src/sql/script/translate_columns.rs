@@ -59,22 +59,7 @@ impl Constraints {
         // SQL ignores case, but only a column named `id` in lower case is the row id.
         let name = if name.eq_ignore_ascii_case("id") { "id".into() } else { name };
         let mut spec = ColumnSpec::plain(&name, column_type(&name, definition.col_type.as_ref())?);
-        let type_name = type_name(definition.col_type.as_ref());
-        spec.options.auto = type_name.ends_with("SERIAL") || type_name.ends_with(" IDENTITY");
-        let is_one = |size: &Expr<'_>| constant(size) == Some(Value::Int(1));
-        let has_steps = matches!(definition.col_type.as_ref().and_then(|own| own.size.as_ref()),
-            Some(TypeSize::TypeSize(start, step)) if spec.options.auto && !(is_one(start) && is_one(step)));
-        let has_options = definition
-            .constraints
-            .iter()
-            .any(|own| own.name.as_ref().is_some_and(|name| plain(name) == OTHER_IDENTITY));
-        // Release 0.2 ignored those of `id`.
-        if name != "id" && (has_steps || has_options) {
-            return Err(refused(
-                format!("column \"{name}\" is numbered by ones"),
-                "leave the options out; numbers continue after the highest",
-            ));
-        }
+        spec.options.auto = is_numbered(&name, definition)?;
         let mut default = ColumnDefault::Constant(Value::Null);
         for own in definition.constraints {
             let constraint = constraint_name(own.name.as_ref());
@@ -177,6 +162,25 @@ impl Constraints {
         }
         self.foreign_keys.push(key);
     }
+}
+
+/// Whether the type of a column says that it is numbered.
+fn is_numbered(name: &str, definition: &ColumnDefinition<'_>) -> Result<bool, Failure> {
+    let type_name = type_name(definition.col_type.as_ref());
+    let is_numbered = type_name.ends_with("SERIAL") || type_name.ends_with(" IDENTITY");
+    let is_one = |size: &Expr<'_>| constant(size) == Some(Value::Int(1));
+    let has_steps = matches!(definition.col_type.as_ref().and_then(|own| own.size.as_ref()),
+            Some(TypeSize::TypeSize(start, step)) if is_numbered && !(is_one(start) && is_one(step)));
+    let has_options =
+        definition.constraints.iter().any(|own| own.name.as_ref().is_some_and(|name| plain(name) == OTHER_IDENTITY));
+    // Release 0.2 ignored those of `id`.
+    if name != "id" && (has_steps || has_options) {
+        return Err(refused(
+            format!("column \"{name}\" is numbered by ones"),
+            "leave the options out; numbers continue after the highest",
+        ));
+    }
+    Ok(is_numbered)
 }
 
 fn names(columns: &[IndexedColumn<'_>]) -> Vec<String> {

@@ -18,7 +18,7 @@ const NAMES: [(ColumnType, &[&str]); 9] = [
         ColumnType::Timestamp,
         &["TIMESTAMP", "TIMESTAMPTZ", "DATETIME", "TIMESTAMP WITH TIME ZONE", "TIMESTAMP WITHOUT TIME ZONE"],
     ),
-    (ColumnType::Text, &["UUID", "STRING", "TIME"]),
+    (ColumnType::Text, &["UUID", "STRING", "TIME", "ENUM", "SET"]),
     (ColumnType::Date, &["DATE"]),
     (ColumnType::Bytes, &["BYTEA", "BINARY", "VARBINARY"]),
     (ColumnType::Decimal(None), &["DECIMAL", "NUMERIC"]),

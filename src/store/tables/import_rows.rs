@@ -32,10 +32,7 @@ impl WriteExecutor<'_, '_> {
         let unread = !numbers_rows && wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
         let is_cut = way.overwrites() && self.catalog.edition >= THIRD_EDITION;
         let mut text_ids = text_ids.unwrap_or_default().iter();
-        // Generated integers follow those that the batch has. Those of later batches are not known yet.
-        let given = rows.iter().filter(|_| numbers_rows).filter_map(|row| RowKey::new(&table, &row.row_id).ok());
-        let highest = given.filter_map(|key| key.0.as_slice().try_into().ok().map(RowKey::number)).max();
-        let least_id = highest.map_or(i64::MIN, |highest| highest.saturating_add(1));
+        let least_id = if numbers_rows { id_after(&table, rows) } else { i64::MIN };
         let earlier_batches =
             if is_hidden(name) { 0 } else { self.catalog.log.command().unwrap_or(self.revision) }..self.revision;
         for row in rows {
@@ -44,9 +41,7 @@ impl WriteExecutor<'_, '_> {
                 break;
             }
             self.catalog.key_work.part = Some(Part::Line(row.line));
-            if way.overwrites() {
-                self.begin_row();
-            }
+            way.overwrites().then(|| self.begin_row());
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
             let row_id = match row.row_id.is_empty().then(|| text_ids.next()).flatten() {
                 Some(_) if table.ids() == Ids::Int => {
@@ -127,6 +122,13 @@ impl WriteExecutor<'_, '_> {
         }
         Ok(values)
     }
+}
+
+/// Generated integers follow those that the batch has. Those of later batches are not known yet.
+fn id_after(table: &Table, rows: &[PutRow]) -> i64 {
+    let given = rows.iter().filter_map(|row| RowKey::new(table, &row.row_id).ok());
+    let highest = given.filter_map(|key| key.0.as_slice().try_into().ok().map(RowKey::number)).max();
+    highest.map_or(i64::MIN, |highest| highest.saturating_add(1))
 }
 
 /// The defaults of a table, with the number and the times that an existing row has got.

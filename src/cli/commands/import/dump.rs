@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
+use std::time::UNIX_EPOCH;
 
 use super::args::Args;
 use super::source::{self, Raw};
@@ -16,11 +17,9 @@ use crate::cli::print::{Layout, View, number, plural, text};
 use crate::cli::progress::Progress;
 use crate::cli::signals::Unfinished;
 use crate::client::Restore;
-use crate::disk::RealFile;
 use crate::model::{Code, Failure, TableRows, excerpt};
 use crate::sql::{SqlError, StagedDump};
 use crate::store::{Store, StoreError};
-use crate::world::World;
 
 /// Imports all tables of `raw`, or none.
 pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) -> Result<(), CliError> {
@@ -75,9 +74,10 @@ fn stage(file: &str, raw: Raw, skips_unsupported: bool, context: &Context) -> Re
 }
 
 fn load(staged: &mut StagedDump, context: &Context) -> Result<crate::store::View, CliError> {
-    let store = Store::in_file(Box::new(RealFile(temporary_file()?))).map_err(broken)?;
+    let store = Store::temporary(temporary_file()?).map_err(broken)?;
     let mut progress = Progress::new(context, None);
-    let loaded = staged.load(&store, World::default().clock.now_ms(), &mut |message| progress.show(message, 0));
+    let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+    let loaded = staged.load(&store, now_ms, &mut |message| progress.show(message, 0));
     progress.end();
     match loaded {
         Ok(()) => store.checkpoint().map(|_| store.view()).map_err(broken),

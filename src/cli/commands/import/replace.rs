@@ -6,7 +6,7 @@ use crate::cli::context::Context;
 use crate::cli::error::CliError;
 use crate::cli::print::plural;
 use crate::client::{Client, ClientError};
-use crate::model::WriteOutcome;
+use crate::model::{Code, WriteOutcome};
 use crate::protocol::{Imported, TableInfo};
 
 /// Starts a replacement for the rows of a table if requested, and returns its name.
@@ -55,7 +55,13 @@ pub(super) async fn end(
     let is_useless = imported.rows == 0 && !imported.rejected.is_empty();
     let done = match dry_run || is_useless {
         true => client.drop_replacement(table, name).await?,
-        false => client.end_replacement(table, name).await?,
+        false => match client.end_replacement(table, name).await {
+            Err(error) if error.has_code(Code::ForeignKeyViolation) => {
+                let _ = client.drop_replacement(table, name).await;
+                return Err(unchanged(error.into(), table));
+            }
+            ended => ended?,
+        },
     };
     Ok(Imported { revision: done.revision, ..imported })
 }

@@ -7,7 +7,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rusqlite::Connection;
 
 use super::harness::{run_on_sqlite, seeds};
-use crate::model::{Cell, Code, Failure, Precondition, Proposal, PutMode, Write};
+use crate::model::{Cell, Code, Precondition, Proposal, PutMode, Write};
 use crate::sql::script::tests::{Tables, shown};
 use crate::sql::tests::oracle;
 use crate::store::RaftMetadata;
@@ -91,7 +91,11 @@ impl Generator {
             0 => format!("UPDATE {table} SET id = {a} WHERE id = {b}"),
             1 => format!("DELETE FROM {table} WHERE id BETWEEN {a} AND {b} AND id % 2 = 0"),
             2 => format!("UPDATE {table} SET {0} = {0} + 1 WHERE +id >= {a}", columns[0]),
-            3 | 4 => self.row_write().0.replacen("INSERT", self.pick(&["REPLACE", "INSERT OR IGNORE"]), 1),
+            3 | 4 => {
+                // With REPLACE in a table that refers to itself, SQLite can leave an orphan.
+                let (text, verb) = (self.row_write().0, self.pick(&["REPLACE", "INSERT OR IGNORE"]));
+                if text.contains("tree") || text.contains("CONFLICT") { text } else { text.replacen("INSERT", verb, 1) }
+            }
             5 => format!("INSERT INTO tree (id, up) VALUES ({a}, {b}), ({b}, {a}) ON CONFLICT DO NOTHING"),
             _ => self.row_write().0,
         }
@@ -125,7 +129,7 @@ fn compare(seed: u64) -> Result<usize, String> {
             (text, write)
         };
         log.extend(write.iter().map(|write| Proposal { write: write.clone(), key: None, at_ms: 0 }));
-        let actual = write.and_then(|write| ours.apply(write, None).map_err(Failure::from));
+        let actual = write.and_then(|write| ours.apply(write, None));
         let (before, expected) = (state(), run_transaction(&sqlite, &text));
         let code = actual.as_ref().err().map(|failure| failure.code);
         refused += usize::from(code == Some(Code::ForeignKeyViolation));

@@ -1,0 +1,95 @@
+//! The writes in the log of a release that the store's scripts do not have.
+
+use crate::model::{
+    Alteration, Cell, Check, ColumnSpec, Constraint, Filter, IndexSpec, KeyRange, OnConflict, Op, Operation,
+    Precondition, Proposal, PutMode, PutRow, RangeRead, SchemaVersion, Script, Value, Write,
+};
+
+/// Writes that leave marks in the history: an undo, a clock that goes back, and a later part of a command.
+pub(super) fn history_writes() -> Vec<Vec<Proposal>> {
+    let table = || "h".to_string();
+    let put = Operation::Put { table: table(), row_id: "1".into(), cells: Vec::new(), mode: PutMode::Replace };
+    let absent = Check { table: table(), row_id: "1".into(), exists: Some(false), revision: None, filters: Vec::new() };
+    let outdated = SchemaVersion { table: table(), id: u32::MAX, revision: 1 };
+    let revert = |schemas| Write::Revert { schemas, checks: vec![absent.clone()], operations: vec![put.clone()] };
+    let nothing = Write::Transaction { checks: Vec::new(), operations: Vec::new() };
+    let writes = [
+        (9_000, Write::CreateTable { name: table(), columns: vec![ColumnSpec::parse("v").unwrap()] }),
+        (9_000, revert(vec![outdated])),
+        (0, revert(Vec::new())),
+        (0, Write::Continue { command: 1, write: Box::new(nothing) }),
+        (9_000, Write::TrimHistory { through: 3 }),
+    ];
+    writes.map(|(at_ms, write)| vec![Proposal { write, key: None, at_ms }]).into()
+}
+
+/// Writes that increment, append and merge, and scripts whose reads are compared with the changes since their revision.
+pub(super) fn checked_writes() -> Vec<Vec<Proposal>> {
+    let (table, cell) = (|| "c".to_string(), |n| Cell::Exact(Value::Int(n)));
+    let row = |row_id: &str, n| PutRow { line: 1, row_id: row_id.into(), cells: vec![(0, cell(n))] };
+    let (columns, on_conflict) = (|| vec!["n".to_string()], OnConflict::Update);
+    let (cells, when) = (vec![("n".into(), Cell::Increment(Value::Int(2)))], Precondition::Always);
+    let increment = Write::Put { table: table(), row_id: "1".into(), cells, mode: PutMode::Update, when };
+    let index = IndexSpec { name: None, columns: columns(), unique: true };
+    let checked = |revision, text: &str| {
+        let filters = vec![Filter { column: "n".into(), op: Op::Ge, text: text.into() }];
+        let read = RangeRead { table: table(), index: None, ranges: vec![KeyRange::default()], filters };
+        let script =
+            Script { revision, seen: Vec::new(), steps: vec![increment.clone()], choices: Vec::new(), answer: None };
+        script.into_checked_write(Vec::new(), vec![read])
+    };
+    let writes = [
+        Write::CreateTable {
+            name: table(),
+            columns: ["id:int", "n:int"].map(|word| ColumnSpec::parse(word).unwrap()).into(),
+        },
+        Write::AppendRows {
+            table: table(),
+            columns: columns(),
+            rows: vec![row("", 20), row("1", 1)],
+            on_conflict,
+            text_ids: vec!["u".into()],
+        },
+        Write::PutRows { table: table(), columns: columns(), rows: vec![row("1", 3)], on_conflict },
+        Write::alter_table(table(), vec![Alteration::Constrain(Constraint::AddIndex(index))]),
+        increment.clone(),
+        checked(0, "1"),
+        checked(u64::MAX, "1"),
+    ];
+    writes.map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).into()
+}
+
+/// Writes that define and use each constraint, type and operator; some are refused.
+pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
+    let tables = crate::sql::TestTables::with("SELECT 1");
+    let sql = |text: &str| {
+        let script = tables.run(text).unwrap().script;
+        tables.write(text).unwrap();
+        // The log has other tables and revisions, so the script claims to have read nothing.
+        Script { seen: Vec::new(), revision: u64::MAX, ..script }.into_write(Vec::new())
+    };
+    let put = |table: &str, row_id: &str, words: &[(&str, &str)]| {
+        let cells = words.iter().map(|(name, text)| (name.to_string(), Cell::Text(text.to_string()))).collect();
+        Write::Put {
+            table: table.into(),
+            row_id: row_id.into(),
+            cells,
+            mode: PutMode::Replace,
+            when: Precondition::Always,
+        }
+    };
+    let mut writes: Vec<Write> =
+        include_str!("../../../tests/data/formats/constraints.sql").split("\n\n").map(sql).collect();
+    for (at, (d, s)) in
+        (10..).zip([("1.5", "ab"), ("-1", "AB"), ("9.99", " 7"), ("1.005", "x"), ("3", "[1]"), ("2", "é%")])
+    {
+        writes.push(put("c d", &at.to_string(), &[("p", &(at % 4).to_string()), ("d", d), ("s", s), ("b", "AP8=")]));
+    }
+    writes.extend(["1", "2", "9"].map(|row_id| Write::Delete {
+        table: "parents".into(),
+        row_id: row_id.into(),
+        when: Precondition::Always,
+    }));
+    writes.push(Write::DropTable { name: "parents".into() });
+    writes.into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
+}
