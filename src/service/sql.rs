@@ -102,10 +102,16 @@ impl Session {
             Failure::new(Code::Overloaded, format!("too many concurrent SQL queries (limit {MAX_SQL_THREADS})"))
                 .hint("try again, or ask another node")
         };
+        // Those who wait for a thread share one question to the quorum. Going back in time is work for a thread.
+        let snapshot = || self.snapshot(Scope::Query(&query.text), options);
+        let latest = if options.as_of.is_none() { Some(snapshot().await?) } else { None };
         // The semaphore is never closed.
         let permit =
             timeout_at(options.deadline, self.service.query_permits.clone().acquire_owned()).await.map_err(busy)?;
-        let view = self.snapshot(Scope::Query(&query.text), options).await?;
+        let view = match latest {
+            Some(view) => view,
+            None => snapshot().await?,
+        };
         let (revision, group, cancellation) =
             (view.revision(), self.group().clone(), CancelOnDrop::until(options.deadline));
         let (chunks, receiver) = channel(BUFFERED_CHUNKS);

@@ -10,8 +10,8 @@ use rusqlite::{Connection, OpenFlags, Result};
 
 use super::allocator;
 use super::cancellation::QueryCancellation;
+use super::connection::Shared;
 use super::memory::HEAP_BYTES;
-use super::notes::Notes;
 
 /// The longest text in a query, or produced by it, in bytes.
 pub(super) const LENGTH: i32 = 16 << 20;
@@ -57,19 +57,23 @@ pub(super) fn open() -> Result<Connection> {
     Ok(connection)
 }
 
-/// Makes the connection read-only, and ends its queries when `gate` says so.
-pub(super) fn close_in(connection: &mut Connection, gate: Arc<QueryCancellation>, notes: Arc<Notes>) -> Result<Denied> {
+/// Makes the connection read-only.
+pub(super) fn close_in(connection: &mut Connection, shared: Arc<Shared>) -> Result<Denied> {
     let denied = Denied::default();
     let first = denied.clone();
     connection.authorizer(Some(move |asked: AuthContext<'_>| {
-        let Some(what) = refused(&asked.action).filter(|_| !notes.is_declaring.load(Ordering::Relaxed)) else {
+        let Some(what) = refused(&asked.action).filter(|_| !shared.is_declaring.load(Ordering::Relaxed)) else {
             return Authorization::Allow;
         };
         first.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(what);
         Authorization::Deny
     }))?;
-    connection.progress_handler(CHECK_INTERVAL, Some(move || gate.ended().is_some()))?;
     Ok(denied)
+}
+
+/// Ends the queries of the connection when `gate` says so.
+pub(super) fn end_by(connection: &mut Connection, gate: Arc<QueryCancellation>) -> Result<()> {
+    connection.progress_handler(CHECK_INTERVAL, Some(move || gate.ended().is_some()))
 }
 
 /// What a query would do without permission; `None` if the action is allowed.

@@ -34,7 +34,7 @@ const MAX_SOUGHT_BYTES: usize = 48 << 20;
 pub(super) struct Cursor {
     /// SQLite's part, which must come first.
     base: sqlite3_vtab_cursor,
-    source: Arc<Source>,
+    source: Source,
     view: View,
     places: Arc<[VtabColumn]>,
     /// The columns without a type in which no numeric text has been found yet, although it would matter.
@@ -67,12 +67,11 @@ impl Drop for Cursor {
 }
 
 impl Cursor {
-    pub(super) fn new(source: Arc<Source>, places: Arc<[VtabColumn]>) -> Cursor {
+    pub(super) fn new(source: Source, view: View, places: Arc<[VtabColumn]>) -> Cursor {
         let columns = source.table.columns.iter().enumerate();
         let loose = columns.filter(|(_, column)| column.kind == ColumnType::Any);
         let sized = loose.filter(|(_, column)| source.notes.sized.contains(&column.name.to_lowercase()));
         let watched = sized.map(|(index, _)| index).collect();
-        let view = source.present.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let rows = view.cursor(&source.table);
         let (base, plan, tests) = (sqlite3_vtab_cursor::default(), None, Vec::new());
         let memory = source.notes.budget.empty();
@@ -98,7 +97,7 @@ impl Cursor {
     /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
     fn note_reads(&mut self) {
         if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.notes.reads) {
-            let Source { table, notes, .. } = &*self.source;
+            let Source { table, notes, .. } = &self.source;
             // Rows that are grouped here have all been read.
             let last = if self.there && self.grouped.is_none() { self.rows.row().ok() } else { None };
             let filters = self.tests.iter().filter_map(|test| test.to_filter(table, notes.now_ms));
@@ -162,7 +161,7 @@ impl Cursor {
 
     /// Records the columns that contain a numeric text in this row.
     fn watch(&mut self) -> Result<(), StoreError> {
-        let Source { table, notes, .. } = &*self.source;
+        let Source { table, notes, .. } = &self.source;
         let mut rest = Vec::new();
         for column in self.watched.drain(..) {
             if value::is_number_as_text(self.rows.value(column)?) {
@@ -244,7 +243,7 @@ unsafe impl VTabCursor for Cursor {
         let plan = self.plan.as_ref().ok_or_else(|| stopped(ffi::SQLITE_NOMEM))?.1.clone();
         catch_panic(|| {
             self.note_reads();
-            let Source { table, notes, .. } = &*self.source;
+            let Source { table, notes, .. } = &self.source;
             let values = sought_values(&plan, given, &mut self.memory)?;
             let (sought, tested) = values.split_at(plan.bounds.len());
             self.tests = Test::bind(&plan.tests, tested);

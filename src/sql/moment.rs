@@ -4,13 +4,13 @@
 //! is its midnight. `now` and `-10m` are times, as they are in a write.
 
 use std::borrow::Cow;
-use std::cell::Cell;
 use std::cmp::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use rusqlite::{Connection, Result};
 
-use super::notes::Notes;
+use super::connection::Shared;
 use super::parameters::any_text;
 use crate::model::{SqlParams, instant, is_date, relative_time, span_ms, utc};
 
@@ -21,15 +21,15 @@ pub(super) const COLLATION: &str = "INSTANT";
 const DAY: i128 = 86_400_000_000_000;
 
 /// Registers the collation. It warns about a text that is no time, such as `yesterday`.
-pub(super) fn add(connection: &Connection, notes: Arc<Notes>) -> Result<()> {
-    let has_warned = Cell::new(false);
+pub(super) fn add(connection: &Connection, shared: Arc<Shared>) -> Result<()> {
     connection.create_collation(COLLATION, move |a, b| {
-        let is_time = |text: &str| is_utc(text) || is_prefix(text) || named(text, notes.now_ms).is_some();
-        if !(has_warned.get() || is_time(a) && is_time(b)) {
-            has_warned.set(true);
-            notes.warn(NO_TIME.into());
+        let now_ms = shared.now_ms.load(Relaxed);
+        let is_time = |text: &str| is_utc(text) || is_prefix(text) || named(text, now_ms).is_some();
+        if !(shared.has_warned.load(Relaxed) || is_time(a) && is_time(b)) {
+            shared.has_warned.store(true, Relaxed);
+            shared.request().iter().for_each(|request| request.notes.warn(NO_TIME.into()));
         }
-        compare(a, b, notes.now_ms)
+        compare(a, b, now_ms)
     })
 }
 

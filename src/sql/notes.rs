@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use super::hints::PlanHints;
 use super::memory::Budget;
 use super::read_set::ReadSet;
+use super::script::LastWrite;
 use super::type_probe::TypeProbe;
 use crate::store::StoreError;
 
@@ -37,8 +38,8 @@ pub(super) struct Notes {
     pub(super) has_slow_pattern: bool,
     /// Whether a parameter is a time such as `now`.
     pub(super) has_relative_time: bool,
-    /// Whether ddb itself is creating a view, which the authorizer allows.
-    pub(super) is_declaring: AtomicBool,
+    /// What the statements of a script have written so far.
+    pub(super) last: LastWrite,
     pub(super) budget: Budget,
     pub(super) probe: TypeProbe,
     /// The hints for the statement that SQLite plans.

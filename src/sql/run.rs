@@ -13,6 +13,7 @@ use super::lexer::{Tokens, with_normalized_names};
 use super::memory::Budget;
 use super::moment::has_relative_time;
 use super::notes::Notes;
+use super::pool::PoolKey;
 use super::session::{Query, Session};
 use super::watchdog::supervise;
 use super::{shortcut, value, words};
@@ -127,7 +128,18 @@ fn attempt(
     notes: &Arc<Notes>,
     sink: &mut Begun<'_>,
 ) -> Result<Answered, SqlError> {
-    let session = Session::open(view.clone(), gate, notes)?;
+    let key = PoolKey::new(&query.text, [false, notes.has_slow_pattern, notes.has_relative_time, notes.groups]);
+    let session = Session::open(view.clone(), gate, notes, key)?;
+    answer(&session, (view, query, words), gate, sink).inspect(|_| session.finish())
+}
+
+fn answer(
+    session: &Session,
+    (view, query, words): (&View, &SqlQuery, &[String]),
+    gate: &QueryCancellation,
+    sink: &mut Begun<'_>,
+) -> Result<Answered, SqlError> {
+    let notes = &session.notes;
     let mut statement = session.prepare(&query.text)?;
     bind(&mut statement, &query.params)?;
     if !sink.columns(statement.columns.clone()) {
@@ -180,7 +192,8 @@ fn warnings(notes: &Notes) -> Vec<String> {
 
 /// Binds the parameters of the query.
 fn bind(statement: &mut Query<'_>, params: &SqlParams) -> Result<(), SqlError> {
-    let names = &statement.parameters.names;
+    let prepared = statement.prepared.clone();
+    let names = &prepared.parameters.names;
     let wanted = names.len();
     match params {
         SqlParams::Listed(values) => {

@@ -131,7 +131,9 @@ pub(super) const NOW_MS: u64 = 1_000_000_000_000;
 /// An empty SQLite with its own functions, and the collation of timestamps.
 pub(super) fn oracle() -> Connection {
     let plain = super::authorizer::open().unwrap();
-    moment::add(&plain, Arc::new(super::notes::Notes { now_ms: NOW_MS, ..Default::default() })).unwrap();
+    let shared = Arc::<super::connection::Shared>::default();
+    shared.now_ms.store(NOW_MS, std::sync::atomic::Ordering::Relaxed);
+    moment::add(&plain, shared).unwrap();
     plain
 }
 

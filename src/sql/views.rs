@@ -34,7 +34,7 @@ impl Session {
                 .map(|(table, _)| table)
                 .partition(|table| table.view().is_some());
             pending.extend(views);
-            if self.registered.borrow_mut().insert(table.id) {
+            if self.connection.registered.borrow_mut().insert(table.id, (table.clone(), 0)).is_none() {
                 let collated = collate(&tokens, &tables, false).after;
                 let select = tokens
                     .rewrite(tokens.len(), |at| collated.contains(&at).then(|| [tokens.text(at), COLLATE].concat()));

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::ffi::{CStr, CString, c_int};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rusqlite::types::ValueRef;
@@ -17,6 +18,7 @@ use rusqlite::{Connection, Error, Result};
 use super::ambiguous_names::distinct_names;
 use super::cancellation::QueryCancellation;
 use super::choose_index::{Asked, Sign, VtabColumn, best};
+use super::connection::{Request, Shared};
 use super::cursor::{Cursor, catch_panic};
 use super::hints::PlanHints;
 use super::notes::Notes;
@@ -24,30 +26,32 @@ use super::read_plan::ReadPlan;
 use super::watchdog::spare_next_allocation;
 use super::{grouped, moment, pushdown};
 use crate::model::{ColumnType, Table};
-use crate::store::View;
 
-/// The view that a connection reads. Each statement of a script sees the changes of the previous ones.
-pub(super) type Present = Arc<Mutex<View>>;
-
-/// The source of a virtual table.
-pub(super) struct Source {
-    pub(super) present: Present,
+/// A table in a connection.
+pub(super) struct Registration {
+    pub(super) shared: Arc<Shared>,
     pub(super) table: Arc<Table>,
     /// The number of rows.
     pub(super) rows: u64,
     /// Why SQL cannot refer to the table, if it cannot.
     pub(super) clash: Option<String>,
+    /// The plans that SQLite was offered, by their descriptions.
+    pub(super) plans: Arc<Mutex<HashMap<String, Arc<ReadPlan>>>>,
+}
+
+/// What a cursor reads, and for which request.
+pub(super) struct Source {
+    pub(super) table: Arc<Table>,
     pub(super) gate: Arc<QueryCancellation>,
     pub(super) notes: Arc<Notes>,
-    /// The plans that SQLite was offered, by their descriptions.
-    pub(super) plans: Mutex<HashMap<String, Arc<ReadPlan>>>,
+    pub(super) plans: Arc<Mutex<HashMap<String, Arc<ReadPlan>>>>,
 }
 
 /// The most conditions that a plan considers. SQLite tests all of them anyway.
 const MAX_CONSTRAINTS: usize = 256;
 
 /// Registers the table of `source`.
-pub(super) fn add(connection: &Connection, source: Source) -> Result<()> {
+pub(super) fn add(connection: &Connection, source: Registration) -> Result<()> {
     const MODULE: &Module<'_, Tab> = &Module::eponymous_only_module();
     let name = source.table.name.clone();
     connection.create_module(name.as_str(), MODULE, Some(Arc::new(source)))
@@ -57,7 +61,7 @@ pub(super) fn add(connection: &Connection, source: Source) -> Result<()> {
 struct Tab {
     /// SQLite's part, which must come first.
     base: sqlite3_vtab,
-    source: Arc<Source>,
+    source: Arc<Registration>,
     places: Arc<[VtabColumn]>,
     /// The position of the row id.
     id: c_int,
@@ -108,12 +112,12 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
 
 #[expect(unsafe_code, reason = "SQLite accesses the struct through a pointer to its first field")]
 unsafe impl VTab<'_> for Tab {
-    type Aux = Arc<Source>;
+    type Aux = Arc<Registration>;
     type Cursor = Cursor;
 
     fn connect(
         _: &mut VTabConnection,
-        source: Option<&Arc<Source>>,
+        source: Option<&Arc<Registration>>,
         _: &[u8],
         _: &[u8],
         _: &[u8],
@@ -125,14 +129,10 @@ unsafe impl VTab<'_> for Tab {
             if let Some(why) = &source.clash {
                 return Err(Error::ModuleError(why.clone()));
             }
-            source.gate.tables.lock().unwrap_or_else(PoisonError::into_inner).insert(table.name.clone());
-            if let Some(reads) = &source.notes.reads {
-                reads.named(table);
-            }
-            let names = table.columns.iter().map(|column| column.name.clone());
-            source.notes.columns.lock().unwrap_or_else(PoisonError::into_inner).extend(names);
+            let request = source.shared.request()?;
+            source.shared.use_table(&request, table);
             let id = c_int::try_from(table.id_column().unwrap_or(0)).unwrap_or(0);
-            let declared = Cow::Owned(declaration(table, &source.notes.spelled)?);
+            let declared = Cow::Owned(declaration(table, &request.notes.spelled)?);
             let places = places(table);
             Ok((declared, Tab { base: sqlite3_vtab::default(), source, places, id }))
         })
@@ -143,19 +143,21 @@ unsafe impl VTab<'_> for Tab {
     }
 
     fn open(&mut self) -> Result<Cursor> {
-        Ok(Cursor::new(self.source.clone(), self.places.clone()))
+        let Request { view, gate, notes } = catch_panic(|| self.source.shared.request())?;
+        let (table, plans) = (self.source.table.clone(), self.source.plans.clone());
+        Ok(Cursor::new(Source { table, gate, notes, plans }, view, self.places.clone()))
     }
 }
 
 impl Tab {
     /// The conditions that a plan may use.
-    fn constraints(&self, info: &IndexInfo, hints: &PlanHints) -> Result<Vec<Asked>> {
+    fn constraints(&self, request: &Request, info: &IndexInfo, hints: &PlanHints) -> Result<Vec<Asked>> {
         let table = &self.source.table;
         let mut asked: Vec<Asked> = Vec::new();
         for (at, constraint) in info.constraints().enumerate().take(MAX_CONSTRAINTS) {
             let Some(place) = self.place(constraint.column()) else { continue };
             if matches!(place, VtabColumn::Column(_)) && has_value(info, at, constraint.operator()) {
-                self.source.gate.scans.filter(table, place.name(table));
+                self.source.shared.filter(request, table, place.name(table));
             }
             let Some(mut sign) = sign(&constraint.operator()).filter(|_| constraint.is_usable()) else { continue };
             // A condition with another collation than that of our keys is useless.
@@ -185,14 +187,16 @@ impl Tab {
 
     /// Offers SQLite the best plan.
     fn plan(&self, info: &mut IndexInfo) -> Result<()> {
-        let (table, hints) = (&self.source.table, self.source.notes.hints());
-        let asked = self.constraints(info, &hints)?;
+        let request = self.source.shared.request()?;
+        let (table, hints) = (&self.source.table, request.notes.hints());
+        let asked = self.constraints(&request, info, &hints)?;
         let rising = |by: OrderBy<'_>| if by.is_order_by_desc() { None } else { self.place(by.column()) };
         let order: Vec<Option<VtabColumn>> = info.order_bys().map(rising).collect();
         let mut way = best(table, self.source.rows, &asked, &order);
         if let Some(index) = way.index.filter(|_| way.ordered && order.first() != Some(&Some(VtabColumn::RowId))) {
-            let view = self.source.present.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            way.ordered = view.has_long_values(table, &table.indexes[index]).is_ok_and(|has_any| !has_any);
+            // The next write may add a value that is too long to be in order.
+            self.source.shared.is_single_use.store(true, Ordering::Relaxed);
+            way.ordered = request.view.has_long_values(table, &table.indexes[index]).is_ok_and(|has_any| !has_any);
         }
         let tested = pushdown::tested(table, &asked, &way.taken);
         for (argument, own) in (1..).zip(way.taken.iter().chain(&tested)) {
@@ -205,11 +209,12 @@ impl Tab {
         if way.one {
             info.set_idx_flags(IndexFlags::SQLITE_INDEX_SCAN_UNIQUE);
         }
-        let grouping = (!way.ordered && self.groups(&order, &info.distinct(), &hints)).then(|| {
-            let by: Vec<VtabColumn> = order.into_iter().flatten().collect();
-            let kept = self.used(info.col_used()).filter(|place| !by.contains(place)).collect();
-            (by, kept)
-        });
+        let grouping =
+            (!way.ordered && request.notes.groups && self.groups(&order, &info.distinct(), &hints)).then(|| {
+                let by: Vec<VtabColumn> = order.into_iter().flatten().collect();
+                let kept = self.used(info.col_used()).filter(|place| !by.contains(place)).collect();
+                (by, kept)
+            });
         let comparisons = |all: &[Asked]| all.iter().map(|own| (own.place, own.sign)).collect();
         let plan =
             ReadPlan { index: way.index, bounds: comparisons(&way.taken), tests: comparisons(&tested), grouping };
@@ -233,8 +238,7 @@ impl Tab {
     /// needed for a few rows only, and SQLite keeps no others. In a join SQLite sorts the result instead: lookups in
     /// the order of the scan find most rows in the page of the previous one.
     fn groups(&self, order: &[Option<VtabColumn>], wanted: &DistinctMode, hints: &PlanHints) -> bool {
-        self.source.notes.groups
-            && !hints.has_join
+        !hints.has_join
             && !order.is_empty()
             && order.iter().all(|place| grouped::groups(&self.source.table, *place))
             && match wanted {

@@ -161,6 +161,23 @@ async fn users_have_separate_idempotency_keys() {
 }
 
 #[tokio::test]
+async fn a_prepared_statement_serves_only_those_who_have_its_rights() {
+    let cluster = closed(1).await;
+    say(&cluster, "table create secret id", 0);
+    say(&cluster, "table create open id", 0);
+    let [admin, other] =
+        [saved_token(&cluster), token(&cluster, "other", "write:open")].map(|token| format!("Bearer {token}"));
+    for (query, write) in
+        [("SELECT id FROM secret", false), ("DELETE FROM open WHERE id IN (SELECT id FROM secret)", true)]
+    {
+        for (login, status) in [(&admin, 200), (&other, 403), (&admin, 200), (&admin, 200), (&other, 403)] {
+            let body = json!({"query": query, "write": write});
+            ask(&cluster, 1, login, ("POST", "/v1/sql"), Some(body)).await.expect(status);
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_user_who_only_inserts_learns_no_other_rows_or_columns() {
     let cluster = closed(1).await;
     say(&cluster, "table create log id mail:text:unique hiddencolumn", 0);

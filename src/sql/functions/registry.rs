@@ -34,6 +34,17 @@ impl Functions {
         Functions { registered: HashSet::new(), builtins: Arc::new(Builtins::new(cancellation)), has_slow_parameter }
     }
 
+    /// Makes the functions that are registered from now on end with another request.
+    pub(in crate::sql) fn end_by(&mut self, cancellation: Arc<QueryCancellation>) {
+        self.builtins = Arc::new(Builtins::new(cancellation));
+    }
+
+    /// Whether a registered function ends with the present request.
+    pub(in crate::sql) fn know_the_request(&self) -> bool {
+        let is_plain = |name: &&str| ["sum", base64::NAME].contains(name) || math::names().any(|own| own == *name);
+        !self.registered.iter().all(is_plain)
+    }
+
     /// Registers what a statement needs. SQLite's own functions stay where they are known to be quick: only with them
     /// does it use an index for a prefix, or keep JSON parsed.
     pub(in crate::sql) fn register(

@@ -17,10 +17,12 @@ use crate::model::{
     TableRight, Value, Write,
 };
 use crate::sql::cancellation::QueryCancellation;
+use crate::sql::connection::SqlConnection;
 use crate::sql::error::{SqlError, at_statement, mistake};
 use crate::sql::foreign_key_check::KeyCheck;
 use crate::sql::memory::{Budget, Reservation};
 use crate::sql::notes::Notes;
+use crate::sql::pool::PoolKey;
 use crate::sql::read_set::ReadSet;
 use crate::sql::read_sqlite_file::quoted;
 use crate::sql::session::{Query, Session};
@@ -104,10 +106,11 @@ impl<'a> Executor<'a> {
             has_slow_pattern: statements.has_slow_pattern,
             has_relative_time: statements.has_relative_time,
             budget: workspace.budget.clone(),
+            last: workspace.last.clone(),
             ..Notes::default()
         });
         Ok(Executor {
-            session: open(&workspace.draft, cancellation, &notes, &workspace.last)?,
+            session: open(&workspace.draft, cancellation, &notes, statements.pool_key.clone())?,
             statements,
             is_single_statement: false,
             draft: &mut workspace.draft,
@@ -120,6 +123,11 @@ impl<'a> Executor<'a> {
             answers: &mut workspace.result_memory,
             draft_memory: &mut workspace.draft_memory,
         })
+    }
+
+    /// Ends statements that have succeeded.
+    pub(super) fn finish(self) {
+        Rc::into_inner(self.session).into_iter().for_each(Session::finish);
     }
 
     /// Runs the statements in order.
@@ -296,7 +304,7 @@ impl<'a> Executor<'a> {
     /// Reopens SQLite with the current schemas.
     pub(super) fn reopen(&mut self) -> Result<(), SqlError> {
         self.notes.columns.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clear();
-        self.session = open(self.draft, self.cancellation, &self.notes, self.last)?;
+        self.session = open(self.draft, self.cancellation, &self.notes, None)?;
         Ok(())
     }
 }
@@ -311,15 +319,20 @@ fn open(
     draft: &Draft,
     cancellation: &Arc<QueryCancellation>,
     notes: &Arc<Notes>,
-    last: &LastWrite,
+    key: Option<PoolKey>,
 ) -> Result<Rc<Session>, SqlError> {
-    let session = Session::open(draft.view(), cancellation, notes)?;
-    let (connection, notes) = (&session.connection, notes.clone());
-    connection
-        .create_scalar_function("random", 0, FunctionFlags::SQLITE_UTF8, move |_| Ok(notes.probe.random()))
-        .and_then(|()| last.add(connection))
-        .and_then(|()| row_value::register(connection))
-        .map_err(|error| session.map_error(&error))?;
+    let session = Session::open(draft.view(), cancellation, notes, key)?;
+    let SqlConnection { sqlite, shared, is_for_scripts, .. } = &session.connection;
+    if !is_for_scripts.replace(true) {
+        let own = shared.clone();
+        sqlite
+            .create_scalar_function("random", 0, FunctionFlags::SQLITE_UTF8, move |_| {
+                Ok(own.request()?.notes.probe.random())
+            })
+            .and_then(|()| LastWrite::add(sqlite, shared))
+            .and_then(|()| row_value::register(sqlite))
+            .map_err(|error| session.map_error(&error))?;
+    }
     Ok(Rc::new(session))
 }
 

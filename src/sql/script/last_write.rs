@@ -6,10 +6,11 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, Error, Result};
 
 use crate::model::Value;
+use crate::sql::connection::Shared;
 
 /// What the previous statements have written.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LastWrite(Arc<Mutex<(Option<i64>, Option<i64>)>>);
+pub(in crate::sql) struct LastWrite(Arc<Mutex<(Option<i64>, Option<i64>)>>);
 
 impl LastWrite {
     /// Records that a row was inserted. In SQLite, the id of a row is always an integer.
@@ -24,15 +25,17 @@ impl LastWrite {
     }
 
     /// Replaces SQLite's functions, which know only its own tables.
-    pub(super) fn add(&self, connection: &Connection) -> Result<()> {
+    pub(super) fn add(connection: &Connection, shared: &Arc<Shared>) -> Result<()> {
         let refused = |why: &str| Error::UserFunctionError(why.into());
-        let get = |own: &LastWrite| *own.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (last, changed) = (self.clone(), self.clone());
+        let get = |shared: &Shared| {
+            shared.request().map(|request| *request.notes.last.0.lock().unwrap_or_else(PoisonError::into_inner))
+        };
+        let (last, changed) = (shared.clone(), shared.clone());
         connection.create_scalar_function("last_insert_rowid", 0, FunctionFlags::SQLITE_UTF8, move |_| {
-            get(&last).0.ok_or_else(|| refused(NO_ID))
+            get(&last)?.0.ok_or_else(|| refused(NO_ID))
         })?;
         connection.create_scalar_function("changes", 0, FunctionFlags::SQLITE_UTF8, move |_| {
-            get(&changed).1.ok_or_else(|| refused(NO_CHANGES))
+            get(&changed)?.1.ok_or_else(|| refused(NO_CHANGES))
         })
     }
 }

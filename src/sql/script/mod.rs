@@ -68,6 +68,7 @@ mod update_delete_tests;
 pub(super) use executor::column_of;
 pub(super) use update_delete::row_id;
 
+pub(super) use last_write::LastWrite;
 pub use new_ids::{NewIds, ReservedIds};
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
 pub use statements::Statements;

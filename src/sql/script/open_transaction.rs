@@ -148,6 +148,7 @@ impl Transaction {
                 let mut executor = Executor::new(workspace, ids, statements, cancellation)?;
                 let result = work(&mut executor)?;
                 warnings.extend(executor.notes.take_warnings());
+                executor.finish();
                 Ok(result)
             })
         })

@@ -16,6 +16,7 @@ use crate::sql::functions::has_slow_pattern;
 use crate::sql::lexer::{Tokens, with_normalized_names};
 use crate::sql::memory::{Budget, Reservation};
 use crate::sql::moment::has_relative_time;
+use crate::sql::pool::PoolKey;
 use crate::sql::watchdog::supervise;
 use crate::sql::words;
 
@@ -44,6 +45,8 @@ pub struct Statements {
     pub(super) ends_transaction: bool,
     /// Whether it ends with ROLLBACK.
     pub(super) rolls_back: bool,
+    /// Under which their connection is kept, if it is.
+    pub(super) pool_key: Option<PoolKey>,
     /// The length of the longest statement.
     pub(super) longest: usize,
     /// The request's budget, and the part of it that these statements take.
@@ -85,11 +88,15 @@ impl Statements {
             is_query: pieces.len() == 1,
             ends_transaction: false,
             rolls_back: false,
+            pool_key: None,
             longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
             budget: budget.clone(),
             _memory: memory,
         };
         supervise(own.longest, cancellation, &budget, || own.add_all(pieces, cancellation))?;
+        if !own.declare() {
+            own.pool_key = PoolKey::new(&text, [true, own.has_slow_pattern, own.has_relative_time, false]);
+        }
         Ok(own)
     }
 

@@ -37,7 +37,7 @@ impl Tables {
         tables
     }
 
-    pub(super) fn apply(&self, write: Write, key: Option<&str>) -> Answer {
+    pub(crate) fn apply(&self, write: Write, key: Option<&str>) -> Answer {
         let key = key.map(|key| IdempotencyKey { key: key.into(), digest: 1 });
         self.store.apply(&[Proposal { write, key, at_ms: 0 }], RaftMetadata::default()).unwrap().remove(0)
     }
@@ -70,12 +70,12 @@ impl Tables {
     }
 
     /// The rows of a query in one line.
-    pub(super) fn line(&self, query: &str) -> String {
+    pub(crate) fn line(&self, query: &str) -> String {
         shown(&ask(&self.store.view(), query).unwrap_or_else(|failure| panic!("{query}: {failure}")).rows)
     }
 }
 
-pub(super) fn shown(rows: &[Vec<Value>]) -> String {
+pub(crate) fn shown(rows: &[Vec<Value>]) -> String {
     let value = |value: &Value| match value {
         Value::Text(text) => text.clone(),
         other => {

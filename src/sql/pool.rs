@@ -1,0 +1,58 @@
+//! The idle connections of the process. Opening one and preparing its statements takes far longer than most queries.
+//!
+//! A connection only serves requests with the same text, and only while `SqlConnection::suits` their view and rights.
+
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+
+use super::connection::SqlConnection;
+use crate::store::View;
+
+/// The most idle connections, and the longest text for which one is kept.
+const MAX_IDLE: usize = 128;
+const MAX_TEXT_BYTES: usize = 4 << 10;
+
+/// The most recently used first.
+static IDLE: Mutex<VecDeque<(PoolKey, SqlConnection)>> = Mutex::new(VecDeque::new());
+
+/// All of a request that decides how its statements are prepared.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct PoolKey {
+    hash: u64,
+    /// Whether it is a script, and what `Notes` says about patterns, times and grouping.
+    flags: [bool; 4],
+    text: String,
+}
+
+impl PoolKey {
+    /// `None` for a long text.
+    pub(super) fn new(text: &str, flags: [bool; 4]) -> Option<PoolKey> {
+        (text.len() <= MAX_TEXT_BYTES).then(|| PoolKey {
+            hash: xxhash_rust::xxh3::xxh3_64(text.as_bytes()),
+            flags,
+            text: text.into(),
+        })
+    }
+}
+
+/// Takes a connection that suits a request. One that does not is closed.
+pub(super) fn take(key: &PoolKey, view: &View) -> Option<SqlConnection> {
+    let mut idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner);
+    let (_, connection) = idle.iter().position(|(own, _)| own == key).and_then(|at| idle.remove(at))?;
+    drop(idle);
+    connection.suits(view).then_some(connection)
+}
+
+/// Keeps the connection of a request that has succeeded.
+pub(super) fn put(key: PoolKey, connection: SqlConnection) {
+    let Some(connection) = connection.detach() else { return };
+    let mut idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner);
+    idle.push_front((key, connection));
+    let oldest = (idle.len() > MAX_IDLE).then(|| idle.pop_back());
+    // It is closed without the lock.
+    drop(idle);
+    drop(oldest);
+}
+
+#[cfg(test)]
+mod tests;
