@@ -46,10 +46,10 @@ pub(super) struct Shared {
     filtered: Mutex<BTreeSet<(u32, String)>>,
 }
 
-/// The number of rows that plans assume: rounded to three binary digits, so that a kept plan is the one that would be
+/// The number of rows that plans assume: many are rounded to three binary digits, so that a kept plan is the one that would be
 /// made anew.
 pub(super) fn estimate(rows: u64) -> u64 {
-    let dropped_bits = rows.max(1).ilog2().saturating_sub(2);
+    let dropped_bits = if rows < 256 { 0 } else { rows.ilog2() - 2 };
     rows >> dropped_bits << dropped_bits
 }
 

@@ -165,8 +165,7 @@ async fn a_prepared_statement_serves_only_those_who_have_its_rights() {
     let cluster = closed(1).await;
     say(&cluster, "table create secret id", 0);
     say(&cluster, "table create open id", 0);
-    let [admin, other] =
-        [saved_token(&cluster), token(&cluster, "other", "write:open")].map(|token| format!("Bearer {token}"));
+    let [admin, other] = [saved_token(&cluster), token(&cluster, "other", "write:open")];
     for (query, write) in
         [("SELECT id FROM secret", false), ("DELETE FROM open WHERE id IN (SELECT id FROM secret)", true)]
     {

@@ -137,6 +137,7 @@ fn is_runnable(example: &str) -> bool {
         "umsatz.csv",
         "december.csv",
         "school.db",
+        "dump.sql",
         "--backup",
         "feb.csv",
         "import prices",

@@ -92,9 +92,9 @@ async fn a_demo_loads_parents_first_and_an_import_can_keep_letters() {
 #[tokio::test]
 async fn who_may_only_insert_sends_the_bytes_of_a_file() {
     let cluster = shop(1).await;
-    let script = "ddb -q user create boss admin --no-password; ddb -q token create boss admin --user boss > boss
-        ddb -q token create adds insert:orders --user boss > adds; ddb -q --token-file boss auth on
+    let script = "echo 'correct horse battery' > password; ddb -q user create boss admin --password-file password
+        ddb -q login boss --password-file password; ddb -q token create adds insert:orders > adds; ddb -q auth on --yes
         printf AAAA > file; ddb -q --token-file adds insert orders 3 photo=@file
-        ddb --token-file boss search orders id=3 --columns photo -o raw";
+        ddb search orders id=3 --columns photo -o raw";
     assert_eq!(stdout_of(&cluster, script), "QUFBQQ==\n");
 }

@@ -71,7 +71,7 @@ impl Generator<'_> {
     pub(super) fn rename_table(&mut self) -> Operation {
         let (table, before) = (&self.table.name, self.by_scan());
         sql(format!(
-            "{before}; ALTER TABLE {table} RENAME TO \"{table} away\"; DELETE FROM \"{table} away\" WHERE n = 2; \
+            "PRAGMA defer_foreign_keys = ON; {before}; ALTER TABLE {table} RENAME TO \"{table} away\"; DELETE FROM \"{table} away\" WHERE n = 2; \
              ALTER TABLE \"{table} away\" RENAME TO {table}"
         ))
     }

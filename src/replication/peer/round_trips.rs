@@ -106,7 +106,7 @@ impl RoundTrips {
 pub(crate) async fn measure(core: Arc<GroupState>, peer: u64) {
     let (mut due, mut open, mut far) = (tokio::time::interval(PING_INTERVAL), false, false);
     due.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let node = node_of(peer);
+    let (node, mut is_first) = (node_of(peer), true);
     while core.is_running() {
         due.tick().await;
         if core.network.book().nodes().get(&node) != Some(&peer) {
@@ -125,7 +125,10 @@ pub(crate) async fn measure(core: Arc<GroupState>, peer: u64) {
         }
         // A peer that does not report its free space is assumed to have enough.
         let free = status.as_ref().map(|status| status.disk_free.unwrap_or(u64::MAX));
-        core.disk_space.heard(peer, free, &core.voters());
+        // Nodes start together, so one that misses the first question does not count as down.
+        if !std::mem::take(&mut is_first) || free.is_some() {
+            core.disk_space.heard(peer, free, &core.voters());
+        }
         core.alarms.heard(node, status.clone());
         let answered = free.is_some();
         let was_open = std::mem::replace(&mut open, answered);
