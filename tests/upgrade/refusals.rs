@@ -31,7 +31,12 @@ impl Refusals {
     /// Sends all writes through one node, each with a new key.
     pub(crate) async fn ask(&mut self, cluster: &Cluster, node: u64) {
         self.sets += 1;
-        let keys = (0..self.writes.len()).map(|at| (format!("refused-{}-{at}", self.sets), at));
+        // From edition 3 on, an index takes long values.
+        let takes_long_values = cluster.get(node, "/v1/upgrade").await.json["edition"].as_u64() >= Some(3);
+        let is_refused = |at: &usize| {
+            !(takes_long_values && self.writes[*at].2["data"]["email"].as_str().is_some_and(|text| text.len() > 512))
+        };
+        let keys = (0..self.writes.len()).filter(is_refused).map(|at| (format!("refused-{}-{at}", self.sets), at));
         let asked = join_all(keys.map(async |(key, at)| {
             let (answer, code) = (self.send(cluster, node, &key, at).await, self.writes[at].3);
             assert_eq!(answer.code(), code, "{:?}: {}", self.writes[at], answer.text);
