@@ -124,7 +124,10 @@ impl TableState {
         };
         let columns = pick(self.columns(), &["name", "type", "not_null", "default"]);
         let rules = ["ttl", "checks", "foreign_keys"].map(|rule| &self.schema[rule]);
-        json!([columns, pick(self.indexes(), &["name", "columns", "unique", "where"]), rules])
+        // The index of a key goes once another one that suits it is ready.
+        let indexes: Vec<Value> =
+            self.indexes().iter().filter(|index| !text(&index["name"]).ends_with("_auto")).cloned().collect();
+        json!([columns, pick(&indexes, &["name", "columns", "unique", "where"]), rules])
     }
 
     /// Requires the same schema and rows.
