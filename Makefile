@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: verify verify-long workload upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-scripts bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
+.PHONY: verify verify-long workload upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
 
 verify: fmt lint test doc
 
@@ -233,3 +233,13 @@ bench-cli:
 bench-scripts:
 	$(CARGO) build --release --locked
 	contrib/bench/scripts "$(TARGET)/release/ddb"
+
+# Measures small SQL statements on three nodes and on PostgreSQL with two standbys, by turns; needs wrk and PostgreSQL.
+bench-postgres:
+	$(CARGO) build --release --locked
+	contrib/bench/postgres "$(BINARY)"
+
+# Measures gets and updates of single rows as a table grows, and the restart of a killed node; needs wrk and curl.
+bench-large-table:
+	$(CARGO) build --release --locked
+	contrib/bench/large-table "$(BINARY)"
