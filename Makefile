@@ -120,8 +120,8 @@ next:
 
 # How long writes wait for a new leader, after the leader is killed, stopped or frozen.
 failover:
-	$(CARGO) build --profile dist --locked
-	DDB_BINARY="$(TARGET)/dist/ddb" \
+	$(CARGO) build --release --locked
+	DDB_BINARY="$(TARGET)/release/ddb" \
 		$(CARGO) test --locked --test failover -- --ignored --nocapture
 
 # Generates the man pages from the definitions of the commands; a test checks that they are current.
@@ -182,14 +182,13 @@ bench-flights:
 	@test -x "$(ETCD)" || contrib/bench/fetch-etcd "$(or $(CARGO_TARGET_DIR),target)/etcd"
 	contrib/flights/fetch "$(FLIGHTS)"
 	ETCD="$(abspath $(ETCD))" DDB_FLIGHTS="$(FLIGHTS)" \
-		$(CARGO) test --profile dist --locked --test comparison -- --ignored --exact flights::flights_beside_etcd_and_sqlite --nocapture
+		$(CARGO) test --release --locked --test comparison -- --ignored --exact flights::flights_beside_etcd_and_sqlite --nocapture
 
 # Compares SQL, a search and an export with sqlite3 on a file; needs pip and sqlite3.
-bench-sql: BINARY = $(TARGET)/dist/ddb
 bench-sql:
-	$(CARGO) build --profile dist --locked
+	$(CARGO) build --release --locked
 	contrib/flights/fetch "$(FLIGHTS)"
-	contrib/bench/sql "$(BINARY)" "$(FLIGHTS)"
+	contrib/bench/sql "$(abspath $(BINARY))" "$(FLIGHTS)"
 
 share = $(DESTDIR)$(PREFIX)/share
 
@@ -220,14 +219,13 @@ deb:
 # selects measurements.
 bench:
 	@test -x "$(ETCD)" || contrib/bench/fetch-etcd "$(or $(CARGO_TARGET_DIR),target)/etcd"
-	ETCD="$(abspath $(ETCD))" $(CARGO) test --profile dist --locked --test comparison -- --ignored --exact beside_etcd --nocapture
+	ETCD="$(abspath $(ETCD))" $(CARGO) test --release --locked --test comparison -- --ignored --exact beside_etcd --nocapture
 
 # Measures the command as a whole process, compared with etcdctl and other installed clients; needs hyperfine and jq.
-bench-cli: BINARY = $(TARGET)/dist/ddb
 bench-cli:
-	$(CARGO) build --profile dist --locked
+	$(CARGO) build --release --locked
 	@test -x "$(ETCD)" || contrib/bench/fetch-etcd "$(or $(CARGO_TARGET_DIR),target)/etcd" || true
-	contrib/bench/cli "$(BINARY)" "$(abspath $(dir $(ETCD)))"
+	contrib/bench/cli "$(abspath $(BINARY))" "$(abspath $(dir $(ETCD)))"
 
 # Measures how soon a waiting lock or worker starts, and a demo with fixtures.
 bench-scripts:

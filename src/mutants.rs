@@ -76,11 +76,13 @@ pub enum Mutant {
     RangeNotChecked,
     /// A row is deleted although rows refer to it by a foreign key without an action.
     ChildrenNotChecked,
+    /// A script takes effect although a write in flight that it has read has failed, or its ids are used.
+    GuardNotChecked,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 33] = [
+    pub const ALL: [(&str, Mutant); 34] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -114,6 +116,7 @@ impl Mutant {
         ("default-not-backfilled", Mutant::DefaultNotBackfilled),
         ("range-not-checked", Mutant::RangeNotChecked),
         ("children-not-checked", Mutant::ChildrenNotChecked),
+        ("guard-not-checked", Mutant::GuardNotChecked),
     ];
 }
 

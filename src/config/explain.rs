@@ -85,6 +85,7 @@ mod tests {
             ("snapshot_entries", "10000", "default".into()),
             ("max_connections", "4096", "default".into()),
             ("threads", "0", "default".into()),
+            ("memory_mb", "0", "default".into()),
             ("drain_ms", "0", "default".into()),
             ("slow_ms", "1000", "default".into()),
             ("origins", "", "default".into()),

@@ -8,6 +8,7 @@
 mod error;
 mod explain;
 mod file;
+mod memory;
 mod nodes;
 mod reload;
 mod settings;

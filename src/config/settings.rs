@@ -25,6 +25,8 @@ pub struct Config {
     pub max_connections: usize,
     /// The number of threads that serve requests; 0 chooses it by the number of cores (`threads`, 0).
     pub threads: usize,
+    /// The memory for the store, in MiB; 0 chooses it by the machine and the cgroup (`memory_mb`, 0).
+    pub memory_mb: u64,
     /// How long a node continues to serve after it was told to stop (`drain_ms`, 0).
     pub drain_ms: u64,
     /// The duration in milliseconds from which a request is reported as slow; 0 turns this off (`slow_ms`, 1,000).
@@ -82,7 +84,7 @@ const TILDE: &str = "~";
 /// The longest time a timing may have: an hour.
 const HOUR_MS: u64 = 3_600_000;
 
-pub(super) const SETTINGS: [Setting; 15] = [
+pub(super) const SETTINGS: [Setting; 16] = [
     fixed("cluster", "DDB_CLUSTER", "ddb", Rule::Name),
     fixed("data_dir", "DDB_DATA_DIR", "data", Rule::Path),
     fixed("heartbeat_ms", "DDB_HEARTBEAT_MS", "100", Rule::Number(1, HOUR_MS)),
@@ -90,6 +92,7 @@ pub(super) const SETTINGS: [Setting; 15] = [
     fixed("snapshot_entries", "DDB_SNAPSHOT_ENTRIES", "10000", Rule::Number(10, u64::MAX)),
     live("max_connections", "DDB_MAX_CONNECTIONS", "4096", Rule::Number(1, 1_000_000)),
     fixed("threads", "DDB_THREADS", "0", Rule::Number(0, 1_024)),
+    fixed("memory_mb", "DDB_MEMORY_MB", "0", Rule::Number(0, 1 << 20)),
     live("drain_ms", "DDB_DRAIN_MS", "0", Rule::Number(0, HOUR_MS)),
     live("slow_ms", "DDB_SLOW_MS", "1000", Rule::Number(0, HOUR_MS)),
     live("origins", "DDB_ORIGINS", "", Rule::Sites),
@@ -209,6 +212,7 @@ impl Config {
             snapshot,
             connections,
             threads,
+            memory,
             drain,
             slow,
             origins,
@@ -240,6 +244,7 @@ impl Config {
             snapshot_entries: snapshot.number(),
             max_connections: usize::try_from(connections.number()).unwrap_or(usize::MAX),
             threads: usize::try_from(threads.number()).unwrap_or(usize::MAX),
+            memory_mb: memory?.number(),
             drain_ms: drain.number(),
             slow_ms: slow.number(),
             // They were checked before.

@@ -135,6 +135,7 @@ impl super::Config {
             snapshot_entries: 10_000,
             max_connections: 4_096,
             threads: 0,
+            memory_mb: 0,
             drain_ms: 0,
             slow_ms: 1_000,
             join: None,

@@ -9,6 +9,7 @@
 mod failpoint;
 mod file;
 mod names;
+mod nonblocking;
 mod real;
 mod sim;
 mod sim_file;
@@ -17,5 +18,6 @@ mod tests;
 
 pub use failpoint::fail_point;
 pub use file::{Disk, File};
+pub use nonblocking::{check_completed, check_may_block, is_nonblocking, try_nonblocking};
 pub use real::{RealDisk, RealFile, lacks_descriptor};
 pub use sim::SimDisk;

@@ -105,6 +105,16 @@ impl File for RealFile {
     }
 
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
+        if super::is_nonblocking() {
+            use rustix::io::{ReadWriteFlags, preadv2};
+            match preadv2(&self.0, &mut [io::IoSliceMut::new(out)], offset, ReadWriteFlags::NOWAIT) {
+                Ok(length) if length == out.len() => return Ok(()),
+                // This kernel or file system cannot tell what is cached.
+                Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL | Errno::PERM) => {}
+                _ => super::check_may_block()?,
+            }
+        }
         self.0.read_exact_at(out, offset)
     }
 

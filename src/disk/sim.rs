@@ -256,6 +256,10 @@ impl File for SimFile {
     }
 
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        // One page in four counts as not cached.
+        if (offset >> 12).is_multiple_of(4) {
+            super::check_may_block()?;
+        }
         let contents = self.bytes.lock();
         let offset = offset as usize;
         let found = contents.live.get(offset..offset + out.len()).ok_or(io::ErrorKind::UnexpectedEof)?;

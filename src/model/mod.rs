@@ -101,8 +101,8 @@ pub use schema::{
     Unfit, ViewDefinition,
 };
 pub use script::{
-    Choice, KeyMode, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer, ScriptStep,
-    Seen, SeenPart, SqlAction, SqlResult,
+    Choice, Guard, KeyMode, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer,
+    ScriptStep, Seen, SeenPart, SqlAction, SqlResult,
 };
 pub use search_index_plan::IndexPlan;
 pub use sql::{SqlColumn, SqlParams, SqlQuery};

@@ -45,13 +45,36 @@ impl Script {
         if takes { Write::TakeNext { script, filters } } else { Write::Script(script) }
     }
 
-    /// As `into_write`, for a script that may have read more than it lists as seen.
-    pub fn into_checked_write(self, filters: Vec<Filter>, reads: Vec<RangeRead>) -> Write {
-        if reads.is_empty() {
+    /// As `into_write`, for a script that may depend on more than it lists as seen.
+    pub fn into_checked_write(self, filters: Vec<Filter>, reads: Vec<RangeRead>, guards: Vec<Guard>) -> Write {
+        if reads.is_empty() && guards.is_empty() {
             return self.into_write(filters);
         }
-        Write::CheckedScript { script: Box::new(self), filters, reads }
+        Write::CheckedScript { script: Box::new(self), filters, reads, guards }
     }
+}
+
+/// A condition without which a script is a `conflict`. Since edition 3.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Guard {
+    /// No table or view was created, altered, renamed or dropped: all schemas still have this fingerprint.
+    Schemas(u64),
+    /// The table has never had this integer row id, or a higher one.
+    UnusedId {
+        /// The table's name.
+        table: String,
+        /// The first id that the script has generated.
+        id: i64,
+    },
+    /// A row was written after the script's revision, and has the values that the script has expected of that write.
+    Row {
+        /// The table's name. It is among those that the script has seen.
+        table: String,
+        /// The row.
+        key: RowKey,
+        /// The hash of its stored values.
+        digest: u128,
+    },
 }
 
 /// A step that only scripts have. Since edition 3.

@@ -22,6 +22,17 @@ pub enum SqlParams {
     Named(Vec<(String, Value)>),
 }
 
+impl SqlParams {
+    /// The values, without their names.
+    pub fn values(&self) -> impl Iterator<Item = &Value> {
+        let (listed, named) = match self {
+            SqlParams::Listed(values) => (&values[..], &[][..]),
+            SqlParams::Named(values) => (&[][..], &values[..]),
+        };
+        listed.iter().chain(named.iter().map(|(_, value)| value))
+    }
+}
+
 /// One column of an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SqlColumn {

@@ -314,6 +314,8 @@ pub enum Write {
         filters: Vec<Filter>,
         /// What it has read of tables with too many rows to list them.
         reads: Vec<RangeRead>,
+        /// What else has to hold.
+        guards: Vec<super::Guard>,
     },
     /// Changes a schema by the rules of edition 3.
     Define(Definition),

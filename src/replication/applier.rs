@@ -18,20 +18,23 @@ use super::encoding::Encoded;
 use super::log::io_error;
 use super::snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, snapshot_of};
 use super::types::{Answers, Item, LogId, Membership, SnapshotMeta, TypeConfig, is_newer};
-use crate::disk::fail_point;
+use crate::disk::{fail_point, try_nonblocking};
 use crate::model::{Actor, Answer, Applied, Effect, Proposal};
 use crate::mutants::{Mutant, on};
 use crate::store::{RaftMetadata, Store, StoreError};
+use crate::world::spawn_blocking;
 
 /// The most items in a store batch.
 const MAX_ITEMS: usize = 4096;
 /// A store batch with more bytes is applied before the next entry is added. Other tasks run between such batches, so
 /// that a node that is catching up still answers its peers.
 const LARGE_BATCH_BYTES: usize = 64 << 10;
-/// How long a batch waits for a checkpoint at most, and how often this is checked. A disk that hangs must not stop
-/// reads for long.
+/// How long a batch waits for a checkpoint at most, and the shortest pause that the timer can make. A disk that hangs must
+/// not stop reads for long.
 const LONGEST_STALL: Duration = Duration::from_secs(1);
-const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(5);
+const SHORTEST_PAUSE: Duration = Duration::from_millis(1);
+/// After a batch has needed data from the disk, this many are applied on another thread without a try on this one.
+const BLOCKING_BATCHES: u32 = 16;
 
 /// Applies committed entries to the store.
 pub(crate) struct Applier {
@@ -40,11 +43,18 @@ pub(crate) struct Applier {
     /// The last applied log index, for tasks that wait for it.
     applied: watch::Sender<u64>,
     hashes: ReplicaHashes,
+    /// The bytes that were added to the store since the last pause.
+    unpaced_bytes: usize,
+    /// How many of the next batches go to another thread.
+    blocking_batches: u32,
     /// The newest edition that it knows, if the node simulates an earlier release.
     pub(crate) plays: Option<u32>,
     /// All answers so far, if a `Replay` collects them.
     pub(crate) answers: Option<Vec<Answer>>,
 }
+
+/// The answers of a batch, and the checksums before and after each.
+type Outcomes = (Vec<Answer>, Vec<Option<u64>>);
 
 /// A batch for the store under construction.
 #[derive(Default)]
@@ -95,7 +105,7 @@ impl Pending {
 impl Applier {
     /// An applier for `store`, which reports its progress through `applied`.
     pub(crate) fn new(node: u64, store: Store, applied: watch::Sender<u64>, hashes: ReplicaHashes) -> Applier {
-        Applier { node, store, applied, hashes, plays: None, answers: None }
+        Applier { node, store, applied, hashes, unpaced_bytes: 0, blocking_batches: 0, plays: None, answers: None }
     }
 
     /// Decodes an entry into a batch of its own.
@@ -143,26 +153,48 @@ impl Applier {
 
     /// Applies the pending batch, and lets other tasks run before the next one.
     async fn flush(&mut self, pending: &mut Pending) -> io::Result<()> {
-        self.keep_pace().await;
-        self.apply_pending(std::mem::take(pending))?;
+        self.apply_pending(std::mem::take(pending)).await?;
         yield_now().await;
         Ok(())
     }
 
-    /// Waits while a checkpoint does not keep up. So writes are only as fast as the disk, and memory stays bounded.
-    async fn keep_pace(&self) {
+    /// Pauses while a checkpoint does not keep up. So writes are only as fast as the disk, and memory stays bounded.
+    async fn keep_pace(&mut self) {
         let until = Instant::now() + LONGEST_STALL;
-        while self.store.is_behind() && Instant::now() < until {
-            sleep(STALL_CHECK_INTERVAL).await;
+        let mut paused = Duration::ZERO;
+        // The delay shrinks when the checkpoint ends.
+        while self.store.write_delay(self.unpaced_bytes) > paused + SHORTEST_PAUSE && Instant::now() < until {
+            let since = Instant::now();
+            sleep(SHORTEST_PAUSE).await;
+            paused += since.elapsed();
+        }
+        if !paused.is_zero() || self.store.write_delay(self.unpaced_bytes).is_zero() {
+            self.unpaced_bytes = 0;
         }
     }
 
-    fn apply_pending(&mut self, mut pending: Pending) -> io::Result<()> {
+    /// Applies a batch on this thread, which may also send heartbeats, unless that has to wait for the disk.
+    async fn apply_to_store(&mut self, proposals: Vec<(Actor, Proposal)>, marks: RaftMetadata) -> io::Result<Outcomes> {
+        let store = self.store.clone();
+        let apply = move || store.apply_checksummed(proposals.iter().map(|(actor, own)| (actor, own)), marks.clone());
+        if self.blocking_batches > 0 {
+            self.blocking_batches -= 1;
+        } else if let Some(outcomes) = try_nonblocking(&apply) {
+            return outcomes.map_err(io_error);
+        } else {
+            self.blocking_batches = BLOCKING_BATCHES;
+        }
+        spawn_blocking(apply).await.map_err(io_error)?.map_err(io_error)
+    }
+
+    async fn apply_pending(&mut self, mut pending: Pending) -> io::Result<()> {
         let Some(last) = pending.last else { return Ok(()) };
+        self.keep_pace().await;
         pending.marks.applied = Some(postcard::to_allocvec(&Encoded(&last)).map_err(io_error)?);
         fail_point("apply")?;
-        let proposals = pending.proposals.iter().map(|(actor, proposal)| (actor, proposal));
-        let (answers, checksums) = self.store.apply_checksummed(proposals, pending.marks).map_err(io_error)?;
+        let bytes_before = self.store.pending_bytes();
+        let (answers, checksums) = self.apply_to_store(pending.proposals, pending.marks).await?;
+        self.unpaced_bytes += self.store.pending_bytes().saturating_sub(bytes_before);
         fail_point("applied")?;
         metrics::counter!("ddb_proposals_applied_total").increment(answers.len() as u64);
         let mut writes = 0;
@@ -234,8 +266,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
                 self.flush(&mut pending).await?;
             }
         }
-        self.keep_pace().await;
-        self.apply_pending(pending)
+        self.apply_pending(pending).await
     }
 
     async fn get_snapshot_builder(&mut self) -> Checkpointer {
@@ -244,7 +275,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {
         let store = self.store.clone();
-        crate::world::spawn_blocking(move || install(&store, snapshot)).await.map_err(io_error)?.map_err(io_error)?;
+        spawn_blocking(move || install(&store, snapshot)).await.map_err(io_error)?.map_err(io_error)?;
         metrics::counter!("ddb_snapshots_installed_total").increment(1);
         tracing::info!("installed a snapshot up to log index {}", meta.last_log_id.map_or(0, |id| id.index));
         self.record_checksum()?;

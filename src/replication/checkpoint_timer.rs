@@ -11,16 +11,11 @@ use super::group_state::GroupState;
 use super::log_compaction::{compact_log, purge_first_entry};
 use crate::world::{spawn_blocking, spawn_low_priority};
 
-/// The bytes of rows and index entries after which a checkpoint is due. The change log is not counted here, because its
-/// cost does not depend on how often it is written, while random rows dirty most pages of a table each time.
-const CHECKPOINT_BYTES: usize = 12 << 20;
-/// The bytes after which a checkpoint is due, including the change log.
-const CHECKPOINT_TOTAL: usize = 32 << 20;
 /// The interval of the task, and the shorter one used when part of a checkpoint's bytes has accumulated, because an
 /// import will soon bring the rest.
 const TICK: Duration = Duration::from_millis(200);
 const QUICK_TICK: Duration = Duration::from_millis(50);
-const QUICK_TICK_BYTES: usize = CHECKPOINT_BYTES / 4;
+const QUICK_TICK_PRESSURE: f64 = 0.25;
 /// The time after which any write is checkpointed, and garbage collected.
 const CHECKPOINT_TIME: Duration = Duration::from_secs(15);
 
@@ -33,14 +28,13 @@ pub(crate) async fn run(core: Arc<GroupState>) {
     let mut failed = false;
     while !core.stopping.load(Ordering::Relaxed) {
         core.disk_space.check();
-        let (pending, rows) = (core.store.pending_bytes(), core.store.pending_rows());
-        let wanted = pending > 0 || core.store.is_untidy();
-        let due = rows >= CHECKPOINT_BYTES || pending >= CHECKPOINT_TOTAL;
-        if due || (wanted && checkpointed.elapsed() >= CHECKPOINT_TIME) {
+        let (wanted, pressure) =
+            (core.store.pending_bytes() > 0 || core.store.is_untidy(), core.store.checkpoint_pressure());
+        if pressure >= 1.0 || (wanted && checkpointed.elapsed() >= CHECKPOINT_TIME) {
             let store = core.store.clone();
             let work = move || store.checkpoint();
             // On busy cores, background work would fall behind further.
-            let is_late = rows >= 2 * CHECKPOINT_BYTES || pending >= 2 * CHECKPOINT_TOTAL;
+            let is_late = pressure >= 2.0;
             let mut checkpoint = pin!(if is_late { spawn_blocking(work) } else { spawn_low_priority(work) });
             let done = loop {
                 match timeout(TICK, checkpoint.as_mut()).await {
@@ -64,7 +58,7 @@ pub(crate) async fn run(core: Arc<GroupState>) {
         }
         purge_first_entry(&core).await;
         kept = compact_log(&core, kept).await;
-        let soon = !failed && core.store.pending_rows() > QUICK_TICK_BYTES;
+        let soon = !failed && core.store.checkpoint_pressure() > QUICK_TICK_PRESSURE;
         tokio::time::sleep(if soon { QUICK_TICK } else { TICK }).await;
     }
 }

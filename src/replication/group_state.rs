@@ -42,8 +42,6 @@ use crate::world::World;
 
 /// The most bytes of log that may wait for the disk; above this, writes are refused.
 const MOST_UNSYNCED: u64 = 64 << 20;
-/// The most bytes of applied writes that may wait for a checkpoint; above this, writes are refused.
-const MOST_PENDING: usize = 256 << 20;
 /// The most batches from other nodes in progress: more than their batchers ever send.
 pub(crate) const MOST_FORWARDED: u32 = 1 << 16;
 
@@ -354,7 +352,7 @@ impl GroupState {
             return Err(Failure::new(Code::ShuttingDown, "the node is shutting down; nothing was written"));
         }
         // Raft commits with the followers' disks, so only this check keeps a slow disk here from filling the memory.
-        if self.log.unsynced_bytes() > MOST_UNSYNCED || self.store.pending_bytes() > MOST_PENDING {
+        if self.log.unsynced_bytes() > MOST_UNSYNCED || self.store.is_overloaded() {
             let message = format!("the disk of node {} does not keep up; nothing was written", self.id);
             return Err(Failure::new(Code::Overloaded, message).hint("try again in a moment"));
         }

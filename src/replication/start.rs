@@ -95,6 +95,7 @@ impl Group {
         let opening = directory.clone();
         let (store, mut log) =
             spawn_blocking(move || open_files(&opening)).await.map_err(|e| StartError::Raft(e.to_string()))??;
+        store.set_memory(config.memory_bytes());
         if let Some(edition) = world.edition {
             check_readable(edition, &store, &mut log).await?;
         } else if on(Mutant::MigratedAlone) {

@@ -26,7 +26,9 @@ pub(super) fn read_error(group: &Group) -> impl Fn(StoreError) -> Failure + '_ {
 
 /// The error of a read that failed in the store.
 pub(super) fn store_failure(error: StoreError) -> Failure {
-    tracing::error!(%error, "the store could not be read");
+    if !error.would_block() {
+        tracing::error!(%error, "the store could not be read");
+    }
     Failure::internal(format!("the store could not be read: {error}"))
 }
 

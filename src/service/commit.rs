@@ -1,6 +1,7 @@
 //! Commits an SQL transaction: proposes its writes and its read set as one script, and finds its results in the answer.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -32,6 +33,8 @@ pub(super) struct Prepared {
     committed: Committed,
     /// The number of integer ids that were generated, by table.
     pub(super) generated_ids: BTreeMap<String, u32>,
+    /// The CPU time of its statements.
+    pub(super) cpu_time: Duration,
     /// The names of the existing tables that it reads or writes, in lower case.
     pub(super) tables: Vec<String>,
 }
@@ -45,19 +48,20 @@ impl Prepared {
             choices: Vec::new(),
             committed,
             generated_ids: BTreeMap::new(),
+            cpu_time: Duration::ZERO,
             tables: Vec::new(),
         }
     }
 
     /// With an idempotency key the write carries its answer, and is proposed even if it changes nothing.
     pub(super) fn new(output: ScriptOutput, has_key: bool, may_write: bool) -> Result<Prepared, Failure> {
-        let ScriptOutput { results, mut script, choices, filters, reads, warnings, memory } = output;
+        let ScriptOutput { results, mut script, choices, filters, reads, guards, warnings, memory, .. } = output;
         if has_key && may_write {
             store_answer(&mut script, &results, &choices)?;
         }
         let committed = Committed { revision: script.revision, results, warnings, memory: Some(memory) };
         let tables = script.seen.iter().map(|seen| seen.table.to_lowercase()).collect();
-        let write = Some(script.into_checked_write(filters, reads))
+        let write = Some(script.into_checked_write(filters, reads, guards))
             .filter(|write| may_write && (has_key || !write.changes_nothing()));
         Ok(Prepared { write, choices, committed, tables, ..Prepared::empty(0) })
     }
@@ -77,6 +81,11 @@ impl Prepared {
     /// Whether its commit is a write.
     pub(super) fn writes(&self) -> bool {
         self.write.is_some()
+    }
+
+    /// The write that commits it, if it needs one.
+    pub(super) fn write(&self) -> Option<&Write> {
+        self.write.as_ref()
     }
 
     pub(super) async fn commit(

@@ -29,7 +29,11 @@ pub(super) struct RowIds {
 impl RowIds {
     /// Whether other transactions have probably used the same integers.
     pub(super) fn are_contested(&self, contested: &ContestedTables) -> bool {
-        self.reservations == 0 && contested.contains_any(self.needed.keys())
+        self.are_unreserved() && contested.contains_any(self.needed.keys())
+    }
+
+    pub(super) fn are_unreserved(&self) -> bool {
+        self.reservations == 0
     }
 
     /// Reserves as many integers as the last attempt needed. Returns whether another conflict would probably have another

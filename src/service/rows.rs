@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::blocking::read_error;
+use super::blocking::{blocking, read_error};
 use super::output::Revisioned;
 use super::request_options::RequestOptions;
 use super::session::Session;
@@ -15,6 +15,7 @@ use crate::model::{
     Write,
 };
 use crate::protocol::Transacted;
+use crate::store::{View, try_nonblocking};
 
 impl Session {
     /// A row and its table.
@@ -27,7 +28,7 @@ impl Session {
         let view = self.snapshot(Scope::Row(table, row_id), options).await?;
         let table = view.table(table)?;
         let key = RowKey::new(&table, row_id)?;
-        let Some(row) = view.row(&table, &key).map_err(read_error(self.group()))? else {
+        let Some(row) = self.read_row(&view, &table, key).await? else {
             let message = format!("table \"{}\" has no row \"{}\"", table.name, row_id.escape_debug());
             return Err(Failure::new(Code::RowNotFound, message));
         };
@@ -43,8 +44,17 @@ impl Session {
     ) -> Result<Option<u64>, Failure> {
         let view = self.read_latest(deadline).await?;
         let table = view.table(table)?;
-        let row = view.row(&table, &RowKey::new(&table, row_id)?).map_err(read_error(self.group()))?;
+        let row = self.read_row(&view, &table, RowKey::new(&table, row_id)?).await?;
         Ok(row.map(|row| row.revision))
+    }
+
+    /// Reads a row on this thread, unless that has to wait for the disk.
+    async fn read_row(&self, view: &View, table: &Arc<Table>, key: RowKey) -> Result<Option<Row>, Failure> {
+        if let Some(row) = try_nonblocking(|| view.row(table, &key)) {
+            return row.map_err(read_error(self.group()));
+        }
+        let (view, table, group) = (view.clone(), table.clone(), self.group().clone());
+        Box::pin(blocking(move || view.row(&table, &key).map_err(read_error(&group)))).await
     }
 
     /// Replicates a single write.

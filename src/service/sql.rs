@@ -5,20 +5,21 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt as _, stream};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::blocking::read_error;
+use super::inline_sql::{Behavior, TextHash};
 use super::output::{ByteStream, CHUNK_BYTES, Payload, Revisioned};
 use super::request_options::RequestOptions;
 use super::session::Session;
-use super::state::MAX_SQL_THREADS;
+use super::state::{MAX_SQL_THREADS, Service};
 use super::time_travel::Scope;
 use super::trace::Trace;
 use crate::model::{Code, Failure, SqlColumn, SqlQuery, Value};
 use crate::replication::Group;
-use crate::sql::{Answered, QueryCancellation, Sink, SqlError, Statements, late, run};
+use crate::sql::{Answered, QueryCancellation, Sink, SqlError, Statements, late, run, thread_cpu_time};
 use crate::store::View;
 
 /// How many chunks of an answer can wait for the client.
@@ -26,6 +27,12 @@ const BUFFERED_CHUNKS: usize = 2;
 
 /// Statements of this many bytes are parsed on a separate thread, and wait for a permit.
 const LONG_TEXT: usize = 16 << 10;
+
+/// From this many bytes on, fewer requests run at once.
+const LARGE_TEXT: usize = 256 << 10;
+
+/// The right to use a thread for SQL.
+type ThreadPermit = [Option<OwnedSemaphorePermit>; 2];
 
 /// The pause before statements are tried again whose memory other requests were using.
 const MEMORY_PAUSE: Duration = Duration::from_millis(100);
@@ -64,7 +71,7 @@ impl Session {
             return Statements::parse(query).map(Arc::new);
         }
         loop {
-            let (permit, cancellation) = self.admit_statements(deadline).await?;
+            let (permit, cancellation) = self.admit_statements(query.text.len(), deadline).await?;
             let (query, shared) = (query.clone(), cancellation.0.clone());
             let parsed = crate::world::spawn_blocking(move || {
                 let _permit = permit;
@@ -81,14 +88,24 @@ impl Session {
     /// Waits until statements that may write can use a thread, for the rest of their time.
     pub(super) async fn admit_statements(
         &self,
+        text_bytes: usize,
         deadline: Instant,
-    ) -> Result<(OwnedSemaphorePermit, CancelOnDrop), Failure> {
-        let Ok(Ok(permit)) = timeout_at(deadline, self.service.transaction_permits.clone().acquire_owned()).await
+    ) -> Result<(ThreadPermit, CancelOnDrop), Failure> {
+        let Ok(permit) = timeout_at(deadline, self.thread_permit(&self.service.transaction_permits, text_bytes)).await
         else {
             let message = "too many concurrent SQL writes; nothing was written";
             return Err(Failure::new(Code::Overloaded, message).hint("try again, or ask another node"));
         };
         Ok((permit, CancelOnDrop::until(deadline)))
+    }
+
+    async fn thread_permit(&self, permits: &Arc<Semaphore>, text_bytes: usize) -> ThreadPermit {
+        // The semaphores are never closed.
+        let large = match text_bytes {
+            ..LARGE_TEXT => None,
+            _ => self.service.large_sql_permits.clone().acquire_owned().await.ok(),
+        };
+        [large, permits.clone().acquire_owned().await.ok()]
     }
 
     /// Runs a query that only reads. The deadline is that of its first rows.
@@ -98,22 +115,55 @@ impl Session {
         encoder: impl RowEncoder,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<Payload>, Failure> {
+        let text = TextHash::of(&query).filter(|_| options.as_of.is_none());
+        // Those who wait for a thread share one question to the quorum. Going back in time is work for a thread.
+        let latest = match options.as_of {
+            None => Some(self.snapshot(Scope::Query(&query.text), options).await?),
+            Some(_) => None,
+        };
+        if let Some((text, view)) = text.zip(latest.as_ref())
+            && let Some(whole) = self.query_inline(text, &query, view, &encoder)
+        {
+            return Ok(Revisioned { value: Payload::Complete(whole), revision: view.revision() });
+        }
+        // Boxed, because it would make the future of every request larger.
+        Box::pin(self.query_on_thread((text, query), latest, encoder, options)).await
+    }
+
+    /// The whole answer to a query that was quick the last time, if it is again.
+    fn query_inline(&self, text: TextHash, query: &SqlQuery, view: &View, encoder: &impl RowEncoder) -> Option<Bytes> {
+        let behaviors = &self.service.behaviors;
+        behaviors.get(text).filter(|behavior| *behavior == Behavior::Quick)?;
+        behaviors.run_inline(text, |cancellation| {
+            let mut sink = BufferSink { encoder, revision: view.revision(), out: Vec::with_capacity(512), rows: 0 };
+            let Answered { rows, warnings } = run(view, query, cancellation, self.group().now_ms(), &mut sink).ok()?;
+            encoder.end(&mut sink.out, rows, view.revision(), &warnings);
+            self.trace.record_scans(&cancellation.scans());
+            self.trace.add_rows(0, rows);
+            self.trace.audit.lock().tables = Some(cancellation.tables());
+            Some(sink.out.into())
+        })
+    }
+
+    async fn query_on_thread(
+        &self,
+        (text, query): (Option<TextHash>, Arc<SqlQuery>),
+        latest: Option<View>,
+        encoder: impl RowEncoder,
+        options: &RequestOptions<'_>,
+    ) -> Result<Revisioned<Payload>, Failure> {
         let busy = |_| {
             Failure::new(Code::Overloaded, format!("too many concurrent SQL queries (limit {MAX_SQL_THREADS})"))
                 .hint("try again, or ask another node")
         };
-        // Those who wait for a thread share one question to the quorum. Going back in time is work for a thread.
-        let snapshot = || self.snapshot(Scope::Query(&query.text), options);
-        let latest = if options.as_of.is_none() { Some(snapshot().await?) } else { None };
-        // The semaphore is never closed.
-        let permit =
-            timeout_at(options.deadline, self.service.query_permits.clone().acquire_owned()).await.map_err(busy)?;
+        let permit = self.thread_permit(&self.service.query_permits, query.text.len());
+        let permit = timeout_at(options.deadline, permit).await.map_err(busy)?;
         let view = match latest {
             Some(view) => view,
-            None => snapshot().await?,
+            None => self.snapshot(Scope::Query(&query.text), options).await?,
         };
-        let (revision, group, cancellation) =
-            (view.revision(), self.group().clone(), CancelOnDrop::until(options.deadline));
+        let (revision, service, cancellation) =
+            (view.revision(), self.service.clone(), CancelOnDrop::until(options.deadline));
         let (chunks, receiver) = channel(BUFFERED_CHUNKS);
         let (trace, shared) = (self.trace.clone(), cancellation.0.clone());
         let sink = ChunkSink {
@@ -127,7 +177,7 @@ impl Session {
             trace,
         };
         tokio::task::spawn_blocking(move || {
-            sink.run(view, query, &group);
+            sink.run(view, (text, query), &service);
             drop(permit);
         });
         let mut running = RunningQuery { receiver, cancellation };
@@ -195,6 +245,27 @@ impl RunningQuery {
     }
 }
 
+/// Encodes the rows of an answer that fits into one chunk, and stops any other.
+struct BufferSink<'e, E> {
+    encoder: &'e E,
+    revision: u64,
+    out: Vec<u8>,
+    rows: u64,
+}
+
+impl<E: RowEncoder> Sink for BufferSink<'_, E> {
+    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
+        self.encoder.begin(&mut self.out, &columns, self.revision);
+        true
+    }
+
+    fn row(&mut self, row: &[Value]) -> bool {
+        self.encoder.row(&mut self.out, row, self.rows == 0);
+        self.rows += 1;
+        self.out.len() < CHUNK_BYTES
+    }
+}
+
 /// Encodes rows into chunks.
 struct ChunkSink<E> {
     encoder: E,
@@ -209,9 +280,17 @@ struct ChunkSink<E> {
 
 impl<E: RowEncoder> ChunkSink<E> {
     /// Runs the query; blocks while the client reads slowly.
-    fn run(mut self, view: View, query: Arc<SqlQuery>, group: &Group) {
-        let cancellation = self.cancellation.clone();
-        let last = match run(&view, &query, &cancellation, group.now_ms(), &mut self) {
+    fn run(mut self, view: View, (text, query): (Option<TextHash>, Arc<SqlQuery>), service: &Service) {
+        let (cancellation, group, began) = (self.cancellation.clone(), &service.group, thread_cpu_time());
+        let result = run(&view, &query, &cancellation, group.now_ms(), &mut self);
+        if let Some(text) = text {
+            let is_whole = result.is_ok() && !self.has_sent;
+            service.behaviors.set(
+                text,
+                if is_whole { Behavior::of(thread_cpu_time().saturating_sub(began)) } else { Behavior::Slow },
+            );
+        }
+        let last = match result {
             Ok(Answered { rows, warnings }) => {
                 self.encoder.end(&mut self.out, rows, self.revision, &warnings);
                 Chunk::Last(self.out.into())

@@ -1,8 +1,8 @@
 //! The state that all sessions of a node share: the group, the limits and the locks. All reads of tables and all writes
 //! of sessions pass here.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -11,6 +11,7 @@ use super::answer_limits::AnswerLimits;
 use super::audit_log::AuditLevel;
 use super::auth::Authenticator;
 use super::blocking::{blocking, read_error};
+use super::inline_sql::Behaviors;
 use super::jobs::run_jobs;
 use super::row_ids::ContestedTables;
 use super::slow_log::SlowLog;
@@ -22,7 +23,7 @@ use crate::model::{
     relative_time,
 };
 use crate::replication::{Group, ReadWant};
-use crate::store::View;
+use crate::store::{Pipeline, View};
 use crate::watch::Feeds;
 
 /// The most concurrent searches that sort.
@@ -30,6 +31,9 @@ const MAX_SORTS: usize = 8;
 
 /// The most concurrent SQL queries, and the most transactions whose statements run; each has a thread.
 pub(super) const MAX_SQL_THREADS: usize = 8;
+
+/// How many of those may have a large text. Each needs a large stack, and leaves much memory with its thread's allocator.
+const MAX_LARGE_SQL_THREADS: usize = 2;
 
 /// The database on one node.
 pub struct Service {
@@ -43,6 +47,12 @@ pub struct Service {
     pub(super) query_permits: Arc<Semaphore>,
     /// Limits concurrent SQL that writes.
     pub(super) transaction_permits: Arc<Semaphore>,
+    /// Limits concurrent SQL with a large text.
+    pub(super) large_sql_permits: Arc<Semaphore>,
+    /// Which statements are quick.
+    pub(super) behaviors: Behaviors,
+    /// The scripts of small transactions that are in flight.
+    pub(super) pipeline: Mutex<Pipeline>,
     /// Locks on tables for transactions that have had a conflict.
     pub(super) table_locks: TableLocks,
     /// The tables into which several transactions insert rows at the same time.
@@ -66,6 +76,9 @@ impl Service {
             sort_permits: Semaphore::new(MAX_SORTS),
             query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
             transaction_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
+            large_sql_permits: Arc::new(Semaphore::new(MAX_LARGE_SQL_THREADS)),
+            behaviors: Behaviors::default(),
+            pipeline: Mutex::default(),
             table_locks: TableLocks::default(),
             contested: ContestedTables::default(),
             queue_workers: Arc::default(),

@@ -248,3 +248,27 @@ async fn a_resumed_import_does_not_join_the_last_command() {
     // Its first batch is there already. If it continued `unrelated`, undoing that would delete its rows.
     assert_eq!(run(1_001, OnConflict::Same).await.command, Some(unrelated + 1));
 }
+
+#[tokio::test]
+async fn concurrent_writes_to_one_row_get_consecutive_values_and_ids() {
+    let node = Node::start().await;
+    execute(&node.root, "CREATE TABLE events (id INTEGER PRIMARY KEY, balance INTEGER)").await.unwrap();
+    let text = "UPDATE accounts SET balance = balance + 1 WHERE id = 1;
+                INSERT INTO events (balance) SELECT balance FROM accounts WHERE id = 1 RETURNING balance";
+    let answers = futures::future::join_all((0..32).map(|_| execute(&node.root, text))).await;
+    let mut balances: Vec<i64> = answers.into_iter().flat_map(|answer| integers(&answer.unwrap().results)).collect();
+    balances.sort_unstable();
+    assert_eq!(balances, (101..=132).collect::<Vec<_>>());
+    assert_eq!(node.balances().await, [132, 100]);
+}
+
+#[tokio::test]
+async fn a_write_that_is_too_slow_for_its_thread_takes_effect_once() {
+    let node = Node::start().await;
+    let text = "WITH c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 500000)
+                UPDATE accounts SET balance = balance + (SELECT min(x) FROM c) WHERE id = 1";
+    execute(&node.root, text).await.unwrap();
+    let hash = inline_sql::TextHash::of(&query(text)).unwrap();
+    assert_eq!(node.service.behaviors.get(hash), Some(inline_sql::Behavior::Slow));
+    assert_eq!(node.balances().await, [101, 100]);
+}

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -53,7 +54,7 @@ enum State {
 enum Execution {
     /// They took effect earlier, under the same key.
     Replayed(Answer),
-    Finished(Box<ScriptOutput>, BTreeMap<String, u32>),
+    Finished(Box<ScriptOutput>, BTreeMap<String, u32>, Duration),
 }
 
 impl Session {
@@ -98,7 +99,7 @@ impl Transaction {
         let work = move |cancellation: &Arc<QueryCancellation>| {
             (open().and_then(|open| open.execute(&shared, cancellation)), cancellation.tables())
         };
-        let (executed, mut tables) = run_blocking(session, deadline, work).await?;
+        let (executed, mut tables) = run_blocking(session, statements.text_bytes(), deadline, work).await?;
         // The snapshot has the rights of its own revision, and errors tell about rows as well.
         let changed = statements.changed_tables();
         let visible = changed.iter().flat_map(|name| self.view.tables_ignoring_case(name));
@@ -129,7 +130,7 @@ impl Transaction {
         deadline: Instant,
     ) -> Result<Committed, Failure> {
         let open = self.take_open(session, ReservedIds::new())?;
-        let output = run_blocking(session, deadline, move |_| open()?.finish()).await?;
+        let output = run_blocking(session, 0, deadline, move |_| open()?.finish()).await?;
         let output = output.map_err(|error| sql_failure(error, session.group()))?;
         let prepared = Prepared::new(output, key.is_some(), true)?;
         let writes = prepared.writes();
@@ -153,20 +154,21 @@ impl Transaction {
         // If logins are required, a stored answer is only returned when the write is applied, which checks the sender's
         // rights.
         let replayable = key.filter(|_| session.group().auth_mode() != AuthMode::On);
+        let text_bytes = statements.text_bytes();
         let execution = loop {
             self.state = State::New;
             let (open, statements, key) =
                 (self.take_open(session, reserved.clone())?, statements.clone(), replayable.cloned());
             let choices = (CHOICES_PER_WORKER * Arc::strong_count(&session.service.queue_workers)).min(MAX_CHOICES);
             let work = move |cancellation: &Arc<QueryCancellation>| {
-                let mut open = open()?;
+                let (began, mut open) = (sql::thread_cpu_time(), open()?);
                 if let Some(answer) = key.map(|key| open.stored_answer(&key)).transpose()?.flatten() {
                     return Ok(Execution::Replayed(answer));
                 }
                 let (output, ids) = open.execute_all(&statements, ExecutionContext { cancellation, choices })?;
-                Ok(Execution::Finished(Box::new(output), ids.needed))
+                Ok(Execution::Finished(Box::new(output), ids.needed, sql::thread_cpu_time().saturating_sub(began)))
             };
-            match run_blocking(session, deadline, work).await? {
+            match run_blocking(session, text_bytes, deadline, work).await? {
                 Err(SqlError::Refused(failure)) if wait_for_memory(&failure, deadline).await => {}
                 execution => break execution,
             }
@@ -174,9 +176,9 @@ impl Transaction {
         let may_write = !dry_run && !statements.writes_nothing();
         match execution {
             Ok(Execution::Replayed(answer)) => Prepared::replayed(answer?),
-            Ok(Execution::Finished(output, generated_ids)) => {
+            Ok(Execution::Finished(output, generated_ids, cpu_time)) => {
                 let mut prepared = Prepared::new(*output, key.is_some(), may_write)?;
-                prepared.generated_ids = generated_ids;
+                (prepared.generated_ids, prepared.cpu_time) = (generated_ids, cpu_time);
                 Ok(prepared)
             }
             // Another attempt with this key may be in progress, and must get the same answer.
@@ -221,10 +223,11 @@ impl Transaction {
 /// Runs `work` on a thread for SQL. It is cancelled at the deadline, or if this future is dropped.
 async fn run_blocking<T: Send + 'static>(
     session: &Session,
+    text_bytes: usize,
     deadline: Instant,
     work: impl FnOnce(&Arc<QueryCancellation>) -> T + Send + 'static,
 ) -> Result<T, Failure> {
-    let (permit, cancellation) = session.admit_statements(deadline).await?;
+    let (permit, cancellation) = session.admit_statements(text_bytes, deadline).await?;
     let shared = cancellation.0.clone();
     let result = crate::world::spawn_blocking(move || {
         let _permit = permit;

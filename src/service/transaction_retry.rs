@@ -1,5 +1,6 @@
 //! Statements that are a whole transaction, as those of one request are. After a conflict they run again, until their
-//! deadline. From the third run on, other writes to their tables wait meanwhile, so that it succeeds.
+//! deadline. From the third run on, other writes to their tables wait meanwhile, so that it succeeds. Small ones are run
+//! by `pipelining`, for which that begins with the fourth.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,10 +8,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::commit::{Committed, changed_rows};
+use super::commit::{Committed, Prepared, changed_rows};
+use super::inline_sql::{Behavior, TextHash};
 use super::request_options::RequestOptions;
 use super::row_ids::RowIds;
 use super::session::Session;
+use super::table_locks::TableGuards;
 use super::wait_for_constraints::wait_for_constraints;
 use super::wait_for_index::wait_for_index;
 use super::warnings::history_lost;
@@ -22,18 +25,26 @@ use crate::sql::Statements;
 /// After a conflict, nothing is proposed any more this long before the deadline.
 const COMMIT_MARGIN: Duration = Duration::from_millis(100);
 
-/// After this many conflicts, other writes are held back.
+/// After this many conflicts, a small transaction is not pipelined any more.
+const PIPELINED_RUNS: u32 = 3;
+
+/// After this many conflicts, other writes are held back during an ordinary run.
 const OPTIMISTIC_RUNS: u32 = 2;
 
 /// What a request knows from its runs so far.
 #[derive(Default)]
 struct Runs {
+    /// Its text, if it may run inline.
+    text: Option<TextHash>,
     ids: RowIds,
     conflicts: u32,
     /// The tables that they used, in lower case.
     tables: BTreeSet<String>,
     /// Whether one could not be checked, because too much was written to any tables.
     was_outrun: bool,
+    /// Whether ordinary runs lock the tables, and these locks.
+    needs_locks: bool,
+    locks: Option<TableGuards>,
 }
 
 impl Runs {
@@ -66,38 +77,11 @@ impl Session {
         statements: &Arc<Statements>,
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
-        let (service, deadline) = (&self.service, options.deadline);
+        let deadline = options.deadline;
         let principal = self.group().access().principal(&self.requester.actor);
         let user = principal.as_ref().and_then(Principal::user);
         let key = options.key.map(|key| sql_key(key.as_bytes(), query, user)).transpose()?;
-        let tables = statements.changed_tables();
-        let _worker = statements.takes_next().then(|| service.queue_workers.clone());
-        let (mut locks, mut needs_locks, mut runs) = (None, false, Runs::default());
-        let mut committed = loop {
-            if locks.is_none() && (needs_locks || service.table_locks.is_any_locked(&tables)) {
-                locks = Some(service.table_locks.lock(&tables, deadline).await.ok_or_else(retries_exhausted)?);
-            }
-            let (scope, run) = (runs.hold_scope(), self.attempt(statements, key.as_ref(), &mut runs, options));
-            let result = match scope {
-                Some(scope) => {
-                    Box::pin(self.group().holding_writes(scope, deadline, run)).await.ok_or_else(retries_exhausted)?
-                }
-                None => run.await,
-            };
-            match result {
-                Err(failure) if failure.code == Code::Conflict && Instant::now() < deadline => {
-                    runs.conflicts += 1;
-                    runs.was_outrun |= matches!(failure.detail(), Some(Detail::Refusal(Reason::ReadTooOld {})));
-                    needs_locks = runs.ids.reserve(|write| self.propose(write, None, deadline)).await;
-                }
-                Err(failure) if failure.code == Code::Conflict => return Err(retries_exhausted()),
-                // Without the others it would have been in time.
-                Err(Failure { code: Code::Timeout, fate: WriteOutcome::NotApplied, .. }) if runs.conflicts > 0 => {
-                    return Err(retries_exhausted());
-                }
-                result => break result?,
-            }
-        };
+        let mut committed = self.run_until_committed(query, statements, key.as_ref(), options).await?;
         let created_index = statements.created_index().filter(|_| !statements.roll_back());
         if options.dry_run {
             let unchecked =
@@ -118,16 +102,119 @@ impl Session {
         Ok(committed)
     }
 
-    /// Runs the statements once, and commits them.
-    async fn attempt(
+    /// Runs the statements until they are committed without a conflict.
+    async fn run_until_committed(
         &self,
+        query: &SqlQuery,
         statements: &Arc<Statements>,
         key: Option<&IdempotencyKey>,
-        Runs { ids, conflicts, tables, .. }: &mut Runs,
+        options: &RequestOptions<'_>,
+    ) -> Result<Committed, Failure> {
+        let (service, deadline, tables) = (&self.service, options.deadline, statements.changed_tables());
+        let _worker = statements.takes_next().then(|| service.queue_workers.clone());
+        let is_plain_write =
+            !(options.dry_run || statements.declare() || statements.takes_next() || statements.writes_nothing());
+        let mut runs = Runs {
+            text: TextHash::of(query).filter(|_| is_plain_write && self.group().local().edition() >= THIRD_EDITION),
+            ..Runs::default()
+        };
+        loop {
+            let pipelined = self.attempt_pipelined(statements, &tables, key, &mut runs, deadline).await;
+            let is_pipelined = pipelined.is_some();
+            let result = match pipelined {
+                Some(result) => result,
+                // Boxed, here and below, because it would make the future of every request larger.
+                None => Box::pin(self.attempt_on_thread(statements, &tables, key, &mut runs, options)).await,
+            };
+            match result {
+                Err(failure) if failure.code == Code::Conflict && Instant::now() < deadline => {
+                    runs.conflicts += 1;
+                    runs.was_outrun |= matches!(failure.detail(), Some(Detail::Refusal(Reason::ReadTooOld {})));
+                    // A pipeline fails as a whole after any other write, so only a second conflict means contention.
+                    let is_quick = runs.text.is_some_and(|text| service.behaviors.get(text) != Some(Behavior::Slow));
+                    let is_contested = runs.ids.are_contested(&service.contested);
+                    if !is_contested && runs.ids.are_unreserved() && (!is_quick || runs.conflicts > 1) {
+                        service.contested.insert(runs.ids.needed.keys());
+                    }
+                    if !is_pipelined || is_contested || runs.conflicts > 1 {
+                        runs.needs_locks =
+                            Box::pin(runs.ids.reserve(|write| self.propose(write, None, deadline))).await;
+                    }
+                }
+                Err(failure) if failure.code == Code::Conflict => return Err(retries_exhausted()),
+                // Without the others it would have been in time.
+                Err(Failure { code: Code::Timeout, fate: WriteOutcome::NotApplied, .. }) if runs.conflicts > 0 => {
+                    return Err(retries_exhausted());
+                }
+                result => return result,
+            }
+        }
+    }
+
+    /// Runs the statements once by `pipelining`, and commits them. `None` if they need an ordinary run.
+    async fn attempt_pipelined(
+        &self,
+        statements: &Statements,
+        tables: &[String],
+        key: Option<&IdempotencyKey>,
+        runs: &mut Runs,
+        deadline: Instant,
+    ) -> Option<Result<Committed, Failure>> {
+        let text = runs.text.filter(|text| self.service.behaviors.get(*text) != Some(Behavior::Slow))?;
+        if runs.conflicts >= PIPELINED_RUNS {
+            return None;
+        }
+        runs.locks = None;
+        if self.service.table_locks.is_any_locked(tables) {
+            // Those who wait for the locks have had conflicts, and go first.
+            drop(Box::pin(self.service.table_locks.lock(tables, deadline)).await?);
+        }
+        if runs.conflicts > 0
+            && let Err(failure) = Box::pin(self.read_latest(deadline)).await
+        {
+            return Some(Err(failure));
+        }
+        let (prepared, mut in_flight) = self.prepare_pipelined(text, statements, &runs.ids.reserved, key.is_some())?;
+        let result = self.commit_run(prepared, key, runs, deadline).await;
+        in_flight.revision = result.as_ref().ok().map(|committed| committed.revision);
+        Some(result)
+    }
+
+    /// Runs the statements once at the latest revision, with the locks and holds that they need, and commits them.
+    async fn attempt_on_thread(
+        &self,
+        statements: &Arc<Statements>,
+        tables: &[String],
+        key: Option<&IdempotencyKey>,
+        runs: &mut Runs,
         &RequestOptions { deadline, dry_run, .. }: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
-        let transaction = self.begin(deadline).await?;
-        let mut prepared = transaction.prepare(self, statements, &ids.reserved, key, dry_run, deadline).await?;
+        let service = &self.service;
+        if runs.locks.is_none() && (runs.needs_locks || service.table_locks.is_any_locked(tables)) {
+            runs.locks = Some(service.table_locks.lock(tables, deadline).await.ok_or_else(retries_exhausted)?);
+        }
+        let scope = runs.hold_scope();
+        let run = async {
+            let transaction = self.begin(deadline).await?;
+            let prepared = transaction.prepare(self, statements, &runs.ids.reserved, key, dry_run, deadline).await?;
+            if let Some(text) = runs.text.filter(|text| service.behaviors.get(*text) == Some(Behavior::Slow)) {
+                service.behaviors.set(text, Behavior::of(prepared.cpu_time));
+            }
+            self.commit_run(prepared, key, runs, deadline).await
+        };
+        match scope {
+            Some(scope) => self.group().holding_writes(scope, deadline, run).await.ok_or_else(retries_exhausted)?,
+            None => run.await,
+        }
+    }
+
+    async fn commit_run(
+        &self,
+        mut prepared: Prepared,
+        key: Option<&IdempotencyKey>,
+        Runs { ids, conflicts, tables, .. }: &mut Runs,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
         ids.needed = std::mem::take(&mut prepared.generated_ids);
         tables.extend(std::mem::take(&mut prepared.tables));
         // If a write is still on its way when the time is up, nobody can tell whether it took effect.
@@ -135,12 +222,7 @@ impl Session {
         if prepared.writes() && (is_too_late || ids.are_contested(&self.service.contested)) {
             return Err(retries_exhausted());
         }
-        let result = prepared.commit(self, key.cloned(), deadline).await;
-        if result.as_ref().is_err_and(|failure| failure.code == Code::Conflict) {
-            // Another transaction has probably used the same integers.
-            self.service.contested.insert(ids.needed.keys());
-        }
-        result
+        prepared.commit(self, key.cloned(), deadline).await
     }
 }
 

@@ -46,7 +46,9 @@ fn wrap() -> Option<()> {
 }
 
 unsafe extern "C" fn malloc(bytes: c_int) -> *mut c_void {
-    let Some(system) = SYSTEM.get().filter(|_| watchdog::may_allocate(bytes as usize)) else { return null_mut() };
+    let Some(system) = SYSTEM.get().filter(|_| watchdog::may_allocate(bytes as usize, bytes as usize)) else {
+        return null_mut();
+    };
     // SAFETY: the size is SQLite's, and a block is only measured if there is one.
     unsafe {
         let block = (system.malloc)(bytes);
@@ -62,7 +64,7 @@ unsafe extern "C" fn realloc(old: *mut c_void, bytes: c_int) -> *mut c_void {
     // SAFETY: SQLite passes a live block of this allocator. If null is returned, that block stays valid.
     unsafe {
         let before = (system.size)(old);
-        if bytes > before && !watchdog::may_allocate((bytes - before) as usize) {
+        if bytes > before && !watchdog::may_allocate((bytes - before) as usize, bytes as usize) {
             return null_mut();
         }
         let block = (system.realloc)(old, bytes);

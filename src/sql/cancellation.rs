@@ -5,7 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use rustix::time::{ClockId, clock_gettime};
+
 use super::scans::{Scan, Scans};
+
+/// A new connection needs less than half of this at once.
+const MAX_INLINE_BLOCK_BYTES: usize = 256 << 10;
 
 /// Stops a query from outside; it is checked regularly while the query runs.
 #[derive(Debug)]
@@ -15,6 +20,8 @@ pub struct QueryCancellation {
     /// How long the query waited for its reader, in microseconds, which does not count.
     waited: AtomicU64,
     closed: AtomicBool,
+    /// For a query on a thread that others need: the CPU time of that thread when it began.
+    cpu_began: Option<Duration>,
     /// What the query has read, which is also of interest if it is ended.
     pub(super) scans: Scans,
     /// The tables that the query uses, even if it has not read them yet.
@@ -34,7 +41,27 @@ impl QueryCancellation {
     /// A query may run for this long, from now on.
     pub fn new(time: Duration) -> QueryCancellation {
         let (waited, closed, scans, tables) = Default::default();
-        QueryCancellation { began: Instant::now(), time, waited, closed, scans, tables }
+        QueryCancellation { began: Instant::now(), time, waited, closed, cpu_began: None, scans, tables }
+    }
+
+    /// A query that runs on this thread, which others need. It may use this much CPU time, and no large blocks of memory,
+    /// with which a single step could take long.
+    pub fn inline(time: Duration) -> QueryCancellation {
+        QueryCancellation { cpu_began: Some(thread_cpu_time()), ..QueryCancellation::new(time) }
+    }
+
+    /// Whether SQLite may allocate a block of this size. If not, the query is ended.
+    pub(super) fn allows_block(&self, bytes: usize) -> bool {
+        let is_allowed = self.cpu_began.is_none() || bytes <= MAX_INLINE_BLOCK_BYTES;
+        if !is_allowed {
+            self.close();
+        }
+        is_allowed
+    }
+
+    /// Whether the query has to end.
+    pub fn has_ended(&self) -> bool {
+        self.ended().is_some()
     }
 
     /// What the query has read so far, by table.
@@ -72,6 +99,13 @@ impl QueryCancellation {
             return Some(Ended::Unwanted);
         }
         let waited = Duration::from_micros(self.waited.load(Ordering::Relaxed));
-        (self.began.elapsed().saturating_sub(waited) >= self.time).then_some(Ended::Late)
+        let is_late = self.began.elapsed().saturating_sub(waited) >= self.time
+            && self.cpu_began.is_none_or(|began| thread_cpu_time().saturating_sub(began) >= self.time);
+        is_late.then_some(Ended::Late)
     }
+}
+
+/// The CPU time that this thread has used.
+pub fn thread_cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }

@@ -16,7 +16,7 @@ use super::moment;
 use super::notes::Notes;
 use super::parameters::Parameters;
 use crate::model::{SqlColumn, Table};
-use crate::store::View;
+use crate::store::{AllSchemas, View};
 
 /// The most statements that stay prepared in a connection.
 pub(super) const MAX_STATEMENTS: usize = 16;
@@ -110,8 +110,12 @@ pub(super) struct SqlConnection {
     pub(super) is_for_scripts: Cell<bool>,
     /// Each word that could be a name, in lower case, with the readable tables and views that it stood for.
     pub(super) names: RefCell<BTreeMap<String, Vec<Arc<Table>>>>,
+    /// The schemas with which the names were last compared.
+    schemas: Option<AllSchemas>,
     /// The registered tables and views by their ids, and the number of rows for which plans were made.
     pub(super) registered: RefCell<BTreeMap<u32, (Arc<Table>, u64)>>,
+    /// The texts of writes that SQLite has accepted, with the tables that they change.
+    pub(super) validated: RefCell<HashMap<String, Table>>,
     /// By the texts that ddb was asked to prepare.
     pub(super) prepared: RefCell<HashMap<String, Arc<Prepared>>>,
 }
@@ -124,14 +128,28 @@ impl SqlConnection {
         moment::add(&sqlite, shared.clone())?;
         let denied = authorizer::close_in(&mut sqlite, shared.clone())?;
         let functions = RefCell::new(Functions::new(request.gate.clone(), request.notes.has_slow_pattern));
-        let (is_for_scripts, names, registered, prepared) = Default::default();
-        SqlConnection { sqlite, shared, denied, functions, is_for_scripts, names, registered, prepared }.attach(request)
+        let (is_for_scripts, names, schemas, registered, validated, prepared) = Default::default();
+        SqlConnection {
+            sqlite,
+            shared,
+            denied,
+            functions,
+            is_for_scripts,
+            names,
+            schemas,
+            registered,
+            validated,
+            prepared,
+        }
+        .attach(request)
     }
 
     /// Whether its statements are right for this view and its reader: each name stands for the same tables with the same
     /// schemas, and with about as many rows.
-    pub(super) fn suits(&self, view: &View) -> bool {
-        self.names.borrow().iter().all(|(name, tables)| view.readable_ignoring_case(name) == *tables)
+    pub(super) fn suits(&mut self, view: &View) -> bool {
+        let earlier = std::mem::replace(&mut self.schemas, view.all_schemas());
+        (earlier.is_some_and(|earlier| view.has_same_schemas(&earlier))
+            || self.names.borrow().iter().all(|(name, tables)| view.readable_ignoring_case(name) == *tables))
             && self.registered.borrow().values().all(|(table, then)| {
                 table.view().is_some() || view.rows(table).is_ok_and(|rows| estimate(rows) == *then)
             })

@@ -193,7 +193,10 @@ impl Cursor {
         };
         Ok(match place {
             VtabColumn::Column(column) => self.source.notes.probe.shown(self.source.table.columns[*column].kind, own),
-            VtabColumn::Revision => value::revision(own, self.view.revision()),
+            VtabColumn::Revision => {
+                self.source.notes.reads.iter().for_each(|reads| reads.has_revision.store(true, Ordering::Relaxed));
+                value::revision(own, self.view.revision())
+            }
             VtabColumn::RowId => value::given(own),
         })
     }

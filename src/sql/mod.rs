@@ -65,6 +65,7 @@ mod scans;
 mod script;
 mod session;
 mod shortcut;
+mod text_cache;
 mod type_probe;
 mod value;
 mod value_limit;
@@ -83,7 +84,7 @@ mod meaning_tests;
 #[cfg(test)]
 mod tests;
 
-pub use cancellation::QueryCancellation;
+pub use cancellation::{QueryCancellation, thread_cpu_time};
 pub use dump::{Dump, StagedDump};
 pub use error::{SqlError, late};
 pub use lexer::{Unterminated, find_semicolon, unquoted_tokens};
@@ -93,7 +94,7 @@ pub use run::{Answered, Sink, run};
 pub use scans::Scan;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use script::fuzz;
-pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Transaction};
+pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Syntax, Transaction};
 // The names of release 0.2.
 #[cfg(test)]
 pub(crate) use script::tests::Tables as TestTables;

@@ -20,7 +20,7 @@ pub(super) struct Notes {
     /// Its words as written.
     pub(super) spelled: Arc<HashSet<String>>,
     /// The columns that it sorts or compares, in lower case.
-    pub(super) sized: HashSet<String>,
+    pub(super) sized: Arc<HashSet<String>>,
     /// Those of them that have no type and contain numeric texts.
     pub(super) texts: Mutex<BTreeSet<String>>,
     /// Whether rows may be grouped here, and whether that needed more memory than there is.

@@ -17,11 +17,7 @@ const MAX_PARAMETERS: usize = 32_766;
 
 /// Whether the value of any parameter is a text that passes `predicate`.
 pub(super) fn any_text(params: &SqlParams, predicate: fn(&str) -> bool) -> bool {
-    let passes = |value: &Value| matches!(value, Value::Text(text) | Value::Json(text) if predicate(text));
-    match params {
-        SqlParams::Listed(values) => values.iter().any(passes),
-        SqlParams::Named(values) => values.iter().any(|(_, value)| passes(value)),
-    }
+    params.values().any(|value| matches!(value, Value::Text(text) | Value::Json(text) if predicate(text)))
 }
 
 /// The parameters as the user wrote them, and as SQLite knows them.

@@ -38,7 +38,7 @@ impl PoolKey {
 /// Takes a connection that suits a request. One that does not is closed.
 pub(super) fn take(key: &PoolKey, view: &View) -> Option<SqlConnection> {
     let mut idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner);
-    let (_, connection) = idle.iter().position(|(own, _)| own == key).and_then(|at| idle.remove(at))?;
+    let (_, mut connection) = idle.iter().position(|(own, _)| own == key).and_then(|at| idle.remove(at))?;
     drop(idle);
     connection.suits(view).then_some(connection)
 }

@@ -2,15 +2,16 @@
 //! applied.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::read_ranges::ReadRanges;
 use super::rows_to_read::RowsToRead;
 use crate::model::{
-    Filter, KeyRange, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION, Table,
+    Filter, Guard, KeyRange, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION, Table,
     Thresholds,
 };
-use crate::store::{StoreError, View};
+use crate::store::{RowState, StoreError, View};
 
 /// The reads of a script so far, by table name.
 #[derive(Default)]
@@ -18,6 +19,8 @@ pub(super) struct ReadSet {
     tables: Mutex<BTreeMap<String, OfTable>>,
     /// The first names of the tables that the script has renamed, by id.
     first_names: Mutex<BTreeMap<u32, String>>,
+    /// Whether the revision of a row was read.
+    pub(super) has_revision: AtomicBool,
 }
 
 /// What a script read and changed in one table.
@@ -32,6 +35,9 @@ struct OfTable {
     changed: BTreeSet<RowKey>,
     ranges: ReadRanges,
 }
+
+/// What a script is checked by.
+type Dependencies = (Vec<Seen>, Vec<RangeRead>, Vec<Guard>);
 
 fn max_seen_rows() -> usize {
     MAX_SEEN_ROWS.min(Thresholds::current().seen_rows)
@@ -79,6 +85,11 @@ impl ReadSet {
         self.of(table, |own| own.add(Some(key)));
     }
 
+    /// Records that the script depends on all rows of a table.
+    pub(super) fn all_rows(&self, table: &Table) {
+        self.of(table, |own| own.ranges.add(None, Vec::new(), [KeyRange::default()].into_iter()));
+    }
+
     /// Records that a row is changed. Such rows are checked however much was read.
     pub(super) fn changed(&self, table: &Table, key: RowKey) {
         self.of(table, |own| own.changed.extend([key]));
@@ -122,8 +133,8 @@ impl ReadSet {
     }
 
     /// Everything to check when the script is applied. `view` is the one on which the script ran.
-    pub(super) fn seen(&self, view: &View) -> Result<(Vec<Seen>, Vec<RangeRead>), StoreError> {
-        let (mut seen, mut reads) = (Vec::new(), Vec::new());
+    pub(super) fn seen(&self, view: &View) -> Result<Dependencies, StoreError> {
+        let (mut seen, mut reads, mut guards) = (Vec::new(), Vec::new(), Vec::new());
         for (name, mut own) in std::mem::take(&mut *self.tables()) {
             // A table that the script created needs no check.
             let Some(table) = view.table(&name).ok().filter(|table| table.id == own.id) else { continue };
@@ -136,12 +147,15 @@ impl ReadSet {
             let mut listed =
                 Seen { table: name, id: Some(table.id), parts: parts.unwrap_or_default(), ..Seen::default() };
             for key in own.keys {
-                let there = view.row(&table, &key)?.is_some();
-                if there { &mut listed.there } else { &mut listed.absent }.push(key);
+                match view.row_state(&table, &key)? {
+                    RowState::Absent => listed.absent.push(key),
+                    RowState::Committed => listed.there.push(key),
+                    RowState::InFlight(guard) => guards.push(guard),
+                }
             }
             seen.push(listed);
         }
-        Ok((seen, reads))
+        Ok((seen, reads, guards))
     }
 }
 

@@ -10,11 +10,12 @@ use super::error::{SqlError, ended, invalid};
 use super::foreign_key_check::KeyCheck;
 use super::functions::has_slow_pattern;
 use super::lexer::{Tokens, with_normalized_names};
-use super::memory::Budget;
+use super::memory::{Budget, Reservation};
 use super::moment::has_relative_time;
 use super::notes::Notes;
 use super::pool::PoolKey;
 use super::session::{Query, Session};
+use super::text_cache::TextCache;
 use super::watchdog::supervise;
 use super::{shortcut, value, words};
 use crate::model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
@@ -37,6 +38,31 @@ pub struct Answered {
     pub warnings: Vec<String>,
 }
 
+/// What the tokens of a query tell.
+struct Analysis {
+    spelled: Arc<HashSet<String>>,
+    sized: Arc<HashSet<String>>,
+    /// Its words, if it is short enough for a `shortcut`.
+    words: Vec<String>,
+    key_check: Option<KeyCheck>,
+    asks_for_last_write: bool,
+}
+
+static ANALYSES: TextCache<Analysis> = TextCache::new();
+
+impl Analysis {
+    fn new(text: &str, budget: &Budget, memory: &mut Reservation) -> Result<Analysis, Failure> {
+        let (spelled, tokens) = (words::spelled(text, memory)?.into(), Tokens::new(text, budget)?);
+        Ok(Analysis {
+            spelled,
+            sized: words::sized(&tokens).into(),
+            words: shortcut::words(&tokens),
+            key_check: KeyCheck::parse(&tokens),
+            asks_for_last_write: words::ask_for_last_write(&tokens),
+        })
+    }
+}
+
 /// Runs a query on `view` until `gate` ends it; blocks. `now_ms` is the current time since 1970.
 ///
 /// # Errors
@@ -56,29 +82,28 @@ pub fn run(
     };
     let query = normalized.as_ref().unwrap_or(query);
     let mut memory = budget.reserve(query.text.len())?;
-    let spelled = Arc::new(words::spelled(&query.text, &mut memory)?);
+    let analysis = match ANALYSES.get(&query.text) {
+        Some(analysis) => analysis,
+        None => ANALYSES.insert(&query.text, Analysis::new(&query.text, &budget, &mut memory)?),
+    };
     let (has_slow_pattern, has_relative_time) = (has_slow_pattern(&query.params), has_relative_time(&query.params));
     let (mut begun, mut groups) = (Begun { sink, columns: false, rows: false }, true);
+    if let Some(check) = &analysis.key_check {
+        return list_orphans(view, check, gate, &mut begun);
+    }
     loop {
-        let tokens = Tokens::new(&query.text, &budget)?;
-        if let Some(check) = KeyCheck::parse(&tokens) {
-            return list_orphans(view, &check, gate, &mut begun);
-        }
-        let (sized, spelled, budget) = (words::sized(&tokens), spelled.clone(), budget.clone());
         let notes = Arc::new(Notes {
-            sized,
-            spelled,
+            sized: analysis.sized.clone(),
+            spelled: analysis.spelled.clone(),
             groups,
             now_ms,
             has_slow_pattern,
             has_relative_time,
-            budget,
+            budget: budget.clone(),
             ..Notes::default()
         });
-        warn_about_text(&tokens, &query.params, &notes);
-        let words = shortcut::words(&tokens);
-        drop(tokens);
-        let attempt = || attempt(view, query, &words, gate, &notes, &mut begun);
+        warn_about_text(&analysis, query, &notes)?;
+        let attempt = || attempt(view, query, &analysis.words, gate, &notes, &mut begun);
         match supervise(query.text.len(), gate, &notes.budget, attempt) {
             // Without grouping SQLite has more memory.
             Err(_) if notes.crowded.load(Ordering::Relaxed) && !begun.rows => groups = false,
@@ -165,17 +190,20 @@ fn answer(
 }
 
 /// Warns about parameters and functions that do not do what they seem to.
-fn warn_about_text(tokens: &Tokens<'_>, params: &SqlParams, notes: &Notes) {
-    for name in words::lists(tokens, params) {
-        notes.warn(format!(
-            "IN takes {name} for one text, not for a list; write IN (SELECT value FROM json_each({name}))"
-        ));
+fn warn_about_text(analysis: &Analysis, query: &SqlQuery, notes: &Notes) -> Result<(), Failure> {
+    if query.params.values().any(|value| matches!(value, Value::Json(_))) {
+        for name in words::lists(&Tokens::new(&query.text, &notes.budget)?, &query.params) {
+            notes.warn(format!(
+                "IN takes {name} for one text, not for a list; write IN (SELECT value FROM json_each({name}))"
+            ));
+        }
     }
-    if words::ask_for_last_write(tokens) {
+    if analysis.asks_for_last_write {
         let alone = "a query knows of no INSERT before it, so last_insert_rowid() and changes() are 0; \
                      write INSERT … RETURNING id";
         notes.warn(alone.into());
     }
+    Ok(())
 }
 
 /// Warnings about values in the answer that filters treat differently, and all others.

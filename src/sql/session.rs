@@ -160,21 +160,22 @@ impl Session {
         Ok(Query { session: self, statement, columns: prepared.columns.clone(), prepared })
     }
 
-    fn keeps_statements(&self) -> bool {
+    /// Whether the connection may serve later requests.
+    pub(super) fn keeps_statements(&self) -> bool {
         self.key.is_some() && !self.connection.shared.is_single_use.load(Ordering::Relaxed)
     }
 
     /// Has SQLite prepare a text, unless it has kept the statement.
     fn compile(&self, text: &str) -> Result<Handle<'_>, Error> {
         let sqlite = &self.connection.sqlite;
-        // The cache trims the text, which would move the position of an error, or cut a space that SQLite does not know.
-        let is_kept = self.keeps_statements() && text.trim() == text.trim_ascii_end();
-        let compiled = if is_kept {
-            sqlite.prepare_cached(text).map(Handle::Kept)
-        } else {
-            sqlite.prepare(text).map(Handle::Once)
-        };
-        compiled.map_err(|error| in_whole_text(error, if is_kept { text.trim() } else { text }))
+        // The cache trims the text, which would cut a space that SQLite does not know, and move the position of an error.
+        if self.keeps_statements()
+            && text.trim() == text.trim_ascii()
+            && let Ok(kept) = sqlite.prepare_cached(text)
+        {
+            return Ok(Handle::Kept(kept));
+        }
+        sqlite.prepare(text).map(Handle::Once).map_err(|error| in_whole_text(error, text))
     }
 
     fn prepare_anew(&self, text: &str) -> Result<(Handle<'_>, Prepared), SqlError> {

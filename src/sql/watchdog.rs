@@ -50,9 +50,11 @@ fn stack_position() -> usize {
     std::ptr::from_ref(std::hint::black_box(&marker)).addr()
 }
 
-/// Whether SQLite may allocate this much on this thread.
-pub(super) fn may_allocate(bytes: usize) -> bool {
-    let allows = |watch: &RefCell<Option<Watch>>| watch.borrow_mut().as_mut().is_none_or(|watch| watch.allows(bytes));
+/// Whether SQLite may allocate this much on this thread, for a block of `block_bytes`.
+pub(super) fn may_allocate(bytes: usize, block_bytes: usize) -> bool {
+    let allows = |watch: &RefCell<Option<Watch>>| {
+        watch.borrow_mut().as_mut().is_none_or(|watch| watch.allows(bytes, block_bytes))
+    };
     IS_SPARED.take() || WATCH.try_with(allows).unwrap_or(true)
 }
 
@@ -63,7 +65,7 @@ pub(super) fn spare_next_allocation() {
 }
 
 impl Watch {
-    fn allows(&mut self, bytes: usize) -> bool {
+    fn allows(&mut self, bytes: usize, block_bytes: usize) -> bool {
         if self.failure.is_some() {
             return false;
         }
@@ -74,7 +76,7 @@ impl Watch {
             self.failure = Some(self.budget.pool_exhausted());
         } else if self.stack_start.abs_diff(stack_position()) > MAX_DEPTH_BYTES {
             self.failure = Some(bad("it is nested too deeply").hint("split it into several statements"));
-        } else if self.unchecked_bytes >= BYTES_PER_CHECK {
+        } else if !self.cancellation.allows_block(block_bytes) || self.unchecked_bytes >= BYTES_PER_CHECK {
             self.unchecked_bytes = 0;
             self.failure = self.cancellation.ended().map(|_| ended(&self.cancellation));
         }

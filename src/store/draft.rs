@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use crate::model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Refusal, RowKey, Table, Write};
+use crate::model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Need, Refusal, RowKey, Table, Write};
 
 use super::StoreError;
 use super::engine::snapshot::Snapshot;
 use super::tables::apply::{ApplyError, WriteExecutor, apply_write};
 use super::tables::batch::Batch;
-use super::tables::catalog::Catalog;
+use super::tables::catalog::{Catalog, Finished};
 use super::tables::existing_keys::ExistingKeyCache;
 use super::tables::idempotency;
 use super::tables::keys;
@@ -39,8 +39,29 @@ impl Draft {
         catalog.history = None;
         catalog.key_work.is_draft = true;
         catalog.asks = view.viewer.as_ref().and_then(|viewer| viewer.principal());
-        let snapshot = Arc::new(Snapshot { draft, ..Snapshot::clone(snapshot) });
+        let snapshot = Arc::new(Snapshot { draft, lower_draft: snapshot.draft.clone(), ..Snapshot::clone(snapshot) });
         Ok(Draft { snapshot, catalog, known: ExistingKeyCache::default(), before: view.clone() })
+    }
+
+    /// A draft for whole writes from the log, with their foreign keys checked as there.
+    pub(super) fn for_log(view: &View) -> Result<Draft, StoreError> {
+        let mut draft = Draft::new(view)?;
+        draft.catalog.key_work.is_draft = false;
+        Ok(draft)
+    }
+
+    /// Applies a write to any tables, unless it is refused.
+    pub(super) fn apply_whole(&mut self, write: &Write) -> Result<(), StoreError> {
+        let mut tables = Vec::new();
+        // It refuses nothing.
+        let _ = write.each_need(&mut |need| {
+            if let Need::Table(_, table) = need {
+                tables.push(table);
+            }
+            Ok(())
+        });
+        tables.iter().try_for_each(|table| self.catalog.load_table(&self.snapshot, table))?;
+        self.apply_to(tables.first().unwrap_or(&""), std::slice::from_ref(write)).map(drop)
     }
 
     /// A new draft of the same view.
@@ -97,13 +118,14 @@ impl Draft {
             // All changes of a draft have the same revision.
             self.catalog.counters.revision = self.before.revision();
         }
-        let (tip, schemas) = self.catalog.finish(&mut batch, RaftMetadata::default())?;
+        let Finished { tip, schemas, summary } = self.catalog.finish(&mut batch, RaftMetadata::default())?;
         let changes = batch.into_changes();
         let draft = snapshot.draft.clone().map(|(draft, seq)| (draft, seq + 1));
         if let Some((draft, seq)) = &draft {
             draft.insert(*seq, changes);
         }
-        self.snapshot = Arc::new(Snapshot { draft, tip: Arc::new(tip), schemas, ..Snapshot::clone(&snapshot) });
+        self.snapshot =
+            Arc::new(Snapshot { draft, tip: Arc::new(tip), schemas, summary, ..Snapshot::clone(&snapshot) });
         Ok(effects)
     }
 
@@ -141,6 +163,11 @@ impl Draft {
     /// Whether foreign keys have run actions, or have checks to make.
     pub fn has_key_work(&self) -> bool {
         self.catalog.key_work.rows > 0 || !self.catalog.key_work.checks.is_empty()
+    }
+
+    /// The tables through which actions may have reached further tables, since the last call.
+    pub fn take_intermediate_tables(&mut self) -> impl Iterator<Item = Arc<Table>> + use<> {
+        std::mem::take(&mut self.catalog.key_work.intermediate).into_values()
     }
 
     /// The rows of a table that actions have updated, or that got another id.

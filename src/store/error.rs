@@ -58,6 +58,11 @@ impl StoreError {
         StoreError::Newer { file: file.into(), what: what.into() }
     }
 
+    /// Whether a read has only failed because its thread must not wait.
+    pub fn would_block(&self) -> bool {
+        matches!(self, StoreError::Io { source, .. } if source.kind() == io::ErrorKind::WouldBlock)
+    }
+
     /// Classifies an I/O error of `file`.
     pub(super) fn io(file: &str, source: io::Error) -> StoreError {
         let file = file.to_string();

@@ -4,11 +4,12 @@ use std::fs::{self, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
-use crate::disk::{File, RealFile, fail_point};
+use crate::disk::{File, RealFile, check_completed, fail_point};
 use crate::model::{AccessControl, Actor, Answer, AuthMode, Proposal, Write};
 
 use super::StoreError;
@@ -145,11 +146,12 @@ impl Store {
             answers.push(apply(&mut catalog, &mut batch, actor, proposal)?);
             checksums.push(catalog.checksum);
         }
-        let (tip, schemas) = catalog.finish(&mut batch, marks)?;
+        let finished = catalog.finish(&mut batch, marks)?;
+        check_completed().map_err(|error| StoreError::io(batch.file(), error))?;
         let changes = batch.into_changes();
         // If this was the last reference, the current snapshot can be changed without a copy.
         drop(snapshot);
-        self.inner.engine.commit(changes, catalog.log.records(), tip, (schemas, catalog.access.clone()));
+        self.inner.engine.commit(changes, catalog.log.records(), finished, catalog.access.clone());
         catalog.log.clear();
         *writer = Some((catalog, known));
         Ok((answers, checksums))
@@ -185,15 +187,26 @@ impl Store {
         self.inner.engine.snapshot().pending_bytes()
     }
 
-    /// The part of it that is rows and index entries, and not the change log.
-    pub fn pending_rows(&self) -> usize {
-        self.inner.engine.snapshot().pending_rows()
+    /// Sets the memory for changes that wait for a checkpoint, and for caches.
+    pub fn set_memory(&self, bytes: usize) {
+        self.inner.engine.set_memory(bytes);
     }
 
-    /// Whether writes are faster than the current checkpoint. Then callers should wait before they apply more, so that
-    /// the changes do not fill the memory.
-    pub fn is_behind(&self) -> bool {
-        self.inner.engine.is_behind()
+    /// How near the next checkpoint is; it is due at 1.
+    pub fn checkpoint_pressure(&self) -> f64 {
+        let snapshot = self.inner.engine.snapshot();
+        self.inner.engine.budget().checkpoint_pressure(snapshot.pending_rows(), snapshot.pending_bytes())
+    }
+
+    /// How long a caller should pause after it has added `written` pending bytes, so that the current checkpoint keeps up
+    /// and the changes do not fill the memory.
+    pub fn write_delay(&self, written: usize) -> Duration {
+        self.inner.engine.write_delay(written)
+    }
+
+    /// Whether so many changes wait for the disk that new writes should be refused.
+    pub fn is_overloaded(&self) -> bool {
+        self.pending_bytes() > self.inner.engine.budget().max_pending()
     }
 
     /// Whether a checkpoint has something to do without new writes: garbage to collect, or space to return.

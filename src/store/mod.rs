@@ -25,6 +25,7 @@ pub mod fuzz;
 mod handle;
 mod past;
 mod past_schemas;
+mod pipeline;
 mod reader;
 mod references;
 mod table_names;
@@ -39,6 +40,7 @@ mod viewer;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use crate::disk::try_nonblocking;
 pub use changes::{Changes, LogSize};
 pub use cursor::RowCursor;
 pub use draft::Draft;
@@ -46,7 +48,9 @@ pub use error::StoreError;
 pub use filtered_scan::{Examined, FilteredScan};
 pub use handle::Store;
 pub use past::PastScope;
+pub use pipeline::{Pipeline, RowState, Ticket};
 pub use reader::RowReader;
+pub use table_names::AllSchemas;
 pub use tables::cells::{read_value, write_value};
 pub use tables::records::RaftMetadata;
 pub use transfer::contents::{Contents, Held};

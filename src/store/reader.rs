@@ -51,8 +51,7 @@ pub(super) struct Lookup {
     /// The previous key, and the current one.
     before: Vec<u8>,
     place: Vec<u8>,
-    /// For keys that are close to the previous one, which are probably in the same page. For others redb is cheaper, as
-    /// it has a cache.
+    /// For keys that are close to the previous one, which are probably in the same page.
     pages: Option<PageCursor>,
 }
 

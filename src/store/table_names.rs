@@ -4,6 +4,7 @@ use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
 use super::View;
+use super::engine::snapshot::Schemas;
 use crate::model::{Need, Table, TableRight, is_hidden};
 
 impl View {
@@ -77,6 +78,21 @@ impl View {
             spelling = next_spelling(name.as_bytes(), key.as_bytes());
         }
         found
+    }
+}
+
+/// The schemas of a view whose reader may see all of them.
+pub struct AllSchemas(Schemas);
+
+impl View {
+    /// `None` if the reader has limited rights.
+    pub fn all_schemas(&self) -> Option<AllSchemas> {
+        self.viewer.is_none().then(|| AllSchemas(self.snapshot().schemas.clone()))
+    }
+
+    /// Whether each name certainly stands for the same tables as in an earlier view.
+    pub fn has_same_schemas(&self, earlier: &AllSchemas) -> bool {
+        self.viewer.is_none() && self.snapshot().schemas.ptr_eq(&earlier.0)
     }
 }
 

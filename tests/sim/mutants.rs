@@ -58,7 +58,10 @@ fn may_show(mutant: Mutant, seed: u64) -> bool {
         return are_mixed(seed);
     }
     !(is_of_backups(mutant)
-        || matches!(mutant, Mutant::ReadNotChecked | Mutant::RangeNotChecked | Mutant::ChildrenNotChecked))
+        || matches!(
+            mutant,
+            Mutant::ReadNotChecked | Mutant::RangeNotChecked | Mutant::ChildrenNotChecked | Mutant::GuardNotChecked
+        ))
         || matches!(Extra::of(seed), Extra::Money(_))
 }
 

@@ -178,6 +178,7 @@ impl Shared {
             snapshot_entries: self.snapshot_entries.get(),
             max_connections: 1_000,
             threads: 1,
+            memory_mb: 128,
             drain_ms: 0,
             slow_ms: 1_000,
             join: None,

@@ -1,8 +1,8 @@
 //! The writes in the log of a release that the store's scripts do not have.
 
 use crate::model::{
-    Alteration, Cell, Check, ColumnSpec, Constraint, Filter, IndexSpec, KeyRange, OnConflict, Op, Operation,
-    Precondition, Proposal, PutMode, PutRow, RangeRead, SchemaVersion, Script, Value, Write,
+    Alteration, Cell, Check, ColumnSpec, Constraint, Filter, Guard, IndexSpec, KeyRange, OnConflict, Op, Operation,
+    Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaVersion, Script, Value, Write,
 };
 
 /// Writes that leave marks in the history: an undo, a clock that goes back, and a later part of a command.
@@ -36,7 +36,12 @@ pub(super) fn checked_writes() -> Vec<Vec<Proposal>> {
         let read = RangeRead { table: table(), index: None, ranges: vec![KeyRange::default()], filters };
         let script =
             Script { revision, seen: Vec::new(), steps: vec![increment.clone()], choices: Vec::new(), answer: None };
-        script.into_checked_write(Vec::new(), vec![read])
+        script.into_checked_write(Vec::new(), vec![read], Vec::new())
+    };
+    let guarded = |guard| {
+        let script =
+            Script { revision: 0, seen: Vec::new(), steps: vec![increment.clone()], choices: Vec::new(), answer: None };
+        script.into_checked_write(Vec::new(), Vec::new(), vec![guard])
     };
     let writes = [
         Write::CreateTable {
@@ -55,6 +60,10 @@ pub(super) fn checked_writes() -> Vec<Vec<Proposal>> {
         increment.clone(),
         checked(0, "1"),
         checked(u64::MAX, "1"),
+        guarded(Guard::UnusedId { table: table(), id: 1 }),
+        guarded(Guard::UnusedId { table: table(), id: 1_000 }),
+        guarded(Guard::Schemas(0)),
+        guarded(Guard::Row { table: table(), key: RowKey(vec![0; 8]), digest: 0 }),
     ];
     writes.map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).into()
 }

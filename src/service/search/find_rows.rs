@@ -20,7 +20,7 @@ use crate::service::session::Session;
 use crate::service::time_slice::run_slice;
 use crate::service::time_travel::Scope;
 use crate::service::trace::Trace;
-use crate::store::View;
+use crate::store::{View, try_nonblocking};
 
 /// What to search for.
 pub(crate) struct Search<'a> {
@@ -49,25 +49,32 @@ impl Session {
         self.service.answers.check()?;
         let view = self.snapshot(Scope::Table(search.table), options).await?;
         let revision = view.revision();
-        let scan = self.open_scan(view, search, options.deadline).await?;
-        let value = run_scan(scan, &self.service.answers, options.deadline, &self.trace).await?;
+        let mut scan = self.open_scan(&view, &search, options.deadline).await?;
+        let first = match start_inline(&mut scan, &self.service.answers, &self.trace) {
+            Some(first) => first?,
+            None => {
+                scan = Box::pin(self.open_scan(&view, &search, options.deadline)).await?;
+                Vec::new()
+            }
+        };
+        let value = run_scan((scan, first), &self.service.answers, options.deadline, &self.trace).await?;
         // Lets waiting tasks run first: answers that are sent together wake their client once, and similar work in a row
         // makes better use of the caches.
         yield_now().await;
         Ok(Revisioned { value, revision })
     }
 
-    async fn open_scan(&self, view: View, search: Search<'_>, deadline: Instant) -> Result<Scan, Failure> {
-        let Search { table, filters, columns, order, limit, cursor, explain, count, shape } = search;
+    async fn open_scan(&self, view: &View, search: &Search<'_>, deadline: Instant) -> Result<Scan, Failure> {
+        let &Search { table, ref filters, columns, order, limit, cursor, explain, count, ref shape } = search;
         let (group, table) = (self.group(), view.table(table)?);
-        let conditions = bind_filters(&filters, &table, group.leaders_time_ms())?;
+        let conditions = bind_filters(filters, &table, group.leaders_time_ms())?;
         let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
         let columns = columns.map(|columns| positions(&table, columns)).transpose()?;
-        let path = AccessPath::choose(&self.service, &view, &table, &conditions, order.as_ref()).await?;
+        let path = AccessPath::choose(&self.service, view, &table, &conditions, order.as_ref()).await?;
         let access = path.name(&table);
         let (explain, revision) = (explain.then(|| access.clone()), view.revision());
-        self.trace.record_search(&table, &filters, access);
-        let plan = Plan { table, conditions, order, columns, limit, explain, count, shape, revision };
+        self.trace.record_search(&table, filters, access);
+        let plan = Plan { table, conditions, order, columns, limit, explain, count, shape: shape.clone(), revision };
         let path_bytes = path.bytes();
         let mut scan = match plan.order.clone() {
             Some(order) => {
@@ -75,23 +82,23 @@ impl Session {
                 match path {
                     AccessPath::Index(index) => {
                         let index = after.map_or(index.clone(), |after| index.after(&after));
-                        let rows = index_rows(group, &view, &plan.table, &index);
+                        let rows = index_rows(group, view, &plan.table, &index);
                         Scan::new(plan, rows)
                     }
                     path if order.is_rows_backwards() => {
                         let after = after.as_ref().map(SortPosition::key);
-                        let rows = path.rows_descending(group, &view, &plan.table, after, &plan.conditions);
+                        let rows = path.rows_descending(group, view, &plan.table, after, &plan.conditions);
                         Scan::new(plan, rows)
                     }
                     path => {
-                        let rows = path.rows(group, &view, &plan.table, None, &plan.conditions);
-                        self.sorted_scan(&view, Sort::new(order, rows, after, plan.limit), plan, deadline).await?
+                        let rows = path.rows(group, view, &plan.table, None, &plan.conditions);
+                        self.sorted_scan(view, Sort::new(order, rows, after, plan.limit), plan, deadline).await?
                     }
                 }
             }
             None => {
                 let after = cursor.map(|cursor| decode_cursor(plan.table.id, cursor)).transpose()?;
-                let rows = path.rows(group, &view, &plan.table, after.as_ref(), &plan.conditions);
+                let rows = path.rows(group, view, &plan.table, after.as_ref(), &plan.conditions);
                 Scan::new(plan, rows)
             }
         };
@@ -139,22 +146,29 @@ fn positions(table: &Table, columns: &str) -> Result<Vec<usize>, Failure> {
     Ok(positions)
 }
 
-/// The rows of a scan: complete if they fit into one chunk, otherwise a stream that breaks off if the scan fails.
+/// The first rows of a scan, read on this thread. `None` if that would wait for the disk, which ends the scan.
+fn start_inline(scan: &mut Scan, answers: &AnswerLimits, trace: &Trace) -> Option<Result<Vec<u8>, Failure>> {
+    // Rows that were sorted, or collected from an index, are too costly to find again.
+    if !answers.may_scan_inline() || scan.key_bytes > 0 {
+        return Some(Ok(Vec::new()));
+    }
+    let since = Instant::now();
+    let first = try_nonblocking(|| scan.run_inline())?;
+    scan.record(trace);
+    if !scan.done {
+        answers.record_inline_scan(since);
+    }
+    Some(first)
+}
+
+/// The rest of a scan after its `first` bytes: complete if they fit into one chunk, otherwise a stream that breaks
+/// off if the scan fails.
 async fn run_scan(
-    mut scan: Scan,
+    (mut scan, mut first): (Scan, Vec<u8>),
     answers: &Arc<AnswerLimits>,
     deadline: Instant,
     trace: &Arc<Trace>,
 ) -> Result<Payload, Failure> {
-    let mut first = Vec::new();
-    if answers.may_scan_inline() {
-        let since = Instant::now();
-        first = scan.run_inline()?;
-        scan.record(trace);
-        if !scan.done {
-            answers.record_inline_scan(since);
-        }
-    }
     while !scan.done && first.len() < CHUNK_BYTES {
         check_deadline(deadline)?;
         let (next, chunk) = next_chunk(scan, &answers.scan_permits, trace).await?;
@@ -222,9 +236,10 @@ mod tests {
     async fn a_search_that_fails_is_a_failure_at_first_and_a_broken_stream_later() {
         let answers = AnswerLimits::new(1 << 20);
         let deadline = Instant::now() + std::time::Duration::from_secs(60);
-        let early = run_scan(breaking(3), &answers, deadline, &Trace::unlogged()).await.map(|_| ()).unwrap_err();
+        let early =
+            run_scan((breaking(3), Vec::new()), &answers, deadline, &Trace::unlogged()).await.map(|_| ()).unwrap_err();
         assert_eq!(early.code, Code::Internal);
-        let late = run_scan(breaking(1_000), &answers, deadline, &Trace::unlogged()).await.unwrap();
+        let late = run_scan((breaking(1_000), Vec::new()), &answers, deadline, &Trace::unlogged()).await.unwrap();
         let Payload::Stream(chunks) = late else { panic!("the rows fit into one chunk") };
         assert!(chunks.try_collect::<Vec<_>>().await.is_err(), "the stream must not look whole");
     }
@@ -234,7 +249,8 @@ mod tests {
         let answers = AnswerLimits::new(1 << 20);
         let mut scan = breaking(1);
         scan.rows = Box::new(std::iter::repeat_with(|| Ok(Examined { rows: 4, found: None })));
-        let failure = run_scan(scan, &answers, Instant::now(), &Trace::unlogged()).await.map(|_| ()).unwrap_err();
+        let failure =
+            run_scan((scan, Vec::new()), &answers, Instant::now(), &Trace::unlogged()).await.map(|_| ()).unwrap_err();
         assert_eq!(failure.code, Code::Timeout);
     }
 }

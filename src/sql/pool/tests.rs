@@ -63,6 +63,6 @@ fn a_script_knows_only_its_own_writes_and_records_all_its_reads() {
     assert_eq!(shown(&tables.write(script).unwrap()[1].rows), "3");
     let late = tables.run(script).unwrap();
     assert_eq!(shown(&tables.write(script).unwrap()[1].rows), "4");
-    assert!(tables.apply(late.script.into_checked_write(late.filters, late.reads), None).is_err());
+    assert!(tables.apply(late.script.into_checked_write(late.filters, late.reads, late.guards), None).is_err());
     assert!(tables.write(script).unwrap_err().message.contains("knows of no row"));
 }

@@ -142,7 +142,7 @@ fn a_parent_that_goes_meanwhile_refuses_its_new_child() {
     let tables = Tables::with(FAMILY);
     let child = tables.run("INSERT INTO c VALUES (4, 2)").unwrap();
     tables.write("DELETE FROM p WHERE id = 2").unwrap();
-    assert!(tables.apply(child.script.into_checked_write(child.filters, child.reads), None).is_err());
+    assert!(tables.apply(child.script.into_checked_write(child.filters, child.reads, child.guards), None).is_err());
     assert_eq!(tables.line("SELECT id FROM c"), "1 2");
 }
 

@@ -147,6 +147,10 @@ impl<'a> Executor<'a> {
     }
 
     fn statement(&mut self, statement: &Statement, key_mode: KeyMode) -> Result<SqlResult, SqlError> {
+        // Actions run again when the script is applied, and must then change the rows that this statement finds changed.
+        for table in self.draft.take_intermediate_tables() {
+            self.notes.reads.iter().for_each(|reads| reads.all_rows(&table));
+        }
         if key_mode != self.draft.key_mode() && self.draft.view().edition() >= THIRD_EDITION {
             self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
         }

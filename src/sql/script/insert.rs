@@ -114,6 +114,10 @@ impl Executor<'_> {
                     return Ok(None);
                 }
                 (OnClash::Replace, Some((_, other)), _) => {
+                    if !matches!(&write, Write::Put { row_id, .. } if *row_id == other) {
+                        // It is only deleted because of its values.
+                        self.note(table, &other, false);
+                    }
                     self.note(table, &other, true);
                     // As in SQLite, the old row is deleted for its children.
                     let is_referenced = self.draft.is_referenced(table)?;

@@ -25,8 +25,8 @@ fn filled(rows: u32) -> Tables {
 }
 
 fn write_of(tables: &Tables, text: &str) -> Write {
-    let ScriptOutput { script, filters, reads, .. } = tables.run(text).unwrap();
-    script.into_checked_write(filters, reads)
+    let ScriptOutput { script, filters, reads, guards, .. } = tables.run(text).unwrap();
+    script.into_checked_write(filters, reads, guards)
 }
 
 fn is_refused_as(failure: &Failure, reason: &Reason) -> bool {
@@ -108,8 +108,8 @@ fn a_transaction_that_commits_has_read_what_a_later_run_reads() {
     };
     for _ in 0..500 {
         let (own, other) = (format!("{}; REPLACE INTO log VALUES (1, 1)", random(&READS)), random(&WRITES));
-        let ScriptOutput { results, script, filters, reads, .. } = tables.run(&own).unwrap();
-        let (write, other_write) = (script.into_checked_write(filters, reads), write_of(&tables, &other));
+        let ScriptOutput { results, script, filters, reads, guards, .. } = tables.run(&own).unwrap();
+        let (write, other_write) = (script.into_checked_write(filters, reads, guards), write_of(&tables, &other));
         // In one batch, the other change is not in the stored history yet.
         let is_one_batch = random(&["?"]).as_str() < "4";
         let serial = || tables.run(&own).unwrap().results;

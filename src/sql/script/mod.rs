@@ -59,6 +59,8 @@ mod isolation_tests;
 #[cfg(test)]
 mod limit_tests;
 #[cfg(test)]
+mod pipeline_tests;
+#[cfg(test)]
 mod semantics_tests;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -71,4 +73,4 @@ pub(super) use update_delete::row_id;
 pub(super) use last_write::LastWrite;
 pub use new_ids::{NewIds, ReservedIds};
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
-pub use statements::Statements;
+pub use statements::{Statements, Syntax};

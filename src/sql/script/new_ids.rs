@@ -21,12 +21,19 @@ pub struct NewIds {
     pub reserved: ReservedIds,
     /// The number of integers that the statements needed, by table.
     pub needed: BTreeMap<String, u32>,
+    /// The first integer that they have used without a reservation, by table.
+    pub unreserved: BTreeMap<String, i64>,
 }
 
 impl NewIds {
     /// A generator without reserved ids.
     pub fn new(text: impl Fn() -> String + Send + 'static) -> NewIds {
-        NewIds { text: Box::new(text), reserved: ReservedIds::new(), needed: BTreeMap::new() }
+        NewIds {
+            text: Box::new(text),
+            reserved: ReservedIds::new(),
+            needed: BTreeMap::new(),
+            unreserved: BTreeMap::new(),
+        }
     }
 }
 
@@ -53,6 +60,9 @@ impl Executor<'_> {
                         Some(id) => id,
                         None => {
                             let id = Some(next.map_or_else(|| self.next_id(table), Ok)?).max(above).unwrap_or_default();
+                            if next.is_none() {
+                                self.ids.unreserved.entry(table.name.clone()).or_insert(id);
+                            }
                             next = id.checked_add(1);
                             id
                         }

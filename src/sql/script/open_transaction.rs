@@ -2,13 +2,16 @@
 //! until it becomes a script for the log. It can move between threads, and stay open between statements.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::executor::{Executor, Workspace, check_keys};
 use super::new_ids::NewIds;
 use super::statements::Statements;
 use super::take_next::Taken;
 use super::unsupported::refused_as;
-use crate::model::{Answer, Filter, IdempotencyKey, RangeRead, Script, SqlErrorKind, SqlResult};
+use crate::model::{
+    Answer, Filter, Guard, IdempotencyKey, RangeRead, Script, SqlErrorKind, SqlResult, THIRD_EDITION, TableRight,
+};
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::SqlError;
 use crate::sql::memory::{Budget, Reservation};
@@ -28,6 +31,11 @@ pub struct ScriptOutput {
     pub filters: Vec<Filter>,
     /// What it has read beyond what the script lists.
     pub reads: Vec<RangeRead>,
+    /// What else has to hold when it is applied.
+    pub guards: Vec<Guard>,
+    /// Whether it has only read rows by their ids, and not their revisions. Nothing else can be checked if it has run on
+    /// the view of a `Pipeline`.
+    pub reads_only_by_id: bool,
     /// Warnings about the statements.
     pub warnings: Vec<String>,
     /// The memory for the script and the results.
@@ -157,7 +165,17 @@ impl Transaction {
     fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {
         let Transaction { view, workspace, ids, warnings, .. } = self;
         let Taken { choices, answers, filters } = taken;
-        let (seen, reads) = workspace.read_set.seen(&view)?;
+        let (seen, reads, mut guards) = workspace.read_set.seen(&view)?;
+        let reads_only_by_id = reads.is_empty()
+            && seen.iter().all(|seen| seen.parts.is_empty())
+            && !workspace.read_set.has_revision.load(Relaxed);
+        // A table that the script has created or replaced has no earlier ids.
+        let table_id = |view: &View, name: &str| view.table_to(TableRight::Insert, name).ok().map(|table| table.id);
+        for (table, id) in ids.unreserved.iter().filter(|_| view.edition() >= THIRD_EDITION) {
+            if table_id(&view, table).is_some_and(|own| Some(own) == table_id(&workspace.draft.view(), table)) {
+                guards.push(Guard::UnusedId { table: table.clone(), id: *id });
+            }
+        }
         let (mut steps, mut memory) = workspace.write_set.finish();
         if !choices.is_empty() {
             steps = Vec::new();
@@ -167,6 +185,19 @@ impl Transaction {
         memory.merge(workspace.result_memory);
         let script = Script { revision: view.revision(), seen, steps, choices, answer: None };
         let results = answers.first().cloned().unwrap_or(results);
-        Ok((ScriptOutput { results, script, choices: answers, filters, reads, warnings, memory }, ids))
+        Ok((
+            ScriptOutput {
+                results,
+                script,
+                choices: answers,
+                filters,
+                reads,
+                guards,
+                reads_only_by_id,
+                warnings,
+                memory,
+            },
+            ids,
+        ))
     }
 }

@@ -1,6 +1,7 @@
 //! The statements of a request, all parsed and checked before the first one runs.
 
 use std::collections::{HashMap, HashSet};
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use crate::sql::lexer::{Tokens, with_normalized_names};
 use crate::sql::memory::{Budget, Reservation};
 use crate::sql::moment::has_relative_time;
 use crate::sql::pool::PoolKey;
+use crate::sql::text_cache::TextCache;
 use crate::sql::watchdog::supervise;
 use crate::sql::words;
 
@@ -28,13 +30,33 @@ const PARAMETER_BYTES: usize = 128;
 
 /// Statements that run as one transaction.
 pub struct Statements {
-    pub(super) all: Vec<Statement>,
-    /// How foreign keys work in each statement, by the PRAGMAs before it.
-    pub(super) key_modes: Vec<KeyMode>,
+    syntax: Arc<Syntax>,
     /// The values of the parameters, by the names in the statements.
     pub(super) given: HashMap<String, Value>,
     pub(super) has_slow_pattern: bool,
     pub(super) has_relative_time: bool,
+    /// Under which their connection is kept, if it is.
+    pub(super) pool_key: Option<PoolKey>,
+    /// The request's budget, and the part of it that these statements take.
+    pub(super) budget: Budget,
+    _memory: Reservation,
+}
+
+impl Deref for Statements {
+    type Target = Syntax;
+
+    fn deref(&self) -> &Syntax {
+        &self.syntax
+    }
+}
+
+/// All of the statements that follows from their text.
+#[derive(Default)]
+pub struct Syntax {
+    pub(super) all: Vec<Statement>,
+    /// How foreign keys work in each statement, by the PRAGMAs before it.
+    pub(super) key_modes: Vec<KeyMode>,
+    parameters: Names,
     /// The words of the text as written.
     pub(super) words: Arc<HashSet<String>>,
     /// The line and column at which each statement begins.
@@ -45,14 +67,12 @@ pub struct Statements {
     pub(super) ends_transaction: bool,
     /// Whether it ends with ROLLBACK.
     pub(super) rolls_back: bool,
-    /// Under which their connection is kept, if it is.
-    pub(super) pool_key: Option<PoolKey>,
     /// The length of the longest statement.
     pub(super) longest: usize,
-    /// The request's budget, and the part of it that these statements take.
-    pub(super) budget: Budget,
-    _memory: Reservation,
+    text_bytes: usize,
 }
+
+static PARSED: TextCache<Syntax> = TextCache::new();
 
 impl Statements {
     /// Parses the statements of a request.
@@ -76,38 +96,44 @@ impl Statements {
         let budget = Budget::default();
         let mut memory = budget.empty();
         let text = with_normalized_names(&query.text);
-        let (pieces, names) = split(&text, &mut memory)?;
-        let mut own = Statements {
-            all: Vec::new(),
-            places: Vec::new(),
-            key_modes: Vec::new(),
-            given: given(&query.params, &names, &mut memory)?,
-            has_slow_pattern: has_slow_pattern(&query.params),
-            has_relative_time: has_relative_time(&query.params),
-            words: Arc::new(words::spelled(&text, &mut memory)?),
-            is_query: pieces.len() == 1,
-            ends_transaction: false,
-            rolls_back: false,
-            pool_key: None,
-            longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
-            budget: budget.clone(),
-            _memory: memory,
+        let (syntax, given) = match PARSED.get(&text) {
+            Some(syntax) => (syntax.clone(), given(&query.params, &syntax.parameters, &mut memory)?),
+            None => {
+                let (pieces, parameters) = split(&text, &mut memory)?;
+                let given = given(&query.params, &parameters, &mut memory)?;
+                let mut syntax = Syntax {
+                    parameters,
+                    words: Arc::new(words::spelled(&text, &mut memory)?),
+                    is_query: pieces.len() == 1,
+                    longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
+                    text_bytes: text.len(),
+                    ..Syntax::default()
+                };
+                supervise(syntax.longest, cancellation, &budget, || syntax.add_all(pieces, &budget, cancellation))?;
+                (PARSED.insert(&text, syntax), given)
+            }
         };
-        supervise(own.longest, cancellation, &budget, || own.add_all(pieces, cancellation))?;
-        if !own.declare() {
-            own.pool_key = PoolKey::new(&text, [true, own.has_slow_pattern, own.has_relative_time, false]);
-        }
-        Ok(own)
+        let (has_slow_pattern, has_relative_time) = (has_slow_pattern(&query.params), has_relative_time(&query.params));
+        let pool_key =
+            PoolKey::new(&text, [true, has_slow_pattern, has_relative_time, false]).filter(|_| !syntax.declare());
+        Ok(Statements { syntax, given, has_slow_pattern, has_relative_time, pool_key, budget, _memory: memory })
     }
+}
 
-    fn add_all(&mut self, pieces: Vec<Piece>, cancellation: &QueryCancellation) -> Result<(), Failure> {
+impl Syntax {
+    fn add_all(
+        &mut self,
+        pieces: Vec<Piece>,
+        budget: &Budget,
+        cancellation: &QueryCancellation,
+    ) -> Result<(), Failure> {
         let (mut key_mode, mut has_begun, mut has_ended) = (KeyMode::default(), false, false);
         let several = pieces.iter().filter(|piece| !piece.is_frame).count() > 1;
         for piece in pieces {
             if cancellation.ended().is_some() {
                 return Err(ended(cancellation));
             }
-            let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, &self.budget)?);
+            let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, budget)?);
             let statement = cut(&tokens, piece.place.0)
                 .map_err(|failure| if several { at_statement(failure, piece.place) } else { failure })
                 .map_err(|failure| if several && !piece.is_frame { place.says(failure) } else { failure })?;
@@ -147,6 +173,11 @@ impl Statements {
     /// Whether there is a single statement, without BEGIN or PRAGMA, which only reads the tables.
     pub fn is_query(&self) -> bool {
         self.is_query
+    }
+
+    /// The length of the whole text.
+    pub fn text_bytes(&self) -> usize {
+        self.text_bytes
     }
 
     /// The number of statements.

@@ -48,8 +48,15 @@ impl Tables {
     }
 
     pub(super) fn run_with(&self, text: &str, params: SqlParams) -> Result<ScriptOutput, Failure> {
-        let all = Statements::parse(&SqlQuery { text: text.into(), params })?;
-        let (view, gate) = (self.store.view(), Arc::new(QueryCancellation::new(Duration::from_secs(60))));
+        self.run_query(self.store.view(), &SqlQuery { text: text.into(), params })
+    }
+
+    pub(super) fn run_on(&self, view: View, text: &str) -> Result<ScriptOutput, Failure> {
+        self.run_query(view, &SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })
+    }
+
+    fn run_query(&self, view: View, query: &SqlQuery) -> Result<ScriptOutput, Failure> {
+        let (all, gate) = (Statements::parse(query)?, Arc::new(QueryCancellation::new(Duration::from_secs(60))));
         let made = self.ids.clone();
         let mut ids = NewIds::new(move || format!("new{}", made.fetch_add(1, Ordering::Relaxed) + 1));
         ids.reserved.clone_from(&self.reserved.borrow());
@@ -64,8 +71,8 @@ impl Tables {
 
     /// Runs statements and applies their writes.
     pub(crate) fn write(&self, text: &str) -> Result<Vec<SqlResult>, Failure> {
-        let ScriptOutput { results, script, filters, reads, .. } = self.run(text)?;
-        self.apply(script.into_checked_write(filters, reads), None)?;
+        let ScriptOutput { results, script, filters, reads, guards, .. } = self.run(text)?;
+        self.apply(script.into_checked_write(filters, reads, guards), None)?;
         Ok(results)
     }
 

@@ -97,6 +97,19 @@ pub(super) fn check_syntax(text: &str, line: usize) -> Result<(), Failure> {
 impl Executor<'_> {
     /// Asks SQLite about a statement that changes `target`.
     pub(super) fn validate(&self, dml: &Dml, target: &Table) -> Result<Verdict, SqlError> {
+        // A connection is only kept while all other names stand for the same schemas.
+        let validated = &self.session.connection.validated;
+        if validated.borrow().get(&dml.text) == Some(target) {
+            return Ok(Verdict::Valid);
+        }
+        let verdict = self.ask_sqlite(dml, target)?;
+        if matches!(verdict, Verdict::Valid) && self.session.keeps_statements() {
+            validated.borrow_mut().insert(dml.text.clone(), target.clone());
+        }
+        Ok(verdict)
+    }
+
+    fn ask_sqlite(&self, dml: &Dml, target: &Table) -> Result<Verdict, SqlError> {
         let named = self.session.named_tables(&Tokens::new(&dml.text, &self.notes.budget)?)?;
         let others =
             named.iter().map(|(table, _)| &**table).filter(|table| table.id != target.id && table.view().is_none());

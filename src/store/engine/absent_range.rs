@@ -1,5 +1,7 @@
 //! Caches a gap between the keys of the file, so that inserts of mostly new keys need no lookups.
 
+use std::sync::Arc;
+
 use super::database::ReadTransaction;
 use crate::store::error::StoreError;
 
@@ -32,7 +34,7 @@ impl AbsentRange {
 
     /// Records that the file does not have `key`: the next keys may be in the same gap. It must always be the same
     /// file.
-    pub(crate) fn missed(&mut self, base: &ReadTransaction, key: &[u8]) -> Result<(), StoreError> {
+    pub(crate) fn missed(&mut self, base: &Arc<ReadTransaction>, key: &[u8]) -> Result<(), StoreError> {
         if self.rest > 0 {
             self.rest -= 1;
             return Ok(());

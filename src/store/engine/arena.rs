@@ -1,15 +1,18 @@
 //! An arena: memory for many keys and values, which is freed all at once.
 //!
-//! Chunks are allocated directly from the system and returned to it at once. An allocator would keep the memory of old
-//! memtables, some megabytes each time.
+//! Large chunks are allocated directly from the system and returned to it at once. An allocator would keep the memory of
+//! old memtables, some megabytes each time. The first chunks come from the allocator, as most drafts need no more.
 
 use std::alloc::{Layout, handle_alloc_error};
 use std::num::NonZeroU32;
+use std::ops::{Deref, DerefMut};
 
 use memmap2::{MmapMut, MmapOptions};
 
 /// The size of the first chunk.
 const CHUNK_BYTES: usize = 4 << 10;
+/// The largest chunk that comes from the allocator.
+const MAX_HEAP_BYTES: usize = 16 << 10;
 /// How many of the following chunks double in size.
 const DOUBLINGS: usize = 6;
 /// How many low bits of an offset are the position within a chunk. No value begins at a position that needs more.
@@ -28,15 +31,43 @@ pub(crate) struct Arena {
 
 /// A piece of memory, and how much of it is used.
 struct Chunk {
-    room: MmapMut,
+    room: Room,
     used: usize,
+}
+
+enum Room {
+    Heap(Box<[u8]>),
+    Mapped(MmapMut),
+}
+
+impl Deref for Room {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        match self {
+            Room::Heap(bytes) => bytes,
+            Room::Mapped(bytes) => bytes,
+        }
+    }
+}
+
+impl DerefMut for Room {
+    fn deref_mut(&mut self) -> &mut [u8] {
+        match self {
+            Room::Heap(bytes) => bytes,
+            Room::Mapped(bytes) => bytes,
+        }
+    }
 }
 
 impl Chunk {
     fn new(size: usize) -> Chunk {
+        if size <= MAX_HEAP_BYTES {
+            return Chunk { room: Room::Heap(vec![0; size].into()), used: 0 };
+        }
         // The process ends, as it does when the allocator has no memory: a panic would leave half a batch behind.
         let none = |_| handle_alloc_error(Layout::array::<u8>(size).unwrap_or(Layout::new::<u8>()));
-        Chunk { room: MmapOptions::new().len(size).map_anon().unwrap_or_else(none), used: 0 }
+        Chunk { room: Room::Mapped(MmapOptions::new().len(size).map_anon().unwrap_or_else(none)), used: 0 }
     }
 
     fn put(&mut self, bytes: &[u8]) {

@@ -8,9 +8,11 @@ use redb::StorageBackend;
 use crate::disk::File;
 use crate::world::{is_throttled, throttle};
 
-/// How much is written before a sync that nothing asked for, made by background work. The log's syncs on the same disk
-/// have to wait for earlier writes; this way they wait for this much, and not for a whole checkpoint.
+/// How much is written before a sync that nothing asked for, by background work and by work that is in a hurry. The log's
+/// syncs on the same disk have to wait for earlier writes; this way they wait for this much, and not for a whole
+/// checkpoint.
 const UNSYNCED: usize = 2 << 20;
+const UNSYNCED_IN_A_HURRY: usize = 8 << 20;
 
 /// A file as redb uses it. The caller ensures that nobody else opens it.
 #[derive(Debug)]
@@ -47,6 +49,6 @@ impl StorageBackend for Backend {
         throttle();
         self.file.write_at(offset, data)?;
         let unsynced = self.unsynced.fetch_add(data.len(), Ordering::Relaxed) + data.len();
-        if unsynced >= UNSYNCED && is_throttled() { self.sync_data() } else { Ok(()) }
+        if unsynced >= if is_throttled() { UNSYNCED } else { UNSYNCED_IN_A_HURRY } { self.sync_data() } else { Ok(()) }
     }
 }

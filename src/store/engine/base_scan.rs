@@ -4,12 +4,9 @@ use std::sync::Arc;
 
 use redb::Range;
 
-use super::database::{ReadTransaction, check, guarded, unchecked};
+use super::database::{ReadTransaction, check, unchecked};
 use super::page_cursor::PageCursor;
 use crate::store::error::StoreError;
-
-/// How many pairs redb reads before a scan reads the pages itself: for a few pairs redb is cheaper, as it has a cache.
-const FEW: usize = if cfg!(test) { 4 } else { 100 };
 
 /// A pair, or why it cannot be read.
 pub(crate) type Pair = Result<(Vec<u8>, Vec<u8>), StoreError>;
@@ -17,29 +14,25 @@ pub(crate) type Pair = Result<(Vec<u8>, Vec<u8>), StoreError>;
 /// An iterator over the pairs of one commit. The checksum of a pair's page was verified when it was read; the pair's
 /// own checksum is verified by `pair`.
 pub(crate) struct BaseScan {
-    range: Range<'static, &'static [u8], &'static [u8]>,
     base: Arc<ReadTransaction>,
+    from: Vec<u8>,
     to: Vec<u8>,
     backwards: bool,
-    /// The number of pairs that redb has read.
-    read: usize,
+    /// The cursor, from the first pair on.
+    pages: Option<PageCursor>,
+    /// In its place, if only redb can read the pairs.
+    range: Option<Range<'static, &'static [u8], &'static [u8]>>,
     /// A copy of the pair that redb has read last; the value is preceded by its checksum.
     key: Vec<u8>,
     stored: Vec<u8>,
-    /// The rest of a long scan.
-    pages: Option<PageCursor>,
 }
 
 impl BaseScan {
-    /// The pairs in `range`, which ends before `to`.
-    pub(super) fn new(
-        base: Arc<ReadTransaction>,
-        range: Range<'static, &'static [u8], &'static [u8]>,
-        to: &[u8],
-        backwards: bool,
-    ) -> BaseScan {
-        let (key, stored, to) = (Vec::new(), Vec::new(), to.to_vec());
-        BaseScan { range, base, to, backwards, read: 0, key, stored, pages: None }
+    /// The pairs from `from` (inclusive) to `to` (exclusive). Nothing is read yet.
+    pub(super) fn new(base: Arc<ReadTransaction>, from: &[u8], to: &[u8], backwards: bool) -> BaseScan {
+        // redb panics if a range ends before it begins.
+        let (from, to) = (from.to_vec(), to.max(from).to_vec());
+        BaseScan { base, from, to, backwards, pages: None, range: None, key: Vec::new(), stored: Vec::new() }
     }
 
     /// Moves to the next pair and returns whether there is one.
@@ -47,21 +40,26 @@ impl BaseScan {
     pub(crate) fn advance(&mut self) -> Result<bool, StoreError> {
         match &mut self.pages {
             Some(pages) => pages.advance().map_err(|error| StoreError::io(self.base.file(), error)),
-            None => self.advance_by_redb(),
+            None => self.advance_without_cursor(),
         }
     }
 
-    fn advance_by_redb(&mut self) -> Result<bool, StoreError> {
-        self.read += 1;
-        if self.read == FEW && !self.backwards {
-            self.pages = self.base.pages(&self.key, true, Some(&self.to))?;
-            return self.advance();
+    fn advance_without_cursor(&mut self) -> Result<bool, StoreError> {
+        if self.range.is_none() && !self.backwards {
+            self.pages = self.base.pages(&self.from, false, Some(&self.to))?;
+            if self.pages.is_some() {
+                return self.advance();
+            }
         }
-        let BaseScan { range, base, backwards, key, stored, .. } = self;
-        guarded(base.file(), || {
+        let BaseScan { range, base, from, to, backwards, key, stored, .. } = self;
+        base.with_redb(|table| {
+            let failed = |error| StoreError::redb(base.file(), error);
+            let range = match range {
+                Some(range) => range,
+                None => range.insert(table.range::<&[u8]>(&from[..]..&to[..]).map_err(failed)?),
+            };
             let next = if *backwards { range.next_back() } else { range.next() };
-            let Some(pair) = next else { return Ok(false) };
-            let (found, value) = pair.map_err(|error| StoreError::redb(base.file(), error))?;
+            let Some((found, value)) = next.transpose().map_err(failed)? else { return Ok(false) };
             key.clear();
             key.extend_from_slice(found.value());
             stored.clear();

@@ -13,13 +13,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use redb::{
-    CursorError, Durability, Range, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _,
+    CursorError, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _,
     StorageBackend, Table, TableDefinition, TableError, TableHandle as _, WriteTransaction,
 };
 
 use super::base_scan::BaseScan;
 use super::page_cursor::{PageCursor, PageTree};
 use super::write_token::WriteToken;
+use crate::disk::check_may_block;
 use crate::model::NEWEST_EDITION;
 use crate::store::error::StoreError;
 use crate::store::tables::keys;
@@ -34,7 +35,7 @@ const USED: TableDefinition<(), u64> = TableDefinition::new("used");
 /// The layouts of keys and records that this release reads. It writes the last one.
 const FORMATS: RangeInclusive<u8> = 3..=3;
 
-/// The size of redb's own cache, in addition to the system's.
+/// The size of redb's own cache, for checkpoints and scans in reverse order.
 const CACHE_BYTES: usize = 4 << 20;
 
 /// Calls redb; a panic becomes an error that reports damage.
@@ -365,7 +366,7 @@ impl Pairs<'_> {
 /// The pairs at one commit; later commits do not change it.
 pub(crate) struct ReadTransaction {
     table: ReadOnlyTable<&'static [u8], &'static [u8]>,
-    /// The same pairs, for reading many of them.
+    /// The same pairs, for reading their pages directly.
     tree: Option<PageTree>,
     /// Keeps the database open while it is read.
     _opened: Arc<Opened>,
@@ -407,10 +408,28 @@ impl ReadTransaction {
         key: &[u8],
         look: impl FnOnce(&[u8]) -> Result<T, StoreError>,
     ) -> Result<Option<T>, StoreError> {
-        guarded(&self.file, || {
-            let found = self.table.get(key).map_err(|error| StoreError::redb(&self.file, error))?;
+        if let Some(tree) = self.current_tree() {
+            let found = tree.get(key).map_err(|error| StoreError::io(&self.file, error))?;
+            return found.map(|stored| check(&self.file, key, &stored).and_then(look)).transpose();
+        }
+        self.with_redb(|table| {
+            let found = table.get(key).map_err(|error| StoreError::redb(&self.file, error))?;
             found.map(|stored| check(&self.file, key, stored.value()).and_then(look)).transpose()
         })
+    }
+
+    /// Reads through redb, which always may block.
+    pub(super) fn with_redb<T>(
+        &self,
+        read: impl FnOnce(&ReadOnlyTable<&'static [u8], &'static [u8]>) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        check_may_block().map_err(|error| StoreError::io(&self.file, error))?;
+        guarded(&self.file, || read(&self.table))
+    }
+
+    /// Sets the memory for its cached pages.
+    pub(crate) fn resize_cache(&self, bytes: usize) {
+        self.tree.iter().for_each(|tree| tree.cache.resize(bytes));
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
@@ -424,34 +443,23 @@ impl ReadTransaction {
 
     /// As `scan`, in reverse key order if `backwards` is set.
     pub(crate) fn walk(self: &Arc<Self>, from: &[u8], to: &[u8], backwards: bool) -> Result<BaseScan, StoreError> {
-        // redb panics if a range ends before it begins.
-        let to = to.max(from);
-        let range = guarded(&self.file, || {
-            self.table.range::<&[u8]>(from..to).map_err(|error| StoreError::redb(&self.file, error))
-        })?;
-        Ok(BaseScan::new(self.clone(), range, to, backwards))
+        Ok(BaseScan::new(self.clone(), from, to, backwards))
     }
 
     /// The first key after `key`.
-    pub(crate) fn key_after(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        guarded(&self.file, || {
-            let next = self.tail(key)?.find(|pair| !matches!(pair, Ok((found, _)) if found.value() == key));
-            next.map(|pair| pair.map(|(found, _)| found.value().to_vec()))
-                .transpose()
-                .map_err(|error| StoreError::redb(&self.file, error))
-        })
+    pub(crate) fn key_after(self: &Arc<Self>, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        let mut rest = self.scan(&[key, &[0]].concat(), &[u8::MAX])?;
+        Ok(rest.advance()?.then(|| rest.key().to_vec()))
     }
 
-    /// A cursor for many pairs; see `PageTree::cursor`. `None` if only redb can read them: after a failed write it
-    /// still has its cache.
+    /// A cursor for many pairs; see `PageTree::cursor`. `None` if only redb can read them.
     pub(crate) fn pages(&self, from: &[u8], after: bool, to: Option<&[u8]>) -> Result<Option<PageCursor>, StoreError> {
-        let tree = self.tree.as_ref().filter(|tree| tree.is_current());
-        let cursor = tree.map(|tree| tree.cursor(from, after, to)).transpose();
+        let cursor = self.current_tree().map(|tree| tree.cursor(from, after, to)).transpose();
         cursor.map_err(|error| StoreError::io(&self.file, error))
     }
 
-    /// The pairs from this key on.
-    fn tail(&self, key: &[u8]) -> Result<Range<'static, &'static [u8], &'static [u8]>, StoreError> {
-        self.table.range::<&[u8]>(key..).map_err(|error| StoreError::redb(&self.file, error))
+    /// `None` if only redb can read the pairs: after a failed write it still has its cache.
+    fn current_tree(&self) -> Option<&PageTree> {
+        self.tree.as_ref().filter(|tree| tree.is_current())
     }
 }

@@ -40,6 +40,9 @@ const STRETCH: usize = 1024;
 /// If more than one key in this many is not sorted yet, all keys are sorted again.
 const ANEW: usize = 8;
 
+/// A thread that must not wait sorts at most this many new keys, among at most this many.
+const QUICK_SORT: (usize, usize) = (2 << 10, 64 << 10);
+
 /// The approximate memory overhead of a version.
 const VERSION_BYTES: usize = 64;
 
@@ -316,6 +319,13 @@ impl MemTable {
             each(&mut stretch.map(newest))?;
         }
         Ok(())
+    }
+
+    /// Whether a scan at `seq` has to sort so many keys first that it takes milliseconds.
+    pub(crate) fn needs_long_sort(&self, seq: u64) -> bool {
+        let map = self.read();
+        let keys = map.entries.len();
+        !map.is_ordered(seq) && (keys - map.in_order.len() > QUICK_SORT.0 || keys > QUICK_SORT.1)
     }
 
     /// Frees the sorted order, which only older snapshots still need.

@@ -12,7 +12,6 @@
 //! which has its own checksums. A page that was never written consists of zeros and has checksum zero.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -29,7 +28,7 @@ const GROUP: u64 = PAGE / 8 * PAGE;
 #[derive(Debug)]
 pub(crate) struct ChecksummedFile<B> {
     inner: B,
-    /// The pages of checksums read so far, by group. The file is not synced while this lock is held.
+    /// The pages of checksums read so far, by group. The file is not used while this lock is held.
     sums: Mutex<BTreeMap<u64, Sums>>,
 }
 
@@ -79,16 +78,14 @@ impl<B: StorageBackend> ChecksummedFile<B> {
     /// Lets `with` read or change the checksum of a page.
     fn with_sum<T>(&self, number: u64, with: impl FnOnce(&mut [u8], &mut bool) -> T) -> io::Result<T> {
         let group = number * PAGE / GROUP;
-        let mut sums = self.sums();
-        let Sums { bytes, dirty } = match sums.entry(group) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(place) => {
-                let mut bytes = vec![0; PAGE as usize];
-                self.read_some(group * (GROUP + PAGE), &mut bytes)?;
-                place.insert(Sums { bytes, dirty: false })
-            }
-        };
         let at = (number % (GROUP / PAGE) * 8) as usize;
+        if let Some(Sums { bytes, dirty }) = self.sums().get_mut(&group) {
+            return Ok(with(&mut bytes[at..at + 8], dirty));
+        }
+        let mut bytes = vec![0; PAGE as usize];
+        self.read_some(group * (GROUP + PAGE), &mut bytes)?;
+        let mut sums = self.sums();
+        let Sums { bytes, dirty } = sums.entry(group).or_insert(Sums { bytes, dirty: false });
         Ok(with(&mut bytes[at..at + 8], dirty))
     }
 

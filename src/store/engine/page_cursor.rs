@@ -1,14 +1,17 @@
-//! Long scans of the redb file, which read its pages directly. Moving to the next pair then takes a few instructions,
-//! and adjacent pages are read together.
+//! Lookups and scans of the redb file, which read its pages directly. Moving to the next pair then takes a few
+//! instructions, adjacent pages are read together, and a read may fail with `WouldBlock`, which redb would never forget.
 //!
 //! redb's `docs/design.md` describes the format. The pages of a commit do not change as long as a read transaction uses
 //! them, so the root that the commit wrote leads only to valid pages. Their checksums are verified when they are read.
 
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 
+use bytes::{Bytes, BytesMut};
 use redb::StorageBackend;
 
+use super::page_cache::PageCache;
 use super::write_token::WriteToken;
 
 const PAGE: u64 = 4096;
@@ -19,6 +22,8 @@ const LEAF: u8 = 1;
 const BRANCH: u8 = 2;
 /// How many bytes of adjacent pages are read at a time, unless a single page is larger.
 const READ_AHEAD: u64 = 64 << 10;
+/// How many further leaves a scan takes from the cache before it counts as long, and reads ahead instead.
+const CACHED_LEAVES: u32 = 2;
 
 /// A B+ tree of byte strings in the file, at one commit.
 #[derive(Clone)]
@@ -28,6 +33,7 @@ pub(crate) struct PageTree {
     region: u64,
     header: u64,
     root: u64,
+    pub(crate) cache: Arc<PageCache>,
 }
 
 impl PageTree {
@@ -42,7 +48,8 @@ impl PageTree {
         if page as u64 != PAGE || commit[..2] != [VERSION, 1] {
             return Ok(None);
         }
-        let tables = PageTree { file: file.clone(), region: (header + data) as u64, header: header as u64, root };
+        let (region, cache) = ((header + data) as u64, Arc::new(PageCache::new()));
+        let tables = PageTree { file: file.clone(), region, header: header as u64, root, cache };
         let mut table = tables.cursor(name.as_bytes(), false, None)?;
         if !table.advance()? || table.key() != name.as_bytes() {
             return Ok(None);
@@ -64,7 +71,8 @@ impl PageTree {
             tree: self.clone(),
             to: to.map(<[u8]>::to_vec),
             path: Vec::new(),
-            block: Vec::new(),
+            block: Bytes::new(),
+            leaves: 0,
             begin: 0,
             page: 0..0,
             next: 0,
@@ -76,6 +84,28 @@ impl PageTree {
         Ok(cursor)
     }
 
+    /// The value of `key`, if it exists.
+    pub(crate) fn get(&self, key: &[u8]) -> io::Result<Option<Bytes>> {
+        let mut page = self.page(self.root)?;
+        while page.first() == Some(&BRANCH) {
+            page = self.page(child(&page, child_with(&page, key)?).ok_or_else(invalid)?)?;
+        }
+        if page.first() != Some(&LEAF) {
+            return Err(invalid());
+        }
+        let at = partition(count(&page), |at| Some(leaf_key(&page, at)? < key))?;
+        if at == count(&page) || leaf_key(&page, at) != Some(key) {
+            return Ok(None);
+        }
+        let range = value_begin(&page, at).zip(value_end(&page, at)).map(|(begin, end)| begin..end);
+        range.filter(|range| page.get(range.clone()).is_some()).map(|range| Some(page.slice(range))).ok_or_else(invalid)
+    }
+
+    /// A page, through the cache.
+    fn page(&self, number: u64) -> io::Result<Bytes> {
+        self.cache.get_or_read(number, || self.read(self.extent(number), BytesMut::new()))
+    }
+
     /// The bytes of a page in the file.
     fn extent(&self, page: u64) -> Range<u64> {
         let order = page >> 59;
@@ -84,17 +114,18 @@ impl PageTree {
         from..from + (PAGE << order)
     }
 
-    fn read(&self, from: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read(from, out)?;
+    fn read(&self, extent: Range<u64>, mut buffer: BytesMut) -> io::Result<Bytes> {
+        buffer.resize((extent.end - extent.start) as usize, 0);
+        self.file.read(extent.start, &mut buffer)?;
         // Another database may have changed the pages since it opened the file.
-        self.file.check()
+        self.file.check().map(|()| buffer.freeze())
     }
 }
 
 /// A branch above the current leaf.
 struct Branch {
     page: u64,
-    bytes: Vec<u8>,
+    bytes: Bytes,
     /// The position of the child after the current one.
     next: usize,
 }
@@ -105,8 +136,10 @@ pub(crate) struct PageCursor {
     to: Option<Vec<u8>>,
     path: Vec<Branch>,
     /// The pages read last, and their position in the file.
-    block: Vec<u8>,
+    block: Bytes,
     begin: u64,
+    /// How often it has moved on to the next leaf.
+    leaves: u32,
     /// The position of the current page in `block`.
     page: Range<usize>,
     /// The number of the leaf's next pair, and of the first one beyond the range.
@@ -201,6 +234,7 @@ impl PageCursor {
         while let Some(branch) = self.path.last_mut() {
             if let Some(page) = child(&branch.bytes, branch.next) {
                 branch.next += 1;
+                self.leaves = self.leaves.saturating_add(1);
                 self.descend(page, leaves, &[], false).inspect_err(|_| self.path.clear())?;
                 return Ok(true);
             }
@@ -223,7 +257,7 @@ impl PageCursor {
             }
             let place = child_with(bytes, from)?;
             let below = child(bytes, place).ok_or_else(invalid)?;
-            self.path.push(Branch { page, bytes: bytes.to_vec(), next: place + 1 });
+            self.path.push(Branch { page, bytes: self.block.slice(self.page.clone()), next: place + 1 });
             (page, ahead) = (below, false);
         }
     }
@@ -231,7 +265,7 @@ impl PageCursor {
     /// Makes a page the current one. If it has to be read and `ahead` is set, this reads the next siblings as well, as
     /// far as they are adjacent in the file.
     fn load(&mut self, page: u64, ahead: bool) -> io::Result<()> {
-        let own = self.tree.extent(page);
+        let (own, ahead) = (self.tree.extent(page), ahead && self.leaves > CACHED_LEAVES);
         if own.start < self.begin || own.end > self.begin + self.block.len() as u64 {
             let mut end = own.end;
             if let Some(branch) = self.path.last().filter(|_| ahead) {
@@ -243,9 +277,13 @@ impl PageCursor {
                     end = sibling.end;
                 }
             }
-            self.block.resize((end - own.start) as usize, 0);
+            let previous = std::mem::take(&mut self.block);
             self.begin = own.start;
-            self.tree.read(own.start, &mut self.block).inspect_err(|_| self.block.clear())?;
+            self.block = if ahead {
+                self.tree.read(own.start..end, previous.try_into_mut().unwrap_or_default())?
+            } else {
+                self.tree.page(page)?
+            };
         }
         self.page = (own.start - self.begin) as usize..(own.end - self.begin) as usize;
         Ok(())
@@ -272,8 +310,7 @@ impl PageCursor {
             _ => pairs,
         };
         let key = key_begin(leaf, next).ok_or_else(invalid)?;
-        let value = if next > 0 { value_end(leaf, next - 1) } else { key_begin(leaf, pairs) };
-        let value = value.ok_or_else(invalid)?;
+        let value = value_begin(leaf, next).ok_or_else(invalid)?;
         (self.next, self.end, self.key, self.value) = (next, end, key..key, value..value);
         Ok(())
     }
@@ -325,6 +362,11 @@ fn value_end(leaf: &[u8], at: usize) -> Option<usize> {
 /// Where a leaf's key begins.
 fn key_begin(leaf: &[u8], at: usize) -> Option<usize> {
     if at > 0 { key_end(leaf, at - 1) } else { Some(4 + 8 * count(leaf)) }
+}
+
+/// Where a leaf's value begins.
+fn value_begin(leaf: &[u8], at: usize) -> Option<usize> {
+    if at > 0 { value_end(leaf, at - 1) } else { key_begin(leaf, count(leaf)) }
 }
 
 fn leaf_key(leaf: &[u8], at: usize) -> Option<&[u8]> {

@@ -7,8 +7,10 @@ use super::base_scan::{BaseScan, Pair};
 use super::change_log::LogTail;
 use super::database::ReadTransaction;
 use super::memtable::{MemTable, MemTableScan};
+use crate::disk::{check_may_block, is_nonblocking};
 use crate::model::{AccessControl, Table};
 use crate::store::error::StoreError;
+use crate::store::tables::catalog_summary::CatalogSummary;
 use crate::store::tables::keys;
 use crate::store::tables::records::{CommitState, decode_table};
 use crate::store::tables::users;
@@ -21,6 +23,8 @@ pub(crate) type Schemas = rpds::RedBlackTreeMapSync<String, Arc<Table>>;
 pub(crate) struct Snapshot {
     /// The changes of a draft, which only this snapshot has, and the sequence number of its last batch.
     pub(crate) draft: Option<(Arc<MemTable>, u64)>,
+    /// The same for the draft from whose view that draft has started.
+    pub(crate) lower_draft: Option<(Arc<MemTable>, u64)>,
     /// The memtable that receives writes, or received them when this snapshot was current.
     pub(crate) active: Arc<MemTable>,
     /// The immutable memtable, which a checkpoint is flushing.
@@ -43,6 +47,7 @@ pub(crate) struct Snapshot {
     pub(crate) tip: Arc<CommitState>,
     /// The tables at that batch.
     pub(crate) schemas: Schemas,
+    pub(crate) summary: CatalogSummary,
     /// Users, tokens and their rights at that batch.
     pub(crate) access: Arc<AccessControl>,
 }
@@ -55,7 +60,7 @@ impl Snapshot {
             let table = decode_table(base.file(), &pair?.1)?;
             Ok((table.name.clone(), Arc::new(table)))
         });
-        let (schemas, tip) = (tables.collect::<Result<_, StoreError>>()?, Arc::new(base.tip().clone()));
+        let (schemas, tip): (Schemas, _) = (tables.collect::<Result<_, StoreError>>()?, Arc::new(base.tip().clone()));
         let mut access = users::load(base.file(), base.scan(&[keys::USER], &keys::end(&[keys::TOKEN]))?)?;
         access.edition = tip.edition;
         let log = Arc::new(LogTail::of(&base)?);
@@ -64,6 +69,8 @@ impl Snapshot {
         let (draft, past, _past_reservation, sealed_log) = (None, None, None, None);
         Ok(Snapshot {
             draft,
+            lower_draft: None,
+            summary: CatalogSummary::new(&schemas),
             active,
             past,
             _past_reservation,
@@ -77,6 +84,11 @@ impl Snapshot {
             schemas,
             access,
         })
+    }
+
+    /// The changes of drafts, the newest first.
+    fn drafts(&self) -> impl Iterator<Item = (&Arc<MemTable>, u64)> + Clone {
+        self.draft.iter().chain(&self.lower_draft).map(|(draft, seq)| (draft, *seq))
     }
 
     /// The hash of a key.
@@ -121,7 +133,7 @@ impl Snapshot {
         look: impl Fn(&[u8]) -> Result<T, StoreError>,
     ) -> Option<Result<Option<T>, StoreError>> {
         let known = |value: Option<&[u8]>| value.map(&look).transpose();
-        let drafted = self.draft.as_ref().and_then(|(draft, seq)| draft.look(hash, key, *seq, known));
+        let drafted = self.drafts().find_map(|(draft, seq)| draft.look(hash, key, seq, known));
         let found = drafted.or_else(|| self.past.as_ref()?.look(hash, key, self.seq, known));
         let found = found.or_else(|| self.active.look(hash, key, self.seq, known));
         found.or_else(|| self.sealed.as_ref()?.look(hash, key, self.seq, known))
@@ -150,10 +162,12 @@ impl Snapshot {
 
     fn merge(&self, from: Vec<u8>, to: Vec<u8>, backwards: bool) -> Result<Merge, StoreError> {
         let base = self.base.walk(&from, &to, backwards)?;
-        let draft = self.draft.as_ref().map(|(draft, seq)| (draft, *seq));
         let own = [self.past.as_ref(), Some(&self.active), self.sealed.as_ref()].into_iter().flatten();
-        let memtables = draft.into_iter().chain(own.map(|memtable| (memtable, self.seq)));
+        let memtables = self.drafts().chain(own.map(|memtable| (memtable, self.seq)));
         let memtables = memtables.filter(|(memtable, _)| !memtable.is_empty());
+        if is_nonblocking() && memtables.clone().any(|(memtable, seq)| memtable.needs_long_sort(seq)) {
+            check_may_block().map_err(|error| StoreError::io(self.file(), error))?;
+        }
         let walk = |(memtable, seq): (&Arc<MemTable>, u64)| {
             MemTableScan::new(memtable.clone(), from.clone(), to.clone(), seq, backwards).peekable()
         };

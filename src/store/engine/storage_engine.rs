@@ -9,17 +9,19 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
 use std::time::{Duration, Instant};
 
-use super::database::{Database, Pairs};
+use super::database::{Database, Pairs, ReadTransaction};
+use super::memory_budget::{DEFAULT_BYTES, MemoryBudget};
 use super::memtable::{Hashed, MemTable};
+use super::page_cache::SMALL_CACHE_BYTES;
 use super::shrink::{Copied, copy, is_sparse, least_used};
-use super::snapshot::{Schemas, Snapshot};
+use super::snapshot::Snapshot;
 use crate::disk::fail_point;
 use crate::model::{AccessControl, AuthMode};
 use crate::mutants::{Mutant, on};
 use crate::store::error::StoreError;
 use crate::store::handle::new_file_for;
+use crate::store::tables::catalog::Finished;
 use crate::store::tables::keys;
-use crate::store::tables::records::CommitState;
 use crate::world::{is_throttled, stop_throttling, throttle};
 
 /// The space that must be free on the disk, in addition to the bytes in memory, before a checkpoint is tried.
@@ -27,9 +29,6 @@ const SPARE_BYTES: u64 = 1 << 20;
 
 /// Removes garbage from the file; returns whether there is more.
 pub(crate) type CollectGarbage = fn(&mut Pairs) -> Result<bool, StoreError>;
-
-/// Memory for flushed memtables that are kept as a read cache. Less than two full ones, so that there are never three.
-const WRITTEN_BYTES: usize = 16 << 20;
 
 /// Flushed memtables are merged up to this size. Merging larger ones would briefly double their memory.
 const MERGED_BYTES: usize = 12 << 20;
@@ -41,12 +40,8 @@ const CALM: f64 = 1e6;
 /// larger.
 const BRISK: f64 = 6e6;
 
-/// Writes wait for the current checkpoint once this many bytes are waiting for it.
-const MOST_PENDING: usize = 64 << 20;
-
-/// Shrinking the file stops once this many bytes wait in memory, and is tried again after a while. Writes do not wait
+/// Shrinking the file stops once half of the write buffer is full, and is tried again after a while. Writes do not wait
 /// for it.
-const MOST_WAITING: usize = MOST_PENDING / 2;
 const AGAIN: Duration = Duration::from_secs(600);
 /// The space that a large copy leaves free on the disk: twice what must stay free for writes.
 const LEAVES: usize = 128 << 20;
@@ -85,6 +80,7 @@ pub(crate) struct Engine {
     waiting: AtomicUsize,
     /// Whether the next checkpoint has work even without new writes.
     untidy: AtomicBool,
+    memory_bytes: AtomicUsize,
     writing: Mutex<()>,
     present: RwLock<Arc<Snapshot>>,
 }
@@ -108,7 +104,26 @@ impl Engine {
         let disk = Mutex::new(Writable { disk, health, has_garbage: true, began, dense, tried: None });
         let (waiting, untidy) = (AtomicUsize::new(0), AtomicBool::new(false));
         let (writing, present) = (Mutex::new(()), RwLock::new(Arc::new(present)));
-        Ok(Engine { path, collect_garbage, disk, waiting, untidy, writing, present })
+        let memory_bytes = AtomicUsize::default();
+        let engine = Engine { path, collect_garbage, disk, waiting, untidy, memory_bytes, writing, present };
+        engine.set_memory(DEFAULT_BYTES);
+        Ok(engine)
+    }
+
+    pub(crate) fn set_memory(&self, bytes: usize) {
+        self.memory_bytes.store(bytes, Ordering::Relaxed);
+        self.snapshot().base.resize_cache(self.budget().page_cache());
+    }
+
+    pub(crate) fn budget(&self) -> MemoryBudget {
+        let file_bytes = self.present.read().unwrap_or_else(PoisonError::into_inner).base.used();
+        MemoryBudget { total_bytes: self.memory_bytes.load(Ordering::Relaxed), file_bytes }
+    }
+
+    /// Gives the page cache to the commit that replaces the current one, which old views may still read.
+    fn move_cache_to(&self, next: &ReadTransaction) {
+        next.resize_cache(self.budget().page_cache());
+        self.snapshot().base.resize_cache(SMALL_CACHE_BYTES);
     }
 
     pub(crate) fn path(&self) -> Option<&PathBuf> {
@@ -128,10 +143,14 @@ impl Engine {
         disk
     }
 
-    /// Whether writes are faster than the current checkpoint, and should wait for it.
-    pub(crate) fn is_behind(&self) -> bool {
-        let pending = self.snapshot().pending_bytes();
-        pending > MOST_PENDING && matches!(self.disk.try_lock(), Err(TryLockError::WouldBlock))
+    /// How long to pause after `written` bytes, so that the current checkpoint keeps up.
+    pub(crate) fn write_delay(&self, written: usize) -> Duration {
+        let delay = self.budget().write_delay(self.snapshot().pending_bytes(), written);
+        if !delay.is_zero() && matches!(self.disk.try_lock(), Err(TryLockError::WouldBlock)) {
+            delay
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// The current snapshot, which never changes.
@@ -154,8 +173,8 @@ impl Engine {
         &self,
         changes: impl IntoIterator<Item = Hashed>,
         records: Option<(u64, &[u8])>,
-        tip: CommitState,
-        (schemas, access): (Schemas, Arc<AccessControl>),
+        Finished { tip, schemas, summary }: Finished,
+        access: Arc<AccessControl>,
     ) {
         let _writing = lock(&self.writing);
         let seq = {
@@ -169,14 +188,14 @@ impl Engine {
         self.change_present(|present| {
             present.seq = seq;
             present.tip = Arc::new(tip);
-            present.schemas = schemas;
+            (present.schemas, present.summary) = (schemas, summary);
             present.access = access;
         });
     }
 
     /// Makes everything durable that was committed before the call.
     pub(crate) fn checkpoint(&self) -> Result<(), StoreError> {
-        self.checkpoint_and_keep(WRITTEN_BYTES)
+        self.checkpoint_and_keep(self.budget().flushed_memtables())
     }
 
     /// As `checkpoint`; keeps up to `keep` bytes in memory as a read cache.
@@ -228,7 +247,7 @@ impl Engine {
         let goes_on = || {
             let bytes = self.snapshot().pending_bytes();
             let has_room = self.check_space(own.disk.file(), bytes + leaves).is_ok();
-            has_room && bytes < MOST_WAITING && self.waiting.load(Ordering::Relaxed) == 0
+            has_room && bytes < self.budget().write_buffer() / 2 && self.waiting.load(Ordering::Relaxed) == 0
         };
         let copied = self.check_space(own.disk.file(), used + leaves).and_then(|()| {
             let (new, temporary) = new_file_for(path)?;
@@ -243,6 +262,7 @@ impl Engine {
                 own.disk = new;
                 own.health = Health::Good;
                 (own.dense, own.tried) = (is_sparse(small.bytes(), small.used()), None);
+                self.move_cache_to(&small);
                 let _old = self.change_present(|present| std::mem::replace(&mut present.base, small));
             }
             Ok((Copied::Dense, ..)) => own.dense = true,
@@ -318,10 +338,13 @@ impl Engine {
                 }
                 // Freed after the lock is released.
                 let _rest = written.split_off(how_many_fit(&written, keep));
-                self.change_present(|present| {
+                self.move_cache_to(&base);
+                let _old = self.change_present(|present| {
+                    let old = present.clone();
                     present.base = base;
                     (present.sealed, present.sealed_log) = (None, None);
                     present.written = written.as_slice().into();
+                    old
                 });
                 // Only older views may still scan them.
                 written.iter().for_each(|written| written.forget_order());
@@ -368,6 +391,7 @@ impl Engine {
         own.disk.reopen()?;
         let base = own.disk.base()?;
         own.health = Health::Good;
+        self.move_cache_to(&base);
         self.change_present(|present| present.base = base);
         Ok(())
     }
@@ -395,6 +419,7 @@ impl Engine {
         let present = Snapshot::of(own.disk.base()?, self.snapshot().seq)?;
         own.health = Health::Good;
         (own.has_garbage, own.dense) = (true, false);
+        self.move_cache_to(&present.base);
         let _old = self.change_present(|old| std::mem::replace(old, present));
         Ok(())
     }

@@ -226,7 +226,10 @@ impl WriteExecutor<'_, '_> {
             Write::FitRows { table, rows } => self.fit_rows(table, *rows),
             Write::Script(script) => self.script(script, None),
             Write::TakeNext { script, filters } => self.script(script, Some(filters)),
-            Write::CheckedScript { script, filters, reads } => self.checked_script(script, filters, reads),
+            Write::CheckedScript { script, filters, reads, guards } => {
+                self.check_guards(guards, script.revision)?;
+                self.checked_script(script, filters, reads)
+            }
             Write::Define(definition) => self.all_or_nothing(|step| step.define(definition)),
             Write::Step(ScriptStep::MoveRow { table, row_id, new_id, cells }) => {
                 self.move_row(table, row_id, new_id, cells)

@@ -3,12 +3,13 @@
 //! It equals the stored state at the end of each batch. After an error within a batch it is invalid, and the next batch
 //! loads it again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::model::{AccessControl, Failure, History, Principal, Refusal, RowKey, Table, hidden_parts, is_hidden};
 
 use super::batch::Batch;
+use super::catalog_summary::CatalogSummary;
 use super::foreign_keys::KeyWork;
 use super::keys;
 use super::links::Links;
@@ -53,8 +54,17 @@ pub(crate) struct Catalog {
     /// The tables whose schemas this batch may have changed.
     schemas_changed: Vec<String>,
     touched: Vec<String>,
+    /// The tables whose highest id this batch has looked up or raised.
+    numbered: BTreeSet<String>,
     /// The state at the savepoint.
     undo: Option<Undo>,
+}
+
+/// What becomes visible with a batch, besides its pairs.
+pub(crate) struct Finished {
+    pub(crate) tip: CommitState,
+    pub(crate) schemas: Schemas,
+    pub(crate) summary: CatalogSummary,
 }
 
 /// The catalog at the savepoint.
@@ -81,7 +91,8 @@ impl Catalog {
             && !self.schemas_changed.iter().any(|changed| changed == name)
         {
             let rows = read_count(snapshot, table.id)?;
-            self.tables.insert(name.into(), Entry { table: table.clone(), rows, highest_id: None, touched: false });
+            let highest_id = snapshot.summary.highest_ids.get(&table.id).copied();
+            self.tables.insert(name.into(), Entry { table: table.clone(), rows, highest_id, touched: false });
         }
         Ok(())
     }
@@ -112,6 +123,7 @@ impl Catalog {
             key_work: KeyWork::default(),
             schemas_changed,
             touched,
+            numbered: BTreeSet::new(),
             undo,
         })
     }
@@ -204,6 +216,11 @@ impl Catalog {
         self.tables.values().map(|entry| &entry.table).filter(own).cloned().collect()
     }
 
+    /// Whether this batch may have changed a schema.
+    pub(crate) fn has_changed_schemas(&self) -> bool {
+        !self.schemas_changed.is_empty()
+    }
+
     /// The number of visible tables.
     pub(crate) fn shown(&self) -> usize {
         self.tables.keys().filter(|name| !is_hidden(name)).count()
@@ -229,6 +246,17 @@ impl Catalog {
         if let Some(entry) = self.tables.get_mut(table) {
             entry.highest_id = Some(id);
         }
+        if !self.numbered.contains(table) {
+            self.numbered.insert(table.into());
+        }
+    }
+
+    /// Makes the highest id of a table be looked up again.
+    pub(crate) fn forget_highest_id(&mut self, table: &str) {
+        self.note_schema(table);
+        if let Some(entry) = self.tables.get_mut(table) {
+            entry.highest_id = None;
+        }
     }
 
     /// Records that a row was added to a table, or removed from it.
@@ -246,13 +274,9 @@ impl Catalog {
     }
 
     /// Adds counts, counters and Raft metadata to the batch; returns the state that becomes visible with it.
-    pub(crate) fn finish(
-        &mut self,
-        batch: &mut Batch<'_>,
-        marks: RaftMetadata,
-    ) -> Result<(CommitState, Schemas), StoreError> {
-        for name in self.touched.drain(..) {
-            if let Some(entry) = self.tables.get_mut(&name) {
+    pub(crate) fn finish(&mut self, batch: &mut Batch<'_>, marks: RaftMetadata) -> Result<Finished, StoreError> {
+        for name in &self.touched {
+            if let Some(entry) = self.tables.get_mut(name) {
                 entry.touched = false;
                 batch.put(keys::count(entry.table.id), encode(batch.file(), &entry.rows)?);
             }
@@ -270,15 +294,25 @@ impl Catalog {
             batch.put(keys::membership(), membership.clone());
             all.membership = Some(membership);
         }
-        let mut schemas = batch.snapshot.schemas.clone();
+        let (mut schemas, mut summary) = (batch.snapshot.schemas.clone(), batch.snapshot.summary.clone());
         for name in self.schemas_changed.drain(..) {
+            summary.replace(schemas.get(&name).map(Arc::as_ref), self.tables.get(&name).map(|entry| &*entry.table));
             match self.tables.get(&name) {
                 Some(entry) => schemas.insert_mut(name, entry.table.clone()),
                 None => _ = schemas.remove_mut(&name),
             }
         }
+        for name in self.touched.drain(..).chain(std::mem::take(&mut self.numbered)) {
+            if let Some(Entry { table, highest_id: Some(id), .. }) = self.tables.get(&name) {
+                summary.highest_ids.insert_mut(table.id, *id);
+            }
+        }
         let Catalog { edition, history, .. } = *self;
-        Ok((CommitState { revision: self.counters.revision, edition, history, marks: all }, schemas))
+        Ok(Finished {
+            tip: CommitState { revision: self.counters.revision, edition, history, marks: all },
+            schemas,
+            summary,
+        })
     }
 }
 

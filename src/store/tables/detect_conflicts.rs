@@ -3,12 +3,13 @@
 //! A changed row gets the revision of its write. So a part of a table is unchanged if it has as many rows as before,
 //! and none of them has a later revision.
 
-use crate::model::{RowKey, Seen, SeenPart, Table};
+use crate::model::{Guard, Ids, Reason, RowKey, Seen, SeenPart, Table};
 
-use super::apply::WriteExecutor;
+use super::apply::{ApplyError, WriteExecutor};
 use super::index::row_of;
 use super::keys;
-use super::records::row_revision;
+use super::records::{digest_if_later, row_revision};
+use crate::mutants::{Mutant, on};
 use crate::store::error::StoreError;
 use crate::store::view::bounds;
 
@@ -36,6 +37,35 @@ impl WriteExecutor<'_, '_> {
             }
         }
         Ok(true)
+    }
+
+    /// Refuses a script of `revision` unless all its guards hold.
+    pub(super) fn check_guards(&mut self, guards: &[Guard], revision: u64) -> Result<(), ApplyError> {
+        for guard in guards.iter().filter(|_| !on(Mutant::GuardNotChecked)) {
+            match self.holds(guard, revision) {
+                Ok(true) => {}
+                Ok(false) | Err(ApplyError::Rejected(_)) => return Err(Reason::ReadChanged {}.into()),
+                Err(fatal) => return Err(fatal),
+            }
+        }
+        Ok(())
+    }
+
+    fn holds(&mut self, guard: &Guard, revision: u64) -> Result<bool, ApplyError> {
+        Ok(match guard {
+            // The batch begins with the script's own log entry, so all replicas see the same changes in it.
+            Guard::Schemas(fingerprint) => {
+                self.batch.snapshot.summary.fingerprint == *fingerprint && !self.catalog.has_changed_schemas()
+            }
+            Guard::UnusedId { table, id } => {
+                let table = self.table(table)?;
+                table.ids() == Ids::Int && self.next_id(&table)? <= *id
+            }
+            Guard::Row { table, key, digest } => {
+                let (key, file) = (keys::row(self.table(table)?.id, key), self.batch.file());
+                self.batch.look(&key, |record| digest_if_later(file, record, revision))? == Some(Some(*digest))
+            }
+        })
     }
 
     fn is_range_unchanged(&self, table: &Table, part: &SeenPart, revision: u64) -> Result<bool, StoreError> {

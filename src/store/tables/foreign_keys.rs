@@ -3,7 +3,7 @@
 //! A row without its parent is only noted, as a later operation may add the parent or remove the row. Actions that cause
 //! others wait in a queue, so there is no recursion.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use super::apply::{ApplyError, WriteExecutor};
@@ -35,6 +35,8 @@ pub(crate) struct KeyWork {
     bytes: usize,
     /// In a draft, the rows that actions and new ids have written, with the ids of their tables.
     pub(crate) rewritten: Vec<(u32, RowKey)>,
+    /// In a draft, the tables through which actions may have reached further tables, by id.
+    pub(crate) intermediate: BTreeMap<u32, Arc<Table>>,
 }
 
 /// A check of a key that is still to be made.
@@ -142,6 +144,9 @@ impl WriteExecutor<'_, '_> {
         };
         let changes_rows = !matches!(action, Action::NoAction | Action::Restrict);
         let most = if changes_rows { MAX_SCRIPT_ROWS.saturating_sub(work.rows) + 1 } else { 1 };
+        if work.is_draft && changes_rows && self.links(&link.child)?.is_some_and(|links| !links.children.is_empty()) {
+            self.catalog.key_work.intermediate.insert(link.child.id, link.child.clone());
+        }
         let children = self.batch.children(link, old, most)?;
         let Some(first) = children.first() else { return Ok(()) };
         if action == Action::Restrict {

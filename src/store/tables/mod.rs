@@ -6,6 +6,7 @@ pub(super) mod apply;
 mod auto_numbers;
 pub(super) mod batch;
 pub(super) mod catalog;
+pub(super) mod catalog_summary;
 pub(super) mod cells;
 pub(super) mod change_record;
 pub(super) mod change_row;

@@ -89,6 +89,7 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn begin_ids_after(&mut self, table: &Table, highest: i64) -> Result<(), StoreError> {
         if table.ids() == Ids::Int {
             self.batch.put(keys::deleted_id(table.id), encode(self.batch.file(), &highest)?);
+            self.catalog.forget_highest_id(&table.name);
         }
         Ok(())
     }

@@ -178,6 +178,12 @@ pub(crate) fn row_revision(file: &str, mut record: &[u8]) -> Result<u64, StoreEr
     take(file, &mut record)
 }
 
+/// The hash of the values in a row's record, if it was written after `revision`.
+pub(crate) fn digest_if_later(file: &str, mut record: &[u8], revision: u64) -> Result<Option<u128>, StoreError> {
+    let own: u64 = take(file, &mut record)?;
+    Ok((own > revision).then(|| xxhash_rust::xxh3::xxh3_128(record)))
+}
+
 /// The record of a row; the values are in the table's column order.
 pub(crate) fn encode_row(file: &str, table: &Table, revision: u64, values: &[Value]) -> Result<Vec<u8>, StoreError> {
     let cells = table.columns.iter().zip(values);

@@ -24,7 +24,7 @@ impl WriteExecutor<'_, '_> {
         reads: &[RangeRead],
     ) -> Result<Effect, ApplyError> {
         self.check_seen(script)?;
-        if !on(Mutant::RangeNotChecked) {
+        if !reads.is_empty() && !on(Mutant::RangeNotChecked) {
             self.check_range_reads(reads, script.revision)?;
         }
         self.write_steps(script, Some(filters))

@@ -38,3 +38,19 @@ fn a_reader_finds_each_row_wherever_the_one_before_was() {
         same(b"jklgj".to_vec());
     }
 }
+
+#[test]
+fn a_batch_that_would_block_has_no_effect_and_can_be_repeated() {
+    let store = on(&SimDisk::new());
+    let rows = |value: &'static str| (0..300).map(move |id| put("t", id, &[("v", &value.repeat(200))]));
+    apply(&store, [create("t", &["v"])].into_iter().chain(rows("a")));
+    store.checkpoint_and_keep(0).unwrap();
+    let before = store.view().digest().unwrap();
+    // It empties the page cache.
+    store.set_memory(0);
+    let batch: Vec<_> = rows("b").map(super::common::plain).collect();
+    assert!(crate::store::try_nonblocking(|| store.apply(&batch, <_>::default())).is_none());
+    assert_eq!(store.view().digest().unwrap(), before);
+    assert!(store.apply(&batch, <_>::default()).unwrap().iter().all(Result::is_ok));
+    assert_eq!(store.view().revision(), 601);
+}

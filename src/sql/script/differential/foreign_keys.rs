@@ -125,7 +125,8 @@ fn compare(seed: u64) -> Result<usize, String> {
         } else {
             let statements: Vec<String> = (0..generator.pick(&[1, 1, 2, 3])).map(|_| generator.statement()).collect();
             let text = statements.join("; ");
-            let write = ours.run(&text).map(|done| done.script.into_checked_write(done.filters, done.reads));
+            let write =
+                ours.run(&text).map(|done| done.script.into_checked_write(done.filters, done.reads, done.guards));
             (text, write)
         };
         log.extend(write.iter().map(|write| Proposal { write: write.clone(), key: None, at_ms: 0 }));

@@ -1,0 +1,85 @@
+//! The first runs of a small transaction: on the thread of its request, without asking the quorum, and over the writes
+//! that this node has in flight. So transactions that change the same rows, or generate ids, share a log entry.
+//!
+//! Such a run may read anything that is outdated or never happens, because apply checks all of it. Therefore it only
+//! counts if its script is applied. An error, or a result without a write, is left to an ordinary run.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::commit::Prepared;
+use super::inline_sql::{Behavior, TextHash};
+use super::session::Session;
+use crate::sql::{ExecutionContext, NewIds, QueryCancellation, ReservedIds, ScriptOutput, Statements, Transaction};
+use crate::store::{Pipeline, Ticket, View, try_nonblocking};
+use crate::world::time_uuids;
+
+fn lock(pipeline: &Mutex<Pipeline>) -> MutexGuard<'_, Pipeline> {
+    pipeline.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A script in the pipeline, until this is dropped.
+pub(super) struct InFlight<'s> {
+    session: &'s Session,
+    ticket: Ticket,
+    /// Its revision, once it is committed.
+    pub(super) revision: Option<u64>,
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        let applied = self.session.group().local().revision();
+        lock(&self.session.service.pipeline).finish(self.ticket, self.revision, applied);
+    }
+}
+
+impl Session {
+    /// Runs statements, and adds their script to the pipeline. `None` if they need an ordinary run.
+    pub(super) fn prepare_pipelined(
+        &self,
+        text: TextHash,
+        statements: &Statements,
+        reserved: &ReservedIds,
+        has_key: bool,
+    ) -> Option<(Prepared, InFlight<'_>)> {
+        let (behaviors, behavior) = (&self.service.behaviors, self.service.behaviors.get(text));
+        // Transactions run one after the other, so that each sees the previous ones.
+        let mut pipeline = lock(&self.service.pipeline);
+        let latest = self.group().local();
+        if behavior == Some(Behavior::Slow) {
+            return None;
+        }
+        let run = |view: &View| {
+            behaviors.run_inline(text, |cancellation| self.run_on(view.clone(), statements, reserved, cancellation))
+        };
+        let view = match behavior {
+            Some(Behavior::QuickWithRanges) => latest.clone(),
+            _ => try_nonblocking(|| pipeline.view(latest.clone()))?.ok()?,
+        };
+        let (mut output, mut ids) = run(&view)?;
+        if view.is_speculative() && !output.reads_only_by_id {
+            behaviors.set(text, Behavior::QuickWithRanges);
+            (output, ids) = run(&latest)?;
+        }
+        let mut prepared = Prepared::new(output, has_key, true).ok()?;
+        prepared.generated_ids = ids.needed;
+        let ticket = pipeline.push(prepared.write()?);
+        Some((prepared, InFlight { session: self, ticket, revision: None }))
+    }
+
+    fn run_on(
+        &self,
+        view: View,
+        statements: &Statements,
+        reserved: &ReservedIds,
+        cancellation: &Arc<QueryCancellation>,
+    ) -> Option<(ScriptOutput, NewIds)> {
+        let (guard, now_ms) = (view.schema_guard(), self.group().now_ms());
+        let ids = NewIds { reserved: reserved.clone(), ..NewIds::new(time_uuids(now_ms)) };
+        let transaction = Transaction::begin(view.seen_by(&self.requester).ok()?, ids, now_ms).ok()?;
+        let (mut output, ids) =
+            transaction.execute_all(statements, ExecutionContext { cancellation, choices: 0 }).ok()?;
+        self.trace.record_scans(&cancellation.scans());
+        output.guards.push(guard);
+        Some((output, ids))
+    }
+}

@@ -1,0 +1,37 @@
+//! What the writer knows about all tables, and a reader would have to search for. It is part of each snapshot, but is not
+//! stored.
+
+use rpds::RedBlackTreeMapSync;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::model::Table;
+use crate::store::engine::snapshot::Schemas;
+
+/// Facts about the tables at one batch. Clones are cheap.
+#[derive(Clone)]
+pub(crate) struct CatalogSummary {
+    /// Changes whenever a table or view is created, altered, renamed or dropped. It is in the log, so it is frozen like a
+    /// write.
+    pub(crate) fingerprint: u64,
+    /// The highest integer row id that has ever existed, by table id, as far as the writer has needed it.
+    pub(crate) highest_ids: RedBlackTreeMapSync<u32, i64>,
+}
+
+impl CatalogSummary {
+    pub(crate) fn new(schemas: &Schemas) -> CatalogSummary {
+        let fingerprint = schemas.values().fold(0, |all, table| all ^ fingerprint(table));
+        CatalogSummary { fingerprint, highest_ids: RedBlackTreeMapSync::default() }
+    }
+
+    /// Records that a name stands for another schema.
+    pub(crate) fn replace(&mut self, old: Option<&Table>, new: Option<&Table>) {
+        for table in old.into_iter().chain(new) {
+            self.fingerprint ^= fingerprint(table);
+            self.highest_ids.remove_mut(&table.id);
+        }
+    }
+}
+
+fn fingerprint(table: &Table) -> u64 {
+    xxh3_64(&[&table.id.to_le_bytes()[..], &table.revision.to_le_bytes(), table.name.as_bytes()].concat())
+}
