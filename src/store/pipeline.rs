@@ -53,7 +53,9 @@ impl Pipeline {
         // One that the store has applied already, before its answer has come, now conflicts with itself.
         self.scripts.range(guess.next..).try_for_each(|(_, (write, _))| guess.draft.apply_whole(write))?;
         guess.next = self.next;
-        Ok(self.guess.insert(guess).draft.view())
+        let view = guess.draft.view();
+        self.guess = Some(guess).filter(|_| self.awaits_answers());
+        Ok(view)
     }
 
     /// Adds a script that is about to be proposed, if there is room.
@@ -72,10 +74,14 @@ impl Pipeline {
             (Some(revision), Some((_, own))) if revision > applied => *own = Some(revision),
             _ => _ = self.scripts.remove(&ticket),
         }
-        // A draft keeps its snapshot in memory.
-        if revision.is_none() || self.scripts.values().rev().all(|(_, revision)| revision.is_some()) {
+        if revision.is_none() || !self.awaits_answers() {
             self.guess = None;
         }
+    }
+
+    /// Whether `finish` will be called again. If not, no draft is kept, as it keeps its snapshot from being freed.
+    fn awaits_answers(&self) -> bool {
+        self.scripts.values().rev().any(|(_, revision)| revision.is_none())
     }
 }
 

@@ -35,7 +35,7 @@ const USED: TableDefinition<(), u64> = TableDefinition::new("used");
 /// The layouts of keys and records that this release reads. It writes the last one.
 const FORMATS: RangeInclusive<u8> = 3..=3;
 
-/// The size of redb's own cache, for checkpoints and scans in reverse order.
+/// The size of redb's own cache, for checkpoints and for scans in reverse order.
 const CACHE_BYTES: usize = 4 << 20;
 
 /// Calls redb; a panic becomes an error that reports damage.

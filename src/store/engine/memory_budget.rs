@@ -12,7 +12,7 @@ pub(crate) const DEFAULT_BYTES: usize = 128 << 20;
 const SMALL_BUFFER_BYTES: usize = 64 << 20;
 
 /// The largest write buffer. After a crash its changes are applied again, which must take only seconds.
-const MAX_BUFFER_BYTES: usize = 256 << 20;
+const MAX_BUFFER_BYTES: usize = 128 << 20;
 
 /// The rate of changes, in bytes per second, when the buffer is halfway between the start of throttling and full.
 const HALFWAY_RATE: f64 = 8e6;
@@ -33,7 +33,7 @@ impl MemoryBudget {
 
     /// The memory for pages of the file.
     pub(crate) fn page_cache(self) -> usize {
-        self.total_bytes / 16
+        self.total_bytes / 8
     }
 
     /// The memory for flushed memtables. Less than two full ones, so that there are never three.
@@ -73,7 +73,7 @@ mod tests {
         };
         assert_eq!(
             [buffer(1_024, 1), buffer(1_024, 400), buffer(1_024, 90_000), buffer(64, 90_000)],
-            [64, 100, 256, 32]
+            [64, 100, 128, 32]
         );
     }
 
