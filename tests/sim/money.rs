@@ -73,7 +73,8 @@ pub(crate) async fn work(mut asker: Asker, record: &Record, bank: &Bank) {
             }
             25..35 => backups::work(&mut asker, record, bank.last()).await,
             35..50 => scripts::transfer(&mut asker, record, bank).await,
-            50..60 => scripts::count(&mut asker, record, &bank.counter).await,
+            50..56 => scripts::count(&mut asker, record, &bank.counter).await,
+            56..60 => scripts::count_in_a_burst(&mut asker, record, &bank.counter).await,
             60..70 => scripts::add(&mut asker, record, &bank.counter).await,
             70..80 => scripts::book(&mut asker, record, &bank.counter).await,
             80..88 => crate::orphans::race(&mut asker, record).await,

@@ -30,6 +30,9 @@ pub(crate) struct Counter {
 /// What refuses SQL that writes, though nothing is wrong with it: a cluster that works by the first edition.
 const MAY: &[&str] = &["needs_upgrade", "table_not_found"];
 
+const COUNT: &str =
+    "INSERT INTO counts (row_id, n) VALUES ('c', 1) ON CONFLICT (row_id) DO UPDATE SET n = n + 1 RETURNING n";
+
 fn sent(query: &str, params: Value) -> Sent {
     Sent::new("POST", "/v1/sql", MAY).json(&json!({"query": query, "params": params, "write": true}))
 }
@@ -56,9 +59,23 @@ pub(crate) async fn transfer(asker: &mut Asker, record: &Record, bank: &Bank) {
 
 /// Counts up, and requires a number that nobody else got.
 pub(crate) async fn count(asker: &mut Asker, record: &Record, counter: &Counter) {
-    let query =
-        "INSERT INTO counts (row_id, n) VALUES ('c', 1) ON CONFLICT (row_id) DO UPDATE SET n = n + 1 RETURNING n";
-    match asker.settle(&sent(query, json!([]))).await {
+    let told = asker.settle(&sent(COUNT, json!([]))).await;
+    note_count(told, asker, record, counter);
+}
+
+/// Counts up several times at once through two nodes, so that scripts read others in flight, of which some fail.
+pub(crate) async fn count_in_a_burst(asker: &mut Asker, record: &Record, counter: &Counter) {
+    let (nodes, request) = ([asker.someone(), asker.someone()], sent(COUNT, json!([])));
+    let mut rivals: Vec<Asker> =
+        (0..6).map(|_| Asker::new("rival", asker.dice.random(), asker.shared.clone())).collect();
+    let asked = rivals.iter_mut().zip(nodes.into_iter().cycle()).map(|(rival, node)| rival.ask(node, &request));
+    for told in futures::future::join_all(asked).await {
+        note_count(told, asker, record, counter);
+    }
+}
+
+fn note_count(told: Told, asker: &Asker, record: &Record, counter: &Counter) {
+    match told {
         Told::Done(done) => {
             record.note("counts by SQL");
             let number = done["rows"][0][0].as_i64().unwrap_or_default();
