@@ -346,7 +346,10 @@ impl Generator<'_> {
     }
 
     fn type_change(&mut self) -> Value {
-        json!({"type": {"column": self.extra_column(), "to": self.one_of(["text", "float", "int"])}})
+        let (column, to) = (self.extra_column(), self.one_of(["text", "float", "int"]));
+        // The oracle has bytes as base64, and does not know the text that they become.
+        let is_bytes = self.table.columns().iter().any(|own| own["name"] == *column && own["type"] == "bytes");
+        json!({"type": {"column": column, "to": if is_bytes { "int" } else { to }}})
     }
 
     fn retype(&mut self) -> Operation {
