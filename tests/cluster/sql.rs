@@ -134,8 +134,11 @@ async fn queries_that_nobody_waits_for_end_and_too_many_are_refused() {
             })
         })
         .collect();
+    // A text that is known to be quick needs no slot.
+    let count = std::cell::Cell::new(0);
+    let new_text = || format!("SELECT {}", count.replace(count.get() + 1));
     let refused = eventually("the places are taken", async || {
-        let answer = sql(&cluster, 1, "SELECT 1").await;
+        let answer = sql(&cluster, 1, &new_text()).await;
         (answer.status == 429).then_some(answer)
     })
     .await;
@@ -145,7 +148,7 @@ async fn queries_that_nobody_waits_for_end_and_too_many_are_refused() {
     for gone in waiting.drain(..) {
         gone.abort();
     }
-    eventually("the places are free", async || (sql(&cluster, 1, "SELECT 1").await.status == 200).then_some(())).await;
+    eventually("the places are free", async || (sql(&cluster, 1, &new_text()).await.status == 200).then_some(())).await;
 }
 
 #[tokio::test]
