@@ -81,7 +81,10 @@ impl Cursor {
 
     /// Starts reading these rows.
     fn begin(&mut self, reach: RowsToRead) -> Result<(), StoreError> {
-        self.reach = self.source.notes.reads.is_some().then(|| reach.clone());
+        if let Some(reads) = &self.source.notes.reads {
+            reads.depend_on_actions();
+            self.reach = Some(reach.clone());
+        }
         let (view, table) = (&self.view, &self.source.table);
         match reach {
             RowsToRead::Rows(RowIdPlan::Scan) => self.rows.scan(&KeyRange::default())?,

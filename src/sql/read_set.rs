@@ -19,6 +19,8 @@ pub(super) struct ReadSet {
     tables: Mutex<BTreeMap<String, OfTable>>,
     /// The first names of the tables that the script has renamed, by id.
     first_names: Mutex<BTreeMap<u32, String>>,
+    /// The tables through which actions of foreign keys have reached further tables, until something is read after that.
+    intermediate: Mutex<Vec<Arc<Table>>>,
     /// Whether the revision of a row was read.
     pub(super) has_revision: AtomicBool,
 }
@@ -85,9 +87,18 @@ impl ReadSet {
         self.of(table, |own| own.add(Some(key)));
     }
 
-    /// Records that the script depends on all rows of a table.
-    pub(super) fn all_rows(&self, table: &Table) {
-        self.of(table, |own| own.ranges.add(None, Vec::new(), [KeyRange::default()].into_iter()));
+    /// Records the tables through which actions have reached further tables.
+    pub(super) fn add_intermediate(&self, tables: impl Iterator<Item = Arc<Table>>) {
+        self.intermediate.lock().unwrap_or_else(PoisonError::into_inner).extend(tables);
+    }
+
+    /// Records that the script may see what its actions have changed. They run again when it is applied, and must then
+    /// change the same rows, so it depends on all rows of the tables in between.
+    pub(super) fn depend_on_actions(&self) {
+        let tables = std::mem::take(&mut *self.intermediate.lock().unwrap_or_else(PoisonError::into_inner));
+        for table in tables {
+            self.of(&table, |own| own.ranges.add(None, Vec::new(), [KeyRange::default()].into_iter()));
+        }
     }
 
     /// Records that a row is changed. Such rows are checked however much was read.

@@ -147,10 +147,7 @@ impl<'a> Executor<'a> {
     }
 
     fn statement(&mut self, statement: &Statement, key_mode: KeyMode) -> Result<SqlResult, SqlError> {
-        // Actions run again when the script is applied, and must then change the rows that this statement finds changed.
-        for table in self.draft.take_intermediate_tables() {
-            self.notes.reads.iter().for_each(|reads| reads.all_rows(&table));
-        }
+        self.notes.reads.iter().for_each(|reads| reads.depend_on_actions());
         if key_mode != self.draft.key_mode() && self.draft.view().edition() >= THIRD_EDITION {
             self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
         }
@@ -247,6 +244,13 @@ impl<'a> Executor<'a> {
     pub(super) fn apply(&mut self, table: &str, writes: &[Write]) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
         self.session.check_cancelled()?;
         let effects = self.draft.apply_to(table, writes)?;
+        if let Some(reads) = &self.notes.reads {
+            reads.add_intermediate(self.draft.take_intermediate_tables());
+            if effects.iter().any(Result::is_err) {
+                // The statement may go on, because an action has deleted the row.
+                reads.depend_on_actions();
+            }
+        }
         self.draft_memory.grow_to(self.draft.bytes())?;
         self.session.set_view(self.draft.view());
         Ok(effects)

@@ -86,14 +86,29 @@ fn replace_conflicts_if_the_replaced_row_has_changed() {
 
 #[test]
 fn read_after_a_cascade_depends_on_the_tables_in_between() {
-    let tables = Tables::with(SCHEMA);
-    let setup = "CREATE TABLE leaf (id INTEGER PRIMARY KEY, child INT REFERENCES child ON DELETE CASCADE);
-        INSERT INTO child VALUES (1, 1); INSERT INTO leaf VALUES (1, 1)";
-    tables.write(setup).unwrap();
-    let late = tables.run("DELETE FROM t WHERE id = 1; INSERT INTO log (n) SELECT count(*) FROM leaf").unwrap();
-    tables.write("UPDATE child SET parent = 2").unwrap();
-    let write = late.script.into_checked_write(late.filters, late.reads, late.guards);
-    assert_eq!(tables.apply(write, None).unwrap_err().code, Code::Conflict);
+    let setup = "CREATE TABLE a (id INTEGER PRIMARY KEY, c INT REFERENCES c ON DELETE CASCADE);
+        CREATE TABLE b (id INTEGER PRIMARY KEY, a INT REFERENCES a ON DELETE CASCADE);
+        CREATE TABLE c (id INTEGER PRIMARY KEY, b INT REFERENCES b ON DELETE CASCADE);
+        INSERT INTO a VALUES (1, NULL), (3, NULL); INSERT INTO b VALUES (1, 1); INSERT INTO c VALUES (1, 1);
+        INSERT INTO a VALUES (2, 1)";
+    for (text, expected) in [
+        ("DELETE FROM a WHERE id = 1; SELECT count(*) FROM c", Err(Code::Conflict)),
+        ("REPLACE INTO a VALUES (1, NULL) RETURNING (SELECT count(*) FROM c)", Err(Code::Conflict)),
+        ("DELETE FROM a WHERE id IN (1, 2)", Err(Code::Conflict)),
+        ("DELETE FROM a WHERE id = 1", Ok(())),
+    ] {
+        let tables = Tables::with(setup);
+        let late = tables.run(text).unwrap();
+        tables.write("UPDATE b SET a = 3").unwrap();
+        assert_eq!(
+            tables
+                .apply(late.script.into_checked_write(late.filters, late.reads, late.guards), None)
+                .map(drop)
+                .map_err(|failure| failure.code),
+            expected,
+            "{text}"
+        );
+    }
 }
 
 /// They are in the log, so their values must never change.
