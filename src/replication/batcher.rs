@@ -6,9 +6,13 @@
 //!
 //! A follower that forwards many writes waits up to a millisecond until half of the clients that it has just answered
 //! have written again. Otherwise its batches would alternate between large and small ones.
+//!
+//! Writes that take long to prepare, as SQL does, are sent in smaller batches, so that the next ones are prepared while
+//! one is replicated. In a single batch all clients would wait together, and leave the thread idle.
 
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -54,6 +58,14 @@ struct Submission {
 #[derive(Clone)]
 pub(crate) struct Batcher {
     queue: mpsc::Sender<Submission>,
+    state: Arc<State>,
+}
+
+/// What submitters share with the task that gathers.
+struct State {
+    places: Arc<Semaphore>,
+    /// Whether a write has been prepared since the last batch.
+    has_prepared_writes: AtomicBool,
 }
 
 impl Batcher {
@@ -65,8 +77,18 @@ impl Batcher {
         F: Future<Output = Result<Answers, Refusal>> + Send + 'static,
     {
         let (queue, waiting) = mpsc::channel(QUEUE);
-        tokio::spawn(gather(waiting, paced.then(Pacing::default), deliver));
-        Batcher { queue }
+        let places = Arc::new(Semaphore::new(IN_FLIGHT));
+        let state = Arc::new(State { places, has_prepared_writes: AtomicBool::new(false) });
+        tokio::spawn(gather(waiting, state.clone(), paced.then(Pacing::default), deliver));
+        Batcher { queue, state }
+    }
+
+    /// Lets a large batch leave first if none is in flight. Call it before work that prepares a write.
+    pub(crate) async fn yield_to_batch(&self) {
+        self.state.has_prepared_writes.store(true, Relaxed);
+        if QUEUE - self.queue.capacity() >= 2 * LARGE_BATCH && self.state.places.available_permits() == IN_FLIGHT {
+            yield_now().await;
+        }
     }
 
     /// Submits items and waits for their answers.
@@ -92,12 +114,15 @@ pub(super) async fn yield_to_ready_tasks() {
     }
 }
 
-async fn gather<D, F>(mut waiting: mpsc::Receiver<Submission>, mut pacing: Option<Pacing>, deliver: D)
-where
+async fn gather<D, F>(
+    mut waiting: mpsc::Receiver<Submission>,
+    state: Arc<State>,
+    mut pacing: Option<Pacing>,
+    deliver: D,
+) where
     D: Fn(Batch, usize, InFlightPermit) -> F + Send + Sync + 'static,
     F: Future<Output = Result<Answers, Refusal>> + Send + 'static,
 {
-    let places = Arc::new(Semaphore::new(IN_FLIGHT));
     let mut timer = Timer::new();
     let mut before: Option<JoinHandle<Instant>> = None;
     let mut held: Option<Submission> = None;
@@ -109,13 +134,15 @@ where
                 None => return,
             },
         };
-        let Ok(place) = places.clone().acquire_owned().await else { return };
+        let Ok(place) = state.places.clone().acquire_owned().await else { return };
         let ended = match before.take() {
             // Its submitters have been answered, whatever the result.
             Some(before) => timer.within(PREVIOUS_BATCH_WAIT, before).await.and_then(Result::ok),
             None => None,
         };
-        yield_to_ready_tasks().await;
+        if !state.has_prepared_writes.swap(false, Relaxed) || first.count + waiting.len() < LARGE_BATCH {
+            yield_to_ready_tasks().await;
+        }
         if pacing.as_mut().is_some_and(|pacing| pacing.previous_ended(ended)) {
             // Their next requests take a moment to arrive.
             yield_to_ready_tasks().await;
@@ -288,6 +315,20 @@ mod tests {
         assert!(timeout(PREVIOUS_BATCH_WAIT * 20, batches.recv()).await.is_err());
         under_way.swap_remove(0).1.send(()).unwrap();
         assert_eq!(batches.recv().await.map(|(count, _)| count), Some(3));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn prepared_writes_are_split_into_two_batches() {
+        let (batcher, mut batches) = batcher(false);
+        for _ in 0..3 * LARGE_BATCH {
+            let batcher = batcher.clone();
+            tokio::spawn(async move {
+                batcher.yield_to_batch().await;
+                batcher.submit(Bytes::from_static(b"item"), 1).await
+            });
+        }
+        assert!((2 * LARGE_BATCH - 1..=2 * LARGE_BATCH + 1).contains(&next(&mut batches, Duration::ZERO).await));
+        assert!(next(&mut batches, Duration::ZERO).await >= LARGE_BATCH - 1);
     }
 
     /// Ends the next batch, which must begin after this time, and returns its size.

@@ -38,6 +38,11 @@ impl Group {
         self.propose_item(Item::write(actor, proposal, edition), repeatable, deadline).await
     }
 
+    /// Lets a batch that is ready leave first, so that it is replicated while the caller prepares its write.
+    pub(crate) async fn yield_to_batch(&self) {
+        self.local.yield_to_batch().await;
+    }
+
     /// Proposes an item until there is an answer or the deadline has passed. Tries again only if the item is certainly
     /// in no log, or may be repeated.
     pub(super) async fn propose_item(&self, item: Item, repeatable: bool, deadline: Instant) -> Answer {
