@@ -45,9 +45,6 @@ impl Session {
         // Transactions run one after the other, so that each sees the previous ones.
         let mut pipeline = lock(&self.service.pipeline);
         let latest = self.group().local();
-        if behavior == Some(Behavior::Slow) {
-            return None;
-        }
         let run = |view: &View| {
             behaviors.run_inline(text, |cancellation| self.run_on(view.clone(), statements, reserved, cancellation))
         };

@@ -38,7 +38,7 @@ type ThreadPermit = [Option<OwnedSemaphorePermit>; 2];
 const MEMORY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Writes the answer to a query in the format of a front end.
-pub(crate) trait RowEncoder: Send + 'static {
+pub(crate) trait RowEncoder: Copy + Send + 'static {
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64);
     fn row(&self, out: &mut Vec<u8>, row: &[Value], is_first: bool);
     fn end(&self, out: &mut Vec<u8>, rows: u64, revision: u64, warnings: &[String]);
@@ -122,7 +122,7 @@ impl Session {
             Some(_) => None,
         };
         if let Some((text, view)) = text.zip(latest.as_ref())
-            && let Some(whole) = self.query_inline(text, &query, view, &encoder)
+            && let Some(whole) = self.query_inline(text, &query, view, encoder)
         {
             return Ok(Revisioned { value: Payload::Complete(whole), revision: view.revision() });
         }
@@ -131,7 +131,7 @@ impl Session {
     }
 
     /// The whole answer to a query that was quick the last time, if it is again.
-    fn query_inline(&self, text: TextHash, query: &SqlQuery, view: &View, encoder: &impl RowEncoder) -> Option<Bytes> {
+    fn query_inline(&self, text: TextHash, query: &SqlQuery, view: &View, encoder: impl RowEncoder) -> Option<Bytes> {
         let behaviors = &self.service.behaviors;
         behaviors.get(text).filter(|behavior| *behavior == Behavior::Quick)?;
         behaviors.run_inline(text, |cancellation| {
@@ -166,16 +166,8 @@ impl Session {
             (view.revision(), self.service.clone(), CancelOnDrop::until(options.deadline));
         let (chunks, receiver) = channel(BUFFERED_CHUNKS);
         let (trace, shared) = (self.trace.clone(), cancellation.0.clone());
-        let sink = ChunkSink {
-            encoder,
-            revision,
-            out: Vec::new(),
-            rows: 0,
-            has_sent: false,
-            chunks,
-            cancellation: shared,
-            trace,
-        };
+        let buffer = BufferSink { encoder, revision, out: Vec::new(), rows: 0 };
+        let sink = ChunkSink { buffer, has_sent: false, chunks, cancellation: shared, trace };
         tokio::task::spawn_blocking(move || {
             sink.run(view, (text, query), &service);
             drop(permit);
@@ -246,14 +238,14 @@ impl RunningQuery {
 }
 
 /// Encodes the rows of an answer that fits into one chunk, and stops any other.
-struct BufferSink<'e, E> {
-    encoder: &'e E,
+struct BufferSink<E> {
+    encoder: E,
     revision: u64,
     out: Vec<u8>,
     rows: u64,
 }
 
-impl<E: RowEncoder> Sink for BufferSink<'_, E> {
+impl<E: RowEncoder> Sink for BufferSink<E> {
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
         self.encoder.begin(&mut self.out, &columns, self.revision);
         true
@@ -268,10 +260,7 @@ impl<E: RowEncoder> Sink for BufferSink<'_, E> {
 
 /// Encodes rows into chunks.
 struct ChunkSink<E> {
-    encoder: E,
-    revision: u64,
-    out: Vec<u8>,
-    rows: u64,
+    buffer: BufferSink<E>,
     has_sent: bool,
     chunks: Sender<Chunk>,
     cancellation: Arc<QueryCancellation>,
@@ -290,22 +279,23 @@ impl<E: RowEncoder> ChunkSink<E> {
                 if is_whole { Behavior::of(thread_cpu_time().saturating_sub(began)) } else { Behavior::Slow },
             );
         }
+        let BufferSink { encoder, revision, mut out, rows } = self.buffer;
         let last = match result {
             Ok(Answered { rows, warnings }) => {
-                self.encoder.end(&mut self.out, rows, self.revision, &warnings);
-                Chunk::Last(self.out.into())
+                encoder.end(&mut out, rows, revision, &warnings);
+                Chunk::Last(out.into())
             }
             Err(error) => {
                 let failure = sql_failure(error, group);
                 // After the first chunk, only the format can report an error.
-                match self.encoder.error(&failure).filter(|_| self.has_sent) {
-                    Some(line) => Chunk::Last([self.out, line].concat().into()),
+                match encoder.error(&failure).filter(|_| self.has_sent) {
+                    Some(line) => Chunk::Last([out, line].concat().into()),
                     None => Chunk::Failed(failure),
                 }
             }
         };
         self.trace.record_scans(&cancellation.scans());
-        self.trace.add_rows(0, self.rows);
+        self.trace.add_rows(0, rows);
         self.trace.pause();
         // The client may have gone.
         let _ = self.chunks.blocking_send(last);
@@ -314,18 +304,15 @@ impl<E: RowEncoder> ChunkSink<E> {
 
 impl<E: RowEncoder> Sink for ChunkSink<E> {
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
-        self.encoder.begin(&mut self.out, &columns, self.revision);
-        true
+        self.buffer.columns(columns)
     }
 
     fn row(&mut self, row: &[Value]) -> bool {
-        self.encoder.row(&mut self.out, row, self.rows == 0);
-        self.rows += 1;
-        if self.out.len() < CHUNK_BYTES {
+        if self.buffer.row(row) {
             return true;
         }
         self.has_sent = true;
-        let chunk = Chunk::More(std::mem::take(&mut self.out).into());
+        let chunk = Chunk::More(std::mem::take(&mut self.buffer.out).into());
         self.trace.pause();
         let is_read = self.cancellation.waiting(|| self.chunks.blocking_send(chunk)).is_ok();
         self.trace.resume();
