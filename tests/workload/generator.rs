@@ -172,7 +172,7 @@ impl Generator<'_> {
                 _ if self.below(2) == 0 => continue,
                 _ if self.below(if column["not_null"] == true { 40 } else { 6 }) == 0 => Value::Null,
                 (name, _) if self.table.is_foreign_key(name) => self.parent_key(),
-                (_, "bytes") => json!(self.one_of(["AA==", "/w=="])),
+                (_, "bytes") => json!(self.one_of(["Lg==", "/w=="])),
                 ("until", _) if self.table.may_expire() && self.below(3) == 0 => json!(EXPIRED),
                 ("until", _) => json!("2100-01-01T00:00:00Z"),
                 (_, "text") => json!(self.one_of(["a", "1", "2"])),
@@ -347,9 +347,7 @@ impl Generator<'_> {
 
     fn type_change(&mut self) -> Value {
         let (column, to) = (self.extra_column(), self.one_of(["text", "float", "int"]));
-        // The oracle has bytes as base64, and does not know the text that they become.
-        let is_bytes = self.table.columns().iter().any(|own| own["name"] == *column && own["type"] == "bytes");
-        json!({"type": {"column": column, "to": if is_bytes { "int" } else { to }}})
+        json!({"type": {"column": column, "to": to}})
     }
 
     fn retype(&mut self) -> Operation {

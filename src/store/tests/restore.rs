@@ -118,3 +118,18 @@ fn columns_that_changed_their_types_come_back_as_they_are() {
     assert!(apply(&store, [retype("m"), look()]).iter().all(Result::is_ok));
     assert_eq!(values(&store)[0][2], Value::Int(7));
 }
+
+#[test]
+fn ids_continue_after_a_replacement_that_has_generated_lower_ones() {
+    let store = Store::in_memory().unwrap();
+    apply(&store, [Write::RaiseEdition { to: 3 }, create("t", &["id:int"]), put("t", 50, &[])]);
+    let (restore, table) = (|| "r".to_string(), || "t".to_string());
+    step(&store, RestoreStep::CopyWhole { restore: restore(), table: table() }).unwrap();
+    let rows = vec![crate::model::PutRow { line: 1, row_id: String::new(), cells: vec![] }];
+    let (hidden, on_conflict) = (hidden_name("r", "t"), Default::default());
+    apply(&store, [Write::AppendRows { table: hidden, columns: vec![], rows, on_conflict, text_ids: vec![] }]);
+    step(&store, RestoreStep::Replace { restore: restore(), table: table() }).unwrap();
+    apply(&store, [Write::InsertNew { table: table(), row_id: String::new(), cells: vec![] }]);
+    let ids: Vec<Value> = contents(&store.view()).remove(0).2.into_iter().map(|(_, row)| row.id).collect();
+    assert_eq!(ids, [Value::Int(1), Value::Int(51)]);
+}
