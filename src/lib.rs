@@ -18,6 +18,7 @@ pub mod replication;
 pub mod secrets;
 pub mod server;
 pub mod service;
+mod shards;
 pub mod sql;
 pub mod store;
 pub mod tls;

@@ -78,11 +78,51 @@ pub enum Mutant {
     ChildrenNotChecked,
     /// A script takes effect although a write in flight that it has read has failed, or its ids are used.
     GuardNotChecked,
+    /// A source takes writes to a table that it has closed.
+    WriteWhileClosed,
+    /// A source answers default reads of a table that it has closed.
+    ReadWhileClosed,
+    /// A shard takes writes to a name that it does not have.
+    EpochNotChecked,
+    /// A move commits without the last piece.
+    CommitBeforeFinal,
+    /// The last piece of an earlier attempt counts for a later one.
+    EarlierFinalCounts,
+    /// A move commits once one of its sources is complete.
+    OneSourceEnough,
+    /// A commit takes effect although its attempt was given up.
+    CommitUnconditional,
+    /// A piece is applied at any position.
+    PieceUnconditional,
+    /// Rows that are deleted during a move stay in its target.
+    DeletesNotCopied,
+    /// A commit may have a lower revision than its source's last write.
+    RevisionNotRaised,
+    /// Stored answers do not follow their tables.
+    AnswersStay,
+    /// A forwarded write without an answer is said not to have taken effect.
+    ForwardedCalledNotApplied,
+    /// A shard adopts a catalog that is older than its own.
+    OlderCatalogAdopted,
+    /// A revocation is acknowledged before the other shards have it.
+    RevokedInMainOnly,
+    /// The retry of a revocation does not wait for the other shards.
+    RevokeRetryAtOnce,
+    /// A snapshot of several shards has no second round.
+    OneRound,
+    /// The second round of a snapshot does not compare revisions.
+    HoldTrusted,
+    /// The shards of a snapshot do not skip to its revision.
+    SnapshotNotRaised,
+    /// The bookmarks of a closed table go on.
+    BookmarkWhileClosed,
+    /// A merged feed does not wait for its slowest shard.
+    MergeDoesNotWait,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 34] = [
+    pub const ALL: [(&str, Mutant); 54] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -117,6 +157,26 @@ impl Mutant {
         ("range-not-checked", Mutant::RangeNotChecked),
         ("children-not-checked", Mutant::ChildrenNotChecked),
         ("guard-not-checked", Mutant::GuardNotChecked),
+        ("write-while-closed", Mutant::WriteWhileClosed),
+        ("read-while-closed", Mutant::ReadWhileClosed),
+        ("epoch-not-checked", Mutant::EpochNotChecked),
+        ("commit-before-final", Mutant::CommitBeforeFinal),
+        ("earlier-final-counts", Mutant::EarlierFinalCounts),
+        ("one-source-enough", Mutant::OneSourceEnough),
+        ("commit-unconditional", Mutant::CommitUnconditional),
+        ("piece-unconditional", Mutant::PieceUnconditional),
+        ("deletes-not-copied", Mutant::DeletesNotCopied),
+        ("revision-not-raised", Mutant::RevisionNotRaised),
+        ("answers-stay", Mutant::AnswersStay),
+        ("forwarded-called-not-applied", Mutant::ForwardedCalledNotApplied),
+        ("older-catalog-adopted", Mutant::OlderCatalogAdopted),
+        ("revoked-in-main-only", Mutant::RevokedInMainOnly),
+        ("revoke-retry-at-once", Mutant::RevokeRetryAtOnce),
+        ("one-round", Mutant::OneRound),
+        ("hold-trusted", Mutant::HoldTrusted),
+        ("snapshot-not-raised", Mutant::SnapshotNotRaised),
+        ("bookmark-while-closed", Mutant::BookmarkWhileClosed),
+        ("merge-does-not-wait", Mutant::MergeDoesNotWait),
     ];
 }
 

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const ROOMS: [&str; 19] = [
+const ROOMS: [&str; 20] = [
+    "shards",
     "backup",
     "bench",
     "ingest",
@@ -43,8 +44,10 @@ fn below(room: &str) -> &'static [&'static str] {
         "sql" => &["store", "mutants", "model"],
         "replication" => &["store", "world", "disk", "mutants", "config", "model"],
         "client" => &["ingest", "protocol", "tls", "model"],
-        "watch" => &["protocol", "replication", "store", "world", "mutants", "model"],
+        "shards" => &["protocol", "replication", "store", "world", "mutants", "model"],
+        "watch" => &["shards", "protocol", "replication", "store", "world", "mutants", "model"],
         "service" => &[
+            "shards",
             "backup",
             "watch",
             "replication",
@@ -79,8 +82,8 @@ const LIBRARIES: [(&str, &[&str]); 24] = [
     ("calamine", &["ingest"]),
     ("encoding_rs", &["ingest"]),
     ("warp", &["server"]),
-    ("hyper", &["server", "replication", "client", "bench"]),
-    ("http", &["server", "replication", "client", "bench"]),
+    ("hyper", &["shards", "server", "replication", "client", "bench"]),
+    ("http", &["shards", "server", "replication", "client", "bench"]),
     ("openraft", &["replication"]),
     ("redb", &["store"]),
     ("rusqlite", &["sql"]),
@@ -91,7 +94,7 @@ const LIBRARIES: [(&str, &[&str]); 24] = [
     ("indicatif", &["cli"]),
     ("anyhow", &["cli"]),
     ("reqwest", &["client"]),
-    ("tokio", &["bench", "tls", "world", "replication", "watch", "service", "server", "client", "cli"]),
+    ("tokio", &["shards", "bench", "tls", "world", "replication", "watch", "service", "server", "client", "cli"]),
     ("metrics_exporter_prometheus", &["server"]),
 ];
 

@@ -21,6 +21,7 @@ mod write;
 pub use error::BadBackup;
 pub use offline::{OpenError, open_backup};
 pub use read::Reader;
+pub(crate) use write::Packer;
 pub use write::{About, Backup};
 
 pub use crate::store::Held;

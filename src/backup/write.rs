@@ -20,12 +20,69 @@ pub struct About {
     pub stale: bool,
 }
 
+impl About {
+    /// The header for these tables and views at a revision and an edition. Only a backup of all tables has `users`.
+    pub(crate) fn header(
+        self,
+        (revision, edition): (u64, u32),
+        tables: &[(Arc<Table>, u64)],
+        users: Option<u64>,
+    ) -> BackupHeader {
+        let rows = |(table, rows): &(Arc<Table>, u64)| TableRows { table: table.name.clone(), rows: *rows };
+        // Not simply the cluster's edition: clients of release 0.2 check each backup, and refuse one of a later edition.
+        let needed = tables.iter().map(|(table, _)| table.needs()).fold(SECOND_EDITION, u32::max);
+        BackupHeader {
+            format: FORMAT,
+            cluster: self.cluster,
+            revision,
+            time: self.time,
+            release: env!("CARGO_PKG_VERSION").into(),
+            edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { edition.min(needed) },
+            level: self.stale.then(|| "stale".into()),
+            tables: tables.iter().filter(|(table, _)| table.view().is_none()).map(rows).collect(),
+            views: tables.iter().filter(|(table, _)| table.view().is_some()).count() as u64,
+            users: users.unwrap_or(0),
+            partial: users.is_none(),
+            shards: Default::default(),
+        }
+    }
+}
+
+/// Turns a header and frames into the bytes of a backup.
+pub(crate) struct Packer {
+    /// The first line, until it was returned.
+    head: Vec<u8>,
+    hash: Xxh3,
+}
+
+impl Packer {
+    pub(crate) fn new(header: &BackupHeader) -> serde_json::Result<Packer> {
+        let mut head = serde_json::to_vec(header)?;
+        head.push(b'\n');
+        Ok(Packer { head, hash: Xxh3::new() })
+    }
+
+    /// The bytes of the next frame, the first after the header.
+    pub(crate) fn pack(&mut self, frame: &[u8]) -> Vec<u8> {
+        let (head, packed) = (std::mem::take(&mut self.head), lz4_flex::block::compress(frame));
+        let piece =
+            [&head[..], &(frame.len() as u32).to_le_bytes(), &(packed.len() as u32).to_le_bytes(), &packed].concat();
+        self.hash.update(&piece);
+        piece
+    }
+
+    /// The bytes after the last frame.
+    pub(crate) fn end(&mut self) -> Vec<u8> {
+        let end = [0; 8];
+        self.hash.update(&end);
+        [end.as_slice(), &self.hash.digest128().to_le_bytes()].concat()
+    }
+}
+
 /// The bytes of a backup, in pieces of at most about 256 KiB.
 pub struct Backup {
-    /// The first line, until it was returned.
-    head: Option<Vec<u8>>,
+    packer: Packer,
     frames: Export,
-    hash: Xxh3,
     ended: bool,
 }
 
@@ -35,53 +92,22 @@ impl Backup {
     /// # Errors
     /// None are known: the header always serializes.
     pub fn new(view: &View, tables: &[(Arc<Table>, u64)], whole: bool, about: About) -> serde_json::Result<Backup> {
-        let rows = |(table, rows): &(Arc<Table>, u64)| TableRows { table: table.name.clone(), rows: *rows };
-        // Not simply the cluster's edition: clients of release 0.2 check each backup, and refuse one of a later edition.
-        let needed = tables.iter().map(|(table, _)| table.needs()).fold(SECOND_EDITION, u32::max);
-        let header = BackupHeader {
-            format: FORMAT,
-            cluster: about.cluster,
-            revision: view.revision(),
-            time: about.time,
-            release: env!("CARGO_PKG_VERSION").into(),
-            edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { view.edition().min(needed) },
-            level: about.stale.then(|| "stale".into()),
-            tables: tables.iter().filter(|(table, _)| table.view().is_none()).map(rows).collect(),
-            views: tables.iter().filter(|(table, _)| table.view().is_some()).count() as u64,
-            users: if whole { view.access().users.size() as u64 } else { 0 },
-            partial: !whole,
-        };
-        let mut head = serde_json::to_vec(&header)?;
-        head.push(b'\n');
+        let users = whole.then(|| view.access().users.size() as u64);
+        let packer = Packer::new(&about.header((view.revision(), view.edition()), tables, users))?;
         let tables: Vec<Arc<Table>> = tables.iter().map(|(table, _)| table.clone()).collect();
-        Ok(Backup { head: Some(head), frames: view.contents(&tables, whole), hash: Xxh3::new(), ended: false })
+        Ok(Backup { packer, frames: view.contents(&tables, whole), ended: false })
     }
 
     fn piece(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
         if self.ended {
             return Ok(None);
         }
-        let mut piece = match (self.head.take(), self.frames.next().transpose()?) {
-            (None, None) => {
-                self.ended = true;
-                let end = [0; 8];
-                self.hash.update(&end);
-                return Ok(Some([end.as_slice(), &self.hash.digest128().to_le_bytes()].concat()));
-            }
-            (head, frame) => {
-                let mut piece = head.unwrap_or_default();
-                if let Some(frame) = frame {
-                    let packed = lz4_flex::block::compress(&frame);
-                    piece.extend_from_slice(&(frame.len() as u32).to_le_bytes());
-                    piece.extend_from_slice(&(packed.len() as u32).to_le_bytes());
-                    piece.extend_from_slice(&packed);
-                }
-                piece
-            }
-        };
-        piece.shrink_to_fit();
-        self.hash.update(&piece);
-        Ok(Some(piece))
+        let frame = self.frames.next().transpose()?;
+        self.ended = frame.is_none();
+        Ok(Some(match frame {
+            Some(frame) => self.packer.pack(&frame),
+            None => self.packer.end(),
+        }))
     }
 }
 

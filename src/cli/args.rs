@@ -6,8 +6,8 @@ use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcomm
 
 use super::commands::{
     auth, backup, bench, cert, completions, config, contexts, dashboard, delete, demo, doctor, dump, export, generate,
-    get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve, shell, slow,
-    sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
+    get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve, shard,
+    shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
 };
 use super::global::{Explicit, Global, passing_over_empty};
 use super::help::{EXIT_CODES, with_groups};
@@ -92,6 +92,8 @@ pub(crate) enum ClientCommand {
     Restore(restore::Args),
     #[command(subcommand)]
     Node(node::Command),
+    #[command(subcommand)]
+    Shard(shard::Command),
     Login(login::Args),
     Logout(login::LogoutArgs),
     Whoami(login::WhoamiArgs),

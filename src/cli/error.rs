@@ -138,13 +138,17 @@ pub(crate) fn exit_code(failure: &Failure, write: bool) -> u8 {
         }
         Code::NotNullViolation | Code::BadBackup | Code::BadRight | Code::UnsupportedMediaType => exit::REFUSED,
         Code::Unauthenticated | Code::Forbidden | Code::TooManyTries => exit::FORBIDDEN,
-        Code::UserNotFound | Code::TokenNotFound => exit::NOT_FOUND,
+        Code::TableMoved if open => exit::UNKNOWN,
+        Code::ShardInUse | Code::TableMoved => exit::CONFLICT,
+        Code::CrossShard => exit::REFUSED,
+        Code::UserNotFound | Code::TokenNotFound | Code::ShardNotFound => exit::NOT_FOUND,
         Code::UserExists | Code::TokenExists | Code::LastAdmin => exit::CONFLICT,
         Code::NotFound
         | Code::MethodNotAllowed
         | Code::IdempotencyKeyReused
         | Code::TlsRequired
         | Code::DiskFull
+        | Code::ShardLost
         | Code::Internal => exit::ERROR,
     }
 }

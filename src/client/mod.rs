@@ -24,6 +24,7 @@ mod request;
 mod restore;
 mod retry;
 mod search;
+mod shards;
 mod sql;
 mod transaction;
 mod users;

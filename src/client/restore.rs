@@ -44,6 +44,8 @@ pub struct Restore {
     pub users: bool,
     /// Whether the cluster may have other tables.
     pub beside: bool,
+    /// The shard for all tables, instead of those that they were in.
+    pub shard: Option<u64>,
 }
 
 impl Client {
@@ -62,7 +64,9 @@ impl Client {
             Request::read(Method::POST, "/v1/restore").header("content-type", "application/octet-stream".into());
         // It is sent only once and needs no key.
         request.write = true;
-        for (name, value) in [("table", &restore.table), ("as", &restore.name)] {
+        for (name, value) in
+            [("table", &restore.table), ("as", &restore.name), ("shards", &restore.shard.map(|id| id.to_string()))]
+        {
             if let Some(value) = value {
                 request = request.param(name, value);
             }

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 use super::file::File;
 use super::{Config, ConfigError};
-use crate::model::{Configured, parse_address, without_scheme};
+use crate::model::{Configured, MAX_SHARD, NODES_PER_SHARD, ShardId, parse_address, without_scheme};
 
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +61,22 @@ pub(super) fn parse(file: &File, part: &RawValue) -> Result<Vec<NodeConfig>, Con
 }
 
 /// A node, checked against the previous ones.
+/// The number of the shard, which must suit the ids of its nodes.
+pub(super) fn shard(file: &File, part: &RawValue, nodes: &[NodeConfig]) -> Result<ShardId, ConfigError> {
+    let shard: u64 = file.parse(part.get())?;
+    if shard > MAX_SHARD.into() {
+        return Err(file.malformed(part.get(), format!("shard is {shard}; it must be 0 to {MAX_SHARD}")));
+    }
+    let (first, last) = (shard * NODES_PER_SHARD + 1, (shard + 1) * NODES_PER_SHARD - 1);
+    match nodes.iter().find(|node| shard > 0 && !(first..=last).contains(&node.id)) {
+        Some(node) => {
+            Err(file
+                .malformed(part.get(), format!("shard {shard} has the node ids {first} to {last}, not {}", node.id)))
+        }
+        None => Ok(shard as ShardId),
+    }
+}
+
 fn node(file: &File, item: &RawValue, others: &[NodeConfig]) -> Result<NodeConfig, ConfigError> {
     let (mut id, mut address, mut role) = (None, None, Configured::Slave);
     for entry in file.object(item.get())? {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::file::{Entry, File};
 use super::{ConfigError, NodeConfig, nodes};
-use crate::model::{Configured, parse_site, suggestion};
+use crate::model::{Configured, ShardId, parse_site, suggestion};
 
 /// A checked configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub struct Config {
     pub cluster: String,
     /// The directory for data, absolute; each node uses `node-N` inside it.
     pub data_dir: PathBuf,
+    /// The shard of these nodes; 0 in a cluster without shards (`shard`, 0).
+    pub shard: ShardId,
     /// The nodes, by id.
     pub nodes: Vec<NodeConfig>,
     /// The interval of the leader's heartbeats.
@@ -235,10 +237,13 @@ impl Config {
         let Some(nodes) = entries.iter().find(|entry| entry.key == "nodes") else {
             return Err(file.malformed(&file.text, "\"nodes\" is missing"));
         };
+        let nodes = nodes::parse(file, nodes.value)?;
+        let shard = entries.iter().find(|entry| entry.key == "shard");
         Ok(Config {
+            shard: shard.map_or(Ok(0), |entry| nodes::shard(file, entry.value, &nodes))?,
             cluster: cluster.text,
             data_dir: data_dir.path(file, env)?,
-            nodes: nodes::parse(file, nodes.value)?,
+            nodes,
             heartbeat_ms: heartbeat.number(),
             election_timeout_ms: election.number(),
             snapshot_entries: snapshot.number(),
@@ -305,7 +310,7 @@ pub(super) fn path(explicit: Option<&Path>, env: &dyn Fn(&str) -> Option<String>
 
 fn check_keys(file: &File, entries: &[Entry<'_>]) -> Result<(), ConfigError> {
     let known: Vec<&str> = std::iter::once("nodes").chain(SETTINGS.iter().map(|setting| setting.key)).collect();
-    match entries.iter().find(|entry| !known.contains(&entry.key.as_str())) {
+    match entries.iter().find(|entry| entry.key != "shard" && !known.contains(&entry.key.as_str())) {
         None => Ok(()),
         Some(entry) => {
             let hint = suggestion(&entry.key, known.iter().copied());

@@ -127,6 +127,7 @@ impl super::Config {
     /// The configuration of nodes that a test runs in its own process.
     pub(crate) fn for_test(data_dir: &std::path::Path, nodes: Vec<super::NodeConfig>) -> super::Config {
         super::Config {
+            shard: 0,
             cluster: "trial".into(),
             data_dir: data_dir.into(),
             nodes,

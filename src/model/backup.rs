@@ -2,6 +2,8 @@
 //!
 //! Their JSON is these structs, field by field.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Code, Failure};
@@ -35,6 +37,9 @@ pub struct BackupHeader {
     /// Whether it has only the tables that were named. Release 0.2 does not say.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
+    /// The shards of the tables that were not in main.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shards: BTreeMap<String, super::ShardId>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

@@ -265,6 +265,12 @@ pub struct ClusterStatus {
     /// The nodes whose new addresses the cluster has not stored yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub moving: Vec<u64>,
+    /// The shard of the answering node, which the other fields describe; `None` in a cluster without shards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<super::ShardId>,
+    /// All shards. Their problems and alarms are among those above.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<super::ShardStatus>,
 }
 
 /// How far the history of changes reaches back.

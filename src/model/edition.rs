@@ -97,7 +97,9 @@ impl Write {
             | Write::LimitHistory(_)
             | Write::Expire { .. }
             | Write::ReserveIds { .. } => SECOND_EDITION,
-            Write::Revert { .. } | Write::AppendRows { .. } | Write::Define(_) | Write::Step(_) => THIRD_EDITION,
+            Write::Revert { .. } | Write::AppendRows { .. } | Write::Define(_) | Write::Step(_) | Write::Shard(_) => {
+                THIRD_EDITION
+            }
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
         }

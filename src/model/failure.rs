@@ -140,6 +140,16 @@ codes! {
     ForeignKeyViolation = "foreign_key_violation",
     /// A row does not pass a check; the message names the constraint.
     CheckViolation = "check_violation",
+    /// The request needs tables of several shards at once.
+    CrossShard = "cross_shard",
+    /// There is no such shard.
+    ShardNotFound = "shard_not_found",
+    /// The shard exists already, or is still needed.
+    ShardInUse = "shard_in_use",
+    /// The table moved to another shard during the request.
+    TableMoved = "table_moved",
+    /// The table's shard was removed as lost.
+    ShardLost = "shard_lost",
 }
 
 impl Code {
@@ -197,7 +207,7 @@ impl Failure {
         let retryable = matches!(
             code,
             Code::Overloaded | Code::NoLeader | Code::Timeout | Code::DiskFull | Code::ShuttingDown | Code::Conflict
-        );
+        ) || code == Code::TableMoved;
         let (message, fate) = (message.into(), WriteOutcome::NotApplied);
         Failure { code, message, hint: None, fate, retryable, detail: None, position: None }
     }

@@ -42,6 +42,10 @@ mod row_migration;
 mod schema;
 mod script;
 mod search_index_plan;
+mod shard_map;
+mod shard_map_changes;
+mod shard_status;
+mod shard_step;
 mod sql;
 mod thresholds;
 mod time;
@@ -105,6 +109,14 @@ pub use script::{
     ScriptStep, Seen, SeenPart, SqlAction, SqlResult,
 };
 pub use search_index_plan::IndexPlan;
+pub use shard_map::{
+    MAIN, MAX_SHARD, Move, MoveKind, NODES_PER_SHARD, Placement, Shard, ShardId, ShardMap, ShardNodes, ShardState,
+    move_job, move_restore, next_revision, placement_key,
+};
+pub use shard_status::{MoveStatus, ShardList, ShardStatus};
+pub use shard_step::{
+    CatalogUpdate, CopiedAnswer, CopyPosition, MapChange, MoveStep, Piece, ShardCatalog, ShardStep, TablePiece,
+};
 pub use sql::{SqlColumn, SqlParams, SqlQuery};
 pub use thresholds::Thresholds;
 pub use time::{instant, is_date, relative_time, span_ms, utc, utc_ms};

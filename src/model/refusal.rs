@@ -13,10 +13,12 @@ use super::{Code, ColumnType, SECOND_EDITION};
 mod constraint_reasons;
 mod names;
 mod refused;
+mod shard_reasons;
 mod table_macro;
 use constraint_reasons::with_constraint_reasons;
 pub use names::{Names, RowName};
 pub use refused::Refusal;
+use shard_reasons::with_shard_reasons;
 use table_macro::reasons;
 
 struct Words {

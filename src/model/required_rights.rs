@@ -66,7 +66,7 @@ impl Write {
             Write::TakeRows { table, .. } => check(of(TableRight::Write, table)),
             // Steps of the cluster's own.
             Write::BuildIndex { .. } | Write::FitRows { .. } | Write::RaiseEdition { .. } => check(Need::Admin),
-            Write::Expire { .. } => check(Need::Admin),
+            Write::Expire { .. } | Write::Shard(_) => check(Need::Admin),
             Write::SetMembers { .. } | Write::TrimHistory { .. } | Write::LimitHistory(_) => check(Need::Admin),
             Write::Continue { write, .. } => write.each_need(check),
             #[cfg(feature = "next-edition")]

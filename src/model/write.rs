@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{
     AccessStep, Alteration, Cell, Change, Check, ColumnSpec, Definition, Filter, HistoryLimits, IndexSpec, Operation,
-    RangeRead, RestoreStep, SchemaVersion, Script, ScriptStep,
+    RangeRead, RestoreStep, SchemaVersion, Script, ScriptStep, ShardStep,
 };
 
 /// How a put treats an existing row.
@@ -321,6 +321,8 @@ pub enum Write {
     Define(Definition),
     /// A step of a script.
     Step(ScriptStep),
+    /// A step of a cluster with shards.
+    Shard(ShardStep),
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {

@@ -23,6 +23,7 @@ impl Write {
             | Write::CreateIndex { .. }
             | Write::Define(_)
             | Write::Step(_)
+            | Write::Shard(_)
             | Write::DropIndex { .. }
             | Write::BuildIndex { .. }
             | Write::RaiseEdition { .. }
@@ -66,6 +67,7 @@ impl Write {
             | Write::CreateIndex { .. }
             | Write::Define(_)
             | Write::Step(_)
+            | Write::Shard(_)
             | Write::DropIndex { .. }
             | Write::BuildIndex { .. }
             | Write::FitRows { .. }

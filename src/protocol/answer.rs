@@ -11,7 +11,7 @@ use super::constraints::{ForeignKeyInfo, NamedSql, checks, primary_key};
 use super::json::{write_number, write_text, write_value};
 use super::row_json::Exact;
 use super::schema::{IndexInfo, TypeChange};
-use crate::model::{Code, ColumnSpec, Counts, Failure, Table, Value};
+use crate::model::{Code, ColumnSpec, Counts, Failure, ShardId, Table, Value};
 
 /// The answer to a write of a row or the drop of a table: `{"table","row_id","revision"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -148,6 +148,9 @@ pub struct CreatedTable {
     /// A pending change of column types that has to check rows first; until it is done, the schema is the old one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub type_change: Option<TypeChange>,
+    /// The shards that have it; none in a cluster without shards.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<ShardId>,
     /// The revision of the write.
     pub revision: u64,
 }
@@ -157,7 +160,7 @@ impl CreatedTable {
     pub fn new(table: &Table, revision: u64) -> CreatedTable {
         let indexes = IndexInfo::all(table);
         let (name, columns) = (table.name.clone(), column_json::specs(table));
-        CreatedTable { table: name, columns, indexes, type_change: None, revision }
+        CreatedTable { table: name, columns, indexes, type_change: None, shards: Vec::new(), revision }
     }
 }
 
@@ -187,7 +190,11 @@ pub struct TableInfo {
     /// The column with the expiry time of each row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<String>,
-    /// How many rows it has.
+    /// The shards that have it; none in a cluster without shards.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<ShardId>,
+    /// How many rows it has; `UNKNOWN_ROWS`, which is null in JSON, if its shard does not answer.
+    #[serde(with = "row_count")]
     pub rows: u64,
     /// The size of its rows in bytes, if requested; the description of a single table has an estimate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -196,7 +203,43 @@ pub struct TableInfo {
     pub revision: u64,
 }
 
+mod row_count {
+    use super::TableInfo;
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(rows: &u64, serializer: S) -> Result<S::Ok, S::Error> {
+        Some(rows).filter(|rows| **rows != TableInfo::UNKNOWN_ROWS).serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+        Ok(Option::deserialize(deserializer)?.unwrap_or(TableInfo::UNKNOWN_ROWS))
+    }
+}
+
 impl TableInfo {
+    /// The number of rows of a table whose shard does not answer.
+    pub const UNKNOWN_ROWS: u64 = u64::MAX;
+
+    /// All that is known of a table whose shard does not answer.
+    pub fn unavailable(name: &str, shard: ShardId) -> TableInfo {
+        let (columns, indexes, primary_key, checks, foreign_keys, type_change, ttl, bytes) = Default::default();
+        let (name, shards, rows) = (name.into(), vec![shard], TableInfo::UNKNOWN_ROWS);
+        TableInfo {
+            name,
+            columns,
+            indexes,
+            primary_key,
+            checks,
+            foreign_keys,
+            type_change,
+            ttl,
+            shards,
+            rows,
+            bytes,
+            revision: 0,
+        }
+    }
+
     /// The description of `table`.
     pub fn new(table: &Table, rows: u64) -> TableInfo {
         let (columns, indexes) = (column_json::specs(table), IndexInfo::all(table));
@@ -212,6 +255,7 @@ impl TableInfo {
             foreign_keys,
             type_change,
             ttl,
+            shards: Vec::new(),
             rows,
             bytes: None,
             revision: table.revision,

@@ -7,7 +7,8 @@ use super::column_json::Declared;
 use super::json::{bad_json, read_object, write_text, write_value};
 use super::row_json::{Columns, Exact, RowId};
 use crate::model::{
-    Cell, ColumnSpec, Failure, Naming, Precondition, PutMode, Table, Write, check_name, check_row_id, excerpt, new_name,
+    Cell, ColumnSpec, Failure, Naming, Precondition, PutMode, ShardId, Table, Write, check_name, check_row_id, excerpt,
+    new_name,
 };
 
 #[derive(Deserialize)]
@@ -23,6 +24,7 @@ struct Create {
     name: String,
     columns: Vec<Declared>,
     ttl: Option<String>,
+    shards: Option<Vec<u64>>,
 }
 
 #[derive(Deserialize)]
@@ -64,8 +66,16 @@ pub fn parse_create_table_v0(body: &[u8]) -> Result<Write, Failure> {
 /// # Errors
 /// `bad_json`, or what is wrong with the declaration.
 pub fn parse_create_table(body: &[u8]) -> Result<Write, Failure> {
-    let Create { name, columns, ttl } = read_object(body)?;
+    let Create { name, columns, ttl, .. } = read_object(body)?;
     create(&name, columns, ttl)
+}
+
+/// The shard in `"shards"` of `POST /v1/tables`.
+///
+/// # Errors
+/// `bad_json` or `bad_request`.
+pub fn parse_table_shard(body: &[u8]) -> Result<Option<ShardId>, Failure> {
+    read_object::<Create>(body)?.shards.as_deref().map(super::single_shard).transpose()
 }
 
 fn create(name: &str, columns: Vec<Declared>, ttl: Option<String>) -> Result<Write, Failure> {
@@ -173,6 +183,11 @@ fn check_distinct<T>(cells: &[(String, Cell)], more: &[(String, T)], both: &str)
 
 /// The body for `parse_create_table`.
 pub fn encode_create_table(name: &str, columns: &[ColumnSpec], ttl: Option<&str>) -> Vec<u8> {
+    encode_create_table_in(name, columns, ttl, &[])
+}
+
+/// The same for a table in these shards, or in main if there are none.
+pub fn encode_create_table_in(name: &str, columns: &[ColumnSpec], ttl: Option<&str>, shards: &[u64]) -> Vec<u8> {
     #[derive(serde::Serialize)]
     struct Body<'a> {
         name: &'a str,
@@ -180,9 +195,11 @@ pub fn encode_create_table(name: &str, columns: &[ColumnSpec], ttl: Option<&str>
         columns: &'a [ColumnSpec],
         #[serde(skip_serializing_if = "Option::is_none")]
         ttl: Option<&'a str>,
+        #[serde(skip_serializing_if = "<[u64]>::is_empty")]
+        shards: &'a [u64],
     }
     // Strings always serialize.
-    serde_json::to_vec(&Body { name, columns, ttl }).unwrap_or_default()
+    serde_json::to_vec(&Body { name, columns, ttl, shards }).unwrap_or_default()
 }
 
 /// The body for `parse_insert` and `parse_update`.

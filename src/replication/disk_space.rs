@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::types::Item;
 use crate::disk::Disk;
-use crate::model::{Change, NodeStatus, Operation, RestoreStep, Write};
+use crate::model::{Change, NodeStatus, Operation, RestoreStep, ShardStep, Write};
 
 /// The space that must stay free on a disk, unless it is small.
 const LEAST_FREE: u64 = 64 << 20;
@@ -55,6 +55,8 @@ fn write_frees(write: &Write) -> bool {
         | Write::Expire { .. } => true,
         #[cfg(feature = "next-edition")]
         Write::Truncate { .. } => true,
+        // A shard with a full disk still follows the catalog, so that its tables can move away.
+        Write::Shard(step) => !matches!(step, ShardStep::Copy(_)),
         Write::Step(step) => step.table().is_none(),
         Write::Restore(step) => matches!(step, RestoreStep::Abandon { .. }),
         Write::ChangeRows { change, .. } | Write::TakeRows { change, .. } => *change == Change::Delete,

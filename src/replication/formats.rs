@@ -137,6 +137,7 @@ async fn writes_the_log_of_this_release() {
         ("history", history_writes()),
         ("counters and checks", checked_writes()),
         ("keys and expressions", constraint_writes()),
+        ("shards", writes::shard_writes()),
     ];
     for (name, batches) in goldens::writes().into_iter().chain(own) {
         if batches.iter().map(Vec::len).sum::<usize>() <= MOST_WRITES {

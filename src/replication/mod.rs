@@ -44,6 +44,7 @@ mod replay;
 mod report;
 mod runtime;
 mod scratch;
+mod shard_identity;
 mod snapshot;
 mod start;
 mod timer;

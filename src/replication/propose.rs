@@ -14,7 +14,9 @@ use super::hold_writes::is_holder;
 use super::peer::wire::Refusal;
 use super::types::Item;
 use crate::disk::fail_point;
-use crate::model::{Actor, Answer, Code, FIRST_EDITION, Failure, IdempotencyKey, Proposal, Write, WriteOutcome};
+use crate::model::{
+    Actor, Answer, Code, FIRST_EDITION, Failure, IdempotencyKey, Proposal, ShardStep, Write, WriteOutcome,
+};
 use crate::mutants::{Mutant, on};
 
 /// How long a proposed write still waits after the quorum seems lost, because a change of leader looks the same at
@@ -31,7 +33,9 @@ impl Group {
         if needs > FIRST_EDITION && needs > self.core.store.view().edition() && !on(Mutant::LetThrough) {
             Box::pin(self.await_edition(needs, deadline)).await?;
         }
-        let _permit = if is_holder() { None } else { Some(self.core.write_gate.admit(&write, deadline).await?) };
+        // The second round of a snapshot is what its hold waits for.
+        let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
+        let _permit = if passes { None } else { Some(self.core.write_gate.admit(&write, deadline).await?) };
         let repeatable = key.is_some();
         let proposal = Proposal { write, key, at_ms: self.core.world.clock.now_ms() };
         let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.store.view().edition() };

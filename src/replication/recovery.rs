@@ -115,6 +115,12 @@ impl Recovery {
         self.time_ms = log.try_get_log_entries(..).await?.iter().rev().find_map(time);
         let mut applier = Applier::new(id, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
         applier.apply(stream::iter(entries.into_iter().map(|entry| Ok((entry, None))))).await?;
+        if store.view().shard().is_some() {
+            // Its copy of the catalog may be outdated, and would then give a table to two shards.
+            let message =
+                "a shard cannot be recovered alone; remove it with --lost, or restore a backup into a new cluster";
+            return Err(StartError::Sharded(message));
+        }
         let (applied, list) = read_marks(&store.marks())?;
         let empty = || io::Error::new(io::ErrorKind::InvalidData, "the node has no data");
         let last = applied.ok_or_else(empty)?;

@@ -133,6 +133,8 @@ impl Group {
             open_to_peers: false,
             keyless: None,
             moving,
+            shard: None,
+            shards: Vec::new(),
         }
     }
 
@@ -151,7 +153,10 @@ impl Group {
         };
         let recovery =
             self.core.recovery_command().map(|command| format!("most disks are empty; see ddb status, and: {command}"));
-        Failure::new(Code::NoLeader, format!("{facts}; {not_done}")).hint(recovery.as_deref().unwrap_or(hint))
+        let (view, configured) = (self.local(), Some(self.config().shard).filter(|shard| *shard > 0));
+        let shard = view.shard().map(|local| local.id).or(configured).map(|id| format!("shard {id} has "));
+        Failure::new(Code::NoLeader, format!("{}{facts}; {not_done}", shard.unwrap_or_default()))
+            .hint(recovery.as_deref().unwrap_or(hint))
     }
 
     /// The status of all nodes by id, and why some do not answer.

@@ -57,6 +57,9 @@ pub enum StartError {
     /// The log cannot be opened.
     #[error("the log cannot be opened: {0}")]
     Log(#[from] io::Error),
+    /// What was asked is not possible in a cluster with shards.
+    #[error("{0}")]
+    Sharded(&'static str),
     /// Raft cannot be started.
     #[error("Raft cannot be started: {0}")]
     Raft(String),

@@ -15,6 +15,7 @@ struct Body {
     name: Option<String>,
     #[serde(alias = "table_name")]
     table: Option<String>,
+    tables: Vec<String>,
     user: Option<String>,
     rights: Vec<String>,
     grant: Vec<String>,
@@ -56,6 +57,7 @@ pub(super) fn audit_details(route: &Route, query: &str, body: &[u8], user: Optio
     for (label, rights) in [("right", &body.rights), ("grant", &body.grant), ("revoke", &body.revoke)] {
         rights.iter().for_each(|right| add(label, Some(right)));
     }
+    body.tables.iter().for_each(|table| add("table", Some(table)));
     add("new", body.password.map(|_| "password"));
     add("logins", body.mode.as_deref());
     add("peers", body.peers.as_deref());
@@ -68,6 +70,7 @@ pub(super) fn audit_details(route: &Route, query: &str, body: &[u8], user: Optio
         Endpoint::Lead => {
             [("leader", body.id), ("prefer", body.prefer)].into_iter().for_each(|it| add_number(it.0, it.1))
         }
+        Endpoint::AddShard => add_number("shard", body.id),
         Endpoint::Undo => add_number("revision", body.revision),
         _ => {}
     }

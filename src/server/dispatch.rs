@@ -19,20 +19,23 @@ use super::authorization_header::credentials;
 use super::body;
 use super::body::Received;
 use super::connection::listen::ConnectionInfo;
+use super::forward::{self, Forwarded};
 use super::guarded_body::until_revoked;
 use super::handlers::{
     activity, backup, bulk_change, change_feed, cluster, export, history, import, login, peer, probes, read,
-    replace_table, restore, search, sql, undo, users, write,
+    replace_table, restore, search, shards, sql, undo, users, write,
 };
 use super::params::Params;
 use super::request::{RequestContext, check_headers, host, is_encoded};
 use super::routes::{BodyKind, Endpoint, Found, Route, find};
+use super::shard_dispatch::forward_upload;
 use super::{Limits, assets, openapi, reply};
 use crate::model::{Code, Failure, PutMode, check_name, check_row_id, excerpt, normalize_name};
 use crate::protocol::{
-    decode_segment, parse_create_table, parse_create_table_v0, parse_delete, parse_insert, parse_update,
+    decode_segment, parse_create_table, parse_create_table_v0, parse_delete, parse_insert, parse_table_shard,
+    parse_update,
 };
-use crate::service::{Disconnected, Outcome, Session};
+use crate::service::{Disconnected, Outcome, SHARD_HEADER, Session, no_shard};
 use crate::tls::Shown;
 
 /// The parts of a request.
@@ -80,9 +83,12 @@ impl App {
                     }
                     self.refused(&App::worded(failure, &request), route.is_write())
                 });
-                finish(&session, route, &request, &progress.body, &answer);
-                let answer = until_revoked(answer, &session, || tables_in(&request, route));
-                (Some(route), answer)
+                if answer.extensions().get::<Forwarded>().is_some() {
+                    (Some(route), answer)
+                } else {
+                    finish(&session, route, &request, &progress.body, &answer);
+                    (Some(route), until_revoked(answer, &session, || tables_in(&request, route)))
+                }
             }
             Found::Allow(allow) if request.method == Method::OPTIONS => {
                 let answer = self.check_page(None, &request).map(|()| pages.methods(&allow, site.is_some()));
@@ -127,9 +133,9 @@ impl App {
     {
         self.check_page(Some(route), request)?;
         admit(route, request.connection)?;
-        // Peers without a cluster key do not use TLS.
-        if route.endpoint != Endpoint::Peer {
-            check_tls(request, session)?;
+        admit_sender(route, request, session)?;
+        if !route.is_vital() && !matches!(route.endpoint, Endpoint::Status | Endpoint::Nodes) && session.is_sharded() {
+            Box::pin(session.await_catalog()).await?;
         }
         session.authenticate(credentials(&request.headers)).await?;
         let [table, row_id] = names?;
@@ -162,8 +168,14 @@ impl App {
             transport: request.connection.transport,
             upgrade,
         };
+        let head = session
+            .is_sharded()
+            .then(|| forward::head(&request.method, request.path.as_str(), &request.query, &context.headers));
         if !matches!(route.body, BodyKind::Lines | BodyKind::Backup) {
-            return self.route(route.endpoint, session, context).await;
+            return match head {
+                Some(head) => Box::pin(self.route_in_shards(route, session, context, head)).await,
+                None => self.route(route.endpoint, session, context).await,
+            };
         }
         let _permit = self.large_body()?;
         let mut upload =
@@ -174,6 +186,11 @@ impl App {
                     chunk.map(|mut chunk| chunk.copy_to_bytes(chunk.remaining())).map_err(|_| Disconnected)
                 }))
             });
+        if let Some(head) = head
+            && let Some(answer) = Box::pin(forward_upload(route, session, &context, head, &mut upload)).await?
+        {
+            return Ok(answer);
+        }
         match route.endpoint {
             Endpoint::Import => Box::pin(import::import(session, context, &mut upload, &self.limits)).await,
             Endpoint::PreviewImport => Box::pin(import::preview(session, context, &mut upload, &self.limits)).await,
@@ -217,7 +234,7 @@ impl App {
     /// The handler's future, boxed: inside another future it would be as large as the largest handler, and moved with
     /// every request.
     #[expect(clippy::too_many_lines, reason = "it is a list of the endpoints")]
-    fn route<'a>(&'a self, endpoint: Endpoint, session: &'a Session, request: RequestContext) -> Work<'a> {
+    pub(super) fn route<'a>(&'a self, endpoint: Endpoint, session: &'a Session, request: RequestContext) -> Work<'a> {
         match endpoint {
             Endpoint::GetRow => Box::pin(read::row(session, request)),
             Endpoint::PutRow => Box::pin(write::put(session, request, PutMode::Replace)),
@@ -248,7 +265,11 @@ impl App {
             Endpoint::Undo => Box::pin(undo::undo(session, request)),
             Endpoint::Sql => Box::pin(sql::sql(session, request)),
             Endpoint::ListTables => Box::pin(read::tables(session, request)),
-            Endpoint::CreateTable => Box::pin(write::create_table(session, request, parse_create_table)),
+            Endpoint::CreateTable => match parse_table_shard(&request.body) {
+                Ok(Some(shard)) if shard > 0 && !session.is_sharded() => at_once(Err(no_shard(shard))),
+                Err(failure) => at_once(Err(failure)),
+                Ok(_) => Box::pin(write::create_table(session, request, parse_create_table)),
+            },
             Endpoint::DescribeTable => Box::pin(read::table(session, request)),
             Endpoint::DropTable => Box::pin(write::drop_table(session, request)),
             Endpoint::AlterTable => Box::pin(write::alter_table(session, request)),
@@ -291,10 +312,27 @@ impl App {
             Endpoint::ListTokens => Box::pin(users::tokens(session, request)),
             Endpoint::CreateToken => Box::pin(users::create_token(session, request)),
             Endpoint::RevokeToken => Box::pin(users::revoke_token(session, request)),
+            Endpoint::ListShards => Box::pin(shards::list(session)),
+            Endpoint::AddShard => Box::pin(shards::add(session, request)),
+            Endpoint::RemoveShard => Box::pin(shards::remove(session, request)),
+            Endpoint::BeginMove => Box::pin(shards::begin_move(session, request)),
+            Endpoint::CancelMove => Box::pin(shards::cancel_move(session, request)),
+            Endpoint::ShardCall => Box::pin(shards::call(session, request)),
             #[cfg(feature = "next-edition")]
             Endpoint::Truncate => Box::pin(write::truncate(session, request)),
         }
     }
+}
+
+/// Refuses a client that has to use TLS, or that claims to be a node of another shard.
+fn admit_sender<S>(route: &Route, request: &Request<S>, session: &mut Session) -> Result<(), Failure> {
+    // Peers without a cluster key do not use TLS.
+    let is_call = route.endpoint == Endpoint::ShardCall;
+    if route.endpoint != Endpoint::Peer && !is_call {
+        check_tls(request, session)?;
+    }
+    let caller = request.headers.get(SHARD_HEADER).map(HeaderValue::as_bytes);
+    session.admit_shard(caller, request.connection.transport == Shown::ClusterKey, is_call)
 }
 
 /// Counts a client that could use TLS and does not, and refuses it if this node requires TLS.

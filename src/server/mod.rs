@@ -17,6 +17,7 @@ mod body;
 mod connection;
 mod dispatch;
 mod etags;
+mod forward;
 mod guarded_body;
 mod handlers;
 mod http_metrics;
@@ -31,6 +32,8 @@ mod request;
 mod routes;
 mod run;
 mod serve;
+mod shard_dispatch;
+mod shard_target;
 mod status_codes;
 mod systemd;
 #[cfg(test)]

@@ -123,6 +123,7 @@ fn common(route: &Route, tag: &str) -> Vec<Code> {
     ];
     if !matches!(tag, "operations" | "internal") {
         codes.extend([Code::NoLeader, Code::ShuttingDown, Code::Timeout]);
+        codes.extend([Code::CrossShard, Code::ShardNotFound, Code::TableMoved, Code::ShardLost]);
     }
     if route.is_write() {
         codes.extend([Code::IdempotencyKeyReused, Code::DiskFull]);

@@ -18,7 +18,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 const COMMON: [&str; 3] = ["level", "min_revision", "timeout"];
 
 /// The parameters of one request.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Params {
     /// How fresh a read must be.
     pub(super) want: ReadWant,

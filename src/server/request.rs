@@ -16,7 +16,7 @@ use crate::service::RequestOptions;
 use crate::tls::Shown;
 
 /// The header with a unique key for a write, which makes it safe to send again.
-const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+pub(super) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// The header with the first revision of the command that a write continues.
 pub(super) const DDB_COMMAND: HeaderName = HeaderName::from_static("ddb-command");
@@ -127,6 +127,19 @@ pub(super) fn check_headers(route: &Route, headers: &HeaderMap) -> Result<(), Fa
 }
 
 impl RequestContext {
+    /// A copy for one attempt, which cannot upgrade the connection.
+    pub(super) fn attempt(&self) -> RequestContext {
+        RequestContext {
+            table: self.table.clone(),
+            row_id: self.row_id.clone(),
+            params: self.params.clone(),
+            headers: self.headers.clone(),
+            body: self.body.clone(),
+            upgrade: None,
+            ..*self
+        }
+    }
+
     /// The options of a read.
     pub(super) fn read_options(&self) -> RequestOptions<'_> {
         let (deadline, timeout, as_of) = (self.deadline, self.params.timeout, self.params.get("at"));

@@ -78,6 +78,12 @@ pub(super) enum Endpoint {
     SetAuth,
     PreviewImport,
     Dump,
+    ListShards,
+    AddShard,
+    RemoveShard,
+    BeginMove,
+    CancelMove,
+    ShardCall,
     #[cfg(feature = "next-edition")]
     Truncate,
 }
@@ -145,7 +151,7 @@ const ALL_CHANGES_PARAMS: &[&str] =
 const REPLACEMENT: &str = "/v1/tables/{table}/replacements/{replacement}";
 const TABLE: &str = "/v1/tables/{table}";
 const USER: &str = "/v1/users/{name}";
-const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl", "users", "beside"];
+const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl", "users", "beside", "shards"];
 
 const READ: Access = Access::Table(TableRight::Read);
 const INSERT: Access = Access::Table(TableRight::Insert);
@@ -161,7 +167,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(super) const RELEASED: usize = 72;
+pub(super) const RELEASED: usize = 78;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -258,6 +264,15 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
         ..write(Access::Login, Endpoint::PreviewImport, "POST", "/v1/import/preview", BodyKind::Lines)
     },
     get(Access::Named, Endpoint::Dump, "/v1/dump", &["table", "schema_only"]),
+    get(Access::Login, Endpoint::ListShards, "/v1/shards", &[]),
+    write(Access::Admin, Endpoint::AddShard, "POST", "/v1/shards", BodyKind::Json),
+    Route {
+        params: &["yes", "lost"],
+        ..write(Access::Admin, Endpoint::RemoveShard, "DELETE", "/v1/shards/{shard}", BodyKind::Nothing)
+    },
+    Route { params: &["yes"], ..write(Access::Admin, Endpoint::BeginMove, "POST", "/v1/move", BodyKind::Json) },
+    write(Access::Admin, Endpoint::CancelMove, "DELETE", "/v1/move", BodyKind::Nothing),
+    Route { params: &["call"], ..write(Access::Anybody, Endpoint::ShardCall, "POST", "/peer/shard", BodyKind::Json) },
     #[cfg(feature = "next-edition")]
     write(WRITE, Endpoint::Truncate, "POST", "/v1/tables/{table}/truncate", BodyKind::Nothing),
 ];
@@ -273,6 +288,7 @@ impl Route {
                 | Endpoint::Login
                 | Endpoint::Logout
                 | Endpoint::PreviewImport
+                | Endpoint::ShardCall
         );
         self.method != "GET" && !changes_nothing
     }
@@ -296,9 +312,9 @@ impl Route {
 
     /// The lowest level at which it is audited, unless it is refused.
     fn audit_level(&self) -> Option<AuditLevel> {
-        use Endpoint::{Backup, CreateTable, CreateTableV0, Dump, EndReplacement, Login, Peer};
+        use Endpoint::{Backup, CreateTable, CreateTableV0, Dump, EndReplacement, Login, Peer, ShardCall};
         Some(match (self.endpoint, self.access) {
-            (Login | Peer, _) => return None,
+            (Login | Peer | ShardCall, _) => return None,
             (Backup | Dump, _) => AuditLevel::Changes,
             _ if self.method == "GET" || self.endpoint == Endpoint::PreviewImport => AuditLevel::All,
             (CreateTable | CreateTableV0 | EndReplacement, _) | (_, SCHEMA | Access::Admin | Access::Login) => {
@@ -334,13 +350,18 @@ impl Route {
             Endpoint::Transaction => Some(MAX_TRANSACTION_BYTES),
             // The same amount of values, with the SQL around them and as JSON.
             Endpoint::Sql => Some(2 * MAX_TRANSACTION_BYTES),
+            // A batch of a restore, or a catalog with all users.
+            Endpoint::ShardCall => Some(64 << 20),
             _ => None,
         }
     }
 
     /// Whether it is answered regardless of the load: routes for peers and health checks.
     pub(super) fn is_vital(&self) -> bool {
-        matches!(self.endpoint, Endpoint::Peer | Endpoint::Livez | Endpoint::Readyz | Endpoint::Metrics)
+        matches!(
+            self.endpoint,
+            Endpoint::Peer | Endpoint::ShardCall | Endpoint::Livez | Endpoint::Readyz | Endpoint::Metrics
+        )
     }
 }
 

@@ -8,12 +8,12 @@ use tokio::time::Instant;
 use super::blocking::{blocking, read_error, store_failure};
 use super::output::{ByteStream, Revisioned};
 use super::session::Session;
+use super::shard_backup::tables;
 use super::time_slice::run_slice;
 use crate::backup::{About, Backup};
 use crate::model::{Failure, Level, Need, Table, utc};
 use crate::mutants::{Mutant, on};
 use crate::sql::Dump;
-use crate::store::{StoreError, View};
 use crate::world::spawn_low_priority;
 
 impl Session {
@@ -24,6 +24,9 @@ impl Session {
         schema_only: bool,
         deadline: Instant,
     ) -> Result<Revisioned<ByteStream>, Failure> {
+        if self.is_sharded() {
+            return Box::pin(self.dump_shards(&names, schema_only, deadline)).await;
+        }
         self.service.answers.check()?;
         let (view, group) = (self.read(self.consistency, deadline).await?, self.group().clone());
         let revision = view.revision();
@@ -49,6 +52,9 @@ impl Session {
         names: Vec<String>,
         deadline: Instant,
     ) -> Result<Revisioned<ByteStream>, Failure> {
+        if self.is_sharded() {
+            return Box::pin(self.backup_shards(&names, deadline)).await;
+        }
         let (answers, mut consistency) = (&self.service.answers, self.consistency);
         if on(Mutant::BackupUnasked) {
             consistency.level = Level::Stale;
@@ -86,18 +92,4 @@ impl Session {
         });
         Ok(Revisioned { value: chunks.boxed(), revision })
     }
-}
-
-/// Tables with their numbers of rows.
-type Tables = Vec<(Arc<Table>, u64)>;
-
-/// The tables with these names, or all, sorted by name.
-fn tables(view: &View, names: &[String]) -> Result<Result<Tables, StoreError>, Failure> {
-    if names.is_empty() {
-        return Ok(view.tables_and_views());
-    }
-    let mut named = names.iter().map(|name| view.table(name)).collect::<Result<Vec<_>, _>>()?;
-    named.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-    named.dedup_by(|a, b| a.id == b.id);
-    Ok(named.into_iter().map(|table| view.rows(&table).map(|rows| (table, rows))).collect())
 }

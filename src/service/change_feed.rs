@@ -1,16 +1,49 @@
 //! Opens a change feed: checks what it selects, and finds where it begins.
 
-use tokio::time::Instant;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::stream::{self, BoxStream};
+use tokio::time::{Instant, sleep};
 
 use super::output::Revisioned;
 use super::session::Session;
-use crate::model::{Code, Failure, Need, TableRight};
-use crate::protocol::Moment;
+use super::state::Service;
+use crate::model::{Actor, Code, Failure, Need, TableRight};
+use crate::protocol::{Moment, feed_end};
 use crate::store::View;
-use crate::watch::{Feed, Selection, Start, Terms};
+use crate::watch::{Feed, MergedFeed, Selection, Start, Terms};
 
 /// An error, and the revision after which the history begins if that is the reason.
 type FeedError = (Failure, Option<u64>);
+
+/// The lines of a feed.
+type Lines = BoxStream<'static, Bytes>;
+
+/// How long it may take a feed to go on once the cluster has got shards.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
+
+fn merged_lines(feed: MergedFeed) -> Lines {
+    stream::unfold(feed, |mut feed| async move { Some((feed.next().await?, feed)) }).boxed()
+}
+
+/// The rest of a feed that began before the first shard was added.
+async fn continue_in_shards(
+    (service, actor): (Arc<Service>, Actor),
+    (selection, after, terms): (Selection, u64, Terms),
+) -> Lines {
+    let (events, deadline) = (selection.events, Instant::now() + HANDOVER_TIMEOUT);
+    loop {
+        let (node, client) = ((&service.shards, &service.feeds), (selection.clone(), actor.clone()));
+        match MergedFeed::open(node, client, Some(Moment::Revision(after)), terms, deadline).await {
+            Ok(feed) => return merged_lines(feed),
+            Err((failure, _)) if failure.retryable && Instant::now() < deadline => sleep(HANDOVER_TIMEOUT / 100).await,
+            Err((failure, oldest)) => return stream::iter([feed_end(&failure, oldest, events).into()]).boxed(),
+        }
+    }
+}
 
 impl Session {
     /// A feed of the changes after the revision or time `since`, else after now.
@@ -20,10 +53,40 @@ impl Session {
         since: Option<&str>,
         terms: Terms,
         deadline: Instant,
-    ) -> Result<Revisioned<Feed>, FeedError> {
+    ) -> Result<Revisioned<Lines>, FeedError> {
+        if self.is_sharded() {
+            let since = since.map(Moment::parse).transpose().map_err(|failure| (failure, None))?;
+            return Box::pin(self.watch_shards(selection, since, terms, deadline)).await;
+        }
         let view = self.resolve_selection(&mut selection, deadline).await.map_err(|failure| (failure, None))?;
         let (revision, start) = (view.revision(), self.feed_start(&view, since, terms)?);
-        Ok(Revisioned { value: Feed::new(&self.service.feeds, view, selection, start, terms)?, revision })
+        let feed = Feed::new(&self.service.feeds, view, selection, start, terms)?;
+        let client = (self.service.clone(), self.requester.actor.clone());
+        let lines = stream::unfold(Some((feed, client)), |state| async move {
+            let (mut feed, client) = state?;
+            match feed.next().await {
+                Some(lines) => Some((stream::iter([lines]).left_stream(), Some((feed, client)))),
+                None => Some((Box::pin(continue_in_shards(client, feed.into_rest()?)).await.right_stream(), None)),
+            }
+        });
+        Ok(Revisioned { value: lines.flatten().boxed(), revision })
+    }
+
+    async fn watch_shards(
+        &self,
+        selection: Selection,
+        since: Option<Moment>,
+        terms: Terms,
+        deadline: Instant,
+    ) -> Result<Revisioned<Lines>, FeedError> {
+        loop {
+            let (node, client) =
+                ((&self.service.shards, &self.service.feeds), (selection.clone(), self.requester.actor.clone()));
+            match MergedFeed::open(node, client, since, terms, deadline).await {
+                Err((failure, _)) if self.is_outdated(&failure, deadline).await => {}
+                feed => return feed.map(|feed| Revisioned { revision: feed.opened_at, value: merged_lines(feed) }),
+            }
+        }
     }
 
     async fn resolve_selection(&self, selection: &mut Selection, deadline: Instant) -> Result<View, Failure> {

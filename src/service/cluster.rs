@@ -20,12 +20,16 @@ impl Session {
         let needs_login = group.auth_mode() == AuthMode::On;
         let open = !(is_loopback || needs_login && group.peers_need_key());
         let keyless = (group.config().cluster_key.is_some() && !group.peers_need_key()).then(|| group.without_key());
-        ClusterStatus { open, open_to_peers: open && needs_login, keyless, ..group.status().await }
+        let status = ClusterStatus { open, open_to_peers: open && needs_login, keyless, ..group.status().await };
+        if self.is_sharded() { Box::pin(self.with_other_shards(status)).await } else { status }
     }
 
     /// Compares the data of all nodes.
     pub(crate) async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
-        self.group().verify(deadline).await
+        match self.service.shards.local() {
+            Some(local) => Box::pin(self.verify_shards(&local.map, deadline)).await,
+            None => self.group().verify(deadline).await,
+        }
     }
 
     pub(crate) async fn upgrade_status(&self) -> Upgrade {

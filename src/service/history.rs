@@ -42,7 +42,7 @@ impl Session {
         view.table(table)?;
         let hidden = view.unreadable_through(0, |name| name == table).map_err(read_error(self.group()))?;
         // The table that a revision restored has replaced the one that it dropped.
-        let oldest = hidden.map_or(view.oldest(), |dropped| dropped - 1);
+        let oldest = hidden.map_or(view.oldest(), |dropped| dropped - 1).max(view.moved_at(table));
         let since = since.map(|since| self.revision_of(&view, since)).transpose()?;
         let (group, name) = (self.group().clone(), table.to_string());
         let (from, before) = (since.unwrap_or(oldest).max(oldest), cursor.unwrap_or(u64::MAX));

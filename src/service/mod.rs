@@ -11,7 +11,7 @@
 //! Invariants: no call waits without a deadline; every queue has a limit; no two files import each other, not even
 //! through others (`tests/tidy.rs`).
 //!
-//! Not supported: several groups.
+//! With shards, `routing` finds the one that has to answer, and the files `shard_*` ask several.
 
 mod accounts;
 mod answer_limits;
@@ -31,10 +31,15 @@ mod output;
 mod pipelining;
 mod request_options;
 mod revocation;
+mod routing;
 mod row_ids;
 mod rows;
 mod search;
 mod session;
+mod shard_admin;
+mod shard_backup;
+mod shard_calls;
+mod shard_reports;
 mod slow_log;
 mod sql;
 mod state;
@@ -53,6 +58,7 @@ mod wait_for_index;
 mod warnings;
 
 pub use crate::ingest::Options as FileOptions;
+pub(crate) use crate::shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
 pub use crate::sql::Statements;
 pub(crate) use accounts::UserChange;
 pub use audit_log::AuditLevel;
@@ -66,6 +72,7 @@ pub use operation::{Access, Operation};
 pub(crate) use output::{ByteStream, Payload, Revisioned};
 pub use request_options::RequestOptions;
 pub(crate) use revocation::RevocationCheck;
+pub(crate) use routing::{Route, Target};
 pub(crate) use search::{ExportFormat, Search, Take};
 pub use session::{Outcome, Session};
 pub(crate) use slow_log::SlowLog;

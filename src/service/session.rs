@@ -13,6 +13,7 @@ use super::trace::{Trace, Wait};
 use crate::model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Requester, Token, Write};
 use crate::replication::{Group, ReadWant};
 use crate::secrets::digest_of;
+use crate::shards::Caller;
 use crate::store::View;
 use crate::world::Origin;
 
@@ -31,6 +32,12 @@ pub struct Session {
     /// How fresh its reads must be.
     pub consistency: ReadWant,
     pub(super) trace: Arc<Trace>,
+    /// The node of another shard that has sent the operation.
+    pub(super) caller: Option<Caller>,
+    /// The version of the catalog by which the operation was routed; 0 if it was not.
+    pub(super) catalog_version: u64,
+    /// The tables for which it was routed here.
+    pub(super) tables: Vec<String>,
 }
 
 /// How an operation has ended.
@@ -58,6 +65,9 @@ impl Session {
             requester: Requester::default(),
             token: None,
             consistency: ReadWant::default(),
+            caller: None,
+            catalog_version: 0,
+            tables: Vec::new(),
         }
     }
 
@@ -141,7 +151,28 @@ impl Session {
 
     /// The tables that the client may see, as fresh as `want` requires.
     pub(super) async fn read(&self, want: ReadWant, deadline: Instant) -> Result<View, Failure> {
-        self.trace.measure(Wait::Quorum, self.service.read(&self.requester, want, deadline)).await
+        // The revision may be one of another shard.
+        let want = if want.min_revision.is_some() && self.service.is_sharded() { ReadWant::default() } else { want };
+        let view = self.trace.measure(Wait::Quorum, self.service.read(&self.requester, want, deadline)).await?;
+        self.check_served(&view).map_err(|failure| self.after_writes(failure))?;
+        Ok(view)
+    }
+
+    /// Refuses a view in which the operation's tables are not served, or which has shards that it knew nothing of.
+    pub(super) fn check_served(&self, view: &View) -> Result<(), Failure> {
+        let has_moves =
+            view.shard().is_some_and(|local| !local.map.placements.is_empty() || !local.map.moves.is_empty());
+        if has_moves && self.catalog_version == 0 {
+            return Err(
+                Failure::new(Code::TableMoved, "the cluster has got shards meanwhile").hint("send the request again")
+            );
+        }
+        view.check_served(&self.tables)
+    }
+
+    /// An operation that a move stops after its first write has taken effect in part.
+    fn after_writes(&self, failure: Failure) -> Failure {
+        if failure.code == Code::TableMoved && self.trace.has_written() { failure.unknown() } else { failure }
     }
 
     /// The current tables, whatever the session's consistency; for writes.
@@ -151,7 +182,12 @@ impl Session {
 
     /// Replicates a write of the client.
     pub(super) async fn propose(&self, write: Write, key: Option<IdempotencyKey>, deadline: Instant) -> Answer {
-        self.trace.measure(Wait::Write, self.service.propose(&self.requester, write, key, deadline)).await
+        let has_effect = !write.changes_nothing();
+        let answer = self.trace.measure(Wait::Write, self.service.propose(&self.requester, write, key, deadline)).await;
+        if has_effect && answer.is_ok() {
+            self.trace.record_write();
+        }
+        answer.map_err(|failure| self.after_writes(failure))
     }
 
     /// Ends the operation: counts a refusal, and writes the line of the audit log if one is due. `details` are the names

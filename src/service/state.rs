@@ -23,6 +23,7 @@ use crate::model::{
     relative_time,
 };
 use crate::replication::{Group, ReadWant};
+use crate::shards::Shards;
 use crate::store::{Pipeline, View};
 use crate::watch::Feeds;
 
@@ -38,6 +39,7 @@ const MAX_LARGE_SQL_THREADS: usize = 2;
 /// The database on one node.
 pub struct Service {
     pub(super) group: Group,
+    pub(super) shards: Arc<Shards>,
     pub(super) auth: Authenticator,
     /// The limits for answers to reads.
     pub(super) answers: Arc<AnswerLimits>,
@@ -70,8 +72,10 @@ impl Service {
     pub fn start(group: Group, answer_bytes: usize) -> Arc<Service> {
         tokio::spawn(run_jobs(group.clone()));
         let (config, clock) = (group.config(), group.clone());
+        let shards = Shards::start(group.clone());
         Arc::new(Service {
-            auth: Authenticator::new(group.clone()),
+            auth: Authenticator::new(group.clone(), shards.clone()),
+            shards,
             answers: AnswerLimits::new(answer_bytes),
             sort_permits: Semaphore::new(MAX_SORTS),
             query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
@@ -98,6 +102,11 @@ impl Service {
 
     pub(super) fn audit_level(&self) -> AuditLevel {
         AuditLevel::ALL[usize::from(self.audit_level.load(Ordering::Relaxed)) % AuditLevel::ALL.len()]
+    }
+
+    /// Whether the cluster has shards, or this node waits to become a part of one.
+    pub(crate) fn is_sharded(&self) -> bool {
+        self.group.config().shard > 0 || self.group.local().shard().is_some()
     }
 
     pub(crate) fn slow_log(&self) -> &Arc<SlowLog> {
@@ -133,6 +142,9 @@ impl Service {
         if self.group.auth_mode() != AuthMode::Off {
             // Boxed, because it would make the future of every write larger.
             Box::pin(self.auth.check_write(requester, &write)).await?;
+        }
+        if self.is_sharded() {
+            return Box::pin(self.shards.write(&requester.actor, write, key, deadline)).await;
         }
         match self.group.propose(&requester.actor, write, key, deadline).await {
             Err(failure) if failure.code == Code::TypeMismatch && self.group.local().edition() < SECOND_EDITION => {

@@ -17,7 +17,19 @@ use crate::store::{Build, StoreError, View};
 impl Session {
     /// The tables that the client may see, on request with their sizes.
     pub(crate) async fn list_tables(&self, with_sizes: bool, deadline: Instant) -> Result<TableList, Failure> {
-        let view = self.read(self.consistency, deadline).await?;
+        if self.is_sharded() {
+            return Box::pin(self.list_all_tables(with_sizes, deadline)).await;
+        }
+        self.list_tables_in(self.read(self.consistency, deadline).await?, with_sizes, deadline).await
+    }
+
+    /// The tables of one shard.
+    pub(super) async fn list_tables_in(
+        &self,
+        view: View,
+        with_sizes: bool,
+        deadline: Instant,
+    ) -> Result<TableList, Failure> {
         let (group, listed) = (self.group().clone(), view.clone());
         let tables = blocking(move || listed.tables().map_err(read_error(&group))).await?;
         let mut list = TableList::new(&tables, view.revision());
@@ -70,7 +82,8 @@ impl Session {
             Effect::Altering(table) => (table, Some(TypeChange::checking())),
             other => return Err(Failure::internal(format!("a change of a schema was answered with {other:?}"))),
         };
-        Ok((CreatedTable { type_change, ..CreatedTable::new(&table, revision) }, warning))
+        let shards = self.service.shards.local().iter().map(|local| local.id).collect();
+        Ok((CreatedTable { type_change, shards, ..CreatedTable::new(&table, revision) }, warning))
     }
 
     /// Refuses changes whose new expiry edition 2 would drop, because they also convert the values of a column.
@@ -88,8 +101,9 @@ impl Session {
     }
 }
 
-/// Names the columns of parents that the reader may see, where a key refers to their primary key.
+/// Names the columns of parents that the reader may see, where a key refers to their primary key; and the shard.
 fn name_references(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
+    info.shards.extend(view.shard().map(|local| local.id));
     for (key, described) in table.foreign_keys().zip(&mut info.foreign_keys) {
         let link = view.link(table, key);
         if let Some(parent) = link.parent.as_ref().filter(|parent| view.may_see(&parent.name)) {

@@ -4,7 +4,7 @@
 //! client does not count. Then it goes into the slow log if it took long.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -54,6 +54,8 @@ pub(super) struct Trace {
     search: OnceLock<Search>,
     examined: AtomicU64,
     returned: AtomicU64,
+    /// Whether a write of the operation has taken effect.
+    has_written: AtomicBool,
 }
 
 impl Trace {
@@ -71,7 +73,16 @@ impl Trace {
             search: OnceLock::new(),
             examined: AtomicU64::new(0),
             returned: AtomicU64::new(0),
+            has_written: AtomicBool::new(false),
         })
+    }
+
+    pub(super) fn record_write(&self) {
+        self.has_written.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn has_written(&self) -> bool {
+        self.has_written.load(Ordering::Relaxed)
     }
 
     /// Measures the duration of `wait`.

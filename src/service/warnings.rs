@@ -49,7 +49,7 @@ pub(super) async fn expires_at_once(
     let rows = view.rows(&table).map_err(read_error(session.group()))?;
     let context = AlterContext {
         rows,
-        revision: view.revision() + 1,
+        revision: view.next_revision(),
         now_ms: session.group().leaders_time_ms(),
         naming: Naming::Wide,
     };

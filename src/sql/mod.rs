@@ -65,6 +65,7 @@ mod scans;
 mod script;
 mod session;
 mod shortcut;
+mod table_references;
 mod text_cache;
 mod type_probe;
 mod value;
@@ -95,6 +96,7 @@ pub use scans::Scan;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use script::fuzz;
 pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Syntax, Transaction};
+pub use table_references::TableReferences;
 // The names of release 0.2.
 #[cfg(test)]
 pub(crate) use script::tests::Tables as TestTables;

@@ -181,7 +181,7 @@ impl Draft {
         work: impl FnOnce(&mut WriteExecutor<'_, '_>) -> Result<T, ApplyError>,
     ) -> Result<Result<T, Refusal>, StoreError> {
         let mut batch = Batch::new(&self.snapshot, &mut self.known, 0);
-        let revision = self.before.revision() + 1;
+        let revision = self.before.next_revision();
         match work(&mut WriteExecutor { catalog: &mut self.catalog, batch: &mut batch, revision }) {
             Ok(result) => Ok(Ok(result)),
             Err(ApplyError::Rejected(refusal)) => Ok(Err(refusal)),

@@ -17,7 +17,7 @@ use crate::protocol::{bookmark, feed_end};
 use crate::store::View;
 
 /// After this time without a record, a bookmark is sent.
-const BOOKMARK_INTERVAL: Duration = Duration::from_secs(10);
+pub(super) const BOOKMARK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Where a feed begins.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +41,14 @@ pub struct Terms {
     pub stale: bool,
 }
 
+/// A single line; a reader may continue after `revision`.
+pub(super) fn line(selection: &Selection, line: &[u8], revision: u64) -> Bytes {
+    if !selection.events {
+        return [line, b"\n"].concat().into();
+    }
+    [format!("id: {revision}\ndata: ").as_bytes(), line, b"\n\n"].concat().into()
+}
+
 /// The feed of one watcher.
 pub struct Feed {
     watcher: Watcher,
@@ -55,6 +63,8 @@ pub struct Feed {
     owes_bookmark: bool,
     quiet_since: Instant,
     ended: bool,
+    /// Whether it has ended because the cluster has got shards.
+    is_handed_over: bool,
 }
 
 impl Feed {
@@ -106,6 +116,7 @@ impl Feed {
             owes_bookmark: true,
             quiet_since: Instant::now(),
             ended: false,
+            is_handed_over: false,
         })
     }
 
@@ -129,6 +140,12 @@ impl Feed {
         None
     }
 
+    /// If the cluster has got shards: the selection, position and terms with which a merged feed has to go on.
+    pub(crate) fn into_rest(self) -> Option<(Selection, u64, Terms)> {
+        let terms = Terms { limit: self.terms.limit.map(|limit| limit - self.sent), ..self.terms };
+        self.is_handed_over.then(|| (Selection::clone(&self.shared.selection), self.position, terms))
+    }
+
     async fn next_rows(&mut self, rows: Rows) -> Result<Option<Bytes>, End> {
         let (rows, line) = rows.next(self.shared.selection.clone()).await.map_err(End::Failed)?;
         if line.is_some() {
@@ -145,10 +162,14 @@ impl Feed {
             return Err(End::Failed(failure));
         }
         let view = self.watcher.feeds.group.local();
+        if view.shard().is_some() {
+            (self.ended, self.is_handed_over) = (true, true);
+            return Ok(None);
+        }
         if view.revision() > self.position {
             if on(Mutant::EarlyBookmark) && self.owes_bookmark {
                 self.owes_bookmark = false;
-                return Ok(Some(self.line(bookmark(view.revision()), view.revision())));
+                return Ok(Some(line(&self.shared.selection, &bookmark(view.revision()), view.revision())));
             }
             return self.read(view).await;
         }
@@ -203,15 +224,7 @@ impl Feed {
     fn bookmark(&mut self) -> Bytes {
         self.owes_bookmark = false;
         self.quiet_since = Instant::now();
-        self.line(bookmark(self.position), self.position)
-    }
-
-    /// A single line; a reader may continue after `revision`.
-    fn line(&self, line: Vec<u8>, revision: u64) -> Bytes {
-        if !self.shared.selection.events {
-            return [line.as_slice(), b"\n"].concat().into();
-        }
-        [format!("id: {revision}\ndata: ").as_bytes(), &line, b"\n\n"].concat().into()
+        line(&self.shared.selection, &bookmark(self.position), self.position)
     }
 
     /// Continues with the current rows, whose table may be another one.

@@ -3,16 +3,21 @@
 //! A watcher is only a position in the change log: it has no queue, and the applier does not know it. It reads the
 //! changes after its position from the log (`read_changes`); watchers with the same selection share the latest lines
 //! (`shared`). One task per node wakes all watchers (`wake_watchers`). `feed` is the feed of one watcher.
+//! With shards, `merged_feed` reads each of them through `remote`.
 //!
 //! Not here: HTTP and access rights (`server`).
 
 mod feed;
+mod merged_feed;
 mod read_changes;
+mod remote;
 mod rows;
 mod selection;
 mod shared;
 mod wake_watchers;
 
 pub use feed::{Feed, Start, Terms};
+pub(crate) use merged_feed::MergedFeed;
+pub(crate) use remote::answer_call;
 pub use selection::Selection;
 pub use wake_watchers::Feeds;

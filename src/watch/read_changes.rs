@@ -1,5 +1,6 @@
 //! Reads the changes after a position, as lines of a feed.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -31,7 +32,7 @@ pub(super) struct Piece {
 }
 
 /// Why a feed ends.
-#[derive(Clone)]
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
 pub(super) enum End {
     /// Its table was dropped.
     Dropped,
@@ -48,13 +49,14 @@ pub(super) fn compacted(after: u64, oldest: u64) -> End {
     End::Compacted(Failure::new(Code::Compacted, message).hint(hint), oldest)
 }
 
-/// The changes in `view` after one revision, up to another: at most one piece or `most` lines.
+/// The changes in `view` after one revision, up to another: at most one piece or `most` lines. `on_line` gets the
+/// revision and the end of each.
 pub(super) fn encode_changes(
     view: &View,
     selection: &Arc<Selection>,
-    after: u64,
-    upto: u64,
+    Range { start: after, end: upto }: Range<u64>,
     most: u64,
+    mut on_line: impl FnMut(u64, usize),
 ) -> Result<Piece, StoreError> {
     let mut piece = Piece { after, through: after, lines: Bytes::new(), count: 0, end: None };
     let history = view.history().map_or(view.revision(), |history| history.oldest);
@@ -78,7 +80,11 @@ pub(super) fn encode_changes(
         };
         if !revision.changes.is_empty() {
             match writer.write(&mut lines, view, &revision) {
-                Ok(written) => piece.count += u64::from(written),
+                Ok(false) => {}
+                Ok(true) => {
+                    piece.count += 1;
+                    on_line(revision.revision, lines.len());
+                }
                 Err(stop) => {
                     piece.end = Some(ended(stop, revision.revision, selection));
                     break;

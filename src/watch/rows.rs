@@ -58,6 +58,16 @@ impl Rows {
         done.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?
     }
 
+    /// All lines. Only the first part of a snapshot begins the copy.
+    pub(super) fn into_lines(
+        mut self,
+        selection: Selection,
+        is_first: bool,
+    ) -> impl Iterator<Item = Result<Vec<u8>, Failure>> {
+        self.first = is_first;
+        std::iter::from_fn(move || self.line(&selection).transpose())
+    }
+
     fn line(&mut self, selection: &Selection) -> Result<Option<Vec<u8>>, Failure> {
         let (mut out, mut rows) = (Vec::new(), 0);
         if selection.events {

@@ -14,7 +14,7 @@ use crate::protocol::{
 use crate::store::View;
 
 /// The selection of a feed, and its format.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Selection {
     /// The tables, by name; empty means all.
     pub tables: Vec<String>,
@@ -29,6 +29,7 @@ pub struct Selection {
     /// Whether a table that was restored or replaced is reported, instead of ending the feed.
     pub reports_replaced: bool,
     /// The schema in which the filters and columns were given; set by `resolve`.
+    #[serde(skip)]
     pub anchor: Option<Arc<Table>>,
 }
 

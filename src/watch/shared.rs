@@ -91,7 +91,7 @@ pub(super) async fn read(
     upto: u64,
     most: u64,
 ) -> Result<Piece, Failure> {
-    let work = move || encode_changes(&view, &selection, after, upto, most);
+    let work = move || encode_changes(&view, &selection, after..upto, most, |_, _| ());
     let encoded = crate::world::spawn_blocking(work).await;
     encoded.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?.map_err(unreadable)
 }

@@ -21,7 +21,7 @@ const PAUSE_PER_WATCHER: Duration = Duration::from_micros(80);
 const MAX_PAUSE: Duration = Duration::from_millis(100);
 
 /// How long a feed continues without a leader.
-const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The state that is passed to the watchers.
 #[derive(Clone, Debug, Default)]

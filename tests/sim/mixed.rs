@@ -152,7 +152,8 @@ fn run_all(seeds: Vec<u64>) {
         }
     }
     assert!(failed.is_empty(), "{} of {} seeds failed: {failed:?}", failed.len(), seeds.len());
-    let missing: Vec<_> = replay::KINDS.iter().filter(|kind| !kinds.contains(*kind)).collect();
+    // `shards` replays the steps of shards.
+    let missing: Vec<_> = replay::KINDS.iter().filter(|kind| !kinds.contains(*kind) && **kind != "Shard").collect();
     assert!(seeds.len() < 3 || missing.is_empty(), "these kinds of writes never took effect: {missing:?}");
 }
 

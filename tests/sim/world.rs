@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use ddb::config::{Config, NodeConfig};
 use ddb::disk::{Disk as _, SimDisk};
-use ddb::model::{Configured, NEWEST_EDITION};
+use ddb::model::{Configured, NEWEST_EDITION, NODES_PER_SHARD, ShardId};
 use ddb::replication::{Group, StartError};
 use ddb::server::{Limits, run};
 use ddb::world::{Clock, Dialled, Listener, Network, Stream, World};
@@ -71,6 +71,8 @@ pub(crate) struct Shared {
     pub(crate) snapshot_entries: Cell<u64>,
     /// How many copies of nodes were started and have not been refused.
     pub(crate) running_copies: Cell<u64>,
+    /// The number of nodes of each shard, if there are shards. They are numbered through here, and their ids differ.
+    pub(crate) shard_size: Cell<Option<u64>>,
     lying: bool,
 }
 
@@ -107,6 +109,7 @@ impl Shared {
             refused,
             snapshot_entries,
             running_copies,
+            shard_size: Cell::new(None),
             lying,
         })
     }
@@ -161,18 +164,27 @@ impl Shared {
         self.refused.set(self.refused.get() + 1);
     }
 
+    /// The shard of a node, and its id in the cluster.
+    fn identity(&self, node: u64) -> (ShardId, u64) {
+        let Some(size) = self.shard_size.get() else { return (0, node) };
+        let shard = (node - 1) / size;
+        (shard as ShardId, shard * NODES_PER_SHARD + (node - 1) % size + 1)
+    }
+
     fn config(&self, id: u64) -> Config {
+        let shard = self.identity(id).0;
         let listed = self.with(id, |node| node.lists).unwrap_or(usize::MAX);
         let ports = self.with(id, |node| node.listed.clone());
         let node = |id| NodeConfig {
-            id,
+            id: self.identity(id).1,
             address: format!("http://{}:{}", name(id), ports.get(&id).unwrap_or(&PORT)),
-            role: if id == 1 { Configured::Master } else { Configured::Slave },
+            role: if self.identity(id).1 % NODES_PER_SHARD == 1 { Configured::Master } else { Configured::Slave },
         };
         Config {
             cluster: "sim".into(),
+            shard,
             data_dir: "/nowhere".into(),
-            nodes: self.ids().take(listed).map(node).collect(),
+            nodes: self.ids().take(listed).filter(|id| self.identity(*id).0 == shard).map(node).collect(),
             heartbeat_ms: 100,
             election_timeout_ms: 500,
             snapshot_entries: self.snapshot_entries.get(),
@@ -220,7 +232,7 @@ pub(crate) async fn node(shared: Rc<Shared>, id: u64) -> turmoil::Result {
     };
     let listener = SimListener(turmoil::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, port(id))).await?);
     let before = disk.operations();
-    let why = match Group::start_in(world, shared.config(id), id).await {
+    let why = match Group::start_in(world, shared.config(id), shared.identity(id).1).await {
         Err(e) if e.is_newer() => {
             shared.refuses(id, disk.operations() != before, &e);
             return Ok(());

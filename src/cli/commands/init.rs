@@ -12,7 +12,7 @@ use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit, usage};
 use crate::cli::global::Global;
 use crate::cli::print::{View, number, text};
-use crate::model::{parse_address, without_scheme};
+use crate::model::{MAX_SHARD, NODES_PER_SHARD, ShardId, parse_address, without_scheme};
 use crate::server::inspect;
 
 const EXAMPLES: &str = "\
@@ -23,7 +23,8 @@ also creates a cluster key: their nodes accept TLS, and require logins.
 Examples:
   ddb init                      three nodes on this machine, for a test
   ddb init db1 db2 db3          one node on each of these machines
-  ddb init 10.0.0.1:9000 --config one.json";
+  ddb init 10.0.0.1:9000 --config one.json
+  ddb init --shard 1 db4 db5 db6 --config shard1.json";
 
 /// Write the configuration of a new cluster.
 #[derive(Debug, clap::Args)]
@@ -32,6 +33,9 @@ pub(crate) struct Args {
     /// The machines, with one node each: a name or address that all of them can reach, optionally with a port
     #[arg(value_name = "HOST")]
     hosts: Vec<String>,
+    /// Configure the nodes of this new shard of an existing cluster, whose key they need
+    #[arg(long, value_name = "N", requires = "hosts", value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_SHARD)))]
+    shard: Option<ShardId>,
 }
 
 pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(), CliError> {
@@ -41,7 +45,7 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
     } else {
         addresses(&args.hosts)?
     };
-    if addresses.len() > 1 && !path.exists() {
+    if addresses.len() > 1 && !path.exists() && args.shard.is_none() {
         check_data(&path)?;
     }
     // A cluster that only this machine can reach needs neither logins nor TLS.
@@ -50,14 +54,22 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
         true => addresses.iter().map(|address| address.replacen("http://", "https://", 1)).collect(),
         false => addresses,
     };
-    write(&path, &addresses)?;
+    write(&path, &document(&addresses, args.shard))?;
     let has_key = path.with_file_name("cluster.key").exists();
-    if keyed {
+    if keyed && args.shard.is_none() {
         // An existing key is kept: a cluster may use it.
         cert::create(&path)?;
     }
     let row = |(id, address): (u64, &String)| vec![number(id), text(address)];
-    context.done(&View::list(&["id", "address"], (1..).zip(&addresses).map(row).collect()))?;
+    context.done(&View::list(&["id", "address"], (first_id(args.shard)..).zip(&addresses).map(row).collect()))?;
+    if let Some(shard) = args.shard {
+        let key = if keyed { " and the cluster's cluster.key" } else { "" };
+        context.note(&format!(
+            "wrote {}; add \"cluster\" to it if yours has a name. Start each node with it{key}: ddb serve --id {}, and so on. Then: ddb shard add {shard} {}",
+            path.display(), first_id(args.shard), addresses[0]
+        ));
+        return Ok(());
+    }
     context.note(&next_step(&path, &addresses, keyed));
     if keyed && has_key {
         context.note("cluster.key was there already and is kept; a cluster of its own needs its own key");
@@ -135,7 +147,7 @@ fn check_data(config: &Path) -> Result<(), CliError> {
     Err(CliError::Result { exit: exit::CONFLICT, message })
 }
 
-fn write(path: &Path, addresses: &[String]) -> Result<(), CliError> {
+fn write(path: &Path, document: &str) -> Result<(), CliError> {
     let cannot = |error: std::io::Error| match error.kind() {
         ErrorKind::AlreadyExists => CliError::Result {
             exit: exit::CONFLICT,
@@ -144,18 +156,24 @@ fn write(path: &Path, addresses: &[String]) -> Result<(), CliError> {
         _ => CliError::Result { exit: exit::ERROR, message: format!("cannot write {}: {error}", path.display()) },
     };
     let mut file = File::create_new(path).map_err(cannot)?;
-    file.write_all(document(addresses).as_bytes()).and_then(|()| file.sync_all()).map_err(cannot)
+    file.write_all(document.as_bytes()).and_then(|()| file.sync_all()).map_err(cannot)
+}
+
+fn first_id(shard: Option<ShardId>) -> u64 {
+    u64::from(shard.unwrap_or(0)) * NODES_PER_SHARD + 1
 }
 
 /// The configuration, with a line per node; the first is the preferred leader.
-fn document(addresses: &[String]) -> String {
+fn document(addresses: &[String], shard: Option<ShardId>) -> String {
     let mut nodes = String::new();
     for (id, address) in (1..).zip(addresses) {
         let (role, comma) = (if id == 1 { "master" } else { "slave" }, if id == addresses.len() { "" } else { "," });
+        let id = first_id(shard) - 1 + id as u64;
         // Checked addresses never need escaping.
         let _ = writeln!(nodes, "    {{ \"id\": {id}, \"address\": \"{address}\", \"role\": \"{role}\" }}{comma}");
     }
-    format!("{{\n  \"nodes\": [\n{nodes}  ]\n}}\n")
+    let shard = shard.map(|shard| format!("  \"shard\": {shard},\n")).unwrap_or_default();
+    format!("{{\n{shard}  \"nodes\": [\n{nodes}  ]\n}}\n")
 }
 
 #[cfg(test)]
@@ -185,11 +203,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("c.json");
         let hosts = ["db1", "db2:9000", "http://db3:1/", "10.0.0.1", "::1", "[::2]", "[::3]:7"].map(String::from);
-        write(&path, &addresses(&hosts).unwrap()).unwrap();
+        write(&path, &document(&addresses(&hosts).unwrap(), None)).unwrap();
         let nodes = Config::load_with(Some(&path), &|_| None, &[]).unwrap().nodes;
         let seen: Vec<_> = nodes.iter().map(|node| node.address.trim_start_matches("http://")).collect();
         assert_eq!(seen, ["db1:8080", "db2:9000", "db3:1", "10.0.0.1:8080", "[::1]:8080", "[::2]:8080", "[::3]:7"]);
-        assert_eq!(write(&path, &[]).unwrap_err().exit(), exit::CONFLICT);
+        assert_eq!(write(&path, "").unwrap_err().exit(), exit::CONFLICT);
         for bad in [&["db1", "db1:8080"][..], &["https://db1"], &["a b"], &[""], &["db1:x"], &["user@db1"]] {
             let bad: Vec<String> = bad.iter().map(ToString::to_string).collect();
             assert_eq!(addresses(&bad).unwrap_err().exit(), exit::USAGE, "{bad:?}");

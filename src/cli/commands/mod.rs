@@ -31,6 +31,7 @@ pub(crate) mod restore;
 mod rows;
 pub(crate) mod search;
 pub(crate) mod serve;
+pub(crate) mod shard;
 pub(crate) mod shell;
 pub(crate) mod slow;
 pub(crate) mod sql;

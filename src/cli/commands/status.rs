@@ -151,6 +151,11 @@ fn title(status: &ClusterStatus) -> String {
          {up} of {} nodes up, {spare} more may fail",
         nodes.len(),
     );
+    title.extend(status.shard.map(|shard| format!(" in shard {shard}")));
+    for shard in status.shards.iter().filter(|shard| Some(shard.id) != status.shard) {
+        let leads = shard.leader.filter(|_| shard.quorum).map_or("no leader".into(), |id| format!("node {id} leads"));
+        title += &format!("\nshard {} has nodes {}: {leads}", shard.id, super::shard::joined(&shard.nodes));
+    }
     for problem in &listed {
         title += &format!("\n  - {}", escape(problem));
     }
@@ -278,6 +283,8 @@ mod tests {
             open_to_peers: false,
             keyless: None,
             moving: Vec::new(),
+            shard: None,
+            shards: Vec::new(),
         }
     }
 

@@ -2,9 +2,11 @@
 
 mod alter;
 mod index;
+mod move_tables;
 
 use std::time::Duration;
 
+use super::shard::joined;
 use crate::cli::context::Context;
 use crate::cli::error::CliError;
 use crate::cli::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
@@ -86,6 +88,9 @@ pub(crate) enum Command {
         /// Delete each row once the time in this column has come, which is a timestamp
         #[arg(long, value_name = "COLUMN")]
         ttl: Option<String>,
+        /// The shard that gets it, instead of shard 0
+        #[arg(long, value_name = "N", value_delimiter = ',')]
+        shards: Vec<u64>,
     },
     /// List the tables of the cluster; revision is that of the last schema change
     #[command(after_help = LIST_EXAMPLES)]
@@ -117,6 +122,9 @@ pub(crate) enum Command {
         /// The new name
         to: String,
     },
+    /// Move tables to another shard while they are in use
+    #[command(after_help = move_tables::EXAMPLES)]
+    Move(move_tables::Args),
     /// Drop a table with all its rows
     #[command(after_help = DROP_EXAMPLES)]
     Drop {
@@ -133,8 +141,8 @@ pub(crate) enum Command {
 
 pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliError> {
     match command {
-        Command::Create { name, columns, if_not_exists, ttl } => {
-            create(&name, &columns, if_not_exists, ttl.as_deref(), context).await
+        Command::Create { name, columns, if_not_exists, ttl, shards } => {
+            create(&name, &columns, if_not_exists, ttl.as_deref(), &shards, context).await
         }
         Command::List { keys_only: true, .. } => context
             .show_keys("name", context.client()?.tables().await?.tables.into_iter().map(|table| text(table.name))),
@@ -143,6 +151,7 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
         Command::Show { name } => show(&name, context).await,
         Command::Alter(args) => alter::run(args, context).await,
         Command::Index(args) => index::run(args, context).await,
+        Command::Move(args) => move_tables::run(args, context).await,
         Command::Rename { name, to } => rename(&name, &to, context).await,
         Command::Drop { name, yes, if_exists } => drop(&name, yes, if_exists, context).await,
     }
@@ -153,10 +162,11 @@ async fn create(
     columns: &[String],
     if_not_exists: bool,
     ttl: Option<&str>,
+    shards: &[u64],
     context: &Context,
 ) -> Result<(), CliError> {
     let columns = columns.iter().map(|word| ColumnSpec::parse(word)).collect::<Result<Vec<_>, _>>()?;
-    match context.client()?.create_expiring(name, &columns, ttl).await {
+    match context.client()?.create_table_in(name, &columns, ttl, shards).await {
         Ok(created) => context.done(
             &View::single(
                 &["table", "columns", "revision"],
@@ -180,8 +190,22 @@ async fn list(context: &Context) -> Result<(), CliError> {
         Ok(told) if context.format.is_json() => Value::Json(told["columns"].to_string()),
         _ => words(&table.columns),
     };
-    let row = |table: &TableInfo| vec![text(&table.name), columns(table), number(table.rows), number(table.revision)];
-    context.show(&View::list(&["name", "columns", "rows", "revision"], list.tables.iter().map(row).collect()))?;
+    let width = 4 + usize::from(list.tables.iter().any(|table| !table.shards.is_empty()));
+    let row = |table: &TableInfo| {
+        let shards = if context.format.is_json() {
+            Value::Json(format!("[{}]", joined(&table.shards)))
+        } else {
+            text(joined(&table.shards))
+        };
+        [text(&table.name), columns(table), row_count(table), number(table.revision), shards][..width].to_vec()
+    };
+    context.show(&View::list(
+        &["name", "columns", "rows", "revision", "shards"][..width],
+        list.tables.iter().map(row).collect(),
+    ))?;
+    if list.tables.iter().any(|table| table.rows == TableInfo::UNKNOWN_ROWS) {
+        context.note("a shard does not answer, so only the names of its tables are known; see: ddb status");
+    }
     if !list.views.is_empty() && context.format == Format::Table {
         context.note(&format!(
             "views, for ddb sql: {}",
@@ -189,6 +213,11 @@ async fn list(context: &Context) -> Result<(), CliError> {
         ));
     }
     Ok(())
+}
+
+/// The number of rows, unless the shard of the table is down.
+fn row_count(table: &TableInfo) -> Value {
+    if table.rows == TableInfo::UNKNOWN_ROWS { Value::Null } else { number(table.rows) }
 }
 
 /// Shows the size of each table.
@@ -209,7 +238,7 @@ async fn sizes(context: &Context) -> Result<(), CliError> {
         let sizes = sizes.map(|(name, bytes)| format!("{name} {}", value_text(&shown(bytes))));
         text(sizes.collect::<Vec<_>>().join(", "))
     };
-    let row = |table: &TableInfo| vec![text(&table.name), number(table.rows), shown(table.bytes), indexes(table)];
+    let row = |table: &TableInfo| vec![text(&table.name), row_count(table), shown(table.bytes), indexes(table)];
     context.show(&View::list(&["name", "rows", "bytes", "indexes"], list.tables.iter().map(row).collect()))
 }
 
@@ -229,6 +258,9 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         plural(table.rows, "row"),
         table.revision
     );
+    if !table.shards.is_empty() {
+        title += &format!(", in shard {}", joined(&table.shards));
+    }
     if !table.primary_key.is_empty() {
         title += &format!("\nprimary key ({})", table.primary_key.join(", "));
     }

@@ -109,7 +109,7 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
     }
     let table = place.value("table").unwrap_or_default();
     match (place.command.get_name(), arg.get_id().as_str()) {
-        (_, "table") | ("show" | "drop" | "alter" | "rename", "name") => tables(cluster),
+        (_, "table") | ("move", "tables") | ("show" | "drop" | "alter" | "rename", "name") => tables(cluster),
         ("create", "columns") => typed_column(current),
         ("alter", "changes") => changes(place, table, current, cluster),
         (_, "index") => names(cluster.indexes(table)),

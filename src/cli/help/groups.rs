@@ -10,7 +10,20 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Access", &["login", "logout", "whoami", "user", "token", "auth", "cert"]),
     (
         "Running a cluster",
-        &["init", "serve", "dashboard", "node", "config", "upgrade", "doctor", "verify", "slow", "bench", "recover"],
+        &[
+            "init",
+            "serve",
+            "dashboard",
+            "node",
+            "shard",
+            "config",
+            "upgrade",
+            "doctor",
+            "verify",
+            "slow",
+            "bench",
+            "recover",
+        ],
     ),
     ("Help", &["help", "completions"]),
 ];

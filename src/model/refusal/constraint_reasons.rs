@@ -1,7 +1,7 @@
-//! The end of the table of reasons: constraints and views, from edition 3 on.
+//! More of the table of reasons: constraints and views, from edition 3 on.
 
 /// The table of the `earlier` reasons, and these.
-macro_rules! with_constraint_reasons { ($($earlier:tt)*) => { reasons! {
+macro_rules! with_constraint_reasons { ($($earlier:tt)*) => { with_shard_reasons! {
     $($earlier)*
 
     /// A check is false for a row.

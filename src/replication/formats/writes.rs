@@ -1,9 +1,11 @@
 //! The writes in the log of a release that the store's scripts do not have.
 
 use crate::model::{
-    Alteration, Cell, Check, ColumnSpec, Constraint, Filter, Guard, IndexSpec, KeyRange, OnConflict, Op, Operation,
-    Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaVersion, Script, Value, Write,
+    Alteration, Cell, Check, ColumnSpec, Constraint, Filter, Guard, IndexSpec, KeyRange, MapChange, MoveKind, MoveStep,
+    OnConflict, Op, Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaVersion,
+    Script, ShardCatalog, ShardNodes, ShardStep, Value, Write,
 };
+use crate::store::{RaftMetadata, Store};
 
 /// Writes that leave marks in the history: an undo, a clock that goes back, and a later part of a command.
 pub(super) fn history_writes() -> Vec<Vec<Proposal>> {
@@ -101,4 +103,50 @@ pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
     }));
     writes.push(Write::DropTable { name: "parents".into() });
     writes.into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
+}
+
+/// Each step of a cluster with shards, as main applies it: a table leaves, and comes back with another row.
+pub(super) fn shard_writes() -> Vec<Vec<Proposal>> {
+    let (store, mut all) = (Store::in_memory().unwrap(), Vec::new());
+    let mut apply = |write| {
+        all.push(vec![Proposal { write, key: None, at_ms: 9_000 }]);
+        store.apply(all.last().unwrap(), RaftMetadata::default()).unwrap();
+        store.view()
+    };
+    let change = |change| Write::Shard(ShardStep::Change(change));
+    let nodes =
+        |id: u64| ShardNodes { cluster: id.to_string(), addresses: [(id, format!("http://n{id}:8080"))].into() };
+    let put = |row_id: &str| Write::Put {
+        table: "s".into(),
+        row_id: row_id.into(),
+        cells: Vec::new(),
+        mode: PutMode::Replace,
+        when: Precondition::Always,
+    };
+    let advance = |job, attempt, step| change(MapChange::Advance { job, attempt, step });
+    let begin = |target| change(MapChange::Begin { kind: MoveKind::Tables, names: vec!["s".into()], target });
+    apply(Write::RaiseEdition { to: 3 });
+    // The log has other revisions before, and jobs are revisions.
+    apply(Write::Shard(ShardStep::Raise { to: 1 << 60, if_at: None }));
+    apply(Write::CreateTable { name: "s".into(), columns: vec![ColumnSpec::parse("v").unwrap()] });
+    apply(change(MapChange::Add { id: 1, nodes: nodes(101), main: nodes(1) }));
+    apply(change(MapChange::SetNodes(1, nodes(102))));
+    let job = apply(begin(1)).revision();
+    apply(change(MapChange::Cancel(job)));
+    let job = apply(begin(1)).revision();
+    for write in [advance(job, 0, MoveStep::Close), put("refused"), advance(job, 1, MoveStep::Reopen), put("1")] {
+        apply(write);
+    }
+    let piece = apply(advance(job, 1, MoveStep::Close)).read_piece(job, None).unwrap().unwrap();
+    apply(advance(job, 2, MoveStep::Commit(1 << 61)));
+    let job = apply(begin(0)).revision();
+    apply(Write::Shard(ShardStep::Copy(Box::new(Piece { job, source: 1, ..piece }))));
+    for write in [advance(job, 0, MoveStep::Close), advance(job, 1, MoveStep::Commit(0)), put("2")] {
+        apply(write);
+    }
+    let view = apply(change(MapChange::Remove { id: 1, is_lost: true }));
+    assert_eq!(view.rows(&view.table("s").unwrap()).unwrap(), 2);
+    apply(change(MapChange::Forget("s".into())));
+    apply(Write::Shard(ShardStep::Adopt(Box::new(ShardCatalog::default().update_to(view.shard_catalog(), 1)))));
+    all
 }

@@ -46,8 +46,9 @@ pub(in crate::server) fn responder(group: &Group, load: &Arc<Load>, slow: &Arc<S
 /// The answers of all nodes that respond.
 async fn ask_nodes<T: DeserializeOwned>(app: &App, question: &Question) -> Result<Vec<T>, Failure> {
     let question = serde_json::to_string(question).map_err(|error| Failure::internal(error.to_string()))?;
-    let answers = app.group.ask_all(&question, ANSWER_TIMEOUT).await;
-    Ok(answers.iter().filter_map(|answer| serde_json::from_str(answer).ok()).collect())
+    let (own, others) =
+        tokio::join!(app.group.ask_all(&question, ANSWER_TIMEOUT), app.service.ask_other_shards(&question));
+    Ok(own.iter().chain(&others).filter_map(|answer| serde_json::from_str(answer).ok()).collect())
 }
 
 /// `GET /v1/load?minutes=`.

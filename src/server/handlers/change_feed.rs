@@ -38,11 +38,10 @@ pub(in crate::server) async fn changes(session: &Session, request: RequestContex
     let last = request.headers.get(LAST_EVENT_ID).and_then(|value| value.to_str().ok()).filter(|id| !id.is_empty());
     let since = last.or(request.params.get("since"));
     match session.watch(selection, since, terms, request.deadline).await {
-        Ok(Revisioned { value: feed, revision }) => {
-            let lines =
-                stream::unfold(feed, |mut feed| async move { Some((Ok::<_, Failure>(feed.next().await?), feed)) });
+        Ok(Revisioned { value: lines, revision }) => {
+            let lines = lines.map(Ok::<_, Failure>);
             let body = stream::iter(events.then(|| Ok(Bytes::from_static(RETRY)))).chain(lines);
-            let mut response = request.read_at(as_feed(warp::reply::stream(body).into_response(), events), revision);
+            let mut response = request.read_at(as_feed(reply::streamed(body.boxed()), events), revision);
             response.extensions_mut().insert(Watching);
             Ok(response)
         }

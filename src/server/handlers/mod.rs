@@ -18,6 +18,7 @@ pub(super) mod read;
 pub(super) mod replace_table;
 pub(super) mod restore;
 pub(super) mod search;
+pub(super) mod shards;
 pub(super) mod sql;
 pub(super) mod undo;
 pub(super) mod users;

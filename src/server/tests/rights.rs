@@ -24,9 +24,9 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
     let (none, data) = (Value::Null, json!({"data": {"x": "a"}}));
     let row = json!({"table_name": "t", "row_id": 7, "data": {"x": "a"}});
     match endpoint {
-        E::Livez | E::Readyz | E::Root | E::Asset | E::Peer | E::Login => (NOTHING, "", none),
+        E::Livez | E::Readyz | E::Root | E::Asset | E::Peer | E::ShardCall | E::Login => (NOTHING, "", none),
         E::History | E::ListTables | E::Status | E::Nodes | E::Version | E::OpenApi => (LOGIN, "", none),
-        E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
+        E::ListShards | E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
         E::PreviewImport => (LOGIN, "", json!({"id": 8, "x": "a"})),
         E::GetRow | E::TableHistory | E::RowHistory | E::DescribeTable => ("read:t", "", none),
         E::Rows | E::Export => ("read:big", "", none),
@@ -62,6 +62,9 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
         E::RevokeToken => ("admin", "user=7", none),
         E::LimitHistory => ("admin", "", json!({"keep": "7d"})),
         E::ChangeNodes => ("admin", "", json!({"remove": [7]})),
+        E::AddShard => ("admin", "", json!({"id": 0, "address": ""})),
+        E::BeginMove => ("admin", "", json!({"tables": ["t"], "shards": [0]})),
+        E::RemoveShard | E::CancelMove => ("admin", "", none),
         E::Lead => ("admin", "", json!({"id": 1})),
         E::FinishUpgrade => ("admin", "", json!({})),
         // Its body is a backup of `t`.

@@ -11,9 +11,12 @@ use super::credentials::Credentials;
 use super::local_logins::LocalLogins;
 use super::passwords::Passwords;
 use super::tally::Tally;
-use crate::model::{AccessControl, Actor, Code, Failure, Reason, Refusal, Requester, Right, Token, TokenDigest, utc};
+use crate::model::{
+    AccessControl, Actor, Code, Failure, MAIN, Reason, Refusal, Requester, Right, Token, TokenDigest, utc,
+};
 use crate::replication::{Group, ReadWant};
 use crate::secrets::{digest_of, is_mistyped};
+use crate::shards::Shards;
 use crate::world::Origin;
 
 /// How many requests may ask the quorum about unknown tokens at the same time.
@@ -25,6 +28,7 @@ pub(crate) const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Checks credentials and rights.
 pub(crate) struct Authenticator {
     pub(super) group: Group,
+    shards: Arc<Shards>,
     pub(crate) passwords: Passwords,
     pub(crate) local_logins: LocalLogins,
     /// Refused requests, or those that would be during a trial, by user, address and missing right.
@@ -35,9 +39,10 @@ pub(crate) struct Authenticator {
 }
 
 impl Authenticator {
-    pub(crate) fn new(group: Group) -> Authenticator {
+    pub(crate) fn new(group: Group, shards: Arc<Shards>) -> Authenticator {
         Authenticator {
             group,
+            shards,
             passwords: Passwords::new(),
             local_logins: LocalLogins::default(),
             refusals: Tally::default(),
@@ -112,6 +117,11 @@ impl Authenticator {
     pub(super) async fn confirmed_access(&self) -> Result<Arc<AccessControl>, Failure> {
         let busy = |_| Failure::new(Code::Overloaded, "too many logins are being looked up");
         let _permit = self.lookups.try_acquire().map_err(busy)?;
+        if self.shards.id() != MAIN {
+            self.shards.required()?;
+            // Logins and grants only wait for main. Without it there are none, so this shard's copy is complete enough.
+            let _ = self.shards.refresh(Instant::now() + LOGIN_TIMEOUT).await;
+        }
         let view = self.group.read(&Requester::trusted(), ReadWant::default(), Instant::now() + LOGIN_TIMEOUT).await?;
         Ok(view.access().clone())
     }

@@ -1,6 +1,7 @@
 //! Commands that consist of many writes: imports, changes by filter, undo, replacing a table, and restores. They take
 //! streams of bytes, and return counts.
 
+mod backup_file;
 mod batch_writer;
 mod change_by_filter;
 mod detect_schema;
@@ -10,11 +11,13 @@ mod import_batches;
 mod import_lines;
 mod replace_table;
 mod restore;
+mod restore_in_shards;
+mod restore_options;
 mod undo;
 mod upload;
 
 pub(crate) use batch_writer::BulkError;
 pub(crate) use import::{Import, ImportFormat};
-pub(crate) use restore::RestoreOptions;
+pub(crate) use restore_options::RestoreOptions;
 pub(crate) use undo::UndoOutcome;
 pub(crate) use upload::{Disconnected, Upload, UploadLimits};

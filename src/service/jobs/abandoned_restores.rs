@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Actor, RestoreStep, Restoring, Write};
+use crate::model::{Actor, RestoreStep, Restoring, Write, move_job};
 use crate::replication::Group;
 
 /// The time without progress after which a restore is abandoned: its node or its client has gone.
@@ -44,7 +44,8 @@ impl RestoreCleaner {
             Ok(restores) => restores,
             Err(error) => return group.note(&error),
         };
-        for restore in self.stale(restores) {
+        // Those of moves end with their moves.
+        for restore in self.stale(restores).into_iter().filter(|restore| move_job(restore).is_none()) {
             tracing::warn!("a restore has stood still for too long: what it has put is removed");
             let write = Write::Restore(RestoreStep::Abandon { restore });
             if let Err(failure) = group.propose(&Actor::Trusted, write, None, Instant::now() + REMOVAL_TIMEOUT).await {

@@ -36,6 +36,8 @@ impl HistoryTrimmer {
             return;
         }
         self.checked = Some(Instant::now());
+        // A move reads the changes since its last piece, and begins anew if they are gone.
+        let is_moving = view.shard().is_some_and(|local| local.map.table_move().is_some());
         let now_ms = group.agreed_time_ms();
         let find = move || {
             let room = if is_short { room.min(view.history_size()?.bytes / 2) } else { room };
@@ -47,7 +49,7 @@ impl HistoryTrimmer {
             // The node is stopping.
             Err(_) => return,
         };
-        let Some(through) = by_limits.max(by_space) else { return };
+        let Some(through) = by_limits.filter(|_| !is_moving).max(by_space) else { return };
         if by_space > by_limits && self.warned.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL) {
             self.warned = Some(Instant::now());
             tracing::warn!("a disk is short of space: dropping the oldest history, through revision {through}");

@@ -74,11 +74,22 @@ impl Session {
         let access = path.name(&table);
         let (explain, revision) = (explain.then(|| access.clone()), view.revision());
         self.trace.record_search(&table, filters, access);
-        let plan = Plan { table, conditions, order, columns, limit, explain, count, shape: shape.clone(), revision };
+        let plan = Plan {
+            cursor_id: view.cursor_id(&table),
+            table,
+            conditions,
+            order,
+            columns,
+            limit,
+            explain,
+            count,
+            shape: shape.clone(),
+            revision,
+        };
         let path_bytes = path.bytes();
         let mut scan = match plan.order.clone() {
             Some(order) => {
-                let after = cursor.map(|cursor| decode_ordered_cursor(plan.table.id, &order, cursor)).transpose()?;
+                let after = cursor.map(|cursor| decode_ordered_cursor(plan.cursor_id, &order, cursor)).transpose()?;
                 match path {
                     AccessPath::Index(index) => {
                         let index = after.map_or(index.clone(), |after| index.after(&after));
@@ -97,7 +108,7 @@ impl Session {
                 }
             }
             None => {
-                let after = cursor.map(|cursor| decode_cursor(plan.table.id, cursor)).transpose()?;
+                let after = cursor.map(|cursor| decode_cursor(plan.cursor_id, cursor)).transpose()?;
                 let rows = path.rows(group, view, &plan.table, after.as_ref(), &plan.conditions);
                 Scan::new(plan, rows)
             }
@@ -219,6 +230,7 @@ mod tests {
         let broken = std::iter::once(Err(StoreError::Damaged { file: "f".into(), what: "w".into() }));
         let rows: Rows = Box::new((0..good).map(row).chain(broken));
         let plan = Plan {
+            cursor_id: 1,
             table: table.into(),
             conditions: vec![],
             order: None,

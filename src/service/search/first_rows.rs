@@ -63,6 +63,7 @@ async fn sorted(
 ) -> Result<Vec<String>, Failure> {
     let mut plan = Plan {
         table: table.clone(),
+        cursor_id: view.cursor_id(table),
         conditions: conditions.into(),
         order: None,
         columns: None,

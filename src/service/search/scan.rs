@@ -19,6 +19,8 @@ pub(crate) type Rows = Box<dyn Iterator<Item = Result<Examined, StoreError>> + S
 /// A search, bound to its table.
 pub(crate) struct Plan {
     pub(crate) table: Arc<Table>,
+    /// The id of the table in cursors.
+    pub(crate) cursor_id: u32,
     pub(crate) conditions: Vec<Condition>,
     /// The order of the rows, unless they are read in that order.
     pub(crate) order: Option<Order>,
@@ -42,8 +44,8 @@ impl Plan {
 
     fn cursor(&self, key: &RowKey, row: &Row) -> String {
         match &self.order {
-            Some(order) => encode_ordered_cursor(self.table.id, order, &order.standing(key, row)),
-            None => encode_cursor(self.table.id, key),
+            Some(order) => encode_ordered_cursor(self.cursor_id, order, &order.standing(key, row)),
+            None => encode_cursor(self.cursor_id, key),
         }
     }
 }
@@ -160,6 +162,7 @@ mod tests {
         };
         let conditions = filters.iter().map(|text| Filter::parse(text).unwrap().bind(&table).unwrap()).collect();
         let plan = Plan {
+            cursor_id: table.id,
             table: table.into(),
             conditions,
             order: None,

@@ -128,8 +128,18 @@ mod tests {
         let mut sort = Sort::new(order.clone(), Box::new((0..rows).map(row)), None, limit);
         let (shape, order) = (RowShape::Page, Some(order));
         let table = table.into();
-        let plan =
-            Plan { table, conditions, order, columns: None, limit, explain: None, count: false, shape, revision: 1 };
+        let plan = Plan {
+            cursor_id: 1,
+            table,
+            conditions,
+            order,
+            columns: None,
+            limit,
+            explain: None,
+            count: false,
+            shape,
+            revision: 1,
+        };
         while !sort.is_done() {
             sort.slice(&plan)?;
         }

@@ -21,23 +21,61 @@ pub struct Dump(Box<dyn Iterator<Item = Result<String, StoreError>> + Send>);
 impl Dump {
     /// The dump of these tables and views.
     pub fn new(view: View, all: &[Arc<Table>], schema_only: bool) -> Dump {
-        let (views, tables): (Vec<Arc<Table>>, Vec<Arc<Table>>) =
-            all.iter().cloned().partition(|table| table.view().is_some());
+        let filled = if schema_only { &[] } else { all };
+        match Dump::sequences(&view, filled) {
+            Ok(sequences) => {
+                let (head, tail) = Dump::around_rows(view.revision(), all, &sequences);
+                Dump(Box::new(once(Ok(head)).chain(Dump::rows(view, filled).0).chain([Ok(tail)])))
+            }
+            Err(error) => Dump(Box::new(once(Err(error)))),
+        }
+    }
+
+    /// Only the rows of these tables.
+    pub(crate) fn rows(view: View, all: &[Arc<Table>]) -> Dump {
+        let tables: Vec<Arc<Table>> = all.iter().filter(|table| table.view().is_none()).cloned().collect();
+        Dump(Box::new(tables.into_iter().flat_map(move |table| {
+            let settled = table.without_unchecked();
+            view.scan(&table, None).map(move |row| Ok(insert(&table, &settled, &row?.1)))
+        })))
+    }
+
+    /// The statements that keep new rows of these tables from getting the numbers of deleted ones.
+    pub(crate) fn sequences(view: &View, all: &[Arc<Table>]) -> Result<String, StoreError> {
+        let mut rows = String::new();
+        for table in all
+            .iter()
+            .filter(|table| table.view().is_none() && (table.auto_column().is_some() || table.ids() == Ids::Int))
+        {
+            let mut last = view.last_number(table)?;
+            if let (None, Some((_, Row { id: Value::Int(id), .. }))) =
+                (table.auto_column(), view.range_back(table, &KeyRange::default()).next().transpose()?)
+            {
+                last = last.max(id);
+            }
+            rows += &format!(
+                "INSERT INTO sqlite_sequence VALUES({},{last});\n",
+                sql_literal(&Value::Text(table.name.clone()))
+            );
+        }
+        Ok(rows)
+    }
+
+    /// What comes before the rows of these tables and views, and after them.
+    pub(crate) fn around_rows(revision: u64, all: &[Arc<Table>], sequences: &str) -> (String, String) {
+        let (views, tables): (Vec<&Arc<Table>>, Vec<&Arc<Table>>) =
+            all.iter().partition(|table| table.view().is_some());
         let settled: Vec<Table> = tables.iter().map(|table| table.without_unchecked()).collect();
-        let mut head = format!("-- ddb dump of revision {}\nPRAGMA foreign_keys = OFF;\nBEGIN;\n", view.revision());
+        let mut head = format!("-- ddb dump of revision {revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\n");
         head.extend(settled.iter().map(create_table));
         // In SQLite, indexes and tables share their names.
         let mut names: HashSet<String> = all.iter().map(|table| table.name.to_ascii_lowercase()).collect();
-        let mut tail: String = settled.iter().flat_map(|table| create_indexes(table, &mut names)).collect();
+        let mut tail = set_sequences(&tables, sequences);
+        tail.extend(settled.iter().flat_map(|table| create_indexes(table, &mut names)));
         for table in &views {
             tail.extend(table.view().map(|view| create_view(&table.name, view, &view.select) + ";\n"));
         }
-        let filled = if schema_only { Vec::new() } else { tables };
-        let numbers = last_numbers(&view, &filled);
-        let rows = filled.into_iter().zip(settled).flat_map(move |(table, settled)| {
-            view.scan(&table, None).map(move |row| Ok(insert(&table, &settled, &row?.1)))
-        });
-        Dump(Box::new(once(Ok(head)).chain(rows).chain([numbers, Ok(tail + "COMMIT;\n")])))
+        (head, tail + "COMMIT;\n")
     }
 }
 
@@ -211,19 +249,8 @@ fn insert(table: &Table, settled: &Table, row: &Row) -> String {
     format!("INSERT INTO {} VALUES({});\n", quote_if_needed(&table.name), values.collect::<Vec<_>>().join(","))
 }
 
-/// The statements that keep new rows from getting the numbers of deleted ones.
-fn last_numbers(view: &View, tables: &[Arc<Table>]) -> Result<String, StoreError> {
-    let mut rows = String::new();
-    for table in tables.iter().filter(|table| table.auto_column().is_some() || table.ids() == Ids::Int) {
-        let mut last = view.last_number(table)?;
-        if let (None, Some((_, Row { id: Value::Int(id), .. }))) =
-            (table.auto_column(), view.range_back(table, &KeyRange::default()).next().transpose()?)
-        {
-            last = last.max(id);
-        }
-        rows +=
-            &format!("INSERT INTO sqlite_sequence VALUES({},{last});\n", sql_literal(&Value::Text(table.name.clone())));
-    }
+/// The statements that replace the rows of `sqlite_sequence` by these.
+fn set_sequences(tables: &[&Arc<Table>], rows: &str) -> String {
     let has_sequence = tables.iter().any(|table| (0..table.columns.len()).any(|place| is_integer_key(table, place)));
     // SQLite has that table only once there was one with AUTOINCREMENT.
     let create = if has_sequence {
@@ -231,5 +258,5 @@ fn last_numbers(view: &View, tables: &[Arc<Table>]) -> Result<String, StoreError
     } else {
         "CREATE TABLE _numbered (id INTEGER PRIMARY KEY AUTOINCREMENT);\nDROP TABLE _numbered;\n"
     };
-    Ok(if rows.is_empty() { rows } else { format!("{create}DELETE FROM sqlite_sequence;\n{rows}") })
+    if rows.is_empty() { String::new() } else { format!("{create}DELETE FROM sqlite_sequence;\n{rows}") }
 }

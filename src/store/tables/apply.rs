@@ -19,6 +19,7 @@ use super::limits;
 use super::recorder::add_to_checksum;
 use super::records::{decode, encode};
 use super::restore;
+use super::shard_catalog;
 use super::users;
 use crate::store::error::StoreError;
 
@@ -78,27 +79,35 @@ pub(crate) fn apply(
         }
         catalog.asks = catalog.access.principal(actor);
     }
-    let Some(key) = &proposal.key else {
-        return Ok(apply_write(catalog, batch, &proposal.write)?.map_err(|refusal| catalog.failure(&refusal)));
-    };
-    if let Some(answer) = idempotency::recall(catalog, batch, key)? {
+    if let Some(key) = &proposal.key
+        && let Some(answer) = idempotency::recall(catalog, batch, key)?
+    {
         return Ok(answer);
     }
+    let names = if catalog.shard.is_some() { catalog.names_of(&proposal.write) } else { Vec::new() };
+    // This refusal is not stored either: the request is sent to another shard, or again, with the same key.
+    if let Err(reason) = catalog.check_placement(&proposal.write, &names) {
+        return Ok(Err(Refusal::from(reason).into()));
+    }
     let outcome = apply_write(catalog, batch, &proposal.write)?;
+    if outcome.is_ok() {
+        shard_catalog::raise_version(catalog, batch, &proposal.write, &names)?;
+    }
+    let Some(key) = &proposal.key else { return Ok(outcome.map_err(|refusal| catalog.failure(&refusal))) };
     if let Err(refusal) = &outcome
         && refusal.is_conflict()
     {
         // The node runs the script again and proposes it with the same key.
         return Ok(outcome.map_err(Failure::from));
     }
-    idempotency::remember(catalog, batch, key, outcome)
+    idempotency::remember(catalog, batch, key, outcome, &names)
 }
 
 /// The result of a write, or the facts of its refusal, which are not converted to text here.
 pub(crate) type Outcome = Result<Applied, Refusal>;
 
 pub(crate) fn apply_write(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Result<Outcome, StoreError> {
-    let revision = catalog.counters.revision + 1;
+    let revision = catalog.next_revision();
     let (command, write) = match write {
         Write::Continue { command, write } => (*command, &**write),
         write => (revision, write),
@@ -136,11 +145,12 @@ fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Resul
         // A continuation never contains another one.
         Write::Continue { write, .. } => return execute(catalog, batch, write),
         Write::Access(part) => return users::apply(catalog, batch, part),
+        Write::Shard(step) => return shard_catalog::apply(catalog, batch, step),
         _ => {}
     }
     let now = catalog.counters.revision;
     // Writes without changes get no revision.
-    let revision = now + u64::from(!write.changes_nothing());
+    let revision = if write.changes_nothing() { now } else { catalog.next_revision() };
     let mut step = WriteExecutor { catalog, batch, revision };
     match step.execute(write) {
         Ok(effect) => {
@@ -240,7 +250,7 @@ impl WriteExecutor<'_, '_> {
                 Ok(Effect::Built)
             }
             // These writes are handled by `execute` above, and cannot be steps of a script.
-            Write::RaiseEdition { .. } | Write::Restore(_) | Write::SetMembers { .. } => {
+            Write::RaiseEdition { .. } | Write::Restore(_) | Write::SetMembers { .. } | Write::Shard(_) => {
                 Err(Reason::ReadChanged {}.into())
             }
             Write::TrimHistory { .. } | Write::LimitHistory(_) | Write::Continue { .. } | Write::Access(_) => {

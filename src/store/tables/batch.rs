@@ -184,6 +184,11 @@ impl<'a> Batch<'a> {
         self.stage(key, None);
     }
 
+    /// Puts the pairs that have a value, and deletes the others.
+    pub(crate) fn change_all(&mut self, changes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) {
+        changes.into_iter().for_each(|(key, value)| self.stage(key, value));
+    }
+
     fn stage(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) {
         let hash = self.snapshot.hash(&key);
         if let Some(undo) = &mut self.undo {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::local_shard::LocalShard;
 use crate::model::{AccessControl, Failure, History, Principal, Refusal, RowKey, Table, hidden_parts, is_hidden};
 
 use super::batch::Batch;
@@ -47,6 +48,8 @@ pub(crate) struct Catalog {
     pub(crate) access: Arc<AccessControl>,
     /// The user whose write is applied, if that user may not see every table.
     pub(crate) asks: Option<Principal>,
+    /// The state of this shard; `None` in a cluster without shards. A rollback does not restore it.
+    pub(crate) shard: Option<Arc<LocalShard>>,
     /// The foreign keys from and to each table that was written since the last change of a schema, by table id.
     pub(super) links: BTreeMap<u32, Option<Arc<Links>>>,
     /// What foreign keys still have to do for the current write.
@@ -119,6 +122,7 @@ impl Catalog {
             forgotten,
             access,
             asks,
+            shard: snapshot.tip.shard.clone(),
             links: BTreeMap::new(),
             key_work: KeyWork::default(),
             schemas_changed,
@@ -309,7 +313,13 @@ impl Catalog {
         }
         let Catalog { edition, history, .. } = *self;
         Ok(Finished {
-            tip: CommitState { revision: self.counters.revision, edition, history, marks: all },
+            tip: CommitState {
+                revision: self.counters.revision,
+                edition,
+                history,
+                marks: all,
+                shard: self.shard.clone(),
+            },
             schemas,
             summary,
         })

@@ -108,12 +108,7 @@ impl WriteExecutor<'_, '_> {
                 self.batch.delete(place);
             }
         }
-        for (place, value) in entries {
-            match value {
-                Some(value) => self.batch.put(place, value),
-                None => self.batch.delete(place),
-            }
-        }
+        self.batch.change_all(entries);
         match (before, after) {
             (None, Some(_)) => self.catalog.count(&table.name, key, true),
             (Some(_), None) => {

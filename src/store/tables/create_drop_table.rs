@@ -45,6 +45,7 @@ impl WriteExecutor<'_, '_> {
 
     /// Adds an empty table with the next id.
     pub(super) fn add_table(&mut self, table: &Table) -> Result<(), ApplyError> {
+        self.catalog.check_parents(table)?;
         let next = table.id.checked_add(1).ok_or(Reason::OutOfTableIds {})?;
         self.batch.put(keys::table(&table.name), encode_table(self.batch.file(), table)?);
         self.batch.put(keys::count(table.id), encode(self.batch.file(), &0_u64)?);
@@ -78,6 +79,11 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn remove_table(&mut self, table: &Table) -> Result<(), StoreError> {
         self.log_readers(table);
         self.log_table(Some(table), table, TableChange::Dropped)?;
+        self.discard_table(table)
+    }
+
+    /// Removes a table without a trace in the history.
+    pub(super) fn discard_table(&mut self, table: &Table) -> Result<(), StoreError> {
         self.batch.delete(keys::table(&table.name));
         self.batch.delete(keys::count(table.id));
         self.forget_ids(table);

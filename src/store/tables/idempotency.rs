@@ -10,13 +10,17 @@
 //! the key alone, so that a retry finds it even if logins were turned on or off meanwhile. Other users' answers to the
 //! same key are stored under the user and the key.
 
-use crate::model::{Answer, IdempotencyKey, Principal, Reason, Refusal, SECOND_EDITION, THIRD_EDITION};
+use std::collections::BTreeSet;
+
+use crate::model::{
+    Answer, CopiedAnswer, IdempotencyKey, Principal, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, placement_key,
+};
 
 use super::apply::Outcome;
 use super::batch::Batch;
 use super::catalog::Catalog;
 use super::keys;
-use super::records::{Arrival, Counters, Kept, Remembered, decode, encode};
+use super::records::{Arrival, Counters, Kept, Remembered, decode, encode, take};
 use crate::store::error::StoreError;
 
 /// Younger keys are never removed.
@@ -27,6 +31,9 @@ pub(crate) const KEEP_KEYS: u64 = 100_000;
 
 /// The most keys removed when one is added: more than one, so that a backlog shrinks.
 const FORGET_AT_ONCE: usize = 4;
+
+/// The most keys that one piece of a move looks at.
+const EXPORTED_AT_ONCE: u64 = 20_000;
 
 /// The store's key of the answer to the idempotency key with this number.
 fn place(catalog: &Catalog, number: u64, key: &str) -> Vec<u8> {
@@ -91,6 +98,7 @@ pub(crate) fn remember(
     batch: &mut Batch<'_>,
     key: &IdempotencyKey,
     outcome: Outcome,
+    names: &[(String, bool)],
 ) -> Result<Answer, StoreError> {
     let mut kept = match outcome {
         Ok(applied) => Kept::Applied(applied),
@@ -105,9 +113,26 @@ pub(crate) fn remember(
         }
     }
     let record = Remembered { digest: key.digest, answer: kept };
+    let names = catalog.shard.is_some().then(|| names.iter().map(|(name, _)| placement_key(name)).collect());
+    append(catalog, batch, &arrival, names, encode(batch.file(), &record)?)?;
+    Ok(answer(catalog, record.answer))
+}
+
+/// Stores the record of an answer, with the names that its write concerned if they are known, and removes some old ones.
+fn append(
+    catalog: &mut Catalog,
+    batch: &mut Batch<'_>,
+    arrival: &Arrival,
+    names: Option<BTreeSet<String>>,
+    record: Vec<u8>,
+) -> Result<(), StoreError> {
     let number = catalog.counters.next_answer;
-    batch.put(place(catalog, number, &arrival.key), encode(batch.file(), &record)?);
-    batch.put(keys::order(number), encode(batch.file(), &arrival)?);
+    batch.put(place(catalog, number, &arrival.key), record);
+    let order = match names {
+        Some(names) => encode(batch.file(), &(arrival, names))?,
+        None => encode(batch.file(), arrival)?,
+    };
+    batch.put(keys::order(number), order);
     catalog.counters.next_answer += 1;
     for _ in 0..FORGET_AT_ONCE {
         let Counters { first_answer, next_answer, now_ms, .. } = catalog.counters;
@@ -126,5 +151,49 @@ pub(crate) fn remember(
         batch.delete(order);
         catalog.counters.first_answer += 1;
     }
-    Ok(answer(catalog, record.answer))
+    Ok(())
+}
+
+/// The answers from number `next` on that may concern these names, up to about `most_bytes`; advances `next`.
+pub(crate) fn export(
+    catalog: &Catalog,
+    batch: &Batch<'_>,
+    names: &BTreeSet<String>,
+    next: &mut u64,
+    most_bytes: usize,
+) -> Result<Vec<CopiedAnswer>, StoreError> {
+    let (file, mut answers, mut bytes) = (batch.file(), Vec::new(), 0);
+    let missing = || StoreError::damaged(file, "an idempotency key is missing");
+    *next = (*next).max(catalog.counters.first_answer).max(catalog.forgotten.last().copied().unwrap_or(0));
+    let end = catalog.counters.next_answer.min(*next + EXPORTED_AT_ONCE);
+    while *next < end && bytes < most_bytes {
+        let read = |mut record: &[u8]| {
+            let Arrival { key, .. } = take(file, &mut record)?;
+            Ok((key, (!record.is_empty()).then(|| decode::<Vec<String>>(file, record)).transpose()?))
+        };
+        let (key, tables) = batch.look(&keys::order(*next), read)?.ok_or_else(missing)?;
+        if tables.as_ref().is_none_or(|tables| tables.iter().any(|table| names.contains(table))) {
+            let record = batch.look(&place(catalog, *next, &key), |own| Ok(own.to_vec()))?.ok_or_else(missing)?;
+            bytes += key.len() + record.len();
+            answers.push(CopiedAnswer { key, tables: tables.unwrap_or_default(), record: record.into() });
+        }
+        *next += 1;
+    }
+    Ok(answers)
+}
+
+/// Stores an answer of another shard, unless its user has one under that key.
+pub(crate) fn import(catalog: &mut Catalog, batch: &mut Batch<'_>, copied: &CopiedAnswer) -> Result<(), StoreError> {
+    let mut key = copied.key.clone();
+    if let Kept::Owned(user, _) = decode::<Remembered>(batch.file(), &copied.record)?.answer
+        && !key.contains(' ')
+        && matches!(look(catalog, batch, &key)?, Some(Remembered { answer: Kept::Owned(other, _), .. }) if other != user)
+    {
+        key = qualified(&user, &key);
+    }
+    if look(catalog, batch, &key)?.is_some() {
+        return Ok(());
+    }
+    let names = (!copied.tables.is_empty()).then(|| copied.tables.iter().cloned().collect());
+    append(catalog, batch, &Arrival { at_ms: catalog.counters.now_ms, key }, names, copied.record.to_vec())
 }

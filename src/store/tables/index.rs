@@ -148,6 +148,7 @@ impl WriteExecutor<'_, '_> {
     /// Replaces a table's schema: starts building new indexes, and removes dropped ones.
     pub(crate) fn put_table(&mut self, name: &str, table: Table) -> Result<Effect, ApplyError> {
         let before = self.table(name)?;
+        self.catalog.check_parents(&table)?;
         let ids = |table: &Table, wanted: &dyn Fn(&Index) -> bool| -> Vec<u32> {
             table.indexes.iter().filter(|index| wanted(index)).map(|index| index.id).collect()
         };

@@ -90,6 +90,11 @@ pub(crate) fn checksum() -> Vec<u8> {
     vec![META, b's']
 }
 
+/// The state of this shard; absent in a cluster without shards.
+pub(crate) fn shard() -> Vec<u8> {
+    vec![META, b'p']
+}
+
 pub(crate) fn table(name: &str) -> Vec<u8> {
     joined(TABLE, name.as_bytes(), &[])
 }

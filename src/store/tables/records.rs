@@ -1,8 +1,11 @@
 //! The encoding of stored values: postcard records, and how rows are encoded.
 
+use std::sync::Arc;
+
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::local_shard::LocalShard;
 use crate::model::{Answer, Applied, FIRST_EDITION, Failure, History, Refusal, Row, RowKey, Table, Value};
 
 use super::keys;
@@ -31,11 +34,12 @@ pub(crate) struct CommitState {
     /// The extent of the change log; `None` before the edition that has one.
     pub(crate) history: Option<History>,
     pub(crate) marks: RaftMetadata,
+    pub(crate) shard: Option<Arc<LocalShard>>,
 }
 
 impl Default for CommitState {
     fn default() -> CommitState {
-        CommitState { revision: 0, edition: FIRST_EDITION, history: None, marks: RaftMetadata::default() }
+        CommitState { revision: 0, edition: FIRST_EDITION, history: None, marks: RaftMetadata::default(), shard: None }
     }
 }
 
@@ -49,7 +53,8 @@ impl CommitState {
         let edition = get(&keys::edition())?.map_or(Ok(FIRST_EDITION), |own| decode(file, &own))?;
         let history = get(&keys::history())?.map(|own| decode(file, &own)).transpose()?;
         let marks = RaftMetadata { applied: get(&keys::applied())?, membership: get(&keys::membership())? };
-        Ok(CommitState { revision: counters.revision, edition, history, marks })
+        let shard = get(&keys::shard())?.map(|own| decode(file, &own).map(Arc::new)).transpose()?;
+        Ok(CommitState { revision: counters.revision, edition, history, marks, shard })
     }
 }
 
@@ -108,7 +113,7 @@ impl From<Kept> for Answer {
     }
 }
 
-/// An idempotency key in the order of arrival.
+/// An idempotency key in the order of arrival. In a shard, the names that its write concerned follow.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Arrival {
     pub(crate) at_ms: u64,
@@ -141,7 +146,7 @@ pub(crate) fn decode<T: DeserializeOwned>(file: &str, mut bytes: &[u8]) -> Resul
 }
 
 /// Decodes a value from the start of `bytes`, which then has the rest.
-fn take<'b, T: Deserialize<'b>>(file: &str, bytes: &mut &'b [u8]) -> Result<T, StoreError> {
+pub(super) fn take<'b, T: Deserialize<'b>>(file: &str, bytes: &mut &'b [u8]) -> Result<T, StoreError> {
     let (taken, rest) = postcard::take_from_bytes(bytes)
         .map_err(|error| StoreError::damaged(file, format!("a record is invalid: {error}")))?;
     *bytes = rest;

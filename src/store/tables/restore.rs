@@ -30,10 +30,10 @@ const MOST: u64 = 1 << 60;
 /// Applies a step. Those between the first and the last change nothing visible, and take no revision.
 pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &RestoreStep) -> Result<Outcome, StoreError> {
     let now = catalog.counters.revision;
-    let mut effect = Effect::Built;
-    let mut work = WriteExecutor { catalog, batch, revision: now + 1 };
+    let (next, mut effect) = (catalog.next_revision(), Effect::Built);
+    let mut work = WriteExecutor { catalog, batch, revision: next };
     let done = match step {
-        RestoreStep::Begin { least } => Ok((now + 1).max((*least).min(MOST))),
+        RestoreStep::Begin { least } => Ok(work.catalog.revision_after(now.max((*least).min(MOST).saturating_sub(1)))),
         RestoreStep::Table(table) => work.add_hidden(table).map(|()| now),
         RestoreStep::TableWithOptions(table, options) => {
             work.add_hidden(&table.clone().with_options(options.clone())).map(|()| now)
@@ -44,14 +44,14 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
         }
         RestoreStep::Rows { table, rows } => work.put_hidden(table, rows).map(|()| now),
         RestoreStep::Show { restore, tables, whole, replace } => {
-            work.show(restore, *tables, *whole, *replace).map(|()| now + 1)
+            work.show(restore, *tables, *whole, *replace).map(|()| next)
         }
         RestoreStep::ShowAll { restore, tables, replace, access } => {
             work.show(restore, *tables, true, *replace).and_then(|()| {
                 if users::restore(work.catalog, work.batch, access)? {
                     effect = Effect::Inserted(Ids::Text);
                 }
-                Ok(now + 1)
+                Ok(next)
             })
         }
         RestoreStep::Copy { restore, table } => work.copy(restore, table, now, false).map(|()| now),
@@ -59,7 +59,7 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
         RestoreStep::Finish { table, ttl, hides_ids, highest_id } => {
             work.finish_hidden(table, *ttl, *hides_ids, *highest_id).map(|()| now)
         }
-        RestoreStep::Replace { restore, table } => work.replace(restore, table).map(|()| now + 1),
+        RestoreStep::Replace { restore, table } => work.replace(restore, table).map(|()| next),
         RestoreStep::Abandon { restore } => {
             let hidden = work.catalog.hidden(restore);
             hidden.iter().try_for_each(|table| work.remove_table(table)).map(|()| now).map_err(ApplyError::from)
@@ -76,7 +76,7 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
 }
 
 impl WriteExecutor<'_, '_> {
-    fn add_hidden(&mut self, table: &Table) -> Result<(), ApplyError> {
+    pub(super) fn add_hidden(&mut self, table: &Table) -> Result<(), ApplyError> {
         let (_, name) = hidden_parts(&table.name).ok_or(Reason::RestoreEnded {})?;
         Naming::Wide.check("table", name)?;
         if self.catalog.tables.contains_key(&table.name) {
@@ -184,14 +184,21 @@ impl WriteExecutor<'_, '_> {
                 self.remove_table(&old)?
             }
         }
+        let new = self.rename_hidden(table, name)?;
+        self.catalog.check_parents(&new)?;
+        Ok(self.log_table(None, &new, TableChange::Replaced)?)
+    }
+
+    /// Gives a hidden table a name that is free.
+    pub(super) fn rename_hidden(&mut self, table: &Table, name: &str) -> Result<Arc<Table>, StoreError> {
         let mut new = Table::clone(table);
         new.name = name.into();
         self.batch.delete(keys::table(&table.name));
         self.batch.put(keys::table(name), encode_table(self.batch.file(), &new)?);
         self.list_as_referrer(&new, true)?;
-        self.log_table(None, &new, TableChange::Replaced)?;
-        self.catalog.rename_table(&table.name, Arc::new(new));
-        Ok(())
+        let new = Arc::new(new);
+        self.catalog.rename_table(&table.name, new.clone());
+        Ok(new)
     }
 
     fn put_hidden(&mut self, name: &str, rows: &[(RowKey, Vec<Value>)]) -> Result<(), ApplyError> {

@@ -45,7 +45,7 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &AccessS
         Err(reason) => return Ok(Err(reason.into())),
     };
     replace(catalog, batch, access, users.iter(), tokens.iter())?;
-    catalog.counters.revision += 1;
+    catalog.counters.revision = catalog.next_revision();
     let effect = match done {
         AccessDone::Created => Effect::Inserted(Ids::Text),
         AccessDone::Changed => Effect::Updated(Ids::Text),
@@ -76,7 +76,7 @@ pub(crate) fn restore(
 }
 
 /// Stores the next state, which differs at most in these users and tokens.
-fn replace<'k>(
+pub(super) fn replace<'k>(
     catalog: &mut Catalog,
     batch: &mut Batch<'_>,
     next: AccessControl,
@@ -91,7 +91,7 @@ fn replace<'k>(
         put(batch, keys::user(name), next.users.get(name).map(|user| encode(file, user)).transpose()?);
         let exists = next.users.contains_key(name);
         if catalog.edition >= THIRD_EDITION && exists != catalog.access.users.contains_key(name) {
-            let created = exists.then(|| encode(file, &(catalog.counters.revision + 1))).transpose()?;
+            let created = exists.then(|| encode(file, &catalog.next_revision())).transpose()?;
             put(batch, keys::user_created(name), created);
         }
     }

@@ -127,7 +127,10 @@ fn ids_continue_after_a_replacement_that_has_generated_lower_ones() {
     step(&store, RestoreStep::CopyWhole { restore: restore(), table: table() }).unwrap();
     let rows = vec![crate::model::PutRow { line: 1, row_id: String::new(), cells: vec![] }];
     let (hidden, on_conflict) = (hidden_name("r", "t"), Default::default());
-    apply(&store, [Write::AppendRows { table: hidden, columns: vec![], rows, on_conflict, text_ids: vec![] }]);
+    apply(
+        &store,
+        [Write::AppendRows { table: hidden, columns: vec![], rows, on_conflict, text_ids: vec!["u".into()] }],
+    );
     step(&store, RestoreStep::Replace { restore: restore(), table: table() }).unwrap();
     apply(&store, [Write::InsertNew { table: table(), row_id: String::new(), cells: vec![] }]);
     let ids: Vec<Value> = contents(&store.view()).remove(0).2.into_iter().map(|(_, row)| row.id).collect();

@@ -2,5 +2,6 @@
 
 pub(super) mod contents;
 pub(super) mod export;
+pub(super) mod merge;
 pub(super) mod receive;
 pub(super) mod stream;

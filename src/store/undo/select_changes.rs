@@ -81,6 +81,7 @@ impl Survey {
     pub(super) fn new(view: &View, scope: &UndoScope) -> Result<Survey, UndoError> {
         scope.table.iter().try_for_each(|table| view.table(table).map(drop))?;
         let selector = Selector::new(view, scope)?;
+        scope.table.iter().try_for_each(|table| view.check_not_moved(table, selector.revisions.start))?;
         let (snapshot, revisions) = (view.snapshot(), selector.revisions.clone());
         let mut survey = Survey {
             selector,
@@ -110,6 +111,7 @@ impl Survey {
                     && wanted(&table)
                 {
                     if let Entry::Vacant(new) = survey.tables.entry(row.table) {
+                        view.check_not_moved(&table.name, revision)?;
                         new.insert(current_table(view, &table, revision)?);
                     }
                     survey.extend_segments(revision, &mut segment_rows);

@@ -14,6 +14,9 @@ use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
+use crate::model::NODES_PER_SHARD;
+use crate::protocol::NewShard;
+
 /// How the name of a demo's directory begins.
 pub(super) const DIRECTORY_PREFIX: &str = "ddb-demo-";
 
@@ -38,7 +41,10 @@ pub(super) fn command_for(program: impl AsRef<OsStr>, endpoints: &str) -> tokio:
 /// The nodes of a demo. Dropping it ends them and removes their data.
 pub(super) struct Cluster {
     dir: PathBuf,
+    /// The nodes of shard 0, then those of the other shards.
     nodes: Vec<Node>,
+    /// The number of nodes of each shard.
+    size: usize,
 }
 
 struct Node {
@@ -47,39 +53,62 @@ struct Node {
 }
 
 impl Cluster {
-    /// Starts `size` nodes on free ports of the loopback address; node 1 is the master.
-    pub(super) async fn start(size: usize) -> Result<Cluster> {
+    /// Starts `size` nodes for each shard on free ports of the loopback address; node 1 is the master.
+    pub(super) async fn start(size: usize, shards: usize) -> Result<Cluster> {
         let name = format!("{DIRECTORY_PREFIX}{}", uuid::Uuid::new_v4().simple());
         let dir = std::path::absolute(std::env::temp_dir().join(name))?;
         fs::DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot make {}", dir.display()))?;
-        let mut cluster = Cluster { dir, nodes: Vec::new() };
+        let mut cluster = Cluster { dir, nodes: Vec::new(), size };
         // All are open at the same time, so that the system assigns different ports.
-        let ports = (0..size).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<std::io::Result<Vec<_>>>()?;
+        let ports =
+            (0..size * shards).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<std::io::Result<Vec<_>>>()?;
         for port in &ports {
             cluster.nodes.push(Node { address: format!("http://{}", port.local_addr()?), process: None });
         }
         drop(ports);
         cluster.configure()?;
-        for id in cluster.ids() {
+        for id in 1..=size * shards {
             cluster.spawn(id)?;
         }
-        for id in cluster.ids() {
+        for id in 1..=size * shards {
             cluster.wait_until_ready(id).await?;
         }
         Ok(cluster)
     }
 
     fn configure(&self) -> Result<()> {
-        let role = |id: usize| if id == 1 { "master" } else { "slave" };
-        let node = |(id, node): (usize, &Node)| json!({ "id": id, "address": node.address, "role": role(id) });
-        let nodes: Vec<_> = (1..).zip(&self.nodes).map(node).collect();
-        let config = json!({ "cluster": "demo", "data_dir": "data", "nodes": nodes });
-        fs::write(self.config(), format!("{config:#}\n")).context("cannot write the configuration")
+        for (shard, nodes) in self.nodes.chunks(self.size).enumerate() {
+            let (first, path) = self.identity(shard * self.size + 1);
+            let role = |id: u64| if id == first { "master" } else { "slave" };
+            let node = |(id, node): (u64, &Node)| json!({ "id": id, "address": node.address, "role": role(id) });
+            let nodes: Vec<_> = (first..).zip(nodes).map(node).collect();
+            let mut config = json!({ "cluster": "demo", "data_dir": "data", "nodes": nodes });
+            if shard > 0 {
+                config["shard"] = shard.into();
+            }
+            fs::write(path, format!("{config:#}\n")).context("cannot write the configuration")?;
+        }
+        Ok(())
     }
 
-    /// The node ids.
+    /// The node ids of shard 0.
     pub(super) fn ids(&self) -> Vec<usize> {
-        (1..=self.nodes.len()).collect()
+        (1..=self.size).collect()
+    }
+
+    /// The other shards.
+    pub(super) fn shards(&self) -> impl Iterator<Item = NewShard> {
+        (0..)
+            .zip(self.nodes.chunks(self.size))
+            .skip(1)
+            .map(|(id, nodes)| NewShard { id, address: nodes[0].address.clone() })
+    }
+
+    /// The id of the node at a position, which is the same in shard 0, and its configuration file.
+    fn identity(&self, position: usize) -> (u64, PathBuf) {
+        let (shard, number) = ((position - 1) / self.size, (position - 1) % self.size + 1);
+        let config = if shard == 0 { self.config() } else { self.dir.join(format!("shard-{shard}.json")) };
+        (shard as u64 * NODES_PER_SHARD + number as u64, config)
     }
 
     /// The directory with the configuration, data and logs.
@@ -92,9 +121,9 @@ impl Cluster {
         self.dir.join("config.json")
     }
 
-    /// All addresses, in the syntax of `-e`.
+    /// The addresses of shard 0, in the syntax of `-e`.
     pub(super) fn endpoints(&self) -> String {
-        self.nodes.iter().map(|node| node.address.as_str()).collect::<Vec<_>>().join(",")
+        self.nodes.iter().take(self.size).map(|node| node.address.as_str()).collect::<Vec<_>>().join(",")
     }
 
     /// The process id of a running node.
@@ -123,7 +152,8 @@ impl Cluster {
     fn spawn(&mut self, id: usize) -> Result<()> {
         let log = File::options().create(true).append(true).open(self.log(id))?;
         let mut command = Command::new(std::env::current_exe()?);
-        command.args(["serve", "--until-stdin-closes", "--id", &id.to_string(), "--config"]).arg(self.config());
+        let (node, config) = self.identity(id);
+        command.args(["serve", "--until-stdin-closes", "--id", &node.to_string(), "--config"]).arg(config);
         // The environment of this shell must not configure these nodes.
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("DDB_")) {
             if name != "DDB_LOG" {
@@ -155,17 +185,17 @@ impl Cluster {
     }
 
     fn log(&self, id: usize) -> PathBuf {
-        self.dir.join(format!("node-{id}.log"))
+        self.dir.join(format!("node-{}.log", self.identity(id).0))
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for id in self.ids() {
+        for id in 1..=self.nodes.len() {
             // It may have ended already.
             let _ = self.kill(id);
         }
-        end_nodes_of(&self.config());
+        (1..=self.nodes.len()).step_by(self.size).for_each(|first| end_nodes_of(&self.identity(first).1));
         let _ = fs::remove_dir_all(&self.dir);
     }
 }

@@ -34,13 +34,15 @@ struct Ready {
 
 /// Starts a keeper, loads the files, and prints the variables that name the demo.
 pub(super) async fn detach(
-    nodes: u8,
+    (nodes, shards): (u8, u8),
     fixtures: &[Fixture],
     signals: &mut Signals,
     context: &Context,
 ) -> Result<(), CliError> {
     let mut command = Command::new(std::env::current_exe().map_err(failed)?);
-    command.args(["demo", "--keeper", "--nodes", &nodes.to_string()]).env("DDB_OUTPUT", "table");
+    command
+        .args(["demo", "--keeper", "--nodes", &nodes.to_string(), "--shards", &shards.to_string()])
+        .env("DDB_OUTPUT", "table");
     // It holds none of the caller's pipes, whose readers wait for their end.
     let mut keeper =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(failed)?;

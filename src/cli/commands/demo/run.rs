@@ -32,6 +32,7 @@ Examples:
   ddb demo                       a tour, then a live status until Ctrl-C
   ddb demo --once                only the tour
   ddb demo --nodes 5 -- bash     a shell with DDB_ENDPOINTS set
+  ddb demo --shards 3 -- bash    the same with three shards of three nodes
   ddb demo -- ./my-test.sh       a test with its own cluster
   ddb demo --load migrations/ --load fixtures/ -- make test
   ddb demo --detach --load schema.sql > demo.env
@@ -44,6 +45,9 @@ pub(crate) struct Args {
     /// The number of nodes
     #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: u8,
+    /// The number of shards, each with that many nodes
+    #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u8).range(1..=4))]
+    shards: u8,
     /// End after the tour
     #[arg(long, conflicts_with = "command")]
     once: bool,
@@ -54,7 +58,7 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with_all = ["command", "once"])]
     detach: bool,
     /// End the detached cluster that DDB_DEMO names, and remove its files
-    #[arg(long, conflicts_with_all = ["command", "once", "load", "detach", "nodes"])]
+    #[arg(long, conflicts_with_all = ["command", "once", "load", "detach", "nodes", "shards"])]
     stop: bool,
     /// Be the process that keeps a detached cluster
     #[arg(long, hide = true)]
@@ -74,10 +78,10 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
         // Handled from the start, so that a signal leaves nothing behind.
         let mut signals = Signals::listen().map_err(CliError::Runtime)?;
         if args.detach {
-            return detach::detach(args.nodes, &fixtures, &mut signals, context).await;
+            return detach::detach((args.nodes, args.shards), &fixtures, &mut signals, context).await;
         }
         let started = tokio::select! {
-            started = start(usize::from(args.nodes), &fixtures, context) => started,
+            started = start(&args, &fixtures, context) => started,
             code = signals.next() => Err(CliError::Said(code)),
         };
         let (mut cluster, client) = started?;
@@ -95,10 +99,13 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 /// Starts a cluster, waits until it is healthy, and fills it.
-async fn start(size: usize, fixtures: &[Fixture], context: &Context) -> Result<(Cluster, Client), CliError> {
-    let cluster = Cluster::start(size).await.map_err(failed)?;
+async fn start(args: &Args, fixtures: &[Fixture], context: &Context) -> Result<(Cluster, Client), CliError> {
+    let cluster = Cluster::start(args.nodes.into(), args.shards.into()).await.map_err(failed)?;
     let client = client(&cluster.endpoints())?;
     until(&client, "the cluster is up", |status| status.healthy).await?;
+    for shard in cluster.shards() {
+        client.add_shard(&shard).await?;
+    }
     load(fixtures, &cluster.endpoints(), context).await?;
     Ok((cluster, client))
 }

@@ -1,0 +1,109 @@
+//! `ddb table move`: moves tables to another shard, and shows the progress.
+
+use std::time::{Duration, Instant};
+
+use crate::cli::commands::shard::{done, joined, progress};
+use crate::cli::context::Context;
+use crate::cli::error::{CliError, exit};
+use crate::cli::progress::Progress;
+use crate::model::Code;
+use crate::protocol::MoveRequest;
+
+pub(super) const EXAMPLES: &str = "\
+The tables stay in use while they are copied, and are switched together. Those
+that foreign keys link have to move together. If the command is interrupted, the
+move goes on.
+
+Examples:
+  ddb table move orders customers --shards 1 --dry-run
+  ddb table move orders customers --shards 1 --yes
+  ddb table move orders --cancel";
+
+/// The interval at which the progress is asked for.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Their names
+    #[arg(value_name = "TABLE", required = true)]
+    tables: Vec<String>,
+    /// The shard that gets them
+    #[arg(long, value_name = "N", value_delimiter = ',', required_unless_present = "cancel")]
+    shards: Vec<u64>,
+    /// Cancel their move
+    #[arg(long, conflicts_with_all = ["shards", "dry_run"])]
+    cancel: bool,
+    /// Check the move, and say what it would change
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) async fn run(
+    Args { tables, shards, cancel, dry_run, yes }: Args,
+    context: &Context,
+) -> Result<(), CliError> {
+    let (client, names) = (context.client()?, tables.join(", "));
+    if cancel {
+        if let Some(other) =
+            client.shards().await?.moving.filter(|own| !tables.iter().all(|name| own.tables.contains(name)))
+        {
+            let message = format!("the move in progress is that of {}; nothing was changed", other.tables.join(", "));
+            return Err(CliError::Result { exit: exit::CONFLICT, message });
+        }
+        return done(&format!("cancelled the move of {names}"), client.cancel_move().await?, context);
+    }
+    let request = MoveRequest { tables, shards };
+    let mut moved = match client.move_tables(&request, false).await {
+        Err(error) if error.failure().is_some_and(|failure| failure.code == Code::ConfirmationNeeded) => {
+            if dry_run || !yes {
+                context.note(&error.to_string());
+            }
+            if dry_run {
+                return Ok(());
+            }
+            context.confirm(&format!("move {names}"), yes)?;
+            client.move_tables(&request, true).await?
+        }
+        moved => moved?,
+    };
+    if moved.revision.is_none() {
+        await_end(&request, context).await?;
+        moved = match client.move_tables(&request, false).await {
+            Err(error) if error.failure().is_some_and(|failure| failure.code == Code::ConfirmationNeeded) => {
+                return Err(CliError::Result {
+                    exit: exit::CONFLICT,
+                    message: format!("the move of {names} was cancelled"),
+                });
+            }
+            moved => moved?,
+        };
+    }
+    done(&format!("moved {names} to shard {}", joined(&request.shards)), moved, context)
+}
+
+/// Shows the progress of a move until it has ended.
+async fn await_end(request: &MoveRequest, context: &Context) -> Result<(), CliError> {
+    let (began, mut shown, mut last_problem) = (Instant::now(), Progress::new(context, None), None);
+    let client = context.lasting_client()?;
+    let is_own = |tables: &[String]| tables.iter().all(|name| request.tables.contains(name));
+    while let Some(moving) =
+        client.until(Duration::from_secs(10)).shards().await?.moving.filter(|own| is_own(&own.tables))
+    {
+        shown.show(progress(&moving), 0);
+        if moving.problem.is_some() && moving.problem != last_problem && !context.is_interactive() {
+            context.note(&progress(&moving));
+        }
+        last_problem = moving.problem.or(last_problem);
+        if context.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
+            shown.end();
+            let message = "timed out; the move goes on, and ddb shard list shows its progress".into();
+            return Err(CliError::Result { exit: exit::UNKNOWN, message });
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    shown.end();
+    Ok(())
+}

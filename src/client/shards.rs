@@ -1,0 +1,68 @@
+//! Shards, and moves of tables between them.
+
+use reqwest::Method;
+
+use super::Client;
+use super::error::ClientError;
+use super::request::Request;
+use crate::model::{ColumnSpec, ShardList};
+use crate::protocol::{CreatedTable, MoveRequest, NewShard, ShardsChanged, encode_create_table_in, encode_request};
+
+impl Client {
+    /// All shards, and the move that is in progress.
+    ///
+    /// # Errors
+    /// As every call.
+    pub async fn shards(&self) -> Result<ShardList, ClientError> {
+        self.ask(&Request::read(Method::GET, "/v1/shards")).await
+    }
+
+    /// Adds the nodes of a shard to the cluster.
+    ///
+    /// # Errors
+    /// As every call; `node_unfit`, `shard_in_use`.
+    pub async fn add_shard(&self, shard: &NewShard) -> Result<ShardsChanged, ClientError> {
+        self.patient(self.timeout).ask(&Request::write(Method::POST, "/v1/shards", encode_request(shard))).await
+    }
+
+    /// Removes a shard without tables, or one that `is_lost` with them.
+    ///
+    /// # Errors
+    /// As every call; `shard_not_found`, `shard_in_use`.
+    pub async fn remove_shard(&self, id: u64, is_lost: bool) -> Result<ShardsChanged, ClientError> {
+        let request = Request::write(Method::DELETE, format!("/v1/shards/{id}"), Vec::new()).param("yes", "true");
+        self.patient(self.timeout).ask(&request.param("lost", &is_lost.to_string())).await
+    }
+
+    /// Creates a table in these shards.
+    ///
+    /// # Errors
+    /// As `create_table`; `shard_not_found`, `cross_shard`.
+    pub async fn create_table_in(
+        &self,
+        name: &str,
+        columns: &[ColumnSpec],
+        ttl: Option<&str>,
+        shards: &[u64],
+    ) -> Result<CreatedTable, ClientError> {
+        self.ask(&Request::write(Method::POST, "/v1/tables", encode_create_table_in(name, columns, ttl, shards))).await
+    }
+
+    /// Begins a move, and waits for it for a moment. If the answer has no revision, it goes on.
+    ///
+    /// # Errors
+    /// As every call; `confirmation_needed` unless it `is_confirmed`, `cross_shard`, `change_in_progress`, `disk_full`.
+    pub async fn move_tables(&self, request: &MoveRequest, is_confirmed: bool) -> Result<ShardsChanged, ClientError> {
+        let mut call = Request::write(Method::POST, "/v1/move", encode_request(request));
+        call.is_dry_run = !is_confirmed;
+        self.ask(&call.param("yes", &is_confirmed.to_string())).await
+    }
+
+    /// Cancels the move that is in progress.
+    ///
+    /// # Errors
+    /// As every call; `condition_failed` if there is none.
+    pub async fn cancel_move(&self) -> Result<ShardsChanged, ClientError> {
+        self.ask(&Request::write(Method::DELETE, "/v1/move", Vec::new())).await
+    }
+}

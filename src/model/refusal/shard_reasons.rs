@@ -1,0 +1,32 @@
+//! The end of the table of reasons: shards, from edition 3 on.
+
+/// The table of the `earlier` reasons, and these.
+macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
+    $($earlier)*
+
+    /// This shard does not serve the name now. It is never stored as an answer.
+    WrongShard { table: String } TableMoved "table \"{table}\" is moving to another shard" hint "send the request again";
+    /// The schema of a table cannot change while it moves.
+    TableMoving { table: String } ChangeInProgress "table \"{table}\" is being moved or restored" nothing changed
+        hint "wait for that, or: ddb table move {table} --cancel";
+    /// There is a move of tables already.
+    MoveInProgress {} ChangeInProgress "tables are being moved" nothing changed hint "ddb shard list shows the progress";
+    /// A foreign key would link two shards.
+    KeyAcrossShards { table: String, parent: String } CrossShard
+        "table \"{table}\" has a foreign key to \"{parent}\", so both must be in one shard" nothing changed
+        hint "ddb table move {table} {parent} --shards N moves them together";
+    /// A step was meant for another state of the catalog, or of a copy.
+    CatalogChanged {} Conflict "the shards have changed meanwhile" nothing changed;
+    /// There is no such shard.
+    NoSuchShard { shard: u64 } ShardNotFound "shard {shard} does not exist" hint "ddb shard list shows the shards";
+    /// Other nodes have the number of the shard.
+    ShardExists { shard: u64 } ShardInUse "shard {shard} already exists, with other nodes" nothing changed;
+    /// A shard cannot go, or be replaced.
+    ShardHasTables { shard: u64, table: String } ShardInUse "shard {shard} still has table \"{table}\"" nothing changed
+        hint "move or drop its tables first";
+    /// The shard of a table was removed as lost.
+    ShardIsLost { table: String, shard: u64 } ShardLost "table \"{table}\" was lost with shard {shard}"
+        hint "restore it from a backup, or drop it";
+} } }
+
+pub(super) use with_shard_reasons;

@@ -1,0 +1,221 @@
+//! The map of a cluster with shards: which shards there are, which of them has each table, and what is being moved.
+//!
+//! Every name belongs to one shard, whether or not a table has it, and by default to main. Names that differ only in case
+//! are one name here, as they are in SQL. Main changes the map, and the other shards adopt copies of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// The number of a shard.
+pub type ShardId = u8;
+
+/// The shard that keeps the catalog.
+pub const MAIN: ShardId = 0;
+
+/// The highest number of a shard.
+pub const MAX_SHARD: ShardId = 15;
+
+/// Shard N has the node ids above N times this, and below the next multiple.
+pub const NODES_PER_SHARD: u64 = 100;
+
+/// The remainder of a revision by this number is the shard that wrote it.
+const REVISION_STRIDE: u64 = MAX_SHARD as u64 + 1;
+
+/// The first revision after `revision` that belongs to a shard.
+pub fn next_revision(revision: u64, shard: ShardId) -> u64 {
+    revision + 1 + (u64::from(shard) + REVISION_STRIDE - (revision + 1) % REVISION_STRIDE) % REVISION_STRIDE
+}
+
+/// The name under which a table is placed.
+pub fn placement_key(table: &str) -> String {
+    table.to_ascii_lowercase()
+}
+
+/// Shards, placements and moves at one version.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShardMap {
+    /// It rises with every change of the catalog, also of its users and views.
+    pub version: u64,
+    /// The revision of main at that change.
+    pub revision: u64,
+    /// The revision that added the first shard.
+    pub since: u64,
+    /// The last revision that changed the placements, or the list of shards.
+    pub layout: u64,
+    /// The highest `history_end` of a shard that was removed.
+    pub history_start: u64,
+    /// The revision of the last restore of all tables into several shards.
+    pub restored: u64,
+    /// All shards that there have been, with main.
+    pub shards: BTreeMap<ShardId, Shard>,
+    /// The names that have been moved, by `placement_key`.
+    pub placements: BTreeMap<String, Placement>,
+    /// The moves in progress, by the revision that began them.
+    pub moves: BTreeMap<u64, Move>,
+}
+
+/// How a shard is reached.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShardNodes {
+    /// The random id of its Raft group.
+    pub cluster: String,
+    /// The addresses of its nodes, by id.
+    pub addresses: BTreeMap<u64, String>,
+}
+
+/// A shard in the map.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shard {
+    /// Its nodes.
+    pub nodes: ShardNodes,
+    /// Whether it is a part of the cluster.
+    pub state: ShardState,
+    /// The revision that added or removed it.
+    pub changed: u64,
+    /// The last revision at which it gave up a name, or was lost. Once it is gone, so are the changes up to there.
+    pub history_end: u64,
+}
+
+/// Whether a shard is a part of the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShardState {
+    /// It is.
+    Active,
+    /// It was removed when it had no tables.
+    Removed,
+    /// It was removed with its tables.
+    Lost,
+}
+
+/// Where a name is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Placement {
+    /// The name as it was last spelled.
+    pub name: String,
+    /// The shard that has it.
+    pub shard: ShardId,
+    /// The revision at which it got there. All later changes of its table are in that shard.
+    pub epoch: u64,
+    /// The move that brought it there.
+    pub job: u64,
+    /// How often it has moved.
+    pub moves: u32,
+    /// The epoch of its last move with a table, where its history begins.
+    pub history_start: u64,
+}
+
+/// The placement of a name that has never moved.
+static IN_MAIN: Placement =
+    Placement { name: String::new(), shard: MAIN, epoch: 0, job: 0, moves: 0, history_start: 0 };
+
+/// What a move carries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MoveKind {
+    /// Tables with their rows.
+    Tables,
+    /// Names without tables: before one is created in another shard, or after it was dropped.
+    Names,
+    /// The tables of a backup, which appear in the shards that have their names.
+    Restore {
+        /// Whether it has all tables, so that the history and the idempotency keys of all shards begin anew.
+        is_whole: bool,
+    },
+}
+
+impl MoveKind {
+    /// Whether it is a restore.
+    pub fn is_restore(self) -> bool {
+        matches!(self, MoveKind::Restore { .. })
+    }
+}
+
+/// A move in progress. Meanwhile the schemas of its tables cannot change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Move {
+    /// What it carries.
+    pub kind: MoveKind,
+    /// The names as they were spelled, by `placement_key`.
+    pub names: BTreeMap<String, String>,
+    /// The shard that gets them; unused for a restore.
+    pub target: ShardId,
+    /// How often it has closed them.
+    pub attempt: u32,
+    /// Whether their shards have to stop serving them.
+    pub is_closed: bool,
+}
+
+/// The prefix of the restores that moves fill.
+const MOVE: &str = "move-";
+
+/// The restore whose hidden tables a move fills.
+pub fn move_restore(job: u64) -> String {
+    format!("{MOVE}{job}")
+}
+
+/// The move that fills a restore, if it is one of those.
+pub fn move_job(restore: &str) -> Option<u64> {
+    restore.strip_prefix(MOVE)?.parse().ok()
+}
+
+impl ShardMap {
+    /// Where a name is.
+    pub fn placement(&self, table: &str) -> &Placement {
+        self.placements.get(&placement_key(table)).unwrap_or(&IN_MAIN)
+    }
+
+    /// The move that a name is a part of.
+    pub fn move_of(&self, table: &str) -> Option<(u64, &Move)> {
+        let mut moves = self.moves.iter().map(|(job, own)| (*job, own));
+        moves.find(|(_, own)| own.names.contains_key(&placement_key(table)))
+    }
+
+    /// Whether a name has to wait for the end of a move.
+    pub fn is_closed(&self, table: &str) -> bool {
+        self.move_of(table).is_some_and(|(_, own)| own.is_closed)
+    }
+
+    /// The move of tables, of which there is at most one.
+    pub fn table_move(&self) -> Option<(u64, &Move)> {
+        self.moves.iter().map(|(job, own)| (*job, own)).find(|(_, own)| own.kind == MoveKind::Tables)
+    }
+
+    /// The shards that have the names of a move.
+    pub fn sources(&self, of: &Move) -> BTreeSet<ShardId> {
+        of.names.keys().map(|name| self.placement(name).shard).collect()
+    }
+
+    /// The shards that are a part of the cluster, main first.
+    pub fn active(&self) -> impl Iterator<Item = ShardId> {
+        self.shards.iter().filter(|(_, shard)| shard.state == ShardState::Active).map(|(id, _)| *id)
+    }
+
+    /// Whether a shard is a part of the cluster.
+    pub fn is_active(&self, id: ShardId) -> bool {
+        self.shards.get(&id).is_some_and(|shard| shard.state == ShardState::Active)
+    }
+
+    /// The shard that wrote a revision.
+    pub fn shard_of_revision(&self, revision: u64) -> ShardId {
+        if revision <= self.since { MAIN } else { (revision % REVISION_STRIDE) as ShardId }
+    }
+
+    /// The shard that has a node, or would get it.
+    pub fn shard_of_node(&self, node: u64) -> ShardId {
+        let listed = self.active().find(|id| self.shards[id].nodes.addresses.contains_key(&node));
+        listed.or_else(|| self.active().find(|id| node / NODES_PER_SHARD == u64::from(*id))).unwrap_or(MAIN)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn next_revision_is_the_least_with_the_remainder_of_its_shard() {
+        for (revision, shard) in (0..40).flat_map(|revision| (0..=MAX_SHARD).map(move |shard| (revision, shard))) {
+            let least = (revision + 1..).find(|next| next % 16 == u64::from(shard));
+            assert_eq!(Some(next_revision(revision, shard)), least);
+        }
+    }
+}

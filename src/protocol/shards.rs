@@ -1,0 +1,80 @@
+//! The JSON of requests about shards.
+
+use serde::{Deserialize, Serialize};
+
+use super::json::read_object;
+use crate::model::{Code, Failure, MAX_SHARD, ShardId, check_name, excerpt, normalize_name, parse_address};
+
+/// The most tables of a move.
+const MAX_MOVED_TABLES: usize = 1_000;
+
+/// `POST /v1/shards`: `{"id","address"}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewShard {
+    /// Its number.
+    pub id: u64,
+    /// The address of one of its nodes.
+    pub address: String,
+}
+
+/// `POST /v1/move`: `{"tables","shards"}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MoveRequest {
+    /// The tables, which are switched together.
+    pub tables: Vec<String>,
+    /// The shards that get them.
+    pub shards: Vec<u64>,
+}
+
+/// The answer to a change of the shards: `{"revision"}`, which is absent while a move goes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShardsChanged {
+    /// The revision of the change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u64>,
+}
+
+fn bad(message: impl Into<String>) -> Failure {
+    Failure::new(Code::BadRequest, message)
+}
+
+/// The shard in a list of shards, which must have one.
+///
+/// # Errors
+/// `bad_request`.
+pub fn single_shard(shards: &[u64]) -> Result<ShardId, Failure> {
+    match shards {
+        [id] if *id <= MAX_SHARD.into() => Ok(*id as ShardId),
+        [id] => Err(bad(format!("{id} is not a shard: they have the numbers 0 to {MAX_SHARD}"))),
+        _ => Err(bad("a table lies in exactly one shard").hint("name one shard")),
+    }
+}
+
+/// The number and the address of a new shard.
+///
+/// # Errors
+/// `bad_json` or `bad_request`.
+pub fn parse_new_shard(body: &[u8]) -> Result<(ShardId, String), Failure> {
+    let NewShard { id, address } = read_object(body)?;
+    if !(1..=MAX_SHARD.into()).contains(&id) {
+        return Err(bad(format!("a new shard has a number from 1 to {MAX_SHARD}")));
+    }
+    let invalid = |why| bad(format!("\"{}\" is not an address: {why}", excerpt(&address, 80)));
+    Ok((id as ShardId, parse_address(&address).map_err(invalid)?))
+}
+
+/// The tables of a move, and their target.
+///
+/// # Errors
+/// `bad_json`, `bad_name` or `bad_request`.
+pub fn parse_move(body: &[u8]) -> Result<(Vec<String>, ShardId), Failure> {
+    let MoveRequest { tables, shards } = read_object(body)?;
+    if !(1..=MAX_MOVED_TABLES).contains(&tables.len()) {
+        return Err(bad(format!("a move has 1 to {MAX_MOVED_TABLES} tables")));
+    }
+    let tables: Vec<String> = tables.iter().map(|name| normalize_name(name).into_owned()).collect();
+    tables.iter().try_for_each(|name| check_name("table", name))?;
+    Ok((tables, single_shard(&shards)?))
+}

@@ -1,0 +1,67 @@
+//! Processing a request in a cluster with shards: it is answered here or forwarded, and routed again if its table moves.
+
+use warp::reply::Response;
+
+use super::app::App;
+use super::request::RequestContext;
+use super::routes::Route;
+use super::shard_target::target;
+use super::{forward, reply};
+use crate::model::Failure;
+use crate::protocol::Written;
+use crate::service::{Head, Route as Destination, Session, Target, Upload};
+
+impl App {
+    /// Answers a request whose body has been read.
+    pub(super) async fn route_in_shards(
+        &self,
+        route: &Route,
+        session: &mut Session,
+        request: RequestContext,
+        head: Head,
+    ) -> Result<Response, Failure> {
+        let (target, sql_may_write) = target(route.endpoint, &request)?;
+        if matches!(target, Target::Node) {
+            session.route(&target, None, request.deadline).await?;
+            return self.route(route.endpoint, session, request).await;
+        }
+        let is_write = route.is_write() || sql_may_write;
+        let refuse = |failure: Failure| if sql_may_write { Ok(reply::failure(&failure, true)) } else { Err(failure) };
+        let key = request.key().ok().flatten().filter(|_| is_write);
+        loop {
+            let answer = match session.route(&target, key, request.deadline).await {
+                Ok(Destination::Here) => self.route(route.endpoint, session, request.attempt()).await,
+                Ok(Destination::Forward(shard)) => {
+                    return forward::whole(session, shard, head, &request, is_write).await.or_else(refuse);
+                }
+                Ok(Destination::Dropped(revision)) => {
+                    let body = Written::encode(&request.table, None, revision);
+                    return Ok(reply::at_revision(reply::json(200, body), revision));
+                }
+                Err(failure) => return refuse(failure),
+            };
+            let failure = match &answer {
+                Ok(response) => response.extensions().get::<Failure>().cloned(),
+                Err(failure) => Some(failure.clone()),
+            };
+            match failure {
+                Some(failure) if session.is_outdated(&failure, request.deadline).await => {}
+                _ => return answer,
+            }
+        }
+    }
+}
+
+/// The answer of another shard to a request with a file; `None` if it has to be answered here.
+pub(super) async fn forward_upload(
+    route: &Route,
+    session: &mut Session,
+    request: &RequestContext,
+    head: Head,
+    file: &mut Upload<'_>,
+) -> Result<Option<Response>, Failure> {
+    match session.route(&target(route.endpoint, request)?.0, None, request.deadline).await? {
+        Destination::Forward(shard) => forward::upload(session, shard, head, request, file).await.map(Some),
+        Destination::Here | Destination::Dropped(_) => Ok(None),
+    }
+}

@@ -1,0 +1,291 @@
+//! Restores a backup in a cluster with shards, from a node of main. Each table gets its name in its shard first.
+//!
+//! In one shard, a restore then works as without shards. In several, its hidden tables belong to a move, whose commit
+//! makes them appear in all at once.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT};
+use super::restore_options::RestoreOptions;
+use crate::backup::Held;
+use crate::model::{
+    AccessControl, AccessStep, Actor, Applied, BackupHeader, Code, Failure, IdempotencyKey, MAIN, MapChange, MoveKind,
+    Reason, Refusal, RestoreStep, ShardId, ShardMap, ShardStep, Table, Write, move_restore, placement_key,
+};
+use crate::service::routing::HasAnswer;
+use crate::service::session::Session;
+use crate::shards::{Propose, Shards, no_shard};
+
+/// The pause before a step is sent again.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// Where the tables and views of a backup go.
+pub(super) struct Plan {
+    /// The shard of each, by its new name.
+    targets: BTreeMap<String, ShardId>,
+    /// The names that have to be in a shard before: those without a table, and missing parents.
+    vacant: BTreeMap<String, ShardId>,
+    /// A restored table with an enforced key to one that is not restored, and that one.
+    outside_key: Option<(String, String)>,
+}
+
+impl Plan {
+    fn shards(&self) -> BTreeSet<ShardId> {
+        self.targets.values().copied().collect()
+    }
+
+    /// Whether all of it goes to main.
+    pub(super) fn is_local(&self) -> bool {
+        self.targets.values().all(|shard| *shard == MAIN)
+    }
+}
+
+fn across(table: &str, parent: &str) -> Failure {
+    Refusal::from(Reason::KeyAcrossShards { table: table.into(), parent: parent.into() }).into()
+}
+
+impl Session {
+    /// Finds the shard of each table, and refuses a restore that conflicts with the current ones.
+    pub(super) async fn plan_restore(
+        &self,
+        schemas: &[Arc<Table>],
+        header: &BackupHeader,
+        options: &RestoreOptions,
+        key: Option<&IdempotencyKey>,
+        deadline: Instant,
+    ) -> Result<Plan, Failure> {
+        let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
+        let map: &ShardMap = &shards.required()?.map;
+        let restored: Vec<(&Arc<Table>, &str)> =
+            schemas.iter().filter_map(|own| Some((own, options.name(&own.name)?))).collect();
+        let parents = restored.iter().flat_map(|(table, _)| table.foreign_keys().map(|key| key.table.clone()));
+        let mut names: Vec<String> = restored.iter().map(|(_, name)| name.to_string()).chain(parents).collect();
+        let may_replace = options.replace || self.is_repeated(map, key, deadline).await?;
+        let needs_empty = options.table.is_none() && !options.beside && !may_replace;
+        names.extend(map.placements.values().filter(|_| needs_empty).map(|own| own.name.clone()));
+        names.retain(|name| map.is_active(map.placement(name).shard));
+        let found = shards.describe(map, &names, false, deadline).await?;
+        let elsewhere = found.iter().filter(|own| map.placement(&own.name).shard != MAIN).count();
+        if needs_empty && elsewhere + view.table_count() > 0 {
+            return Err(
+                Refusal::from(Reason::ClusterNotEmpty { tables: (elsewhere + view.table_count()) as u64 }).into()
+            );
+        }
+        let owner =
+            |name: &str| found.iter().any(|own| own.name.eq_ignore_ascii_case(name)).then(|| map.placement(name).shard);
+        let mut plan = Plan { targets: BTreeMap::new(), vacant: BTreeMap::new(), outside_key: None };
+        for (table, name) in &restored {
+            let wanted = if table.view().is_some() { Some(MAIN) } else { options.shard };
+            let shard = wanted.or(owner(name)).or(header.shards.get(&table.name).copied()).unwrap_or(MAIN);
+            if !may_replace && found.iter().any(|own| own.name == *name) {
+                return Err(Refusal::from(Reason::RestoredExists { table: name.to_string() }).into());
+            } else if !map.is_active(shard) {
+                return Err(no_shard(shard).hint(format!("choose another one for table \"{name}\" with --shards")));
+            } else if let Some(own) = owner(name).filter(|own| *own != shard) {
+                let message = format!("table \"{name}\" is in shard {own}, and cannot be replaced in shard {shard}");
+                return Err(Failure::new(Code::CrossShard, message).hint("drop or move it first"));
+            }
+            plan.targets.insert(name.to_string(), shard);
+            plan.vacant.extend(owner(name).is_none().then(|| (name.to_string(), shard)));
+        }
+        let by_key: BTreeMap<String, ShardId> =
+            plan.targets.iter().map(|(name, own)| (placement_key(name), *own)).collect();
+        for (table, name) in &restored {
+            let shard = plan.targets[*name];
+            for key in table.foreign_keys() {
+                let (inside, outside) = (by_key.get(&placement_key(&key.table)).copied(), owner(&key.table));
+                let parent =
+                    inside.or(outside).unwrap_or_else(|| *plan.vacant.entry(key.table.clone()).or_insert(shard));
+                if parent != shard {
+                    return Err(across(name, &key.table));
+                } else if key.is_enforced && inside.is_none() && outside.is_some() {
+                    plan.outside_key = Some((name.to_string(), key.table.clone()));
+                }
+            }
+        }
+        Ok(plan)
+    }
+
+    /// Whether a restore with this key has taken effect. Its last write then gets the stored answer, and changes nothing.
+    async fn is_repeated(
+        &self,
+        map: &ShardMap,
+        key: Option<&IdempotencyKey>,
+        deadline: Instant,
+    ) -> Result<bool, Failure> {
+        let Some(key) = key else { return Ok(false) };
+        let call = HasAnswer { key: key.key.clone(), actor: self.requester.actor.clone() };
+        for shard in map.active() {
+            if self.service.shards.call(shard, &call, deadline).await == Ok(true) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Gives each shard the names of its tables.
+    pub(super) async fn claim_names(&self, plan: &Plan) -> Result<(), Failure> {
+        let (shards, deadline) = (&self.service.shards, Instant::now() + STEP_TIMEOUT);
+        for name in plan.vacant.keys() {
+            let map = &shards.required()?.map;
+            if !map.is_active(map.placement(name).shard) {
+                shards.change_map(&Actor::Trusted, MapChange::Forget(name.clone()), deadline).await?;
+            }
+        }
+        for shard in plan.vacant.values().collect::<BTreeSet<_>>() {
+            let names = plan.vacant.iter().filter(|(_, own)| *own == shard).map(|(name, _)| name.clone());
+            shards.move_names(names.collect(), *shard, deadline).await?;
+        }
+        shards.publish_to(plan.shards(), deadline).await
+    }
+
+    /// Restores the tables by a plan that is not local.
+    pub(super) async fn load_in_shards(
+        &self,
+        mut file: BackupFile,
+        (plan, options, header): (&Plan, &RestoreOptions, &BackupHeader),
+        key: Option<IdempotencyKey>,
+    ) -> Result<Loaded, Failure> {
+        let is_whole = options.table.is_none() && !header.partial && !options.beside;
+        let mut staging = Staging::begin(&self.service.shards, plan, is_whole).await?;
+        let least = if is_whole { (header.revision + 1).max(self.group().now_ms() * 1_000) } else { 0 };
+        let (mut revisions, mut users, mut expired) = (BTreeMap::new(), None, 0);
+        for shard in plan.shards() {
+            revisions.insert(shard, staging.propose(shard, RestoreStep::Begin { least }, None).await?);
+        }
+        while let Some((rest, parts)) = file.next().await? {
+            file = rest;
+            for part in parts {
+                if let Held::Users(access) = &part {
+                    users = Some(access.clone()).filter(|_| is_whole);
+                }
+                let Some(name) = part.table().and_then(|table| options.name(&table.name)).map(String::from) else {
+                    continue;
+                };
+                let shard = plan.targets[&name];
+                expired += options.count_expired(&part, self.group().leaders_time_ms());
+                if let Some(step) = options.step(part, (&staging.restore, &name), revisions[&shard]) {
+                    staging.propose(shard, step, None).await?;
+                }
+            }
+        }
+        let revision = match staging.job {
+            None => {
+                let (restore, tables, replace) = (staging.restore.clone(), plan.targets.len() as u64, options.replace);
+                let shard = plan.shards().first().copied().unwrap_or(MAIN);
+                staging.propose(shard, RestoreStep::Show { restore, tables, whole: false, replace }, key).await?
+            }
+            Some(job) => {
+                let deadline = Instant::now() + STEP_TIMEOUT;
+                let commit = Write::Shard(ShardStep::Change(staging.shards.close_restore(job, deadline).await?));
+                let key = key.unwrap_or_else(|| staging.key());
+                self.propose(commit, Some(key), deadline).await?.revision
+            }
+        };
+        drop(staging);
+        let with_users = match users.filter(|_| options.users || self.group().access().users.is_empty()) {
+            Some(access) => self.restore_users(access).await.map(|()| true)?,
+            None => false,
+        };
+        Ok(Loaded { revision, with_users, expired })
+    }
+
+    async fn restore_users(&self, access: Arc<AccessControl>) -> Result<(), Failure> {
+        let own = self.group().access();
+        let mode = access.switch.mode.filter(|_| own.users.is_empty() && !own.is_on());
+        let switch = mode.map(|mode| AccessStep::Switch { mode: Some(mode), peers: None });
+        for step in [AccessStep::Merge(access)].into_iter().chain(switch) {
+            self.propose(Write::Access(step), None, Instant::now() + STEP_TIMEOUT).await.map_err(|failure| {
+                let message = format!("the tables were restored, but not the users: {}", failure.message);
+                Failure { message, ..failure }.unknown()
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// The hidden tables of a restore, which are removed when this is dropped unless they have appeared.
+struct Staging {
+    shards: Arc<Shards>,
+    targets: BTreeSet<ShardId>,
+    /// Its move, if it needs one.
+    job: Option<u64>,
+    restore: String,
+    /// The beginning of its idempotency keys, and how many it has used.
+    keys: (String, u64),
+}
+
+impl Staging {
+    async fn begin(shards: &Arc<Shards>, plan: &Plan, is_whole: bool) -> Result<Staging, Failure> {
+        let (id, deadline) = (crate::world::random_uuid(), Instant::now() + STEP_TIMEOUT);
+        let mut staging =
+            Staging { shards: shards.clone(), targets: plan.shards(), job: None, restore: id.clone(), keys: (id, 0) };
+        if staging.targets.len() == 1 && !is_whole {
+            return Ok(staging);
+        }
+        let names: Vec<String> = plan.targets.keys().cloned().collect();
+        let begin = MapChange::Begin { kind: MoveKind::Restore { is_whole }, names: names.clone(), target: MAIN };
+        let job = shards.change_map(&Actor::Trusted, begin, deadline).await?;
+        (staging.job, staging.restore) = (Some(job), move_restore(job));
+        // No shard can refuse the commit, so there must be no key to check then.
+        let linked = shards.describe(&shards.required()?.map, &names, true, deadline).await.map(drop);
+        let linked = plan.outside_key.as_ref().map_or(linked, |(table, parent)| Err(across(table, parent)));
+        linked.map(|()| staging).map_err(|failure| match failure.code {
+            Code::CrossShard => failure.hint("restore linked tables together, or one shard at a time with --table"),
+            _ => failure,
+        })
+    }
+
+    fn key(&mut self) -> IdempotencyKey {
+        self.keys.1 += 1;
+        IdempotencyKey { key: format!("{}#{}", self.keys.0, self.keys.1), digest: 0 }
+    }
+
+    /// Proposes a step in a shard until it is answered; returns the revision.
+    async fn propose(
+        &mut self,
+        shard: ShardId,
+        step: RestoreStep,
+        key: Option<IdempotencyKey>,
+    ) -> Result<u64, Failure> {
+        let is_visible = matches!(step, RestoreStep::Show { .. });
+        let call = Propose { write: Write::Restore(step), key: Some(key.unwrap_or_else(|| self.key())) };
+        let (deadline, mut is_open) = (Instant::now() + STEP_TIMEOUT, false);
+        loop {
+            match self.shards.call(shard, &call, deadline).await {
+                Ok(Applied { revision, .. }) => return Ok(revision),
+                Err(failure) => {
+                    is_open |= is_visible && failure.fate == crate::model::WriteOutcome::Unknown;
+                    if !failure.retryable || failure.code == Code::DiskFull || Instant::now() + RETRY_PAUSE >= deadline
+                    {
+                        let failure = Failure { fate: crate::model::WriteOutcome::NotApplied, ..failure };
+                        return Err(if is_open { failure.unknown() } else { failure });
+                    }
+                }
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+impl Drop for Staging {
+    fn drop(&mut self) {
+        let (shards, targets, job, restore) =
+            (self.shards.clone(), self.targets.clone(), self.job, self.restore.clone());
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        // If this fails, a leader removes them after a while.
+        runtime.spawn(async move {
+            let deadline = Instant::now() + STEP_TIMEOUT;
+            if let Some(job) = job {
+                let _ = shards.change_map(&Actor::Trusted, MapChange::Cancel(job), deadline).await;
+                return drop(shards.publish_to(targets, deadline).await);
+            }
+            let call = Propose { write: Write::Restore(RestoreStep::Abandon { restore }), key: None };
+            futures::future::join_all(targets.iter().map(|shard| shards.call(*shard, &call, deadline))).await;
+        });
+    }
+}

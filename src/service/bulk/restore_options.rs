@@ -1,0 +1,75 @@
+//! Which tables of a backup are restored, and how.
+
+use crate::backup::Held;
+use crate::model::{BackupHeader, Failure, Reason, Refusal, RestoreStep, ShardId, TableRows};
+use crate::store::View;
+
+/// The options of a restore.
+pub(crate) struct RestoreOptions {
+    /// The only tables to restore, separated by commas, and the same again or the new name of a single one.
+    pub(crate) table: Option<(String, String)>,
+    pub(crate) replace: bool,
+    /// Whether the restored tables have no expiry.
+    pub(crate) no_ttl: bool,
+    /// Whether the backup's users are added to those of the cluster.
+    pub(crate) users: bool,
+    /// Whether the cluster may have other tables, whose history goes on. Users are not restored then.
+    pub(crate) beside: bool,
+    /// The shard for all tables, instead of those that they were in.
+    pub(crate) shard: Option<ShardId>,
+}
+
+impl RestoreOptions {
+    /// Refuses a restore that conflicts with the current tables.
+    pub(super) fn check(&self, view: &View) -> Result<(), Failure> {
+        let existing = view.table_count() as u64;
+        let reason = match &self.table {
+            _ if self.replace => return Ok(()),
+            None if existing > 0 && !self.beside => Reason::ClusterNotEmpty { tables: existing },
+            Some((_, names)) if let Some(name) = names.split(',').find(|name| view.table(name).is_ok()) => {
+                Reason::RestoredExists { table: name.into() }
+            }
+            _ => return Ok(()),
+        };
+        Err(Refusal::from(reason).into())
+    }
+
+    /// The new name of a table in the backup; `None` if it is not restored.
+    pub(super) fn name<'a>(&'a self, table: &'a str) -> Option<&'a str> {
+        match &self.table {
+            None => Some(table),
+            Some((sources, names)) => {
+                sources.split(',').zip(names.split(',')).find(|(source, _)| *source == table).map(|(_, name)| name)
+            }
+        }
+    }
+
+    /// The tables that will be restored.
+    pub(super) fn tables(&self, header: &BackupHeader) -> Result<Vec<TableRows>, Failure> {
+        self.table
+            .iter()
+            .flat_map(|(sources, _)| sources.split(','))
+            .try_for_each(|source| header.check_table(source))?;
+        let named = |saved: &TableRows| Some(TableRows { table: self.name(&saved.table)?.into(), rows: saved.rows });
+        Ok(header.tables.iter().filter_map(named).collect())
+    }
+
+    /// How many rows of a part expire as soon as they are restored.
+    pub(super) fn count_expired(&self, part: &Held, now_ms: u64) -> u64 {
+        match part {
+            Held::Rows(table, rows) if !self.no_ttl => {
+                rows.iter().filter(|(_, values)| table.is_expired(values, now_ms)).count() as u64
+            }
+            _ => 0,
+        }
+    }
+
+    /// The step that writes a part to the hidden table for `name`, which was created at `revision`.
+    pub(super) fn step(&self, part: Held, (restore, name): (&str, &str), revision: u64) -> Option<RestoreStep> {
+        let mut step = part.step(restore, name, revision)?;
+        if let (RestoreStep::Finish { ttl, .. }, true) = (&mut step, self.no_ttl) {
+            *ttl = None;
+        }
+        Some(step)
+    }
+}

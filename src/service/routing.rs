@@ -1,0 +1,344 @@
+//! Finds the shard that has to answer a request, by this node's copy of the map.
+//!
+//! The copy may be old. The shard that gets the request decides again by its own, and its views and apply check that once
+//! more. A request is only passed on by a node whose catalog is at least as new as its sender's, so it never circles.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::blocking::read_error;
+use super::session::Session;
+use crate::model::{
+    AuthMode, Code, Failure, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap, TableRight, WriteOutcome,
+};
+use crate::shards::{Body, Caller, Exchange, Freshness, Head, calls, no_shard};
+use crate::sql::TableReferences;
+use crate::store::View;
+
+/// How long a request waits for a table to be switched. It takes less unless a leader has failed.
+const SWITCH_WAIT: Duration = Duration::from_millis(1_800);
+
+/// How long a request that has met a move waits for this node to learn of it, before it is routed again.
+const REROUTE_PAUSE: Duration = Duration::from_millis(10);
+
+calls! {
+    /// Asks whether a shard has the answer to a successful write under an idempotency key.
+    HasAnswer = "has-answer" { key: String, actor: crate::model::Actor } -> bool;
+}
+
+/// What a request needs.
+pub(crate) enum Target {
+    /// Only the node that gets it.
+    Node,
+    /// Any shards, which this node asks itself.
+    Cluster,
+    /// Main.
+    Main,
+    /// The shard of these nodes.
+    Members(Vec<u64>),
+    /// The shard that has all these tables.
+    Tables(Vec<String>),
+    /// The shard of a table that is dropped.
+    Drop(String),
+    /// The shard for a new table, which is the first of these; the others are its parents.
+    Create(Vec<String>, Option<ShardId>),
+    /// The shard that has all tables of some SQL.
+    Sql(Arc<TableReferences>),
+    /// The shard that wrote a revision.
+    Revision(u64),
+    /// All tables, which must be in one shard; with what to do otherwise.
+    AllTables(&'static str),
+}
+
+impl Target {
+    /// That of SQL.
+    pub(crate) fn sql(text: &str) -> Result<Target, Failure> {
+        TableReferences::of(text).map(Target::Sql)
+    }
+}
+
+/// Where a request goes.
+pub(crate) enum Route {
+    Here,
+    Forward(ShardId),
+    /// It has dropped a table of a lost shard, at this revision.
+    Dropped(u64),
+}
+
+fn cross_shard(message: impl Into<String>, hint: impl Into<String>) -> Failure {
+    Failure::new(Code::CrossShard, message).hint(hint)
+}
+
+/// The error for tables in several shards.
+fn split(map: &ShardMap, tables: &[String]) -> Failure {
+    let places: Vec<String> =
+        tables.iter().map(|name| format!("\"{name}\" in shard {}", map.placement(name).shard)).collect();
+    let shard = tables.iter().map(|name| map.placement(name).shard).max().unwrap_or(MAIN);
+    cross_shard(
+        format!("the tables are in several shards: {}", places.join(", ")),
+        format!(
+            "send a request for each shard, or bring them together: ddb table move {} --shards {shard}",
+            tables.join(" ")
+        ),
+    )
+}
+
+/// The tables that SQL reads or writes, also through views, and the views that it defines.
+fn expand_views(view: &View, references: &TableReferences) -> Result<Vec<String>, Failure> {
+    let (mut tables, mut seen) = (references.defined_views.clone(), BTreeSet::new());
+    let mut pending: Vec<String> = references.tables.iter().cloned().collect();
+    while let Some(name) = pending.pop() {
+        match view.view_named(&name) {
+            Some(own) if seen.insert(own.id) => {
+                pending.extend(TableReferences::of(own.view().map_or("", |view| &view.select))?.tables.iter().cloned());
+            }
+            Some(_) => {}
+            None => _ = tables.insert(name),
+        }
+    }
+    Ok(tables.into_iter().collect())
+}
+
+impl Session {
+    /// Whether requests have to be routed.
+    pub(crate) fn is_sharded(&self) -> bool {
+        self.service.is_sharded()
+    }
+
+    /// Finds where a request goes. If that is here, its reads check from now on that its tables are still served.
+    ///
+    /// # Errors
+    /// `cross_shard`, `shard_lost`, `shard_not_found`; `no_leader` while a shard or a switch has none.
+    pub(crate) async fn route(
+        &mut self,
+        target: &Target,
+        key: Option<&str>,
+        deadline: Instant,
+    ) -> Result<Route, Failure> {
+        let (shards, until) = (self.service.shards.clone(), deadline.min(Instant::now() + SWITCH_WAIT));
+        let (sender_version, mut is_current) = (self.caller.map_or(0, |caller| caller.version), false);
+        self.catalog_version = shards.version();
+        if matches!(target, Target::Node) || matches!(target, Target::Members(_)) && shards.local().is_none() {
+            return Ok(Route::Here);
+        }
+        if shards.local().is_none() && sender_version > 0 {
+            shards.await_newer(0, until).await;
+        }
+        let is_placed = self.place_new_table(target, deadline).await?;
+        loop {
+            let (local, view) = (shards.required()?, self.group().local());
+            self.catalog_version = local.map.version;
+            self.tables = self.tables_of(target, &view, is_placed, deadline).await?;
+            let needed = needed_shards(target, &local.map, &self.tables)?;
+            let lost = self.tables.iter().find(|name| !local.map.is_active(local.map.placement(name).shard));
+            let only = needed.first().copied().unwrap_or(local.id);
+            let is_here = needed.len() <= 1 && only == local.id;
+            if is_here && self.tables.iter().all(|name| local.serves(name)) {
+                return Ok(Route::Here);
+            } else if is_here || local.map.version < sender_version {
+                if !shards.await_newer(local.map.version, until).await {
+                    let message = format!("shard {} waits for shard 0 to finish a move", local.id);
+                    return Err(Failure::new(Code::NoLeader, message).hint("ddb status says why"));
+                }
+            } else if needed.len() == 1 && lost.is_none() {
+                return Ok(Route::Forward(only));
+            } else if local.id != MAIN && (needed.contains(&MAIN) || matches!(target, Target::Drop(_))) {
+                // Only main knows whether its names are those of tables.
+                return Ok(Route::Forward(MAIN));
+            } else if !std::mem::replace(&mut is_current, true) {
+                let refreshed = shards.refresh(deadline).await;
+                // Without main nothing moves, so this copy is as good as any.
+                refreshed.or_else(|failure| if local.id == MAIN { Err(failure) } else { Ok(()) })?;
+            } else if let Target::Drop(name) = target {
+                self.check_right(Need::Table(TableRight::Schema, name)).await?;
+                let forget = MapChange::Forget(name.clone());
+                return shards.change_map(&crate::model::Actor::Trusted, forget, deadline).await.map(Route::Dropped);
+            } else {
+                return Err(self.refusal(&local.map, lost.cloned(), target, key, deadline).await?);
+            }
+        }
+    }
+
+    async fn check_right(&self, need: Need<'_>) -> Result<(), Failure> {
+        if self.group().auth_mode() == AuthMode::Off {
+            return Ok(());
+        }
+        self.service.auth.check(&self.requester, Some(need)).await
+    }
+
+    /// Gives the shard for a new table its name. False if a table has it already, whose shard will say so.
+    async fn place_new_table(&self, target: &Target, deadline: Instant) -> Result<bool, Failure> {
+        let Target::Create(tables, wanted) = target else { return Ok(true) };
+        let (shards, name, shard) = (&self.service.shards, &tables[0], wanted.unwrap_or(MAIN));
+        if wanted.is_some() {
+            self.check_right(Need::Admin).await?;
+        }
+        if shards.required()?.map.placement(name).shard == shard {
+            return Ok(true);
+        }
+        for table in tables {
+            self.check_right(Need::Table(TableRight::Schema, table)).await?;
+        }
+        shards.refresh(deadline).await?;
+        let map = &shards.required()?.map;
+        let is_apart = |parent: &&String| !parent.eq_ignore_ascii_case(name) && map.placement(parent).shard != shard;
+        if !map.is_active(shard) {
+            return Err(no_shard(shard));
+        } else if let Some(parent) = tables.iter().find(is_apart) {
+            let own = map.placement(parent).shard;
+            let message = format!("table \"{name}\" has a foreign key to \"{parent}\", which is in shard {own}");
+            return Err(cross_shard(message, format!("create it there: --shards {own}")));
+        }
+        match shards.move_names(vec![name.clone()], shard, deadline).await {
+            Err(failure) if failure.code == Code::TableExists => Ok(false),
+            moved => moved.map(|()| true).map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure }),
+        }
+    }
+
+    async fn tables_of(
+        &self,
+        target: &Target,
+        view: &View,
+        is_placed: bool,
+        deadline: Instant,
+    ) -> Result<Vec<String>, Failure> {
+        Ok(match target {
+            Target::Tables(tables) => tables.clone(),
+            Target::Create(tables, _) => tables[..if is_placed { tables.len() } else { 1 }].to_vec(),
+            Target::Drop(table) => vec![table.clone()],
+            Target::Sql(references) if references.dropped_indexes.is_empty() => expand_views(view, references)?,
+            Target::Sql(references) => {
+                let is_dropped =
+                    |index: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(index));
+                let all = Box::pin(self.list_all_tables(false, deadline)).await?.tables.into_iter();
+                let owners = all.filter(|table| table.indexes.iter().any(|index| is_dropped(&index.name)));
+                owners.map(|table| table.name).chain(expand_views(view, references)?).collect()
+            }
+            _ => Vec::new(),
+        })
+    }
+
+    /// Why no shard can answer. Rights come first, then the idempotency key.
+    async fn refusal(
+        &self,
+        map: &ShardMap,
+        lost: Option<String>,
+        target: &Target,
+        key: Option<&str>,
+        deadline: Instant,
+    ) -> Result<Failure, Failure> {
+        let view = self.group().local().seen_by(&self.requester)?;
+        for name in &self.tables {
+            view.check(Need::Table(TableRight::Insert, name))
+                .or_else(|_| view.check(Need::Table(TableRight::Read, name)))?;
+        }
+        if let Some(table) = lost {
+            return Ok(Refusal::from(Reason::ShardIsLost { shard: map.placement(&table).shard.into(), table }).into());
+        }
+        let is_missing =
+            |name: &&String| map.placement(name).shard == MAIN && view.named_ignoring_case(name).is_empty();
+        let creates = matches!(target, Target::Create(..)) || matches!(target, Target::Sql(own) if own.creates);
+        if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !creates) {
+            view.table(name)?;
+        }
+        if let Some((key, first)) = key.zip(self.tables.first()) {
+            let call = HasAnswer { key: key.into(), actor: self.requester.actor.clone() };
+            if self.service.shards.call(map.placement(first).shard, &call, deadline).await? {
+                let message = "a request with this idempotency key took effect before its tables were moved apart";
+                return Ok(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() });
+            }
+        }
+        Ok(split(map, &self.tables))
+    }
+
+    pub(super) async fn has_answer(
+        &self,
+        HasAnswer { key, actor }: HasAnswer,
+        deadline: Instant,
+    ) -> Result<bool, Failure> {
+        let view =
+            self.service.shards.read(deadline).await?.seen_by(&crate::model::Requester { actor, trial: None })?;
+        Ok(view.revision_under(&key).map_err(read_error(self.group()))?.is_some())
+    }
+
+    /// Whether a request that has failed here has to be routed and run again, because its catalog was outdated.
+    pub(crate) async fn is_outdated(&self, failure: &Failure, deadline: Instant) -> bool {
+        let (shards, version) = (&self.service.shards, self.catalog_version);
+        if self.trace.has_written()
+            || failure.fate == WriteOutcome::Unknown
+            || Instant::now() + REROUTE_PAUSE >= deadline
+        {
+            return false;
+        }
+        match failure.code {
+            // A request for several shards has learned it from another one.
+            Code::TableMoved if self.tables.is_empty() && shards.refresh(deadline).await.is_err() => false,
+            Code::TableMoved => {
+                shards.await_newer(version, Instant::now() + REROUTE_PAUSE).await;
+                true
+            }
+            // A grant does not wait for other shards than main.
+            Code::Forbidden if shards.id() != MAIN => {
+                shards.refresh(deadline).await.is_ok() && shards.version() > version
+            }
+            Code::TableNotFound => shards.version() > version,
+            _ => false,
+        }
+    }
+
+    /// Sends a request to the shard that has to answer it.
+    ///
+    /// # Errors
+    /// `no_leader`; its outcome is unknown once the request was sent.
+    pub(crate) async fn forward(
+        &self,
+        shard: ShardId,
+        mut head: Head,
+        body: Body,
+        deadline: Instant,
+    ) -> Result<Exchange, Failure> {
+        let shards = &self.service.shards;
+        let is_stale = self.consistency.level == crate::model::Level::Stale && self.consistency.min_revision.is_none();
+        let connection =
+            shards.connect(shard, if is_stale { Freshness::Any } else { Freshness::Current }, deadline).await?;
+        head.caller = Caller { version: self.catalog_version, origin: self.origin };
+        shards.links.send(connection, head, body).await
+    }
+}
+
+/// The shards of a request with these tables; none if any will do.
+fn needed_shards(target: &Target, map: &ShardMap, tables: &[String]) -> Result<BTreeSet<ShardId>, Failure> {
+    let of_tables: BTreeSet<ShardId> = tables.iter().map(|name| map.placement(name).shard).collect();
+    let all = |hint: &str| match map.active().count() {
+        1 => Ok([MAIN].into()),
+        _ => Err(cross_shard("the request concerns the tables of all shards", hint)),
+    };
+    match target {
+        Target::Main => Ok([MAIN].into()),
+        Target::Revision(revision) => match map.shard_of_revision(*revision) {
+            shard if map.shards.contains_key(&shard) && !map.is_active(shard) => Err(Failure::new(
+                Code::Compacted,
+                format!("revision {revision} was written by shard {shard}, which is gone"),
+            )),
+            shard => Ok([if map.is_active(shard) { shard } else { MAIN }].into()),
+        },
+        Target::Members(nodes) => match nodes.iter().map(|node| map.shard_of_node(*node)).collect::<BTreeSet<_>>() {
+            shards if shards.len() > 1 => {
+                Err(cross_shard("the nodes are in several shards", "change one shard at a time"))
+            }
+            shards => Ok(shards),
+        },
+        Target::AllTables(hint) => all(hint),
+        Target::Sql(own) if own.checks_all_keys => all("name a table: PRAGMA foreign_key_check(TABLE)"),
+        Target::Sql(own) if own.removes_table && own.statements > 1 && of_tables.iter().any(|shard| *shard != MAIN) => {
+            Err(cross_shard(
+                "a table outside shard 0 is dropped or renamed among other statements",
+                "send that statement alone",
+            ))
+        }
+        _ => Ok(of_tables),
+    }
+}

@@ -1,0 +1,107 @@
+//! Adding and removing shards, and moving tables. These requests are routed to main.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::session::Session;
+use crate::model::{Code, Failure, MAIN, MapChange, MoveKind, Reason, Refusal, ShardId, placement_key};
+use crate::shards::no_shard;
+
+/// A request for a move answers this long before its deadline.
+const ANSWER_MARGIN: Duration = Duration::from_millis(100);
+
+fn unconfirmed(message: String) -> Failure {
+    Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true")
+}
+
+impl Session {
+    /// Adds the nodes at `address` as a shard; returns the revision.
+    pub(crate) async fn add_shard(&self, id: ShardId, address: String, deadline: Instant) -> Result<u64, Failure> {
+        self.service.shards.add(&self.requester.actor, id, address, deadline).await
+    }
+
+    /// Removes a shard; returns the revision.
+    pub(crate) async fn remove_shard(
+        &self,
+        id: u64,
+        is_lost: bool,
+        is_confirmed: bool,
+        deadline: Instant,
+    ) -> Result<u64, Failure> {
+        let local = self.service.shards.read(deadline).await?.shard().cloned();
+        let is_known = |id: &ShardId| *id == MAIN || local.is_some_and(|local| local.map.is_active(*id));
+        match ShardId::try_from(id).ok().filter(is_known).ok_or_else(|| no_shard(id))? {
+            MAIN => Err(Failure::new(Code::ShardInUse, "shard 0 keeps the catalog, and cannot be removed")),
+            _ if !is_confirmed && is_lost => {
+                Err(unconfirmed(format!("the tables of shard {id} would be lost for good")))
+            }
+            _ if !is_confirmed => Err(unconfirmed(format!("the nodes of shard {id} would end"))),
+            id => self.service.shards.remove(&self.requester.actor, id, is_lost, deadline).await,
+        }
+    }
+
+    /// Moves tables, or waits for the same move. Returns its revision, or `None` if it goes on.
+    pub(crate) async fn move_tables(
+        &self,
+        tables: Vec<String>,
+        target: ShardId,
+        is_confirmed: bool,
+        deadline: Instant,
+    ) -> Result<Option<u64>, Failure> {
+        let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
+        let local = view.shard().cloned().unwrap_or_default();
+        if target != MAIN && !local.map.is_active(target) {
+            return Err(no_shard(target));
+        }
+        let (stay, names): (Vec<String>, _) =
+            tables.into_iter().partition(|name| local.map.placement(name).shard == target);
+        let keys: BTreeSet<String> = names.iter().map(|name| placement_key(name)).collect();
+        let job = match local.map.table_move() {
+            Some((job, own)) if own.target == target && own.names.keys().eq(&keys) => job,
+            Some(_) => return Err(Refusal::from(Reason::MoveInProgress {}).into()),
+            None if view.shard().is_none() => {
+                return stay.iter().try_for_each(|name| view.table(name).map(drop)).map(|()| Some(view.revision()));
+            }
+            None => {
+                let mut found = shards.describe(&local.map, &names, true, deadline).await?;
+                let (rows, bytes) =
+                    found.iter().fold((0, 0), |(rows, bytes), own| (rows + own.rows, bytes + own.bytes));
+                found.extend(shards.describe(&local.map, &stay, false, deadline).await?);
+                for name in names.iter().chain(&stay) {
+                    if !found.iter().any(|own| own.name == *name && !own.is_view) {
+                        view.table(name)?;
+                    }
+                }
+                if names.is_empty() {
+                    return Ok(Some(view.revision()));
+                }
+                shards.check_space(target, bytes, deadline).await?;
+                if !is_confirmed {
+                    return Err(unconfirmed(format!(
+                        "{} would move to shard {target} (rows: {rows}). Afterwards, transactions, SQL and foreign keys \
+                         with tables of other shards are refused, and the history begins at the move",
+                        names.join(", ")
+                    )));
+                }
+                let begin = MapChange::Begin { kind: MoveKind::Tables, names: names.clone(), target };
+                shards.change_map(&self.requester.actor, begin, deadline).await?
+            }
+        };
+        shards.await_move(job, &names[0], deadline - ANSWER_MARGIN).await
+    }
+
+    /// Cancels the move of tables; returns the revision.
+    pub(crate) async fn cancel_move(&self, deadline: Instant) -> Result<u64, Failure> {
+        let none = || Failure::new(Code::ConditionFailed, "no tables are being moved; nothing was changed");
+        let view = self.read_latest(deadline).await?;
+        let (job, _) = view.shard().and_then(|local| local.map.table_move()).ok_or_else(none)?;
+        let shards = &self.service.shards;
+        let cancelled = shards.change_map(&self.requester.actor, MapChange::Cancel(job), deadline).await;
+        let revision = cancelled.map_err(|failure| if failure.code == Code::Conflict { none() } else { failure })?;
+        // Then its schemas can be changed at once. A shard that is not reached learns it later.
+        let _ = shards.publish(deadline.min(Instant::now() + 10 * ANSWER_MARGIN)).await;
+        Ok(revision)
+    }
+}

@@ -1,0 +1,64 @@
+//! Answers the calls of other shards, or passes them to the module that does.
+
+use tokio::time::Instant;
+
+use super::routing::HasAnswer;
+use super::session::Session;
+use super::shard_backup::OpenTables;
+use super::shard_reports::ListTables;
+use crate::model::{Code, Failure, Level, Requester};
+use crate::shards::{Call, serve};
+
+impl Session {
+    /// Admits a request if it comes from another shard; it is then that of the client who has sent it there. `has_key`
+    /// says that its connection has shown the cluster key.
+    ///
+    /// # Errors
+    /// `forbidden`; with `is_required` also if it comes from a client.
+    pub(crate) fn admit_shard(
+        &mut self,
+        header: Option<&[u8]>,
+        has_key: bool,
+        is_required: bool,
+    ) -> Result<(), Failure> {
+        self.caller = self.service.shards.admit(header, has_key)?;
+        match self.caller {
+            Some(caller) => self.origin = caller.origin,
+            None if is_required => {
+                return Err(Failure::new(Code::Forbidden, "this route is for the nodes of the cluster"));
+            }
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Brings the catalog up to date if this node has just started.
+    pub(crate) async fn await_catalog(&self) -> Result<(), Failure> {
+        self.service.shards.fetch_once().await
+    }
+
+    /// The encoded reply to a call.
+    pub(crate) async fn answer_call(&self, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
+        let shards = &self.service.shards;
+        match name {
+            HasAnswer::NAME => serve(body, |call| self.has_answer(call, deadline)).await,
+            OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,
+            ListTables::NAME => serve(body, |call| self.list_own_tables(call, deadline)).await,
+            _ => match crate::watch::answer_call((shards, self.group()), name, body, deadline).await {
+                Some(reply) => reply,
+                None => shards.answer(name, body, deadline).await,
+            },
+        }
+    }
+
+    async fn list_own_tables(&self, call: ListTables, deadline: Instant) -> Result<(u64, String), Failure> {
+        let mut session = self.clone();
+        session.requester = Requester { actor: call.actor, trial: None };
+        session.consistency.level = if call.is_stale { Level::Stale } else { Level::Linearizable };
+        session.catalog_version = self.service.shards.version().max(1);
+        let view = session.read(session.consistency, deadline).await?;
+        let layout = view.shard().map_or(0, |local| local.map.layout);
+        let list = session.list_tables_in(view, call.with_sizes, deadline).await?;
+        Ok((layout, serde_json::to_string(&list).map_err(|error| Failure::internal(error.to_string()))?))
+    }
+}

@@ -1,0 +1,211 @@
+//! What administrators ask of main: adding and removing shards, and beginning and cancelling moves.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use tokio::time::{Instant, sleep};
+
+use super::call::{Describe, Described, Introduce, Introduction, MoveNames, Raise, Summarize};
+use super::link::{Node, lock};
+use super::node::{Shards, UNKNOWN_GROUP, no_shard};
+use crate::model::{
+    Actor, ClusterStatus, Code, Failure, MAIN, MapChange, MoveKind, Reason, Refusal, ShardId, ShardMap, ShardNodes,
+    THIRD_EDITION, placement_key,
+};
+
+/// The pause before a group that is still forming is asked again.
+const FORMATION_PAUSE: Duration = Duration::from_millis(100);
+
+/// How long shards are given to learn a change that they would learn later anyway.
+const TELL_TIMEOUT: Duration = Duration::from_secs(2);
+
+fn unfit(shard: ShardId, why: impl std::fmt::Display) -> Failure {
+    Failure::new(Code::NodeUnfit, format!("shard {shard} cannot be added: {why}; nothing was changed"))
+}
+
+impl Shards {
+    /// Adds the group with a node at `address` as a shard; returns the revision.
+    pub(crate) async fn add(
+        &self,
+        actor: &Actor,
+        id: ShardId,
+        address: String,
+        deadline: Instant,
+    ) -> Result<u64, Failure> {
+        self.group.await_edition(THIRD_EDITION, deadline).await?;
+        self.read(deadline).await?;
+        let forming = || Failure::new(Code::NoLeader, "the cluster is still forming; nothing was changed");
+        let main = self.group.shard_nodes().ok_or_else(forming)?;
+        let node = Node { shard: id, group: UNKNOWN_GROUP.into(), address };
+        let other = loop {
+            match self.call_node(&node, &Introduce {}, deadline).await {
+                Err(failure) if failure.code == Code::Conflict && Instant::now() + 3 * FORMATION_PAUSE < deadline => {
+                    sleep(FORMATION_PAUSE).await;
+                }
+                reply => break reply.map_err(|failure| unfit(id, failure.message))?,
+            }
+        };
+        check_fit(id, &other, &main).map_err(|why| unfit(id, why))?;
+        let revision = self.change_map(actor, MapChange::Add { id, nodes: other.nodes, main }, deadline).await?;
+        self.links.forget_leader(id);
+        self.push_catalog(id, deadline).await.map_err(Failure::unknown)?;
+        Ok(revision)
+    }
+
+    /// Removes a shard, whose nodes then end; returns the revision.
+    pub(crate) async fn remove(
+        &self,
+        actor: &Actor,
+        id: ShardId,
+        is_lost: bool,
+        deadline: Instant,
+    ) -> Result<u64, Failure> {
+        let local = self.read(deadline).await?.shard().cloned().filter(|local| local.map.is_active(id));
+        let local = local.ok_or_else(|| no_shard(id))?;
+        let names: Vec<String> =
+            local.map.placements.values().filter(|own| own.shard == id).map(|own| own.name.clone()).collect();
+        if is_lost && self.call(id, &Raise { to: 0 }, deadline).await.is_ok() {
+            let message = format!("shard {id} answers, so it is not lost; nothing was changed");
+            return Err(Failure::new(Code::ShardInUse, message).hint("move its tables away, or stop its nodes first"));
+        }
+        if !is_lost {
+            if let Some(table) = self.describe(&local.map, &names, false, deadline).await?.first() {
+                return Err(
+                    Refusal::from(Reason::ShardHasTables { shard: id.into(), table: table.name.clone() }).into()
+                );
+            }
+            self.move_names(names, MAIN, deadline).await?;
+        }
+        let revision = self.change_map(actor, MapChange::Remove { id, is_lost }, deadline).await?;
+        let until = deadline.min(Instant::now() + TELL_TIMEOUT);
+        // A shard that is not reached learns it with its next question to main.
+        let _ = futures::join!(self.push_catalog(id, until), self.publish(until));
+        Ok(revision)
+    }
+
+    /// The tables and views with these names in any case, from their shards.
+    pub(crate) async fn describe(
+        &self,
+        map: &ShardMap,
+        names: &[String],
+        alone: bool,
+        deadline: Instant,
+    ) -> Result<Vec<Described>, Failure> {
+        let mut by_shard = BTreeMap::<ShardId, BTreeSet<String>>::new();
+        for name in names {
+            let shard = map.placement(name).shard;
+            if !map.is_active(shard) {
+                return Err(Refusal::from(Reason::ShardIsLost { table: name.clone(), shard: shard.into() }).into());
+            }
+            by_shard.entry(shard).or_default().insert(placement_key(name));
+        }
+        let describe = async |(shard, names)| {
+            // One that has not adopted the last move yet would lack its tables.
+            self.push_catalog(shard, deadline).await?;
+            self.call(shard, &Describe { names, alone }, deadline).await
+        };
+        Ok(try_join_all(by_shard.into_iter().map(describe)).await?.into_iter().flatten().collect())
+    }
+
+    /// Refuses a move of this many bytes if a node of the target has too little space.
+    pub(crate) async fn check_space(&self, target: ShardId, bytes: u64, deadline: Instant) -> Result<(), Failure> {
+        let summary = self.call(target, &Summarize {}, deadline).await?;
+        let status: ClusterStatus =
+            serde_json::from_str(&summary.status).map_err(|e| Failure::internal(e.to_string()))?;
+        let needed = bytes + bytes / 2;
+        match status.nodes.iter().find_map(|node| Some((node.id, node.disk_free.filter(|free| *free < needed)?))) {
+            Some((node, free)) => {
+                let message =
+                    format!("node {node} has {free} bytes free, and the move needs {needed}; nothing was changed");
+                Err(Failure { retryable: false, ..Failure::new(Code::DiskFull, message) })
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Waits for the end of a move; returns the revision of its commit, or `None` at the deadline.
+    ///
+    /// # Errors
+    /// It was cancelled.
+    pub(crate) async fn await_move(&self, job: u64, name: &str, deadline: Instant) -> Result<Option<u64>, Failure> {
+        loop {
+            let local = self.required()?;
+            let placement = local.map.placement(name);
+            if !local.map.moves.contains_key(&job) {
+                let problem = lock(&self.progress).get(&job).and_then(|progress| progress.problem.clone());
+                let cancelled = || Failure::new(Code::ConditionFailed, "the move was cancelled; nothing was changed");
+                let failure = || problem.filter(|own| !own.retryable).unwrap_or_else(cancelled);
+                return if placement.job >= job { Ok(Some(placement.epoch)) } else { Err(failure()) };
+            }
+            if !self.await_newer(local.map.version, deadline).await {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Gives a shard names that have no tables.
+    ///
+    /// # Errors
+    /// `table_exists` if one has; `cross_shard` if a foreign key refers to one.
+    pub(crate) async fn move_names(
+        &self,
+        mut names: Vec<String>,
+        target: ShardId,
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        if self.id() != MAIN {
+            let moved = self.call(MAIN, &MoveNames { names, target }, deadline).await;
+            return moved.and(self.refresh(deadline).await);
+        }
+        loop {
+            let local = self.read(deadline).await?.shard().cloned().filter(|local| local.map.is_active(target));
+            let map = &local.ok_or_else(|| no_shard(target))?.map;
+            names.retain(|name| map.placement(name).shard != target);
+            let Some(first) = names.first().cloned() else { return Ok(()) };
+            if let Some(table) = self.describe(map, &names, false, deadline).await?.into_iter().next() {
+                return Err(Refusal::from(Reason::TableExists { table: table.name }).into());
+            }
+            self.describe(map, &names, true, deadline).await?;
+            // Names stay closed until the target has answered.
+            self.call(target, &Raise { to: 0 }, deadline).await?;
+            let begin = MapChange::Begin { kind: MoveKind::Names, names: names.clone(), target };
+            let running =
+                names.iter().find_map(|name| map.move_of(name)).filter(|(_, own)| own.kind == MoveKind::Names);
+            let job = match running {
+                Some((job, _)) => Ok(job),
+                None => self.change_map(&Actor::Trusted, begin, deadline).await,
+            };
+            match job {
+                // The next round tells how it has ended.
+                Ok(job) if !matches!(self.await_move(job, &first, deadline).await, Ok(None)) => {}
+                Ok(_) => {
+                    return Err(Failure::new(Code::Timeout, format!("shard {target} did not get \"{first}\" in time")));
+                }
+                Err(_) if self.version() > map.version && Instant::now() < deadline => {}
+                Err(failure) => return Err(Failure { fate: crate::model::WriteOutcome::NotApplied, ..failure }),
+            }
+        }
+    }
+
+    /// Gives these shards the catalog, in a task of its own.
+    pub(crate) fn tell_soon(self: &Arc<Self>, shards: Vec<ShardId>) {
+        let (this, deadline) = (self.clone(), Instant::now() + TELL_TIMEOUT);
+        tokio::spawn(async move { this.publish_to(shards, deadline).await });
+    }
+}
+
+/// Why a group cannot become shard `id`.
+fn check_fit(id: ShardId, other: &Introduction, main: &ShardNodes) -> Result<(), String> {
+    let shared = other.nodes.addresses.keys().find(|node| main.addresses.contains_key(node));
+    match (shared, &other.unfit) {
+        _ if other.shard != id => Err(format!("its nodes are configured as shard {}", other.shard)),
+        (Some(node), _) => Err(format!("shard 0 has a node {node} too")),
+        (_, Some(problem)) => Err(problem.clone()),
+        _ if other.edition < THIRD_EDITION => Err("its nodes use an earlier edition".into()),
+        _ if other.main.as_ref().is_some_and(|own| *own != main.cluster) => Err("it belongs to another cluster".into()),
+        _ if other.main.is_none() && other.has_tables => Err("its nodes have tables of their own".into()),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,190 @@
+//! Answers the calls of other shards.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::call::{
+    Adopt, AskNodes, Call, Confirm, CountRestored, Describe, Described, Fetch, GetProgress, Hold, Introduce,
+    Introduction, MoveNames, NextChunk, Poll, Propose, Pull, Raise, ReadPiece, Renew, Report, Summarize, Summary,
+    Verify, serve,
+};
+use super::link::{PING, Pong, lock};
+use super::node::{Shards, store_failure};
+use crate::model::{Actor, Code, Failure, MAIN, NodeStatus, ShardStep, move_restore, placement_key};
+use crate::store::{StoreError, View};
+use crate::world::spawn_blocking;
+
+/// The timeout for the nodes of this shard to answer a question about themselves.
+const ASK_TIMEOUT: Duration = Duration::from_millis(500);
+
+fn json(value: &impl serde::Serialize) -> Result<String, Failure> {
+    serde_json::to_string(value).map_err(|error| Failure::internal(error.to_string()))
+}
+
+impl Shards {
+    /// The encoded reply to a call.
+    ///
+    /// # Errors
+    /// The call is unknown or invalid.
+    pub(crate) async fn answer(
+        self: &Arc<Self>,
+        name: &str,
+        body: &[u8],
+        deadline: Instant,
+    ) -> Result<Vec<u8>, Failure> {
+        let group = &self.group;
+        match name {
+            PING => {
+                let pong: Pong = (!group.is_ending()).then(|| (group.id(), group.known_leader()));
+                postcard::to_stdvec(&Ok::<_, Failure>(pong)).map_err(|error| Failure::internal(error.to_string()))
+            }
+            Introduce::NAME => serve(body, |Introduce {}| self.introduce()).await,
+            Poll::NAME => serve(body, |poll| self.report(poll, deadline)).await,
+            Adopt::NAME => serve(body, |Adopt { shard, catalog }| self.adopt(shard, catalog, deadline)).await,
+            Fetch::NAME => {
+                let is_newer = |view: &View, known| view.shard().is_some_and(|local| local.map.version > known);
+                let fetch =
+                    async |Fetch { known }| Ok(Some(self.read(deadline).await?).filter(|view| is_newer(view, known)));
+                serve(body, async |call: Fetch| fetch(call).await.map(|view| view.as_ref().map(View::shard_catalog)))
+                    .await
+            }
+            Raise::NAME => serve(body, |Raise { to }| self.raise(to, deadline)).await,
+            Propose::NAME => {
+                serve(body, |Propose { write, key }| group.propose(&Actor::Trusted, write, key, deadline)).await
+            }
+            Describe::NAME => serve(body, |call| self.describe_own(call, deadline)).await,
+            MoveNames::NAME => {
+                serve(body, |MoveNames { names, target }| self.move_names(names, target, deadline)).await
+            }
+            GetProgress::NAME => serve(body, async |GetProgress {}| Ok(self.move_status())).await,
+            Pull::NAME => serve(body, |Pull { job }| self.pull(job, deadline)).await,
+            ReadPiece::NAME => {
+                let read = async |ReadPiece { job, from }| {
+                    let view = self.read(deadline).await?;
+                    self.blocking(move || view.read_piece(job, from)).await?
+                };
+                serve::<ReadPiece, _>(body, read).await
+            }
+            CountRestored::NAME => {
+                let count = async |CountRestored { job }| {
+                    let restores = group.local().restores().map_err(store_failure(group))?;
+                    Ok(restores.iter().find(|own| own.restore == move_restore(job)).map_or(0, |own| own.done))
+                };
+                serve::<CountRestored, _>(body, count).await
+            }
+            Hold::NAME => serve(body, |call| self.hold(call, deadline)).await,
+            Confirm::NAME => serve(body, |call| self.confirm(call, deadline)).await,
+            NextChunk::NAME => serve(body, |NextChunk { token, number }| self.views.next_chunk(token, number)).await,
+            Renew::NAME => serve(body, async |Renew { token, is_needed }| self.views.renew(token, is_needed)).await,
+            Summarize::NAME => serve(body, |Summarize {}| self.summarize()).await,
+            Verify::NAME => serve(body, async |Verify {}| json(&group.verify(deadline).await?)).await,
+            AskNodes::NAME => {
+                serve(body, async |AskNodes { question }| Ok(group.ask_all(&question, ASK_TIMEOUT).await)).await
+            }
+            _ => Err(Failure::new(
+                Code::BadRequest,
+                format!("this node does not know the call \"{}\"", name.escape_debug()),
+            )),
+        }
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        read: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let result = spawn_blocking(read).await;
+        result
+            .map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?
+            .map_err(store_failure(&self.group))
+    }
+
+    async fn introduce(&self) -> Result<Introduction, Failure> {
+        let (status, view) = (self.group.status().await, self.group.local());
+        let Some(nodes) = self.group.shard_nodes().filter(|_| status.quorum) else {
+            return Err(Failure::new(
+                Code::Conflict,
+                status.problems.first().map_or("it is still forming", String::as_str),
+            ));
+        };
+        Ok(Introduction {
+            shard: self.id(),
+            nodes,
+            edition: view.edition(),
+            has_tables: view.table_count() > 0,
+            main: view.shard().and_then(|local| Some(local.map.shards.get(&MAIN)?.nodes.cluster.clone())),
+            unfit: status.nodes.iter().find_map(NodeStatus::problem),
+        })
+    }
+
+    pub(super) async fn report(
+        &self,
+        Poll { highest, lists_vacant }: Poll,
+        deadline: Instant,
+    ) -> Result<Report, Failure> {
+        *lock(&self.last_contact) = Instant::now();
+        if self.local().is_some() && self.group.local().revision() < highest {
+            self.propose(ShardStep::Raise { to: highest, if_at: None }, deadline).await?;
+        }
+        let view = self.group.local();
+        let placed = view.shard().filter(|_| lists_vacant).into_iter().flat_map(|local| {
+            let own = local.map.placements.values().filter(|own| own.shard == local.id);
+            own.filter(|own| local.map.move_of(&own.name).is_none()).map(|own| own.name.clone())
+        });
+        Ok(Report {
+            version: view.shard().map_or(0, |local| local.map.version),
+            revision: view.revision(),
+            // A follower may not know the latest members.
+            nodes: self.group.shard_nodes().filter(|_| self.group.is_leader()),
+            vacant: vacant(&view, placed.collect()),
+        })
+    }
+
+    /// Gives main those of these names that have no table any more.
+    pub(crate) async fn release(&self, names: Vec<String>, deadline: Instant) -> Result<(), Failure> {
+        let view = self.read(deadline).await?;
+        let names =
+            vacant(&view, names.into_iter().filter(|name| view.shard().is_some_and(|own| own.owns(name))).collect());
+        if names.is_empty() { Ok(()) } else { self.move_names(names, MAIN, deadline).await }
+    }
+
+    async fn describe_own(
+        &self,
+        Describe { names, alone }: Describe,
+        deadline: Instant,
+    ) -> Result<Vec<Described>, Failure> {
+        let view = self.read(deadline).await?;
+        let tables = match alone {
+            true => view.unlinked_tables(&names)?,
+            false => names.iter().flat_map(|name| view.named_ignoring_case(name)).collect(),
+        };
+        if let Some(table) = tables.iter().find(|table| alone && view.is_being_restored(&table.name)) {
+            let message = format!("table \"{}\" is being replaced or restored; nothing was changed", table.name);
+            return Err(Failure::new(Code::ChangeInProgress, message));
+        }
+        let describe = move |table: std::sync::Arc<crate::model::Table>| {
+            let (rows, is_view) = (view.rows(&table)?, table.view().is_some());
+            Ok(Described { name: table.name.clone(), is_view, rows, bytes: view.bytes(&table, rows)? })
+        };
+        self.blocking(move || tables.into_iter().map(describe).collect()).await
+    }
+
+    pub(crate) async fn summarize(&self) -> Result<Summary, Failure> {
+        let (status, view) = (json(&self.group.status().await)?, self.group.local());
+        let tables = self.blocking(move || view.tables()).await?;
+        let rows = tables.iter().map(|(_, rows)| rows).sum();
+        Ok(Summary { status, tables: tables.len() as u64, rows, bytes: self.group.store_bytes() })
+    }
+}
+
+/// Those of these names that no table has, and no foreign key refers to.
+fn vacant(view: &View, mut names: Vec<String>) -> Vec<String> {
+    names.retain(|name| view.named_ignoring_case(name).is_empty() && !view.is_being_restored(name));
+    if !names.is_empty() {
+        let parents: Vec<String> =
+            view.shown().flat_map(|table| table.foreign_keys()).map(|key| placement_key(&key.table)).collect();
+        names.retain(|name| !parents.contains(&placement_key(name)));
+    }
+    names
+}

@@ -1,0 +1,144 @@
+//! The calls between shards. A call is a `POST /peer/shard` with a name, and its request and reply in postcard. Each may
+//! be repeated. They are a part of protocol 5, so a new form needs a new name.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::model::{
+    Applied, Code, CopyPosition, Failure, IdempotencyKey, MoveStatus, Piece, ShardCatalog, ShardId, ShardNodes, Write,
+};
+
+/// A request to a shard.
+pub(crate) trait Call: Serialize + DeserializeOwned + Send + Sync {
+    /// Its name in the query.
+    const NAME: &'static str;
+    /// What a node answers.
+    type Reply: Serialize + DeserializeOwned + Send;
+}
+
+/// Declares calls: the type of the request, its name, its fields, and the type of the reply.
+macro_rules! calls {
+    ($($(#[$doc:meta])* $call:ident = $name:literal { $($field:ident: $kind:ty),* } -> $reply:ty;)*) => {$(
+        $(#[$doc])*
+        #[derive(serde::Serialize, serde::Deserialize)]
+        pub(crate) struct $call { $(pub(crate) $field: $kind),* }
+
+        impl $crate::shards::Call for $call {
+            const NAME: &'static str = $name;
+            type Reply = $reply;
+        }
+    )*};
+}
+pub(crate) use calls;
+
+calls! {
+    /// Asks a node that is to become a shard who it is.
+    Introduce = "introduce" {} -> Introduction;
+    /// Main's leader asks how far a shard is, and tells it the highest revision of all.
+    Poll = "poll" { highest: u64, lists_vacant: bool } -> Report;
+    /// Makes a shard adopt a catalog, unless it has that version or a later one.
+    Adopt = "adopt" { shard: ShardId, catalog: ShardCatalog } -> ();
+    /// Asks main for its catalog, if that is newer.
+    Fetch = "fetch" { known: u64 } -> Option<ShardCatalog>;
+    /// Makes a shard skip to a revision unless it is there; it replies with its revision, as of a default read.
+    Raise = "raise" { to: u64 } -> u64;
+    /// Proposes a write of the cluster itself.
+    Propose = "propose" { write: Write, key: Option<IdempotencyKey> } -> Applied;
+    /// Asks for the tables that have these names in any case. With `alone`, keys to other tables are an error.
+    Describe = "describe" { names: BTreeSet<String>, alone: bool } -> Vec<Described>;
+    /// Asks main to move names without tables; it replies when they are there.
+    MoveNames = "move-names" { names: Vec<String>, target: ShardId } -> ();
+    /// Asks main's leader about the move of tables.
+    GetProgress = "progress" {} -> Option<MoveStatus>;
+    /// Makes the target of a move copy the next piece of each source; it replies with its positions.
+    Pull = "pull" { job: u64 } -> Vec<CopyPosition>;
+    /// Asks a source for a piece.
+    ReadPiece = "piece" { job: u64, from: Option<CopyPosition> } -> Piece;
+    /// Asks how many tables and rows a restore over several shards has put into this one.
+    CountRestored = "restored" { job: u64 } -> u64;
+    /// The first round of a snapshot: keeps a view under the token, and holds writes back for that long.
+    Hold = "hold" { token: u64, hold_ms: u64, is_stale: bool } -> Held;
+    /// The second round: raises the revision to that of the snapshot; the reply is false if it has changed.
+    Confirm = "confirm" { token: u64, revision: u64 } -> bool;
+    /// Asks for the next chunk of what is read from a snapshot.
+    NextChunk = "chunk" { token: u64, number: u64 } -> Option<Bytes>;
+    /// Keeps the view of a snapshot for longer, or gives it up.
+    Renew = "renew" { token: u64, is_needed: bool } -> ();
+    /// Asks for the status of a shard, which needs no quorum.
+    Summarize = "status" {} -> Summary;
+    /// Compares the replicas of a shard; the reply is the JSON of the report.
+    Verify = "verify" {} -> String;
+    /// Asks all nodes of a shard a question about themselves.
+    AskNodes = "ask" { question: String } -> Vec<String>;
+}
+
+/// A group that is to become a shard.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Introduction {
+    /// Its number.
+    pub(crate) shard: ShardId,
+    pub(crate) nodes: ShardNodes,
+    pub(crate) edition: u32,
+    pub(crate) has_tables: bool,
+    /// The id of the main that has added it.
+    pub(crate) main: Option<String>,
+    /// The first of its nodes that is not healthy.
+    pub(crate) unfit: Option<String>,
+}
+
+/// How far a shard is.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Report {
+    /// The version of its catalog.
+    pub(crate) version: u64,
+    pub(crate) revision: u64,
+    pub(crate) nodes: Option<ShardNodes>,
+    /// Its names without tables, if they were asked for.
+    pub(crate) vacant: Vec<String>,
+}
+
+/// A table or view.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Described {
+    pub(crate) name: String,
+    pub(crate) is_view: bool,
+    pub(crate) rows: u64,
+    /// An estimate.
+    pub(crate) bytes: u64,
+}
+
+/// A view that is kept for a snapshot.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Held {
+    pub(crate) revision: u64,
+    /// That of its map.
+    pub(crate) layout: u64,
+    /// Whether names are closed in it, whose tables may be in use elsewhere already.
+    pub(crate) has_closed: bool,
+}
+
+/// The status of a shard.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Summary {
+    /// The JSON of a `ClusterStatus`.
+    pub(crate) status: String,
+    pub(crate) tables: u64,
+    pub(crate) rows: u64,
+    pub(crate) bytes: u64,
+}
+
+/// Decodes a request, answers it, and encodes the reply or the error.
+///
+/// # Errors
+/// The request is invalid.
+pub(crate) async fn serve<C: Call, F: Future<Output = Result<C::Reply, Failure>>>(
+    body: &[u8],
+    answer: impl FnOnce(C) -> F,
+) -> Result<Vec<u8>, Failure> {
+    let invalid = |error| Failure::new(Code::BadRequest, format!("the call \"{}\" is invalid: {error}", C::NAME));
+    let reply = answer(postcard::from_bytes(body).map_err(invalid)?).await;
+    postcard::to_stdvec(&reply).map_err(|error| Failure::internal(error.to_string()))
+}

@@ -1,0 +1,153 @@
+//! Brings main's catalog to the other shards: main pushes it, and a shard fetches it before it refuses something by its
+//! own copy.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use super::call::{Adopt, Fetch, Raise};
+use super::link::lock;
+use super::node::{Shards, no_shard};
+use crate::model::{Code, Failure, MAIN, ShardCatalog, ShardId, ShardStep};
+use crate::mutants::{Mutant, on};
+
+/// How often an adoption is tried while others come in between.
+const ADOPT_ATTEMPTS: u32 = 5;
+
+/// How long a node that has just started waits for main.
+const FIRST_FETCH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a shard may take to tell its revision.
+const REVISION_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Shards {
+    /// Makes this shard match a catalog, unless it has that version or a later one.
+    pub(super) async fn adopt(&self, shard: ShardId, catalog: ShardCatalog, deadline: Instant) -> Result<(), Failure> {
+        if shard != self.id() {
+            return Err(Failure::new(Code::NodeUnfit, format!("this node is in shard {}, not {shard}", self.id())));
+        }
+        let (_adopting, version, mut attempts) = (self.adopting.lock().await, catalog.map.version, 0);
+        while self.version() < version || on(Mutant::OlderCatalogAdopted) && attempts == 0 {
+            let update = self.read(deadline).await?.shard_catalog().update_to(catalog.clone(), shard);
+            attempts += 1;
+            if update.base >= version && !on(Mutant::OlderCatalogAdopted) {
+                break;
+            }
+            match self.propose(ShardStep::Adopt(Box::new(update)), deadline).await {
+                Err(failure) if failure.code == Code::Conflict && attempts < ADOPT_ATTEMPTS => {}
+                adopted => {
+                    adopted?;
+                    self.await_newer(version - 1, deadline).await;
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes a shard adopt this node's catalog, in main.
+    pub(super) async fn push_catalog(&self, shard: ShardId, deadline: Instant) -> Result<(), Failure> {
+        let view = self.group.local();
+        let known = view.shard().and_then(|local| Some((local.map.version, local.map.shards.get(&shard)?)));
+        let (version, group) =
+            known.map(|(version, own)| (version, own.nodes.cluster.clone())).ok_or(no_shard(shard))?;
+        if shard != MAIN && lock(&self.versions).get(&group).is_none_or(|own| *own < version) {
+            self.call(shard, &Adopt { shard, catalog: view.shard_catalog() }, deadline).await?;
+            let mut versions = lock(&self.versions);
+            let known = versions.entry(group).or_default();
+            *known = version.max(*known);
+        }
+        Ok(())
+    }
+
+    /// Waits until all shards have what main has acknowledged so far, in main.
+    ///
+    /// # Errors
+    /// That of the first shard that does not.
+    pub(crate) async fn publish(&self, deadline: Instant) -> Result<(), Failure> {
+        let Some(local) = self.read(deadline).await?.shard().cloned() else { return Ok(()) };
+        self.publish_to(local.map.active().collect::<Vec<_>>(), deadline).await
+    }
+
+    /// Makes these shards adopt this node's catalog, in main.
+    pub(crate) async fn publish_to(
+        &self,
+        shards: impl IntoIterator<Item = ShardId>,
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        let pushes: Vec<_> = shards.into_iter().map(|shard| self.push_catalog(shard, deadline)).collect();
+        join_all(pushes).await.into_iter().collect()
+    }
+
+    /// Fetches the catalog unless this node's map has this layout, which another shard has shown.
+    pub(crate) async fn await_layout(&self, layout: u64, deadline: Instant) -> Result<(), Failure> {
+        if self.required()?.map.layout < layout { self.refresh(deadline).await } else { Ok(()) }
+    }
+
+    /// Makes this node's catalog as new as main's is now. Those who wait share one question.
+    ///
+    /// # Errors
+    /// Main or this shard has no leader.
+    pub(crate) async fn refresh(&self, deadline: Instant) -> Result<(), Failure> {
+        let (Some(local), asked) = (self.local(), Instant::now()) else { return Ok(()) };
+        if local.id == MAIN {
+            return self.read(deadline).await.map(drop);
+        }
+        let mut last = self.fetching.lock().await;
+        if let Some((_, result)) = last.as_ref().filter(|(at, _)| *at > asked) {
+            return result.clone();
+        }
+        let began = Instant::now();
+        let result = match self.call(MAIN, &Fetch { known: self.version() }, deadline).await {
+            Ok(Some(catalog)) => self.adopt(local.id, catalog, deadline).await,
+            result => result.map(drop),
+        };
+        // An error also holds for those who came meanwhile, or each would wait twice.
+        *last = Some((if result.is_ok() { began } else { Instant::now() }, result.clone()));
+        result
+    }
+
+    /// Fetches the catalog before this node's first request: it may have missed a revocation, or the removal of its shard.
+    /// Without main, its own copy has to do.
+    ///
+    /// # Errors
+    /// There is a newer catalog, and this shard has no leader to adopt it.
+    pub(crate) async fn fetch_once(&self) -> Result<(), Failure> {
+        let Some(local) = self.local().filter(|local| local.id != MAIN && !self.has_fetched.load(Relaxed)) else {
+            return Ok(());
+        };
+        let deadline = Instant::now() + FIRST_FETCH_TIMEOUT;
+        if let Ok(Some(catalog)) = self.call(MAIN, &Fetch { known: local.map.version }, deadline).await {
+            self.adopt(local.id, catalog, deadline + FIRST_FETCH_TIMEOUT).await?;
+        }
+        self.has_fetched.store(true, Relaxed);
+        Ok(())
+    }
+
+    /// Skips to a revision, unless this shard is there; returns its revision.
+    pub(crate) async fn raise(&self, to: u64, deadline: Instant) -> Result<u64, Failure> {
+        if self.group.local().revision() < to {
+            self.propose(ShardStep::Raise { to, if_at: None }, deadline).await?;
+        }
+        Ok(self.read(deadline).await?.revision())
+    }
+
+    /// Skips to a revision that another shard has reached, so that this one's state as of then is final.
+    pub(crate) async fn catch_up(&self, revision: u64, deadline: Instant) -> Result<(), Failure> {
+        if self.group.local().revision() < revision && self.is_reached(revision).await {
+            self.raise(revision, deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether any shard has reached a revision, as far as they answer.
+    pub(crate) async fn is_reached(&self, revision: u64) -> bool {
+        let (Some(local), deadline) = (self.local(), Instant::now() + REVISION_TIMEOUT) else { return false };
+        let writer = local.map.shard_of_revision(revision);
+        let has_reached =
+            async |shard| self.call(shard, &Raise { to: 0 }, deadline).await.is_ok_and(|own| own >= revision);
+        has_reached(writer).await || join_all(local.map.active().map(has_reached)).await.contains(&true)
+    }
+}

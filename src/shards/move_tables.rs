@@ -1,0 +1,224 @@
+//! A move, as main's leader drives it and its target copies it.
+//!
+//! The target pulls pieces while the tables are in use. Once it has caught up, main closes them, and their sources stop
+//! serving them. When the last piece of every source names this attempt, main commits. If that takes too long, the tables
+//! are opened again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::call::{CountRestored, Pull, Raise, ReadPiece};
+use super::link::lock;
+use super::node::{Progress, Shards};
+use crate::model::{
+    Actor, Code, CopyPosition, Failure, MapChange, Move, MoveKind, MoveStatus, MoveStep, Reason, Refusal, ShardId,
+    ShardStep,
+};
+use crate::mutants::{Mutant, on};
+
+/// How long tables stay closed at the first attempt; twice as long at each further one, up to this many times.
+const CLOSED_TIME: Duration = Duration::from_millis(700);
+const MAX_DOUBLINGS: u32 = 5;
+
+/// From this attempt on, the status says that the switch takes too long.
+const REPORTED_ATTEMPT: u32 = 3;
+
+/// After this time, a move of names is given up. It keeps its names closed.
+const NAMES_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// After this time without a new row, a restore is given up: its node has gone.
+const RESTORE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The timeout of a piece, and the pause after a failure.
+const STEP_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+/// How many moves this node remembers.
+const REMEMBERED_MOVES: usize = 256;
+
+fn closed_time(attempt: u32) -> Duration {
+    CLOSED_TIME * (1 << attempt.saturating_sub(1).min(MAX_DOUBLINGS))
+}
+
+impl Shards {
+    fn current_move(&self, job: u64) -> Option<Move> {
+        self.local()?.map.moves.get(&job).cloned()
+    }
+
+    fn update_progress(&self, job: u64, update: impl FnOnce(&mut Progress)) {
+        let mut all = lock(&self.progress);
+        update(all.entry(job).or_default());
+        if all.len() > REMEMBERED_MOVES {
+            let moving = self.local().and_then(|local| Some(local.map.table_move()?.0));
+            let oldest = all.keys().copied().find(|job| Some(*job) != moving);
+            all.retain(|job, _| Some(*job) != oldest);
+        }
+    }
+
+    /// The move of tables, as far as this node knows it.
+    pub(crate) fn move_status(&self) -> Option<MoveStatus> {
+        let local = self.local()?;
+        let (job, own) = local.map.table_move()?;
+        let Progress { rows, total, problem } = lock(&self.progress).get(&job).cloned().unwrap_or_default();
+        let is_slow = own.attempt >= REPORTED_ATTEMPT;
+        let slow =
+            is_slow.then(|| format!("the switch has taken too long {} times", own.attempt - u32::from(own.is_closed)));
+        let (tables, problem) =
+            (own.names.values().cloned().collect(), problem.map(|failure| failure.message).or(slow));
+        Some(MoveStatus { tables, shards: vec![own.target], rows: rows.min(total), of: total, problem })
+    }
+
+    /// Drives a move until it has ended.
+    pub(super) async fn drive(self: Arc<Self>, job: u64) {
+        let (began, mut may_close) = (Instant::now(), Instant::now());
+        while let Some(own) = self.current_move(job) {
+            let result = match own.kind {
+                MoveKind::Restore { .. } => self.watch_restore(job, &own).await,
+                MoveKind::Names if began.elapsed() > NAMES_TIMEOUT => self.cancel(job).await,
+                MoveKind::Names => self.switch(job, &own, began + NAMES_TIMEOUT).await,
+                MoveKind::Tables if own.is_closed => {
+                    let result = self.switch_or_reopen(job, &own).await;
+                    may_close = Instant::now() + closed_time(own.attempt);
+                    result
+                }
+                MoveKind::Tables => self.copy_or_close(job, &own, may_close).await,
+            };
+            let Err(failure) = result else { continue };
+            let is_final = matches!(failure.code, Code::CrossShard | Code::TableExists);
+            if failure.code != Code::Conflict {
+                self.update_progress(job, |progress| progress.problem = Some(failure));
+            }
+            if !is_final || self.cancel(job).await.is_err() {
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+
+    async fn cancel(self: &Arc<Self>, job: u64) -> Result<(), Failure> {
+        self.change_and_tell(job, MapChange::Cancel(job)).await
+    }
+
+    /// Changes a move, and tells its shards at once.
+    async fn change_and_tell(self: &Arc<Self>, job: u64, change: MapChange) -> Result<(), Failure> {
+        let (shards, deadline) = (self.participants(job), Instant::now() + STEP_TIMEOUT);
+        self.change_map(&Actor::Trusted, change, deadline).await?;
+        // The polls tell those that this does not reach. It has a task of its own, as this one ends with the move.
+        self.tell_soon(shards);
+        Ok(())
+    }
+
+    fn participants(&self, job: u64) -> Vec<ShardId> {
+        let Some((local, own)) = self.local().zip(self.current_move(job)) else { return Vec::new() };
+        local.map.sources(&own).into_iter().chain((!own.kind.is_restore()).then_some(own.target)).collect()
+    }
+
+    /// Gives the shards of a move the catalog.
+    async fn tell_participants(&self, job: u64, deadline: Instant) -> Result<(), Failure> {
+        self.publish_to(self.participants(job), deadline).await
+    }
+
+    /// Makes the target copy the next pieces; returns its positions.
+    async fn copy(&self, job: u64, own: &Move) -> Result<Vec<CopyPosition>, Failure> {
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        self.tell_participants(job, deadline).await?;
+        let positions = self.call(own.target, &Pull { job }, deadline).await?;
+        let (rows, total) = positions.iter().fold((0, 0), |(rows, total), own| (rows + own.rows, total + own.total));
+        self.update_progress(job, |progress| *progress = Progress { rows, total, problem: None });
+        Ok(positions)
+    }
+
+    async fn copy_or_close(self: &Arc<Self>, job: u64, own: &Move, may_close: Instant) -> Result<(), Failure> {
+        if !self.copy(job, own).await?.iter().all(|position| position.is_complete) {
+            return Ok(());
+        }
+        if Instant::now() < may_close {
+            sleep(RETRY_PAUSE).await;
+            return Ok(());
+        }
+        self.change_and_tell(job, MapChange::Advance { job, attempt: own.attempt, step: MoveStep::Close }).await
+    }
+
+    async fn switch_or_reopen(self: &Arc<Self>, job: u64, own: &Move) -> Result<(), Failure> {
+        let until = Instant::now() + closed_time(own.attempt);
+        let mut result = Ok(());
+        while Instant::now() < until && self.current_move(job).as_ref() == Some(own) {
+            result = self.switch(job, own, until).await;
+            if result.is_err() {
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+        if self.current_move(job).as_ref() == Some(own) {
+            self.change_and_tell(job, MapChange::Advance { job, attempt: own.attempt, step: MoveStep::Reopen }).await?;
+        }
+        result
+    }
+
+    /// Copies the next pieces of closed tables, and commits if they were the last.
+    async fn switch(self: &Arc<Self>, job: u64, own: &Move, until: Instant) -> Result<(), Failure> {
+        let Ok(positions) = timeout_at(until, self.copy(job, own)).await else { return Ok(()) };
+        let (positions, attempt) = (positions?, own.attempt);
+        let is_final = |position: &CopyPosition| position.final_attempt == Some(attempt);
+        if !(positions.iter().all(is_final) || on(Mutant::OneSourceEnough) && positions.iter().any(is_final)) {
+            return Ok(());
+        }
+        let least = positions.iter().map(|position| position.revision).max().unwrap_or(0);
+        self.change_and_tell(job, MapChange::Advance { job, attempt, step: MoveStep::Commit(least) }).await
+    }
+
+    /// Cancels a restore that stands still. Its own request fills and commits it.
+    async fn watch_restore(self: &Arc<Self>, job: u64, own: &Move) -> Result<(), Failure> {
+        let rows = async || {
+            let deadline = Instant::now() + STEP_TIMEOUT;
+            let count = |shard| self.restored_rows(shard, job, deadline);
+            join_all(self.participants(job).into_iter().map(count)).await
+        };
+        let before = rows().await;
+        sleep(if own.is_closed { NAMES_TIMEOUT } else { RESTORE_TIMEOUT }).await;
+        if rows().await == before && self.current_move(job).as_ref() == Some(own) {
+            self.cancel(job).await
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn restored_rows(&self, shard: ShardId, job: u64, deadline: Instant) -> Option<u64> {
+        self.call(shard, &CountRestored { job }, deadline).await.ok()
+    }
+
+    /// Makes the tables of a restore appear in all their shards at once; returns the write that does.
+    pub(crate) async fn close_restore(&self, job: u64, deadline: Instant) -> Result<MapChange, Failure> {
+        self.change_map(&Actor::Trusted, MapChange::Advance { job, attempt: 0, step: MoveStep::Close }, deadline)
+            .await?;
+        self.tell_participants(job, deadline).await?;
+        let revision = async |shard| self.call(shard, &Raise { to: 0 }, deadline).await;
+        let revisions = try_join_all(self.participants(job).into_iter().map(revision)).await?;
+        Ok(MapChange::Advance { job, attempt: 1, step: MoveStep::Commit(revisions.into_iter().max().unwrap_or(0)) })
+    }
+
+    /// Copies the next piece of each source, in the target; returns the positions afterwards.
+    pub(super) async fn pull(&self, job: u64, deadline: Instant) -> Result<Vec<CopyPosition>, Failure> {
+        let local = self.read(deadline).await?.shard().cloned().unwrap_or_default();
+        let own = local.map.moves.get(&job).ok_or(Refusal::from(Reason::CatalogChanged {}))?;
+        let copy = async |source| {
+            let from = local.copies.get(&(job, source)).cloned();
+            let is_final = |own: &CopyPosition| own.final_attempt.is_some() && on(Mutant::EarlierFinalCounts);
+            if let Some(position) = from.clone().filter(is_final) {
+                return Ok(CopyPosition { final_attempt: Some(own.attempt), ..position });
+            }
+            let piece = self.call(source, &ReadPiece { job, from }, deadline).await?;
+            let mut position = piece.to.clone();
+            if on(Mutant::CommitBeforeFinal) && piece.from.is_some() && own.is_closed {
+                position.final_attempt = Some(own.attempt);
+                return Ok(position);
+            }
+            let applied = self.propose(ShardStep::Copy(Box::new(piece)), deadline).await?;
+            // The commit has to follow the revisions of both shards.
+            Ok(CopyPosition { revision: position.revision.max(applied.revision), ..position })
+        };
+        // A piece that is cut off may still be applied, and would then be in the way of the next.
+        join_all(local.map.sources(own).into_iter().map(copy)).await.into_iter().collect()
+    }
+}

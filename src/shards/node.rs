@@ -1,0 +1,250 @@
+//! This node as a part of a cluster with shards: its copy of the map, and how it calls the others.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
+
+use super::call::Call;
+use super::link::{Body, Caller, Connection, Exchange, Freshness, HEADER, Head, Links, Node};
+use super::snapshot::KeptViews;
+use crate::model::{
+    Actor, Answer, Code, Failure, MAIN, MapChange, Reason, Refusal, Requester, ShardId, ShardState, ShardStep, Write,
+    WriteOutcome,
+};
+use crate::protocol::decode_failure;
+use crate::replication::{Group, ReadWant};
+use crate::store::{LocalShard, StoreError, View};
+
+/// Stands for the id of a group that the sender does not know yet.
+pub(super) const UNKNOWN_GROUP: &str = "-";
+
+/// What the leader of main knows about a move beyond the catalog.
+#[derive(Clone, Default)]
+pub(super) struct Progress {
+    pub(super) rows: u64,
+    pub(super) total: u64,
+    /// What it waits for, or why it was given up.
+    pub(super) problem: Option<Failure>,
+}
+
+/// The shards, as one node sees them.
+pub(crate) struct Shards {
+    pub(super) group: Group,
+    pub(crate) links: Arc<Links>,
+    /// Wakes the coordinator.
+    pub(super) changed: Notify,
+    /// Locked while this node adopts a catalog, and while it fetches one; with the time at which the last fetch began.
+    pub(super) adopting: tokio::sync::Mutex<()>,
+    pub(super) fetching: tokio::sync::Mutex<Option<(Instant, Result<(), Failure>)>>,
+    /// The version of the catalog that each group is known to have, by its id.
+    pub(super) versions: Mutex<BTreeMap<String, u64>>,
+    /// The latest moves that this node has driven.
+    pub(super) progress: Mutex<BTreeMap<u64, Progress>>,
+    pub(super) views: KeptViews,
+    /// Whether this node has asked main for the catalog since it started.
+    pub(super) has_fetched: AtomicBool,
+    /// When main last polled this node, or this node last asked main for want of that.
+    pub(super) last_contact: Mutex<Instant>,
+}
+
+/// The error for a number that no shard has.
+pub(crate) fn no_shard(shard: impl Into<u64>) -> Failure {
+    Refusal::from(Reason::NoSuchShard { shard: shard.into() }).into()
+}
+
+/// The error of a read that failed in the store; it is also reported to the group.
+pub(crate) fn store_failure(group: &Group) -> impl Fn(StoreError) -> Failure + '_ {
+    |error| {
+        group.note(&error);
+        Failure::internal(format!("the store could not be read: {error}"))
+    }
+}
+
+impl Shards {
+    /// Starts the tasks of this node.
+    pub(crate) fn start(group: Group) -> Arc<Shards> {
+        let patience = Duration::from_millis(group.config().election_timeout_ms);
+        let shards = Arc::new(Shards {
+            links: Links::new(group.network(), group.config().cluster.clone(), patience),
+            group,
+            changed: Notify::new(),
+            adopting: Default::default(),
+            fetching: Default::default(),
+            versions: Mutex::default(),
+            progress: Mutex::default(),
+            views: KeptViews::default(),
+            has_fetched: AtomicBool::new(false),
+            last_contact: Mutex::new(Instant::now()),
+        });
+        tokio::spawn(shards.clone().coordinate());
+        shards
+    }
+
+    /// The state of this shard, as this node has it now.
+    pub(crate) fn local(&self) -> Option<Arc<LocalShard>> {
+        self.group.local().shard().cloned()
+    }
+
+    /// The same, for a request that needs shards.
+    ///
+    /// # Errors
+    /// `no_leader`, so that clients try again, or another node.
+    pub(crate) fn required(&self) -> Result<Arc<LocalShard>, Failure> {
+        self.local().ok_or_else(|| {
+            let shard = self.id();
+            let failure = Failure::new(Code::NoLeader, format!("shard {shard} has not been added to its cluster"));
+            failure.hint(format!("ddb shard add {shard} ADDRESS, sent to a node of shard 0"))
+        })
+    }
+
+    /// The number of this node's shard.
+    pub(crate) fn id(&self) -> ShardId {
+        self.local().map_or(self.group.config().shard, |local| local.id)
+    }
+
+    /// The version of this node's catalog; 0 without one.
+    pub(crate) fn version(&self) -> u64 {
+        self.local().map_or(0, |local| local.map.version)
+    }
+
+    /// Waits until this node's catalog is newer than `version`. False if it is not by then.
+    pub(crate) async fn await_newer(&self, version: u64, until: Instant) -> bool {
+        let newer = async {
+            while let view = self.group.local()
+                && view.shard().is_none_or(|local| local.map.version <= version)
+            {
+                self.group.applied_beyond(view.revision()).await;
+                // That returns at once in a node that has stopped.
+                tokio::task::yield_now().await;
+            }
+        };
+        timeout_at(until, newer).await.is_ok() || self.version() > version
+    }
+
+    /// All tables of this shard, by a default read.
+    pub(crate) async fn read(&self, deadline: Instant) -> Result<View, Failure> {
+        self.group.read(&Requester::trusted(), ReadWant::default(), deadline).await
+    }
+
+    pub(super) async fn propose(&self, step: ShardStep, deadline: Instant) -> Answer {
+        self.group.propose(&Actor::Trusted, Write::Shard(step), None, deadline).await
+    }
+
+    /// Changes the map, in main; returns the revision, which this node has applied unless the time is up.
+    pub(crate) async fn change_map(&self, actor: &Actor, change: MapChange, deadline: Instant) -> Result<u64, Failure> {
+        let revision =
+            self.group.propose(actor, Write::Shard(ShardStep::Change(change)), None, deadline).await?.revision;
+        // The change is made in any case.
+        let _ = timeout_at(deadline, self.group.applied_beyond(revision - 1)).await;
+        self.changed.notify_one();
+        Ok(revision)
+    }
+
+    /// The sender of a request, if it comes from another shard. `has_key` says that it has shown the cluster key.
+    ///
+    /// # Errors
+    /// `forbidden` if it is not admitted, as a peer would not be.
+    pub(crate) fn admit(&self, header: Option<&[u8]>, has_key: bool) -> Result<Option<Caller>, Failure> {
+        let Some(value) = header else { return Ok(None) };
+        let refuse = |why: String| Err(Failure::new(Code::Forbidden, why));
+        let Some((caller, group, cluster)) = Caller::parse(value) else {
+            return refuse(format!("header {HEADER} is for the nodes of the cluster"));
+        };
+        let own = &self.group.config().cluster;
+        // A group that waits to be added has no data, and only tells who it is.
+        let is_known = Some(group) == self.group.random_id().as_deref() || group == UNKNOWN_GROUP && self.id() != MAIN;
+        if !has_key && self.group.peers_need_key() {
+            refuse("this cluster takes only nodes that have its cluster key".into())
+        } else if cluster != own {
+            refuse(format!("this node is in cluster \"{own}\", not in \"{}\"", cluster.escape_debug()))
+        } else if !is_known {
+            refuse(format!("this node is in shard {}, or in another cluster", self.id()))
+        } else {
+            Ok(Some(caller))
+        }
+    }
+
+    /// Connects to a shard.
+    ///
+    /// # Errors
+    /// `no_leader`, `shard_not_found`.
+    pub(crate) async fn connect(
+        &self,
+        shard: ShardId,
+        freshness: Freshness,
+        deadline: Instant,
+    ) -> Result<Connection, Failure> {
+        let local = self.required()?;
+        let known = local.map.shards.get(&shard).filter(|known| known.state != ShardState::Lost);
+        self.links.connect((shard, &known.ok_or_else(|| no_shard(shard))?.nodes), freshness, deadline).await
+    }
+
+    /// Calls a shard, which may be this one.
+    ///
+    /// # Errors
+    /// That of the call; `no_leader` or `timeout` without a reply.
+    pub(crate) async fn call<C: Call>(&self, shard: ShardId, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
+        Ok(self.call_any(shard, Freshness::Current, call, deadline).await?.0)
+    }
+
+    /// As `call`; also returns the node that has replied.
+    pub(crate) async fn call_any<C: Call>(
+        &self,
+        shard: ShardId,
+        freshness: Freshness,
+        call: &C,
+        deadline: Instant,
+    ) -> Result<(C::Reply, Node), Failure> {
+        let began = Instant::now();
+        loop {
+            let connection = self.connect(shard, freshness, deadline).await?;
+            let node = connection.node.clone();
+            match self.exchange(connection, call, deadline).await {
+                Err(failure) if matches!(failure.code, Code::NoLeader | Code::ShuttingDown) => {
+                    self.links.forget_leader(shard);
+                    // The node has just ended, and another one may lead already.
+                    if failure.fate == WriteOutcome::NotApplied || began.elapsed() > Duration::from_millis(300) {
+                        return Err(failure);
+                    }
+                }
+                reply => return Ok((reply?, node)),
+            }
+        }
+    }
+
+    /// Calls one node.
+    pub(crate) async fn call_node<C: Call>(
+        &self,
+        node: &Node,
+        call: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, Failure> {
+        let silent = |why| Failure::new(Code::NoLeader, format!("shard {} at {} {why}", node.shard, node.address));
+        self.exchange(self.links.open(node).await.map_err(silent)?, call, deadline).await
+    }
+
+    async fn exchange<C: Call>(
+        &self,
+        connection: Connection,
+        call: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, Failure> {
+        let shard = connection.node.shard;
+        let invalid =
+            |error: postcard::Error| Failure::internal(format!("a call to shard {shard} is invalid: {error}"));
+        let head = Head::call(C::NAME, deadline.saturating_duration_since(Instant::now()));
+        let sent = self.links.send(connection, head, Body::Whole(postcard::to_stdvec(call).map_err(invalid)?.into()));
+        let late = |_| Failure::new(Code::Timeout, format!("shard {shard} did not answer in time")).unknown();
+        match timeout_at(deadline, sent).await.map_err(late)?? {
+            Exchange { status, body: Body::Whole(body), .. } if status.is_success() => {
+                postcard::from_bytes(&body).map_err(invalid)?
+            }
+            Exchange { body: Body::Whole(body), .. } if let Some(failure) = decode_failure(&body) => Err(failure),
+            Exchange { status, .. } => Err(Failure::internal(format!("shard {shard} answered with status {status}"))),
+        }
+    }
+}

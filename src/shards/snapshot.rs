@@ -1,0 +1,265 @@
+//! A read of several shards at one instant, by a double collect.
+//!
+//! In the first round each shard keeps a view. In the second, after all have answered, each raises its revision to the
+//! highest if its own is unchanged. So between the rounds all had just those views. Writes are held back meanwhile, which
+//! only helps it to succeed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::{join_all, try_join_all};
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::call::{Call, Confirm, Held, Hold, NextChunk, Renew};
+use super::link::{Freshness, Node, lock};
+use super::node::Shards;
+use crate::model::{Code, Failure, ShardId, ShardMap, ShardStep};
+use crate::mutants::{Mutant, on};
+use crate::replication::HoldScope;
+use crate::store::{LocalShard, View};
+use crate::world::{random_u64, spawn_low_priority};
+
+/// How long a view is kept after it was last renewed, and how often it is renewed.
+const LEASE: Duration = Duration::from_secs(30);
+const RENEW_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The most views that a node keeps.
+const MAX_VIEWS: usize = 256;
+
+/// After this many attempts, writes are held back twice as long each time, up to the longest hold.
+const SHORT_ATTEMPTS: u32 = 3;
+const LONGEST_HOLD: Duration = Duration::from_secs(2);
+
+/// The pause between two attempts, and the timeout of a chunk.
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// What is read from a view, piece by piece.
+pub(crate) type Chunks = Box<dyn Iterator<Item = Result<Vec<u8>, Failure>> + Send>;
+
+struct KeptView {
+    view: View,
+    until: Instant,
+    /// Ends the hold when it is dropped.
+    hold: Option<oneshot::Sender<()>>,
+    /// What is being read, and the number of its next chunk.
+    chunks: Option<(Chunks, u64)>,
+}
+
+/// The views that this node keeps for snapshots, by token.
+#[derive(Default)]
+pub(crate) struct KeptViews(Mutex<BTreeMap<u64, KeptView>>);
+
+fn expired() -> Failure {
+    Failure::new(Code::Timeout, "a shard has given up its snapshot")
+}
+
+impl KeptViews {
+    pub(super) fn expire(&self) {
+        lock(&self.0).retain(|_, kept| kept.until > Instant::now());
+    }
+
+    pub(super) fn renew(&self, token: u64, is_needed: bool) -> Result<(), Failure> {
+        let mut views = lock(&self.0);
+        views.get_mut(&token).ok_or_else(expired)?.until = Instant::now() + LEASE;
+        views.retain(|own, _| is_needed || *own != token);
+        Ok(())
+    }
+
+    pub(super) async fn next_chunk(&self, token: u64, number: u64) -> Result<Option<Bytes>, Failure> {
+        let chunks = lock(&self.0).get_mut(&token).and_then(|kept| kept.chunks.take_if(|(_, next)| *next == number));
+        let (mut chunks, _) = chunks.ok_or_else(expired)?;
+        let read = spawn_low_priority(move || (chunks.next(), chunks)).await;
+        let (chunk, chunks) = read.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?;
+        lock(&self.0).get_mut(&token).ok_or_else(expired)?.chunks = Some((chunks, number + 1));
+        Ok(chunk.transpose()?.map(Bytes::from))
+    }
+}
+
+/// The view of one shard in a snapshot.
+pub(crate) struct Part {
+    pub(crate) shard: ShardId,
+    /// Its changes up to this revision are in the snapshot.
+    pub(crate) revision: u64,
+    node: Node,
+    next_chunk: u64,
+}
+
+/// The views of several shards at one instant. They are kept until this is dropped.
+pub(crate) struct Snapshot {
+    shards: Arc<Shards>,
+    pub(crate) token: u64,
+    /// All writes up to this revision are in it, and no later one.
+    pub(crate) revision: u64,
+    pub(crate) parts: Vec<Part>,
+    /// Where its tables are.
+    pub(crate) local: Arc<LocalShard>,
+    renewal: Option<JoinHandle<()>>,
+}
+
+impl Snapshot {
+    /// Calls the node that keeps a part.
+    pub(crate) async fn call<C: Call>(&self, part: usize, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
+        self.shards.call_node(&self.parts[part].node, call, deadline).await
+    }
+
+    /// The next chunk of what is read from a part.
+    pub(crate) async fn next_chunk(&mut self, part: usize) -> Result<Option<Bytes>, Failure> {
+        let call = NextChunk { token: self.token, number: self.parts[part].next_chunk };
+        self.parts[part].next_chunk += 1;
+        self.call(part, &call, Instant::now() + CHUNK_TIMEOUT).await
+    }
+
+    fn renewals(&self, is_needed: bool) -> impl Future<Output = ()> + use<> {
+        let (shards, call) = (self.shards.clone(), Renew { token: self.token, is_needed });
+        let nodes: Vec<Node> = self.parts.iter().map(|part| part.node.clone()).collect();
+        async move {
+            loop {
+                sleep(if is_needed { RENEW_INTERVAL } else { Duration::ZERO }).await;
+                // The next chunk tells if one has failed.
+                join_all(nodes.iter().map(|node| shards.call_node(node, &call, Instant::now() + RENEW_INTERVAL))).await;
+                if !is_needed {
+                    return;
+                }
+            }
+        }
+    }
+}
+
+impl Drop for Snapshot {
+    fn drop(&mut self) {
+        self.renewal.iter().for_each(JoinHandle::abort);
+        // Without a runtime the node is ending, and the leases expire.
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn(self.renewals(false));
+        }
+    }
+}
+
+impl Shards {
+    /// A snapshot of the shards that `select` finds in the map. A stale one has each shard at an instant of its own.
+    ///
+    /// # Errors
+    /// That of `select`; one of the shards has no leader; `timeout`.
+    pub(crate) async fn snapshot(
+        self: &Arc<Self>,
+        select: impl Fn(&ShardMap) -> Result<BTreeSet<ShardId>, Failure>,
+        is_stale: bool,
+        deadline: Instant,
+    ) -> Result<Snapshot, Failure> {
+        let mut hold = Duration::from_millis(self.group.config().heartbeat_ms);
+        for attempt in 1.. {
+            let local = self.required()?;
+            let (mut snapshot, held) = self.collect(&local, &select(&local.map)?, hold, is_stale, deadline).await?;
+            // Otherwise a table could be in two of the views, or in none.
+            let agree = held.iter().all(|held| held.layout == local.map.layout && (is_stale || !held.has_closed));
+            let confirm = Confirm { token: snapshot.token, revision: snapshot.revision };
+            let confirmations = (0..held.len()).map(|part| snapshot.call(part, &confirm, deadline));
+            if agree && (is_stale || on(Mutant::OneRound) || !try_join_all(confirmations).await?.contains(&false)) {
+                snapshot.renewal = Some(tokio::spawn(snapshot.renewals(true)));
+                return Ok(snapshot);
+            }
+            drop(snapshot);
+            if held.iter().any(|held| held.layout > local.map.layout) {
+                self.refresh(deadline).await?;
+            }
+            if agree && attempt >= SHORT_ATTEMPTS {
+                hold = LONGEST_HOLD.min(2 * hold);
+            }
+            sleep(RETRY_PAUSE).await;
+            if Instant::now() + hold >= deadline {
+                break;
+            }
+        }
+        Err(Failure::new(Code::Timeout, "the shards kept changing until the time was up; nothing was read"))
+    }
+
+    /// The first round.
+    async fn collect(
+        self: &Arc<Self>,
+        local: &Arc<LocalShard>,
+        shards: &BTreeSet<ShardId>,
+        hold: Duration,
+        is_stale: bool,
+        deadline: Instant,
+    ) -> Result<(Snapshot, Vec<Held>), Failure> {
+        let freshness = if is_stale { Freshness::Any } else { Freshness::Current };
+        let call = Hold { token: random_u64(), hold_ms: hold.as_millis() as u64, is_stale };
+        let replies = join_all(shards.iter().map(|shard| self.call_any(*shard, freshness, &call, deadline))).await;
+        let highest = replies.iter().flatten().map(|(held, _)| held.revision).max().unwrap_or(0);
+        let part = |(held, node): &(Held, Node)| {
+            let revision = if is_stale { held.revision } else { highest };
+            Part { shard: node.shard, revision, node: node.clone(), next_chunk: 0 }
+        };
+        let (parts, local) = (replies.iter().flatten().map(part).collect(), local.clone());
+        let snapshot =
+            Snapshot { shards: self.clone(), token: call.token, revision: highest, parts, local, renewal: None };
+        Ok((snapshot, replies.into_iter().map(|reply| Ok(reply?.0)).collect::<Result<_, Failure>>()?))
+    }
+
+    pub(super) async fn hold(
+        &self,
+        Hold { token, hold_ms, is_stale }: Hold,
+        deadline: Instant,
+    ) -> Result<Held, Failure> {
+        let ((release, released), (grant, granted)) = (oneshot::channel::<()>(), oneshot::channel::<()>());
+        let (group, time) = (self.group.clone(), Duration::from_millis(hold_ms).min(LONGEST_HOLD));
+        let view = if is_stale {
+            group.local()
+        } else {
+            tokio::spawn(async move {
+                let wait = async {
+                    drop(grant);
+                    released.await
+                };
+                timeout(time, group.holding_writes(HoldScope::All, Instant::now() + time, wait)).await
+            });
+            // It is dropped as well if the hold has lapsed.
+            let _ = granted.await;
+            self.read(deadline).await?
+        };
+        let local = view.shard().cloned().unwrap_or_default();
+        let has_closed = local.map.moves.values().any(|own| own.is_closed);
+        let held = Held { revision: view.revision(), layout: local.map.layout, has_closed };
+        let mut views = lock(&self.views.0);
+        if views.len() >= MAX_VIEWS {
+            return Err(Failure::new(Code::Overloaded, "too many reads of several shards are running"));
+        }
+        views.insert(token, KeptView { view, until: Instant::now() + LEASE, hold: Some(release), chunks: None });
+        Ok(held)
+    }
+
+    pub(super) async fn confirm(
+        &self,
+        Confirm { token, revision }: Confirm,
+        deadline: Instant,
+    ) -> Result<bool, Failure> {
+        let kept = lock(&self.views.0).get_mut(&token).map(|kept| (kept.view.revision(), kept.hold.take()));
+        let Some((own, _hold)) = kept else { return Ok(false) };
+        if own == revision || on(Mutant::SnapshotNotRaised) {
+            return Ok(self.read(deadline).await?.revision() == own);
+        }
+        match self.propose(ShardStep::Raise { to: revision, if_at: Some(own) }, deadline).await {
+            Err(failure) if failure.code == Code::Conflict => Ok(false),
+            raised => raised.map(|_| true),
+        }
+    }
+
+    /// Begins to read the view under a token: `open` makes the chunks, and the reply to the call.
+    pub(crate) async fn open_view<T: Send + 'static>(
+        &self,
+        token: u64,
+        open: impl FnOnce(View) -> Result<(Chunks, T), Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let view = lock(&self.views.0).get(&token).ok_or_else(expired)?.view.clone();
+        let opened = crate::world::spawn_blocking(move || open(view)).await;
+        let (chunks, reply) =
+            opened.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))??;
+        lock(&self.views.0).get_mut(&token).ok_or_else(expired)?.chunks = Some((chunks, 0));
+        Ok(reply)
+    }
+}

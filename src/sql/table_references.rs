@@ -1,0 +1,188 @@
+//! Finds the tables that SQL names, from its tokens alone, so that a node without those tables can tell which shard has to
+//! run it. Columns, aliases and the names of a WITH do not count.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use sqlite3_parser::dialect::TokenType::{self, *};
+
+use super::lexer::{Tokens, with_normalized_names};
+use super::memory::Budget;
+use super::text_cache::TextCache;
+use crate::model::{Failure, placement_key};
+
+/// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
+const MAX_DEPTH: usize = 2_000;
+const MAX_NAMES: usize = 200_000;
+
+static CACHE: TextCache<TableReferences> = TextCache::new();
+
+/// What some statements name.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct TableReferences {
+    /// The tables and views that they read or write, without the new names of renamed tables.
+    pub tables: BTreeSet<String>,
+    /// The views that they create or drop.
+    pub defined_views: BTreeSet<String>,
+    /// The indexes that they drop.
+    pub dropped_indexes: BTreeSet<String>,
+    /// Whether they create a table or a view.
+    pub creates: bool,
+    /// Whether they drop or rename a table.
+    pub removes_table: bool,
+    /// Whether they check the foreign keys of all tables.
+    pub checks_all_keys: bool,
+    /// The number of statements, without those that begin and end a transaction.
+    pub statements: usize,
+}
+
+/// The state within a pair of parentheses, or outside of all.
+#[derive(Default)]
+struct Scope {
+    /// The clause in which a comma is followed by a table, or by a name of a WITH.
+    clause: Option<TokenType>,
+    /// The names of its WITH, by `placement_key`.
+    ctes: BTreeSet<String>,
+    /// The names that it reads, which may be those of a WITH.
+    read: BTreeSet<String>,
+}
+
+impl Scope {
+    fn unresolved(self) -> impl Iterator<Item = String> {
+        self.read.into_iter().filter(move |name| !self.ctes.contains(&placement_key(name)))
+    }
+}
+
+impl TableReferences {
+    /// Those of any text. For invalid statements they mean nothing.
+    ///
+    /// # Errors
+    /// There is no memory for its tokens.
+    pub fn of(text: &str) -> Result<Arc<TableReferences>, Failure> {
+        if let Some(known) = CACHE.get(text) {
+            return Ok(known);
+        }
+        let (normalized, mut found) = (with_normalized_names(text), TableReferences::default());
+        let (tokens, mut start) = (Tokens::new(&normalized, &Budget::default())?, 0);
+        for end in tokens.indexes().filter(|at| tokens.kind(*at) == TK_SEMI).chain([tokens.len()]) {
+            found.add_statement(&tokens, std::mem::replace(&mut start, end + 1), end);
+        }
+        Ok(CACHE.insert(text, found))
+    }
+
+    fn add_statement(&mut self, tokens: &Tokens<'_>, start: usize, end: usize) {
+        // The name at this place, after `IF NOT EXISTS` and a schema.
+        let object = |at: usize| {
+            let skipped = (at..end).take_while(|at| matches!(tokens.kind(*at), TK_IF | TK_NOT | TK_EXISTS)).count();
+            tokens.name(tokens.qualified_end(at + skipped)).into_owned()
+        };
+        match (tokens.kind(start), tokens.kind(start + 1)) {
+            (TK_SEMI | TK_EOF | TK_BEGIN | TK_COMMIT | TK_END | TK_ROLLBACK, _) => return,
+            (TK_CREATE | TK_DROP, TK_VIEW) => _ = self.defined_views.insert(object(start + 2)),
+            (TK_DROP, TK_INDEX) => _ = self.dropped_indexes.insert(object(start + 2)),
+            (TK_PRAGMA, _) => match (start..end).find(|at| tokens.is_any(*at, &["foreign_key_check"])) {
+                Some(at) if at + 1 == end => self.checks_all_keys = true,
+                Some(at) => _ = self.tables.insert(object(at + 2)),
+                None => return,
+            },
+            (first, second) => {
+                let renames = (start..end).any(|at| tokens.previous(at) == TK_RENAME && tokens.kind(at) == TK_TO);
+                self.removes_table |= (first, second) == (TK_DROP, TK_TABLE) || first == TK_ALTER && renames;
+                let is_index = first == TK_CREATE && matches!(second, TK_INDEX | TK_UNIQUE);
+                for at in start..end {
+                    let written = match (tokens.previous(at), tokens.kind(at)) {
+                        (TK_DO | TK_ON, TK_UPDATE) => continue,
+                        (_, TK_UPDATE) if tokens.kind(at + 1) == TK_OR => at + 3,
+                        (_, TK_TABLE | TK_INTO | TK_UPDATE | TK_REFERENCES) | (TK_DELETE, TK_FROM) => at + 1,
+                        (_, TK_ON) if is_index => at + 1,
+                        _ => continue,
+                    };
+                    self.tables.extend((self.tables.len() < MAX_NAMES).then(|| object(written)));
+                }
+                self.add_reads(tokens, start, end);
+            }
+        }
+        self.creates |= tokens.kind(start) == TK_CREATE;
+        self.statements += 1;
+    }
+
+    /// Adds the tables of each FROM, JOIN and IN.
+    fn add_reads(&mut self, tokens: &Tokens<'_>, start: usize, end: usize) {
+        let (mut scope, mut outer, mut expects_table) = (Scope::default(), Vec::new(), false);
+        for at in start..end {
+            let (kind, previous) = (tokens.kind(at), tokens.previous(at));
+            let is_table = std::mem::take(&mut expects_table);
+            match kind {
+                _ if outer.len() > MAX_DEPTH || scope.read.len() + self.tables.len() > MAX_NAMES => break,
+                TK_LP => {
+                    expects_table = is_table && previous != TK_IN;
+                    let inner = Scope { clause: expects_table.then_some(TK_FROM), ..Scope::default() };
+                    outer.push(std::mem::replace(&mut scope, inner));
+                }
+                TK_RP => {
+                    let inner = std::mem::replace(&mut scope, outer.pop().unwrap_or_default());
+                    scope.read.extend(inner.unresolved());
+                }
+                TK_FROM if previous == TK_DISTINCT => {}
+                TK_FROM | TK_JOIN => (scope.clause, expects_table) = (Some(TK_FROM), true),
+                TK_IN => expects_table = true,
+                TK_COMMA => expects_table = scope.clause == Some(TK_FROM),
+                TK_WITH => scope.clause = Some(TK_WITH),
+                TK_RECURSIVE if previous == TK_WITH => {}
+                _ if scope.clause == Some(TK_WITH) && matches!(previous, TK_WITH | TK_RECURSIVE | TK_COMMA) => {
+                    scope.ctes.insert(placement_key(&tokens.name(at)));
+                }
+                TK_SELECT | TK_VALUES | TK_WHERE | TK_GROUP | TK_HAVING | TK_ORDER | TK_LIMIT | TK_SET
+                | TK_RETURNING | TK_INTO | TK_UPDATE => scope.clause = None,
+                TK_WINDOW if tokens.kind(at + 2) == TK_AS => scope.clause = None,
+                _ if is_table => {
+                    let last = tokens.qualified_end(at);
+                    // A name before parentheses is that of a function, and one with a schema is none of a WITH.
+                    let names = if last > at { &mut self.tables } else { &mut scope.read };
+                    names.extend((tokens.kind(last + 1) != TK_LP).then(|| tokens.name(last).into_owned()));
+                }
+                _ => {}
+            }
+        }
+        self.tables.extend(scope.unresolved());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tables_are_told_from_other_names() {
+        for (text, tables) in [
+            ("SELECT a, b FROM t AS u, \"V w\" x JOIN main.y USING (c, d) ORDER BY e, f", "V w,t,y"),
+            (
+                "SELECT (SELECT 1 FROM a), b IS NOT DISTINCT FROM c FROM ((d, e) LEFT JOIN (SELECT f, g FROM h)), 'i'",
+                "a,d,e,h,i",
+            ),
+            ("SELECT * FROM json_each(a), b WHERE c IN d AND e IN (f, g) GROUP BY h, i", "b,d"),
+            ("WITH RECURSIVE a (b, c) AS (SELECT * FROM D), d AS (SELECT * FROM main.a, e) SELECT * FROM a, d", "a,e"),
+            ("SELECT * FROM (WITH a AS (SELECT 1) SELECT * FROM a), a WINDOW w AS (), v AS ()", "a"),
+            (
+                "WITH t AS (SELECT 1) INSERT INTO t (a, b) SELECT c, d FROM u WHERE 1 ON CONFLICT DO UPDATE SET e = 1, f = 2",
+                "t,u",
+            ),
+            ("UPDATE OR IGNORE t SET a = 1, b = 2 FROM u, v RETURNING c, d; DELETE FROM w", "t,u,v,w"),
+            ("CREATE TABLE IF NOT EXISTS t (a REFERENCES u (b) ON UPDATE CASCADE, c)", "t,u"),
+            ("CREATE UNIQUE INDEX i ON t (a, b); ALTER TABLE u RENAME TO v; PRAGMA foreign_key_check(w)", "t,u,w"),
+            ("CREATE VIEW v AS SELECT * FROM t; DROP INDEX IF EXISTS i; SELECT 1", ""),
+        ] {
+            let found = TableReferences::of(text).unwrap();
+            assert_eq!(found.tables.iter().cloned().collect::<Vec<_>>().join(","), tables, "{text}");
+        }
+    }
+
+    #[test]
+    fn statements_that_need_their_own_routing_are_noticed() {
+        let found = TableReferences::of("BEGIN; DROP VIEW IF EXISTS v; DROP INDEX i; DROP TABLE t; COMMIT;").unwrap();
+        assert_eq!((found.statements, found.removes_table, found.checks_all_keys), (3, true, false));
+        assert!(found.defined_views.contains("v") && found.dropped_indexes.contains("i"));
+        assert!(TableReferences::of("PRAGMA foreign_key_check").unwrap().checks_all_keys);
+        assert!(!TableReferences::of("ALTER TABLE t RENAME a TO b").unwrap().removes_table);
+    }
+}

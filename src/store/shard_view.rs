@@ -1,0 +1,93 @@
+//! What a view knows about shards.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::tables::records::{decode_table, encode_table};
+use super::{LocalShard, StoreError, View};
+use crate::model::{Code, Failure, Reason, Refusal, ShardCatalog, Table, hidden_parts, next_revision};
+use crate::mutants::{Mutant, on};
+
+/// The name of a schema from another shard in messages.
+const REMOTE: &str = "a schema of another shard";
+
+impl View {
+    /// The state of this shard; `None` in a cluster without shards, and in a shard that was not added yet.
+    pub fn shard(&self) -> Option<&Arc<LocalShard>> {
+        self.snapshot().tip.shard.as_ref()
+    }
+
+    /// The revision of the next write.
+    pub fn next_revision(&self) -> u64 {
+        self.shard().map_or(self.revision() + 1, |local| next_revision(self.revision(), local.id))
+    }
+
+    /// This shard's copy of the catalog.
+    pub fn shard_catalog(&self) -> ShardCatalog {
+        ShardCatalog {
+            map: self.shard().map(|local| local.map.clone()).unwrap_or_default(),
+            access: (**self.access()).clone(),
+            limits: self.history().map(|history| history.limits).unwrap_or_default(),
+            views: self.all_views().filter_map(|own| Some((own.name.clone(), own.view()?.clone()))).collect(),
+        }
+    }
+
+    /// Refuses a read of names that this shard does not serve.
+    ///
+    /// # Errors
+    /// `table_moved`.
+    pub fn check_served(&self, names: &[String]) -> Result<(), Failure> {
+        let Some(local) = self.shard() else { return Ok(()) };
+        let is_served = |name: &&String| local.serves(name) || local.owns(name) && on(Mutant::ReadWhileClosed);
+        match names.iter().find(|name| !is_served(name)) {
+            Some(table) => Err(Refusal::from(Reason::WrongShard { table: table.clone() }).into()),
+            None => Ok(()),
+        }
+    }
+
+    /// The revision of a table's last move, where its history begins; 0 if it has not moved.
+    pub fn moved_at(&self, table: &str) -> u64 {
+        self.shard().map_or(0, |local| local.map.placement(table).history_start)
+    }
+
+    /// Refuses a request for the state of a table at a revision before its last move.
+    ///
+    /// # Errors
+    /// `compacted`.
+    pub fn check_not_moved(&self, table: &str, revision: u64) -> Result<(), Failure> {
+        let moved_at = self.moved_at(table);
+        if revision >= moved_at {
+            return Ok(());
+        }
+        let message = format!("the history of table \"{table}\" begins after revision {moved_at}, which moved it");
+        Err(Failure::new(Code::Compacted, message).hint("a backup may have it: ddb restore --table"))
+    }
+
+    /// Whether a hidden table is to get this name.
+    pub fn is_being_restored(&self, name: &str) -> bool {
+        let mut hidden = self.snapshot().schemas.keys().filter_map(|own| hidden_parts(own));
+        hidden.any(|(_, own)| own.eq_ignore_ascii_case(name))
+    }
+
+    /// The id of a table in cursors, which stays when it moves.
+    pub fn cursor_id(&self, table: &Table) -> u32 {
+        self.shard().and_then(|local| local.first_ids.get(&table.id).copied()).unwrap_or(table.id)
+    }
+}
+
+/// A whole schema, for another shard.
+///
+/// # Errors
+/// None are known.
+pub fn encode_schema(table: &Table) -> Result<Bytes, StoreError> {
+    encode_table(REMOTE, table).map(Bytes::from)
+}
+
+/// The schema that `encode_schema` has encoded.
+///
+/// # Errors
+/// The bytes are no schema.
+pub fn decode_schema(bytes: &[u8]) -> Result<Table, StoreError> {
+    decode_table(REMOTE, bytes)
+}

@@ -1,0 +1,83 @@
+//! Applies a piece of a move to its hidden tables. Records are stored as they come, without checks or actions, because
+//! all rows of a piece are from one state of the source.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::apply::{ApplyError, WriteExecutor};
+use super::local_shard::LocalShard;
+use super::records::{RowRecord, decode_table};
+use super::{idempotency, keys, shard_catalog};
+use crate::model::{Piece, Reason, RowKey, Table, TablePiece, hidden_name, move_restore};
+use crate::mutants::{Mutant, on};
+
+impl WriteExecutor<'_, '_> {
+    /// Applies a piece if its move goes on, and the copy is at the position that it continues.
+    pub(super) fn copy_piece(&mut self, piece: &Piece) -> Result<(), ApplyError> {
+        let mut local = self.catalog.shard.as_deref().cloned().unwrap_or_default();
+        let is_next = local.copies.get(&(piece.job, piece.source)) == piece.from.as_ref();
+        let is_target = local.map.moves.get(&piece.job).is_some_and(|own| own.target == local.id);
+        if !is_target || !is_next && !on(Mutant::PieceUnconditional) {
+            return Err(Reason::CatalogChanged {}.into());
+        }
+        self.all_or_nothing(|step| {
+            piece.tables.iter().try_for_each(|table| step.copy_table(&mut local, piece.job, table))?;
+            for answer in piece.answers.iter().filter(|_| !on(Mutant::AnswersStay)) {
+                idempotency::import(step.catalog, step.batch, answer)?;
+            }
+            Ok(())
+        })?;
+        local.copies.insert((piece.job, piece.source), piece.to.clone());
+        Ok(shard_catalog::store(self.catalog, self.batch, local)?)
+    }
+
+    fn copy_table(&mut self, local: &mut LocalShard, job: u64, piece: &TablePiece) -> Result<(), ApplyError> {
+        let name = hidden_name(&move_restore(job), &piece.name);
+        if let Some((schema, first_id)) = &piece.schema {
+            self.hidden_table(&name).iter().try_for_each(|earlier| self.discard_table(earlier))?;
+            let mut table = decode_table(self.batch.file(), schema)?;
+            table.name.clone_from(&name);
+            self.add_hidden(&table)?;
+            local.first_ids.insert(self.hidden_table(&name)?.id, *first_id);
+        }
+        let table = self.hidden_table(&name)?;
+        // A unique value may have passed from one row to another, so all old entries go first.
+        for (key, _) in &piece.changed {
+            let key = RowKey(key.to_vec());
+            if let Some(values) = self.batch.row_values(&table, &key)? {
+                self.change_entries(&table, &key, Some(&values), None)?;
+                self.batch.delete(keys::row(table.id, &key));
+                self.catalog.count(&name, &key, false);
+            }
+        }
+        let changed = piece.changed.iter().filter_map(|(key, record)| Some((key, record.as_ref()?)));
+        for (key, record) in changed.chain(piece.rows.iter().map(|(key, record)| (key, record))) {
+            self.copy_row(&table, RowKey(key.to_vec()), record)?;
+        }
+        piece.deleted_id.into_iter().try_for_each(|id| self.begin_ids_after(&table, id))?;
+        Ok(self.raise_number(&table, piece.last_number)?)
+    }
+
+    fn copy_row(&mut self, table: &Arc<Table>, key: RowKey, record: &Bytes) -> Result<(), ApplyError> {
+        if !table.has_no_entries() {
+            let values = RowRecord::read(self.batch.file(), table, record)?.values;
+            self.change_entries(table, &key, None, Some(&values))?;
+        }
+        self.batch.put(keys::row(table.id, &key), record.to_vec());
+        self.catalog.count(&table.name, &key, true);
+        Ok(())
+    }
+
+    fn change_entries(
+        &mut self,
+        table: &Table,
+        key: &RowKey,
+        before: Option<&[crate::model::Value]>,
+        after: Option<&[crate::model::Value]>,
+    ) -> Result<(), ApplyError> {
+        let entries = self.index_changes(table, key, before, after)?;
+        self.batch.change_all(entries);
+        Ok(())
+    }
+}

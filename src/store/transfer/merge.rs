@@ -1,0 +1,67 @@
+//! Merges the streams of several shards, which have no key in common, into one with ascending keys.
+
+use std::collections::VecDeque;
+
+use super::stream::{Frame, FrameWriter, bad, end_frame, parse};
+use crate::store::error::StoreError;
+
+/// The pairs of one stream that were not merged yet, and whether its end has come.
+#[derive(Clone, Default)]
+struct Input {
+    pairs: VecDeque<(Vec<u8>, Vec<u8>)>,
+    has_ended: bool,
+}
+
+/// Merges the frames of `View::contents`.
+pub struct FrameMerger {
+    inputs: Vec<Input>,
+    frame: FrameWriter,
+    count: u64,
+}
+
+/// The next step of a merge.
+pub enum Merged {
+    /// The next frame of the input at this position is needed.
+    Needs(usize),
+    /// A frame of the result.
+    Frame(Vec<u8>),
+    /// The last frame of the result.
+    End(Vec<u8>),
+}
+
+impl FrameMerger {
+    /// A merger of this many streams.
+    pub fn new(inputs: usize) -> FrameMerger {
+        FrameMerger { inputs: vec![Input::default(); inputs], frame: FrameWriter::new(), count: 0 }
+    }
+
+    /// Takes the next frame of an input.
+    ///
+    /// # Errors
+    /// It is no whole frame.
+    pub fn push(&mut self, input: usize, frame: &[u8]) -> Result<(), StoreError> {
+        let input = &mut self.inputs[input];
+        match parse(frame)?.ok_or_else(|| bad("a frame is truncated"))?.0 {
+            Frame::Pairs(pairs) => input.pairs.extend(pairs.into_iter().map(|(key, value)| (key.into(), value.into()))),
+            Frame::End(_) => input.has_ended = true,
+        }
+        Ok(())
+    }
+
+    /// Merges until a frame is complete, or an input is needed.
+    pub fn advance(&mut self) -> Merged {
+        while !self.frame.is_full() {
+            if let Some(input) = self.inputs.iter().position(|input| input.pairs.is_empty() && !input.has_ended) {
+                return Merged::Needs(input);
+            }
+            let queues = self.inputs.iter_mut().map(|input| &mut input.pairs).filter(|pairs| !pairs.is_empty());
+            match queues.min_by(|a, b| a[0].0.cmp(&b[0].0)).and_then(VecDeque::pop_front) {
+                Some((key, value)) => self.frame.add(&key, &value),
+                None if self.frame.is_empty() => return Merged::End(end_frame(self.count)),
+                None => break,
+            }
+            self.count += 1;
+        }
+        Merged::Frame(std::mem::replace(&mut self.frame, FrameWriter::new()).finish())
+    }
+}

@@ -1,0 +1,145 @@
+//! The calls by which a feed reads the changes of a shard, and their answers. A shard keeps nothing for a watcher.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, timeout_at};
+
+use super::read_changes::{End, encode_changes};
+use super::rows::Rows;
+use super::selection::Selection;
+use super::shared::unreadable;
+use crate::model::{Actor, Failure, Level, Need, Requester, ShardMap, Table, TableRight};
+use crate::mutants::{Mutant, on};
+use crate::replication::{Group, ReadWant};
+use crate::shards::{Call, Chunks, Shards, calls, serve};
+use crate::store::{View, decode_schema, encode_schema};
+
+/// How long a shard waits for a new revision before it answers.
+pub(super) const LONG_POLL: Duration = Duration::from_secs(1);
+
+calls! {
+    /// Checks a selection of tables in this shard, and finds a revision or a time in its history.
+    OpenFeed = "open-feed" { selection: Selection, actor: Actor, since: Option<u64>, since_ms: Option<u64>, is_stale: bool } -> Opened;
+    /// Asks for the changes after a revision, by a map with this `layout`. The shard first skips to `raise_to`.
+    ReadChanges = "changes" { selection: Selection, anchor: Option<Bytes>, after: u64, layout: u64, raise_to: u64 } -> Changes;
+    /// Begins to read the selected rows of a snapshot as lines.
+    OpenRows = "open-rows" { token: u64, selection: Selection, is_first: bool } -> ();
+}
+
+/// Where a feed can begin in a shard.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Opened {
+    pub(super) revision: u64,
+    /// The last revision up to the time; `None` if that is before the history.
+    pub(super) at_time: Option<u64>,
+    /// The revision after which the reader's history begins.
+    pub(super) oldest: u64,
+    /// The schema that the filters refer to, with the table's first id.
+    pub(super) anchor: Option<Bytes>,
+}
+
+/// The changes of one shard.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Changes {
+    /// That of the shard's map. If it is newer than the caller's, the rest is empty.
+    pub(super) layout: u64,
+    /// The selection has no other change up to this revision, neither here nor wherever its tables move next.
+    pub(super) through: u64,
+    /// The lines, each with its revision.
+    pub(super) lines: Vec<(u64, Bytes)>,
+    /// Why the feed ends after them, if it does.
+    pub(super) end: Option<End>,
+}
+
+/// The last revision that has changed which shards a selection needs.
+pub(super) fn layout(map: &ShardMap, selection: &Selection) -> u64 {
+    let epochs = selection.tables.iter().map(|name| map.placement(name).epoch).max();
+    epochs.or(map.shards.values().map(|shard| shard.changed).max()).unwrap_or(0)
+}
+
+/// The encoded reply to a call; `None` if it is none of a feed.
+pub(crate) async fn answer_call(
+    (shards, group): (&Shards, &Group),
+    name: &str,
+    body: &[u8],
+    deadline: Instant,
+) -> Option<Result<Vec<u8>, Failure>> {
+    let open_rows = async |OpenRows { token, selection, is_first }| {
+        let open =
+            move |view| Ok((Box::new(Rows::new(view, &selection)?.into_lines(selection, is_first)) as Chunks, ()));
+        shards.open_view(token, open).await
+    };
+    Some(match name {
+        OpenFeed::NAME => serve(body, |call| open(group, call, deadline)).await,
+        ReadChanges::NAME => serve(body, |call| read(shards, group, call, deadline)).await,
+        OpenRows::NAME => serve::<OpenRows, _>(body, open_rows).await,
+        _ => return None,
+    })
+}
+
+fn with_id(table: &Table, id: u32) -> Table {
+    let mut table = table.clone();
+    table.id = id;
+    table
+}
+
+async fn open(group: &Group, call: OpenFeed, deadline: Instant) -> Result<Opened, Failure> {
+    let OpenFeed { mut selection, actor, since, since_ms, is_stale } = call;
+    let want = ReadWant { level: if is_stale { Level::Stale } else { Level::Linearizable }, min_revision: None };
+    let view = group.read(&Requester { actor, trial: None }, want, deadline).await?;
+    if selection.tables.is_empty() {
+        view.check(Need::Table(TableRight::Read, "%"))?;
+    }
+    view.check_served(&selection.tables)?;
+    selection.resolve(&view)?;
+    let at_time = since_ms.map(|at_ms| view.revision_at(at_ms, group.leaders_time_ms())).transpose();
+    let at_time = at_time.map_err(unreadable)?.flatten();
+    let hidden = since.or(at_time).map(|after| view.unreadable_through(after, |table| selection.has(table)));
+    let oldest = hidden.transpose().map_err(unreadable)?.flatten().unwrap_or(view.oldest());
+    let anchor = selection.anchor.map(|table| encode_schema(&with_id(&table, view.cursor_id(&table))));
+    Ok(Opened { revision: view.revision(), at_time, oldest, anchor: anchor.transpose().map_err(unreadable)? })
+}
+
+/// The revision up to which a view has all changes of a selection. A closed table may go on elsewhere after its closing.
+fn final_revision(view: &View, selection: &Selection) -> u64 {
+    let closings =
+        view.shard().into_iter().flat_map(|local| selection.tables.iter().filter_map(|name| local.closed_at(name)));
+    closings.min().filter(|_| !on(Mutant::BookmarkWhileClosed)).unwrap_or(view.revision())
+}
+
+async fn read(shards: &Shards, group: &Group, call: ReadChanges, deadline: Instant) -> Result<Changes, Failure> {
+    let ReadChanges { mut selection, anchor, after, layout: known, raise_to } = call;
+    if group.local().revision() < raise_to {
+        shards.raise(raise_to, deadline).await?;
+    }
+    let until = Instant::now() + LONG_POLL;
+    let (view, layout) = loop {
+        let view = group.local();
+        let layout = view.shard().map_or(0, |local| layout(&local.map, &selection));
+        if layout > known {
+            return Ok(Changes { layout, through: after, lines: Vec::new(), end: None });
+        }
+        let has_news = final_revision(&view, &selection) > after || group.is_ending();
+        if has_news || timeout_at(until, group.applied_beyond(view.revision())).await.is_err() {
+            break (view, layout);
+        }
+    };
+    if let Some(table) = anchor.as_deref().map(decode_schema).transpose().map_err(unreadable)? {
+        let id = view.shard().map_or(table.id, |local| local.local_id(table.id));
+        selection.anchor = Some(Arc::new(with_id(&table, id)));
+    }
+    let encode = move || {
+        let (upto, mut ends) = (final_revision(&view, &selection), Vec::new());
+        let piece = encode_changes(&view, &Arc::new(selection), after..upto, u64::MAX, |revision, end| {
+            ends.push((revision, end))
+        })?;
+        let mut start = 0;
+        let line = |(revision, end)| (revision, piece.lines.slice(std::mem::replace(&mut start, end)..end));
+        Ok(Changes { layout, through: piece.through, lines: ends.into_iter().map(line).collect(), end: piece.end })
+    };
+    let encoded = crate::world::spawn_blocking(encode).await;
+    encoded.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?.map_err(unreadable)
+}
