@@ -6,13 +6,14 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: verify verify-long workload upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
+.PHONY: verify verify-long workload shards upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
 
 verify: fmt lint test doc
 
 # What does not fit into CI (.ci/run): many seeds, every mutant, and fuzzing by coverage.
 verify-long:
 	$(MAKE) workload SEEDS=200
+	$(MAKE) shards SEEDS=100
 	$(MAKE) sql-differential SEEDS=400
 	$(MAKE) sim SEEDS=500
 	$(MAKE) mutants
@@ -45,11 +46,16 @@ workload:
 	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) \
 		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact mixed::seeds --nocapture
 
+# Tables that move between simulated shards under faults: SEED=7 repeats one run, SEEDS=200 runs many.
+shards:
+	SEED=$(or $(SEED),1) SEEDS=$(or $(SEEDS),1) \
+		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact shards::seeds --nocapture
+
 # The features that are not in releases. All targets that need one use all of them, so that they are compiled once.
 TRIAL = failpoints,mutants,next-edition
 
 # Deliberately broken guarantees, each of which the simulation must detect. MUTANT=a,b runs some, MUTANTS=upgrades those
-# of clusters with several releases, which take some minutes more.
+# of clusters with several releases, which take some minutes more, and MUTANTS=shards those of shards.
 # ASSERTIONS=off disables the assertions of the Raft library, so that histories, replicas and restarts must reveal the
 # fault.
 mutants:

@@ -12,7 +12,7 @@ use predicates::str::contains;
 use rustix::process::{Pid, Signal, kill_process};
 
 /// `ddb` with these arguments, and `dir` for temporary files.
-fn ddb(dir: &Path, words: &[&str]) -> Command {
+pub(crate) fn ddb(dir: &Path, words: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ddb"));
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("DDB_")) {
         command.env_remove(name);

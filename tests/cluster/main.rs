@@ -58,6 +58,7 @@ mod schema;
 mod schemas;
 mod scripts;
 mod search;
+mod shards;
 mod shell;
 mod sql;
 mod sql_writes;

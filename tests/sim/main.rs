@@ -10,6 +10,7 @@
 //! `growth.rs` adds nodes to the configuration; `scene.rs` plays scenarios, where nothing is left to chance: `clocks.rs`,
 //! `divergence.rs`, `far.rs`, `full.rs`, `left_out.rs`, `members.rs`, `partial.rs`.
 //! `mixed.rs` gives the mixed workload a cluster of its own, and `replay.rs` applies its log in other batches.
+//! `shards.rs` moves tables between three shards under faults, with the clients of `shard_clients.rs`.
 //!
 //! `make sim` runs as many seeds as are asked for; SEED=… runs one, SIM_LOG=debug shows its nodes' logs.
 
@@ -49,6 +50,8 @@ mod rollbacks;
 mod run;
 mod scene;
 mod scripts;
+mod shard_clients;
+mod shards;
 mod upgrades;
 #[path = "../workload/mod.rs"]
 mod workload;

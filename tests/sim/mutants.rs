@@ -24,10 +24,11 @@ const FOUND: i32 = 42;
 fn every_broken_promise_is_found_out() {
     let only = std::env::var("MUTANT").ok();
     // They take long and have their own run.
-    let upgrades = std::env::var("MUTANTS").is_ok_and(|which| which == "upgrades");
+    let [upgrades, shards] =
+        ["upgrades", "shards"].map(|group| std::env::var("MUTANTS").is_ok_and(|which| which == group));
     let wanted = |(name, mutant): &&(&str, Mutant)| match &only {
         Some(only) => only.split(',').any(|one| one == *name),
-        None => is_of_upgrades(*mutant) == upgrades,
+        None => (is_of_upgrades(*mutant), is_of_shards(*mutant)) == (upgrades, shards),
     };
     let names: Vec<&str> = Mutant::ALL.iter().filter(wanted).map(|(name, _)| *name).collect();
     assert!(only.as_ref().is_none_or(|only| only.split(',').count() == names.len()), "an unknown mutant in {only:?}");
@@ -45,6 +46,11 @@ fn is_of_upgrades(mutant: Mutant) -> bool {
 /// Whether it breaks a guarantee of changes of the members. Scenarios reveal these mutants.
 fn is_of_members(mutant: Mutant) -> bool {
     (Mutant::VoteBeforeData as usize..=Mutant::MoveUnnoticed as usize).contains(&(mutant as usize))
+}
+
+/// Whether it breaks a guarantee of clusters with shards.
+fn is_of_shards(mutant: Mutant) -> bool {
+    (Mutant::WriteWhileClosed as usize..=Mutant::MergeDoesNotWait as usize).contains(&(mutant as usize))
 }
 
 /// Whether it breaks a guarantee of backups.
@@ -91,6 +97,9 @@ fn hunt() {
         members::one_node_becomes_three_and_takes_writes_meanwhile();
         panic!("{name}: no scenario reveals it");
     }
+    if is_of_shards(mutant) {
+        crate::shards::a_revocation_waits_for_all_shards();
+    }
     SEEDS.store(true, Ordering::Relaxed);
     if matches!(mutant, Mutant::ScriptSharesBatch | Mutant::DefaultNotBackfilled) {
         (1..=3).for_each(|seed| drop(crate::mixed::run(seed)));
@@ -109,7 +118,9 @@ fn hunt() {
                     if !may_show(mutant, seed) {
                         continue;
                     }
-                    if let Some(problem) = run(seed, length).problems.first() {
+                    if is_of_shards(mutant) {
+                        crate::shards::run(seed);
+                    } else if let Some(problem) = run(seed, length).problems.first() {
                         found(seed, problem);
                     }
                 }

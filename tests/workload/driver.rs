@@ -101,6 +101,24 @@ impl<T: Transport> Workload<T> {
         Ok(())
     }
 
+    /// Moves the table of the last step to a shard. It has to arrive as it was, and its history begins there.
+    pub(crate) async fn move_table(&mut self, shard: u64) -> Checked {
+        let Some(before) = self.slot().states.last().cloned() else { return Ok(()) };
+        let body = serde_json::json!({"tables": [self.slot().name], "shards": [shard]});
+        let (node, request) = (self.node(), Request::new("POST", "/v1/move?yes=true&timeout=700ms").json(body));
+        while let response = self.transport.retry(node, &request).await?
+            && response.status != 200
+        {
+            if !response.is_ok() {
+                return Err(self.report(&format!("{request}: {response}")));
+            }
+        }
+        self.slot().states.clear();
+        self.slot().commands.clear();
+        let after = self.observe(0).await.map_err(|error| self.report(&error))?;
+        TableState::require_same("L2, after a move", Some(&before), after.as_ref()).map_err(|error| self.report(&error))
+    }
+
     fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {
         let release = self.options.release;
         KINDS.into_iter().filter(move |(_, since, ..)| *since <= release)

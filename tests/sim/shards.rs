@@ -1,0 +1,211 @@
+//! Three shards of three nodes, whose tables keep moving while nodes lose power and shards are cut off from each other.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use ddb::model::Thresholds;
+use ddb::protocol::digest_text;
+use ddb::secrets::{digest_of, new_token};
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+use serde_json::{Value, json};
+
+use crate::http::{log_in, log_out};
+use crate::replay;
+use crate::run::TICK;
+use crate::scene::{Scene, ask, play_seed};
+use crate::shard_clients::{CLUSTER, Ledger, NODES, TABLES, dump, move_tables, watch, write};
+use crate::workload::{Checked, Options, Release, Request, Transport as _, Workload};
+use crate::world::{address, name};
+
+/// The number of faults of a run.
+const FAULTS: u64 = 10;
+
+/// The number of steps of the mixed workload.
+const MIXED_STEPS: u64 = 80;
+
+fn nodes_of(shard: u64) -> std::ops::RangeInclusive<u64> {
+    3 * shard + 1..=3 * shard + 3
+}
+
+/// Sends a request through a node until it succeeds.
+fn succeed(scene: &mut Scene, node: u64, method: &'static str, path: &str, body: Value) {
+    let request = Request::new(method, path).json(body);
+    scene.ask(&request.to_string(), async move {
+        loop {
+            let response = CLUSTER.retry(node, &request).await.unwrap();
+            if response.code() != "node_unfit" {
+                break assert!(response.is_ok(), "{request}: {response}");
+            }
+        }
+    });
+}
+
+/// Adds the shards, and creates a table in each.
+fn begin(scene: &mut Scene) {
+    scene.shared.shard_size.set(Some(3));
+    scene.sim.set_max_message_latency(TICK * 3);
+    for (shard, table) in (0..).zip(TABLES) {
+        if shard > 0 {
+            succeed(scene, 1, "POST", "/v1/shards", json!({"id": shard, "address": address(3 * shard + 2)}));
+        }
+        succeed(
+            scene,
+            1,
+            "POST",
+            "/v1/tables",
+            json!({"name": table, "columns": ["id:int", "n:int"], "shards": [shard]}),
+        );
+    }
+}
+
+/// Causes a fault, lets it last, and ends it.
+fn disturb(scene: &mut Scene, rng: &mut StdRng) {
+    let (shard, time) = (rng.random_range(0..3), Duration::from_millis(rng.random_range(100..1_500)));
+    let (other, preferred) = ((shard + rng.random_range(1..3)) % 3, 3 * shard + 1);
+    let links: Vec<(u64, u64)> = match rng.random_range(0..5) {
+        0 => (1..=NODES).filter(|node| *node != preferred).map(|node| (preferred, node)).collect(),
+        1..3 => nodes_of(shard).flat_map(|a| nodes_of(other).map(move |b| (a, b))).collect(),
+        kind => {
+            let nodes = if kind == 3 { preferred..=preferred } else { nodes_of(shard) };
+            nodes.clone().for_each(|node| scene.lose_power(node, rng.random()));
+            scene.pass(time);
+            return nodes.for_each(|node| scene.restart(node));
+        }
+    };
+    // Their messages arrive late, when the fault ends.
+    links.iter().for_each(|(a, b)| scene.sim.hold(name(*a), name(*b)));
+    scene.pass(time);
+    links.iter().for_each(|(a, b)| scene.sim.release(name(*a), name(*b)));
+}
+
+fn start(scene: &mut Scene, name: &str, client: impl Future<Output = Checked> + 'static) {
+    let shared = scene.shared.clone();
+    scene.sim.client(name, async move {
+        client.await.unwrap_or_else(|problem| shared.problem(problem));
+        Ok(())
+    });
+}
+
+pub(crate) fn run(seed: u64) {
+    // A move then has several pieces.
+    Thresholds { batch_rows: 2 + seed as usize % 3, ..Thresholds::NONE }.install();
+    let replays = seed % 2 == 1;
+    play_seed(seed, NODES, |scene| {
+        scene.shared.snapshot_entries.set(if replays { 1_000_000 } else { 64 });
+        begin(scene);
+        let (ledger, mut rng) = (Rc::new(Ledger::default()), StdRng::seed_from_u64(seed));
+        for writer in 1..=4 {
+            start(scene, &format!("writer{writer}"), write(ledger.clone(), StdRng::from_rng(&mut rng), writer));
+        }
+        start(scene, "one", watch(ledger.clone(), StdRng::from_rng(&mut rng), vec!["a"]));
+        start(scene, "all", watch(ledger.clone(), StdRng::from_rng(&mut rng), TABLES.into()));
+        start(scene, "dump", dump(ledger.clone(), StdRng::from_rng(&mut rng)));
+        start(scene, "mover", move_tables(ledger.clone(), StdRng::from_rng(&mut rng)));
+        for _ in 0..FAULTS {
+            scene.pass(Duration::from_millis(rng.random_range(300..1_500)));
+            disturb(scene, &mut rng);
+        }
+        ledger.is_over.set(true);
+        // It also waits for the clients.
+        let verified = scene.ask("the replicas", async { CLUSTER.retry(1, &Request::new("POST", "/v1/verify")).await });
+        assert_eq!(verified.unwrap().json["equal"], true);
+        if scene.shared.problems.borrow().is_empty() {
+            ledger.check().unwrap_or_else(|problem| scene.shared.problem(problem));
+        }
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        for node in [2, 5].into_iter().filter(|_| replays) {
+            scene.lose_power(node, seed);
+            assert!(runtime.block_on(replay::check(seed, &scene.copy_disk(node))).unwrap().contains("Shard"));
+        }
+    });
+}
+
+/// The mixed workload through all nodes, on tables that move between its steps.
+fn run_mixed(seed: u64) {
+    crate::mixed::thresholds(seed).install();
+    play_seed(seed, NODES, |scene| {
+        begin(scene);
+        start(scene, "workload", async move {
+            let mut workload = Workload::new(CLUSTER, Options::shared(seed, "mixed", Release::Current));
+            for step in 0..MIXED_STEPS {
+                workload.step().await?;
+                if step % 7 == 0 {
+                    workload.move_table((step / 7 + 1) % 3).await?;
+                }
+            }
+            workload.check_nodes().await
+        });
+        scene.sim.run().unwrap();
+    });
+}
+
+#[test]
+fn the_mixed_workload_holds_in_any_shard() {
+    run_mixed(2);
+}
+
+#[test]
+fn tables_keep_their_rows_and_changes_while_they_move() {
+    run(1);
+}
+
+#[test]
+#[ignore = "make shards runs it"]
+fn seeds() {
+    let number = |name: &str| std::env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
+    let seeds: Vec<u64> = (number("SEED")..).take(number("SEEDS") as usize).collect();
+    let mut failed = Vec::new();
+    for seeds in seeds.chunks(std::thread::available_parallelism().map_or(1, usize::from)) {
+        let threads: Vec<_> =
+            seeds.iter().map(|&seed| (seed, std::thread::spawn(move || (run_mixed(seed), run(seed))))).collect();
+        failed.extend(threads.into_iter().filter_map(|(seed, thread)| thread.join().err().map(|_| seed)));
+    }
+    assert_eq!(failed, Vec::<u64>::new());
+}
+
+#[test]
+pub(crate) fn a_revocation_waits_for_all_shards() {
+    play_seed(1, NODES, |scene| {
+        begin(scene);
+        let [admin, reader] = [1, 2].map(|byte| new_token([byte; 32]));
+        succeed(scene, 4, "PUT", "/v1/users/root", json!({"rights": ["admin"], "password": "correct horse battery"}));
+        for (name, token) in [("admin", &admin), ("reader", &reader)] {
+            let body =
+                json!({"name": name, "user": "root", "rights": ["as:root"], "sha256": digest_text(&digest_of(token))});
+            succeed(scene, 7, "POST", "/v1/tokens", body);
+        }
+        log_in(&admin);
+        succeed(scene, 4, "PUT", "/v1/auth", json!({"mode": "on"}));
+        let status = |scene: &mut Scene, token: &str, node, (method, path): (&'static str, &'static str)| {
+            log_in(token);
+            scene.ask(&format!("{path} at {:?}", scene.sim.elapsed()), ask(node, method, path, None)).unwrap().0
+        };
+        let (read, revoke) = (("GET", "/v1/tables/b/rows"), ("DELETE", "/v1/tokens/reader?timeout=2s"));
+        assert_eq!(status(scene, &reader, 7, read), 200);
+        let links: Vec<(u64, u64)> = nodes_of(0).flat_map(|a| nodes_of(1).map(move |b| (a, b))).collect();
+        links.iter().for_each(|(a, b)| scene.sim.hold(name(*a), name(*b)));
+        assert_eq!([status(scene, &admin, 1, revoke), status(scene, &admin, 1, revoke)], [504, 504]);
+        assert_eq!(status(scene, &admin, 4, read), 200, "a shard serves its tables without main");
+        links.iter().for_each(|(a, b)| scene.sim.release(name(*a), name(*b)));
+        scene.pass(Duration::from_secs(1));
+        assert_eq!([status(scene, &admin, 1, revoke), status(scene, &reader, 4, read)], [404, 401]);
+        log_out();
+    });
+}
+
+#[test]
+fn a_shard_that_was_given_up_takes_no_write_when_it_starts_again() {
+    play_seed(1, NODES, |scene| {
+        begin(scene);
+        nodes_of(1).for_each(|node| scene.kill(node));
+        assert_eq!(scene.ask("the removal", ask(1, "DELETE", "/v1/shards/1?yes=true&lost=true", None)).unwrap().0, 200);
+        let put = |node| ask(node, "PUT", "/v1/tables/b/rows/1", Some(json!({"data": {"n": 1}})));
+        assert_eq!(scene.ask("main", put(1)).unwrap().1["error"]["code"], "shard_lost");
+        nodes_of(1).for_each(|node| scene.restart(node));
+        while !scene.is_removed(4) {
+            let answer = scene.ask(&format!("a write at {:?}", scene.sim.elapsed()), put(4));
+            assert!(!matches!(answer, Ok((200..300, _))) && scene.sim.elapsed().as_secs() < 60, "{answer:?}");
+        }
+    });
+}
