@@ -21,7 +21,7 @@ impl Session {
         has_key: bool,
         is_required: bool,
     ) -> Result<(), Failure> {
-        self.caller = self.service.shards.admit(header, has_key)?;
+        self.caller = self.service.shards.admit(header.filter(|_| self.is_sharded()), has_key)?;
         match self.caller {
             Some(caller) => self.origin = caller.origin,
             None if is_required => {

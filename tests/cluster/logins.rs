@@ -124,7 +124,9 @@ async fn every_route_wants_a_login_but_those_that_say_otherwise() {
             }
             let body = (method != "get").then(|| json!({}));
             let answer = cluster.request(1, &method.to_uppercase(), &named, body).await;
-            assert_eq!((answer.status, answer.code()), (401, "unauthenticated"), "{route}: {}", answer.text);
+            // No login helps there: it is for the nodes of other shards.
+            let expected = if path == "/peer/shard" { (403, "forbidden") } else { (401, "unauthenticated") };
+            assert_eq!((answer.status, answer.code()), expected, "{route}: {}", answer.text);
             asked += 1;
         }
     }
