@@ -92,6 +92,8 @@ async fn the_edition_is_raised_once_every_node_knows_it() {
     upgrade(&cluster, &["finish"], 2);
     upgrade(&cluster, &["finish", "--yes"], 0);
     for id in cluster.ids() {
+        // A node reports its own edition, and a default read waits until it has applied the change.
+        ask(&cluster, id, "GET", "/v1/tables", None).await.expect(200);
         assert_eq!(ask(&cluster, id, "GET", "/v1/upgrade", None).await.expect(200).json["edition"], 3, "node {id}");
     }
     goes_on(&cluster, 2).await;
