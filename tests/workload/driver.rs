@@ -109,6 +109,10 @@ impl<T: Transport> Workload<T> {
         while let response = self.transport.retry(node, &request).await?
             && response.status != 200
         {
+            // An earlier step may have left a replacement of the table unfinished.
+            if response.code() == "change_in_progress" {
+                return Ok(());
+            }
             if !response.is_ok() {
                 return Err(self.report(&format!("{request}: {response}")));
             }
