@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use ddb::backup::Reader;
 use rand::Rng as _;
@@ -45,6 +46,9 @@ fn alter_row(cells: &Cells, columns: &[Value]) -> Cells {
         let value = if column["added"] == true { &column["default"] } else { old() };
         let number = || text(value).parse::<f64>().unwrap();
         let value = match column["type"].as_str().filter(|_| column["converted_from"].is_string() && !value.is_null()) {
+            Some(_) if column["converted_from"] == "bytes" => {
+                json!(String::from_utf8(BASE64_STANDARD.decode(text(value)).unwrap()).unwrap())
+            }
             Some("int") => json!(number() as i64),
             Some("float") => json!(number()),
             Some(_) => json!(text(value)),
