@@ -47,7 +47,7 @@ static ASSETS: &[Asset] = &assets! {
     "text/javascript; charset=utf-8":
         "access.js" "api.js" "app.js" "change.js" "cluster.js" "copy.js" "download.js" "exact.js" "filter.js"
         "graph.js" "grid.js" "history.js" "import.js" "live.js" "login.js" "logs.js" "parts.js" "preact.js"
-        "query.js" "route.js" "row.js" "schema.js" "slow.js" "sql.js" "table.js" "tables.js" "values.js";
+        "query.js" "route.js" "row.js" "schema.js" "shards.js" "slow.js" "sql.js" "table.js" "tables.js" "values.js";
 };
 
 /// Whether a request comes from a browser.
@@ -126,7 +126,8 @@ mod tests {
     fn the_list_names_the_files_of_the_folder() {
         let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/server/dashboard")).unwrap();
         let files: BTreeSet<String> = folder.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
-        assert_eq!(files, ASSETS.iter().map(|asset| asset.name.to_string()).collect());
+        // Only the type checker reads `types.js`.
+        assert_eq!(files, ASSETS.iter().map(|asset| asset.name).chain(["types.js"]).map(String::from).collect());
         let loaded = ASSETS.iter().filter(|asset| asset.name != "licenses.txt");
         assert!(loaded.map(|asset| asset.body.len()).sum::<usize>() <= MOST);
     }

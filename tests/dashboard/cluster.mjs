@@ -27,13 +27,13 @@ export async function until(what, check, seconds = 60) {
 
 export class Cluster {
   /** Starts `count` nodes of the program, and waits for a leader. */
-  static async start(program, count = 3) {
+  static async start(program, count = 3, shard = 0) {
     const cluster = new Cluster();
     cluster.program = program;
     cluster.folder = mkdtempSync(join(tmpdir(), 'ddb-dashboard-'));
     const ports = await freePorts(count);
-    cluster.nodes = ports.map((port, at) => ({ id: at + 1, address: `http://127.0.0.1:${port}`, role: at ? 'slave' : 'master' }));
-    writeFileSync(join(cluster.folder, 'config.json'), JSON.stringify({ cluster: 'demo', data_dir: 'data', nodes: cluster.nodes }));
+    cluster.nodes = ports.map((port, at) => ({ id: 100 * shard + at + 1, address: `http://127.0.0.1:${port}`, role: at ? 'slave' : 'master' }));
+    writeFileSync(join(cluster.folder, 'config.json'), JSON.stringify({ cluster: 'demo', shard, data_dir: 'data', nodes: cluster.nodes }));
     cluster.running = new Map();
     for (const node of cluster.nodes) cluster.begin(node.id);
     await cluster.leads();
@@ -61,7 +61,7 @@ export class Cluster {
   }
 
   address(id) {
-    return this.nodes[id - 1].address;
+    return this.nodes[id % 100 - 1].address;
   }
 
   async get(path, id = 1) {

@@ -64,41 +64,7 @@ export class Failure extends Error {
   }
 }
 
-/**
- * @typedef {object} NodeStatus
- * @property {number} id
- * @property {string} address
- * @property {boolean} up
- * @property {boolean} healthy
- * @property {string | null} role
- * @property {number | null} revision
- * @property {number | null} lag
- * @property {string | null} version
- * @property {number | null} silent_ms
- * @property {number | null} fsync_p99_us
- * @property {number | null} disk_used
- * @property {number | null} disk_free
- *
- * @typedef {object} Alarm
- * @property {string} code
- * @property {number} node
- * @property {string} since
- * @property {string} message
- * @property {string} hint
- *
- * @typedef {object} Status
- * @property {string} cluster
- * @property {number} node
- * @property {{id: number, address: string} | null} leader
- * @property {number} revision
- * @property {boolean} quorum
- * @property {number | null} preferred_leader
- * @property {boolean} healthy
- * @property {string[]} problems
- * @property {NodeStatus[]} nodes
- * @property {number | null} tolerates
- * @property {Alarm[]} alarms
- */
+/** @typedef {import('./types.js').Status} Status */
 
 /** The cluster as the node last told it. @type {Signal<Status | null>} */
 export const cluster = new Signal(/** @type {Status | null} */ (null));

@@ -8,10 +8,11 @@ import { dashes, Figures, Graphs } from './graph.js';
 import { attempt, Copy, CopyButton, count, size, span, tell, useLoad } from './parts.js';
 import { html, useRef, useState } from './preact.js';
 import { Title } from './route.js';
+import { Shards } from './shards.js';
 
 /**
  * @typedef {import('./api.js').Status} Status
- * @typedef {import('./api.js').NodeStatus} NodeStatus
+ * @typedef {import('./types.js').NodeStatus} NodeStatus
  * @typedef {{text: string, hint?: string, command?: string}} Trouble
  *
  * @typedef {object} Load
@@ -31,19 +32,20 @@ export function verdict(status) {
   const { nodes, tolerates, quorum } = status;
   const up = nodes.filter((node) => node.up).length;
   const need = Math.floor(nodes.length / 2) + 1;
+  const nothing = status.shard === undefined ? 'Nothing can be written' : `Shard ${status.shard} takes no writes`;
   if (!quorum) {
     const why = up < need ? `${up} of ${nodes.length} nodes ${up === 1 ? 'is' : 'are'} up, and ${need} are needed.` : 'The nodes are choosing a leader.';
-    return { tone: 'bad', head: 'Nothing can be written', text: `${why} Rows can be read as this node has them.` };
+    return { tone: 'bad', head: nothing, text: `${why} Rows can be read as this node has them.` };
   }
   const full = status.alarms.filter((alarm) => alarm.code === 'disk_full').map((alarm) => alarm.node);
   if (full.includes(status.leader?.id ?? 0) || nodes.length - full.length < need) {
     const disks = full.length === 1 ? `The disk of node ${full[0]} is` : `The disks of nodes ${full.join(', ')} are`;
-    return { tone: 'bad', head: 'Nothing can be written', text: `${disks} full. Rows can be read and deleted.` };
+    return { tone: 'bad', head: nothing, text: `${disks} full. Rows can be read and deleted.` };
   }
   const spare = nodes.length === 1 ? 'It is a cluster of one: there is no other copy of the tables.'
     : tolerates ? `The cluster tolerates the loss of ${tolerates === 1 ? 'one node' : `${tolerates} nodes`}.` : 'If one more node fails, nothing can be written.';
   if (up < nodes.length) return { tone: 'warn', head: `${up} of ${nodes.length} nodes are up`, text: `Reads and writes go on. ${spare}` };
-  if (status.alarms.length || !nodes.every((node) => node.healthy)) return { tone: 'warn', head: 'Serving, and somebody should look', text: spare };
+  if (status.alarms.length || status.shard !== undefined && !status.healthy || !nodes.every((node) => node.healthy)) return { tone: 'warn', head: 'Serving, and somebody should look', text: spare };
   return { tone: 'good', head: 'All is well', text: spare };
 }
 
@@ -62,7 +64,7 @@ export function troubles(status) {
   return found;
 }
 
-/** The command that helps with an alarm. @param {import('./api.js').Alarm} alarm */
+/** The command that helps with an alarm. @param {import('./types.js').Alarm} alarm */
 function commandFor({ code, node, hint }) {
   if (code === 'node_silent') return `ddb serve --id ${node}`;
   if (code === 'disk_full' || code === 'disk_low') return ddb('table', 'list', '--sizes');
@@ -81,6 +83,7 @@ export function Cluster() {
       <p>${text}</p>
     </header>
     <${Troubles} troubles=${troubles(status)} />
+    ${status.shard !== undefined && html`<${Shards} />`}
     <${Nodes} status=${status} />
     <${LastHour} leader=${status.leader?.id} />`;
 }
@@ -114,14 +117,16 @@ const lead = async (id, before) => {
 /** @param {{status: Status}} props */
 function Nodes({ status }) {
   const able = useSignal(skills);
+  // The ids of a shard begin with its number.
+  const nodes = [...status.nodes, ...status.other_nodes ?? []].sort((a, b) => a.id - b.id);
   return html`<section aria-labelledby="nodes">
     <header class="head"><h2 id="nodes">Nodes</h2><span class="tools"><${Copy} ...${both(['status'], 'GET', '/v1/status')} /></span></header>
     <div class="scroll"><table class="data">
       <thead><tr><th scope="col">node</th><th scope="col">role</th><th scope="col">address</th><th scope="col" class="number">behind</th>
         <th scope="col" class="number">revision</th><th scope="col" class="number">sync</th><th scope="col" class="number">data</th><th scope="col" class="number">disk free</th><th scope="col">version</th></tr></thead>
-      <tbody>${status.nodes.map((node) => html`<tr key=${node.id} class=${node.healthy ? '' : 'down'}>
+      <tbody>${nodes.map((node) => html`<tr key=${node.id} class=${node.healthy ? '' : 'down'}>
         <th scope="row">${node.id}${node.id === status.node && html` <small class="soft">this page</small>`}</th>
-        <td><span class=${`role ${node.healthy ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>${able.members && status.quorum && node.healthy && node.role === 'follower' && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
+        <td><span class=${`role ${node.healthy ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>${able.members && status.quorum && node.healthy && node.role === 'follower' && status.nodes.includes(node) && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
         <td>${node.id === status.node || relayed() ? node.address : html`<a href=${`${node.address}/${location.hash}`}>${node.address}</a>`}</td>
         <td class="number">${node.lag === null || node.lag === undefined ? '–' : node.lag ? (node.lag === 1 ? '1 entry' : `${count(node.lag)} entries`) : '0'}</td>
         <td class="number">${count(node.revision)}</td>

@@ -62,7 +62,7 @@ function Rows({ table, query }) {
     event.preventDefault();
   });
   useDrop(false, () => show('import'));
-  const about = [counted(table.rows, 'row'), table.bytes !== undefined && size(table.bytes)].filter(Boolean).join(' · ');
+  const about = [counted(table.rows, 'row'), table.bytes !== undefined && size(table.bytes), table.shards && `shard ${table.shards}`].filter(Boolean).join(' · ');
   return html`
     <${Crumbs} />
     <header class="head">

@@ -63,11 +63,12 @@ export function Tables() {
     ${value?.stale && html`<p class="stale"><b>May be stale.</b> There is no leader: these are the tables as this node has them.</p>`}
     <${Failed} of=${failure} />
     ${tables.length > 0 && html`<div class="scroll"><table class="data">
-      <thead><tr>${Object.keys(ORDERS).map(head)}<th scope="col">columns</th><th><span class="hidden">drop</span></th></tr></thead>
+      <thead><tr>${Object.keys(ORDERS).map(head)}${all[0].shards && html`<th scope="col">shard</th>`}<th scope="col">columns</th><th><span class="hidden">drop</span></th></tr></thead>
       <tbody>${tables.map((table) => html`<tr key=${table.name}>
         <th scope="row"><a href=${link(['tables', table.name])}>${table.name}</a></th>
         <td class="number">${count(table.rows)}</td>
         <td class="number">${size(total(table))}</td>
+        ${all[0].shards && html`<td>${table.shards?.join(', ')}</td>`}
         <td class="soft rest">${table.columns.map((column) => column.name).join(', ')}</td>
         <td class="act"><button type="button" class="plain" aria-label=${`Drop ${table.name}`} onClick=${() => doom(table)}>✕</button></td>
       </tr>`)}</tbody>

@@ -10,48 +10,10 @@ import { link } from './route.js';
 
 /**
  * @typedef {import('./exact.js').Raw} Raw
- *
- * @typedef {object} Column
- * @property {string} name
- * @property {string} type
- * @property {boolean} [not_null]
- * @property {boolean} [unique]
- * @property {boolean} [auto]
- * @property {boolean} [nocase]
- * @property {Raw} [default] as `tableOf` reads it
- * @property {string} [default_sql]
- *
- * @typedef {object} ForeignKey
- * @property {string} name
- * @property {string[]} columns
- * @property {string} table
- * @property {string[]} references may be empty if the parent table is missing
- * @property {string} on_delete
- * @property {string} on_update
- * @property {boolean} enforced
- * @property {boolean} [deferred]
- *
- * @typedef {object} Index
- * @property {string} name
- * @property {string[]} columns
- * @property {boolean} unique
- * @property {string} [where]
- * @property {string} state
- * @property {number} [rows_built]
- * @property {string} [error]
- *
- * @typedef {object} Table
- * @property {string} name
- * @property {Column[]} columns
- * @property {Index[]} [indexes]
- * @property {string[]} [primary_key]
- * @property {{name: string, sql: string}[]} [checks]
- * @property {ForeignKey[]} [foreign_keys]
- * @property {string} [ttl] the column with the time at which a row expires
- * @property {{state: string, rows_checked?: number, error?: string}} [type_change]
- * @property {number} rows
- * @property {number} [bytes]
- * @property {number} revision
+ * @typedef {import('./types.js').Column} Column
+ * @typedef {import('./types.js').ForeignKey} ForeignKey
+ * @typedef {import('./types.js').Index} Index
+ * @typedef {import('./types.js').Table} Table
  *
  * @typedef {object} Row
  * @property {Raw} id
