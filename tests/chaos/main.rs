@@ -1,7 +1,8 @@
 //! Chaos tests with real processes: clients write and read while nodes are killed, frozen, disconnected, run out of
 //! disk space or lose power. After recovery, the answers are checked for consistency.
 //!
-//! `make chaos SEED=7 SECS=60` runs it; `make check HISTORY=file` checks a saved history again.
+//! `make chaos SEED=7 SECS=60` runs it; `make check HISTORY=file` checks a saved history again. `moves.rs` does
+//! the same to a table that moves between shards.
 
 #![allow(clippy::print_stdout, clippy::unwrap_used, reason = "the run reports its progress")]
 
@@ -10,6 +11,7 @@ mod check;
 mod clients;
 #[path = "../harness/mod.rs"]
 mod harness;
+mod moves;
 mod nemesis;
 mod requirements;
 mod sandbox;

@@ -2,6 +2,7 @@
 //! then, and continues at another node. In the end each must have every change, once and in order.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -33,12 +34,19 @@ pub(crate) struct Watcher {
     /// How often it continued after a lost connection.
     resumed: u64,
     wrong: Option<String>,
+    /// If the table moves: the revisions that it has skipped after a 410.
+    gaps: Option<Vec<RangeInclusive<u64>>>,
 }
 
 impl Watcher {
     pub(crate) fn new(load: &Arc<Load>, id: u64, seed: u64) -> Watcher {
         let random = StdRng::seed_from_u64(seed.wrapping_mul(1_000).wrapping_add(500 + id));
-        Watcher { load: load.clone(), id, random, position: 0, told: Vec::new(), resumed: 0, wrong: None }
+        Watcher { load: load.clone(), id, random, position: 0, told: Vec::new(), resumed: 0, wrong: None, gaps: None }
+    }
+
+    /// One that goes on where the history begins if it has missed a move.
+    pub(crate) fn of_moves(load: &Arc<Load>, id: u64, seed: u64) -> Watcher {
+        Watcher { gaps: Some(Vec::new()), ..Watcher::new(load, id, seed) }
     }
 
     /// Runs until it is told to stop.
@@ -61,6 +69,12 @@ impl Watcher {
             200 => {}
             // Also from a node whose full disk has kept it behind.
             429 | 503 | 504 | 507 => return None,
+            410 if let Some(gaps) = &mut self.gaps => {
+                let oldest = serde_json::from_slice::<Value>(&response.bytes().await.ok()?).ok()?["oldest"].as_u64()?;
+                gaps.push(self.position + 1..=oldest);
+                self.position = oldest;
+                return Some(());
+            }
             status => {
                 let body = response.text().await.unwrap_or_default();
                 self.wrong = Some(format!("after revision {} node {node} says {status}: {body}", self.position));
@@ -140,6 +154,35 @@ pub(crate) async fn judge(cluster: &Cluster, load: &Load, watchers: Vec<Watcher>
         None if resumed == 0 => Err("no watcher ever resumed".into()),
         None => Ok(()),
     }
+}
+
+/// Lets watchers of a table that has moved read to the end. Each must have every acknowledged write, except in gaps that end
+/// at a move. `moves` has for each a revision that is not below its commit.
+pub(crate) async fn judge_moved(load: &Load, watchers: Vec<Watcher>, moves: &[u64]) -> Result<(), String> {
+    let written: Vec<u64> = (load.history.lock().unwrap_or_else(PoisonError::into_inner).iter())
+        .filter_map(|entry| if let Outcome::Wrote { revision } = entry.outcome { Some(revision) } else { None })
+        .collect();
+    for mut watcher in watchers {
+        let until = Instant::now() + Duration::from_secs(30);
+        while written.iter().any(|own| *own > watcher.position) && watcher.wrong.is_none() && Instant::now() < until {
+            watcher.follow("&follow=false", until).await;
+        }
+        let (name, gaps) = (format!("watcher {}", watcher.id), watcher.gaps.unwrap_or_default());
+        let told: BTreeSet<u64> = watcher.told.iter().filter_map(|line| revision(line)).collect();
+        let missing = written.iter().find(|own| !told.contains(own) && !gaps.iter().any(|gap| gap.contains(own)));
+        // Only main commits a move, and the clients write to no other table.
+        let is_move =
+            |end: &u64| end.is_multiple_of(16) && !written.contains(end) && moves.iter().any(|own| own >= end);
+        println!("{name} was told {} changes, and got 410 {} times", told.len(), gaps.len());
+        match (watcher.wrong, missing, gaps.iter().find(|gap| gap.is_empty() || !is_move(gap.end()))) {
+            (Some(wrong), ..) => return Err(format!("{name}: {wrong}")),
+            (_, Some(revision), _) => return Err(format!("{name} lacks the acknowledged revision {revision}")),
+            (.., Some(gap)) => return Err(format!("{name} had to skip {gap:?} without a move")),
+            _ if told.is_empty() => return Err(format!("{name} was told nothing")),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 fn revision(line: &str) -> Option<u64> {

@@ -40,6 +40,11 @@ pub fn free_addresses(host: &str, count: usize) -> Vec<String> {
     sockets.iter().map(|socket| socket.local_addr().expect("an address").to_string()).collect()
 }
 
+/// The place of a node in its shard.
+fn index(id: u64) -> usize {
+    (id % 100 - 1) as usize
+}
+
 pub struct Node {
     pub id: u64,
     pub address: String,
@@ -96,11 +101,13 @@ impl Cluster {
     }
 
     /// As `prepare`, with nodes at these addresses.
+    /// With a `shard` in `more`, their ids are those of that shard.
     pub fn at(addresses: Vec<String>, more: Value) -> Cluster {
+        let first = 100 * more["shard"].as_u64().unwrap_or(0) + 1;
         let dir = tempfile::Builder::new().prefix("ddb-test-").tempdir().expect("a temporary directory");
         let nodes: Vec<Node> = addresses
             .iter()
-            .zip(1..)
+            .zip(first..)
             .map(|(address, id)| Node { id, address: format!("http://{address}"), program: ddb(), child: None })
             .collect();
         let mut config = json!({
@@ -109,7 +116,7 @@ impl Cluster {
             "nodes": nodes.iter().map(|node| json!({
                 "id": node.id,
                 "address": node.address,
-                "role": if node.id == 1 { "master" } else { "slave" },
+                "role": if node.id == first { "master" } else { "slave" },
             })).collect::<Vec<_>>(),
         });
         for (key, value) in more.as_object().expect("an object of keys") {
@@ -151,7 +158,7 @@ impl Cluster {
     }
 
     pub fn node(&self, id: u64) -> &Node {
-        &self.nodes[id as usize - 1]
+        &self.nodes[index(id)]
     }
 
     pub fn url(&self, id: u64, path: &str) -> String {
@@ -178,7 +185,7 @@ impl Cluster {
         let quoted = |address: &str| format!("\"{address}\"");
         let config = config.replace(&quoted(&self.node(id).address), &quoted(&address));
         std::fs::write(self.config(), config).expect("a configuration");
-        self.nodes[id as usize - 1].address = address;
+        self.nodes[index(id)].address = address;
     }
 
     /// Starts a node and waits until it is ready.
@@ -189,7 +196,7 @@ impl Cluster {
         BufReader::new(stdout).read_line(&mut line).expect("a ready line");
         let expected = format!("ddb node {id} listening on {}\n", self.node(id).address);
         assert_eq!(line, expected, "node {id} is not ready; its log:\n{}", self.log(id));
-        self.nodes[id as usize - 1].child = Some(child);
+        self.nodes[index(id)].child = Some(child);
     }
 
     fn command(&self, id: u64) -> Command {
@@ -208,18 +215,18 @@ impl Cluster {
     /// Starts a node with a variable in its environment, without waiting: it may end immediately.
     pub fn launch(&mut self, id: u64, name: &str, value: &str) {
         let child = self.command(id).env(name, value).stdout(Stdio::null()).spawn().expect("ddb starts");
-        self.nodes[id as usize - 1].child = Some(child);
+        self.nodes[index(id)].child = Some(child);
     }
 
     /// Starts a node with this stdout and stderr, without waiting.
     pub fn launch_into(&mut self, id: u64, stdout: impl Into<Stdio>, stderr: impl Into<Stdio>) {
         let child = self.command(id).stdout(stdout).stderr(stderr).spawn().expect("ddb starts");
-        self.nodes[id as usize - 1].child = Some(child);
+        self.nodes[index(id)].child = Some(child);
     }
 
     /// How a node has ended by itself; `None` while it runs.
     pub fn ended(&mut self, id: u64) -> Option<ExitStatus> {
-        let child = &mut self.nodes[id as usize - 1].child;
+        let child = &mut self.nodes[index(id)].child;
         let status = child.as_mut().expect("a node that was started").try_wait().expect("waited");
         if status.is_some() {
             *child = None;
@@ -259,7 +266,7 @@ impl Cluster {
 
     /// Sends `kill -9` and waits until the process has ended.
     pub fn kill(&mut self, id: u64) {
-        let mut child = self.nodes[id as usize - 1].child.take().expect("a running node");
+        let mut child = self.nodes[index(id)].child.take().expect("a running node");
         child.kill().expect("killed");
         child.wait().expect("reaped");
     }
@@ -267,7 +274,7 @@ impl Cluster {
     /// Sends SIGTERM and returns the exit code.
     pub fn terminate(&mut self, id: u64) -> Option<i32> {
         self.signal(id, rustix::process::Signal::TERM);
-        let mut child = self.nodes[id as usize - 1].child.take().expect("a running node");
+        let mut child = self.nodes[index(id)].child.take().expect("a running node");
         child.wait().expect("reaped").code()
     }
 

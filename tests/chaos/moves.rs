@@ -1,0 +1,138 @@
+//! Three shards of real nodes. The table of the clients moves again and again, and during each move the leader of its
+//! source, of its target or of main is killed, frozen or cut off.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+use rustix::process::Signal;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::check::{self, BUDGET, Op, Outcome};
+use super::clients::{Client, Load};
+use super::harness::{Cluster, eventually};
+use super::sandbox::{self, Sandbox};
+use super::watchers::{Watcher, judge_moved};
+use super::{setting, start_clients};
+
+const SHARDS: u64 = 3;
+const NODES: u64 = 3 * SHARDS;
+
+/// The number of a node's machine, by its id.
+fn machine(id: u64) -> u64 {
+    3 * (id / 100) + id % 100
+}
+
+#[test]
+#[ignore = "takes seconds for each move, and namespaces where it may: make chaos-moves"]
+fn a_table_survives_a_fault_in_each_move() {
+    let seed = setting("DDB_CHAOS_SEED", 1);
+    match sandbox::enter() {
+        Some(well) => assert!(well, "the run of seed {seed} failed: see above"),
+        None => tokio::runtime::Runtime::new().unwrap().block_on(run(seed, setting("DDB_CHAOS_MOVES", 9))),
+    }
+}
+
+async fn start_shard(sandbox: &Sandbox, shard: u64) -> Cluster {
+    let (more, own) = (json!({"shard": shard, "snapshot_entries": 500}), 3 * shard as usize..3 * shard as usize + 3);
+    let mut cluster = match sandbox.addresses(NODES) {
+        Some(all) => Cluster::at(all[own].to_vec(), more),
+        None => Cluster::prepare(3, more),
+    };
+    cluster.log_level = "info";
+    for id in cluster.ids() {
+        if sandbox.network {
+            cluster.before = vec!["nsenter".into(), format!("--net=/run/netns/n{}", machine(id))];
+        }
+        cluster.spawn(id);
+    }
+    cluster.leader().await;
+    cluster
+}
+
+/// Causes one of three faults to a leader, and ends it after `time`.
+async fn disturb(shard: &mut Cluster, (leader, kind): (u64, u64), sandbox: &Sandbox, time: Duration) {
+    match kind {
+        0 => {
+            shard.kill(leader);
+            sleep(time).await;
+            shard.before.iter_mut().skip(1).for_each(|word| *word = format!("--net=/run/netns/n{}", machine(leader)));
+            shard.spawn(leader);
+        }
+        1 if sandbox.cuts => {
+            for other in (1..=NODES).filter(|other| *other != machine(leader)) {
+                Sandbox::cut(other, machine(leader)).and(Sandbox::cut(machine(leader), other)).unwrap();
+            }
+            sleep(time).await;
+            assert!(Sandbox::join().unwrap() > 0, "the cut has dropped nothing");
+        }
+        _ => {
+            shard.signal(leader, Signal::STOP);
+            sleep(time).await;
+            shard.signal(leader, Signal::CONT);
+        }
+    }
+}
+
+/// Sends a move until it has ended; returns its revision.
+async fn finish_move(load: &Load, target: u64, rng: &mut StdRng) -> u64 {
+    let body = json!({"tables": ["t"], "shards": [target]}).to_string();
+    eventually("the end of a move", async || {
+        let url = format!("{}/v1/move?yes=true&timeout=1s", load.url(rng.random_range(1..=NODES)));
+        let request = load.http.post(url).header("content-type", "application/json").body(body.clone());
+        let answer = request.timeout(Duration::from_secs(2)).send().await.ok()?.bytes().await.ok()?;
+        serde_json::from_slice::<serde_json::Value>(&answer).ok()?["revision"].as_u64()
+    })
+    .await
+}
+
+async fn run(seed: u64, moves: u64) {
+    let (sandbox, mut shards, mut rng) = (Sandbox::build(NODES), Vec::new(), StdRng::seed_from_u64(seed));
+    for shard in 0..SHARDS {
+        shards.push(start_shard(&sandbox, shard).await);
+    }
+    for shard in 1..SHARDS {
+        shards[0].type_in(&format!("shard add {shard} {}", shards[shard as usize].nodes[0].address), 0);
+    }
+    shards[0].type_in("table create t id v:int", 0);
+    let load = Load::new(shards.iter().flat_map(|shard| &shard.nodes).map(|node| node.address.clone()).collect());
+    let clients = start_clients(&load, seed);
+    let watchers: Vec<_> = (2..=4).map(|id| tokio::spawn(Watcher::of_moves(&load, id, seed).run())).collect();
+    let (mut source, mut commits) = (0, Vec::new());
+    for number in 0..moves {
+        let target = (source + rng.random_range(1..SHARDS)) % SHARDS;
+        let shard = &mut shards[[source, target, 0][number as usize % 3] as usize];
+        let (fault, time) =
+            ((shard.leader().await, number / 3 % 3), Duration::from_millis(rng.random_range(200..1_500)));
+        let (delay, before) =
+            (Duration::from_millis(rng.random_range(0..80)), load.acknowledged.load(Ordering::Relaxed));
+        let (revision, ()) = tokio::join!(finish_move(&load, target, &mut rng), async {
+            sleep(delay).await;
+            disturb(shard, fault, &sandbox, time).await;
+        });
+        let has_writes = async || (load.acknowledged.load(Ordering::Relaxed) > before + 30).then_some(());
+        eventually("writes after a move", has_writes).await;
+        commits.push(revision);
+        source = target;
+    }
+    load.stop.store(true, Ordering::Relaxed);
+    futures::future::try_join_all(clients).await.unwrap();
+    let watchers = futures::future::try_join_all(watchers).await.unwrap();
+    for node in 1..=NODES {
+        let mut reader = Client::new(&load, 50 + node, Some(node), seed);
+        for row in load.rows() {
+            reader.read(Op::Read, row).await;
+        }
+    }
+    shards[0].verify().await;
+    judge_moved(&load, watchers, &commits).await.unwrap();
+    let history = load.history.lock().unwrap();
+    let (report, mut wrong) = (check::check(&history, BUDGET), load.strange.lock().unwrap().clone());
+    let written = history.iter().filter(|entry| matches!(entry.outcome, Outcome::Wrote { .. })).count();
+    println!("{moves} moves; {} operations, {written} writes acknowledged", report.operations);
+    wrong.extend(report.violations.into_iter().chain(report.unsettled));
+    assert_eq!(wrong, Vec::<String>::new());
+    assert!(!shards.iter().any(|shard| shard.ids().into_iter().any(|id| shard.log(id).contains("panicked"))));
+}
