@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: verify verify-long workload shards upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
+.PHONY: verify verify-long workload shards upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-move bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
 
 verify: fmt lint test doc
 
@@ -18,6 +18,8 @@ verify-long:
 	$(MAKE) sim SEEDS=500
 	$(MAKE) mutants
 	$(MAKE) mutants MUTANTS=upgrades
+	$(MAKE) mutants MUTANTS=shards
+	$(MAKE) chaos-moves MOVES=100
 	$(MAKE) chaos SEED=2 SECS=120
 	$(MAKE) chaos SEED=4 SECS=120
 	$(MAKE) fuzz-coverage
@@ -84,7 +86,11 @@ demo:
 SEED ?= 1
 
 chaos:
-	DDB_CHAOS_SEED=$(SEED) DDB_CHAOS_SECS=$(or $(SECS),30) $(CARGO) test --locked --test chaos -- --ignored --nocapture
+	DDB_CHAOS_SEED=$(SEED) DDB_CHAOS_SECS=$(or $(SECS),30) $(CARGO) test --locked --test chaos -- --ignored --nocapture --skip moves::
+
+# Moves a table between three shards of real nodes, with a kill, a freeze or a partition of a leader in each move.
+chaos-moves:
+	DDB_CHAOS_SEED=$(SEED) DDB_CHAOS_MOVES=$(or $(MOVES),9) $(CARGO) test --locked --test chaos -- --ignored --nocapture moves::
 
 # Checks the history of a chaos run again: make check HISTORY=file
 check:
@@ -102,6 +108,7 @@ upgrade: next
 	$(MAKE) --no-print-directory upgrade-from BEFORE=331d424 SKIP="--skip lost_writes::"
 	$(MAKE) --no-print-directory upgrade-from BEFORE=47c2dad
 	DDB_AFTER="$(NEXT)/debug/ddb" $(CARGO) test --locked --test upgrade -- --ignored --nocapture next::
+	$(CARGO) test --locked --features $(TRIAL) --test sim -- --ignored shards::an_upgrade
 
 # The upgrades from one release, whose commit is BEFORE.
 upgrade-from:
@@ -247,3 +254,8 @@ bench-postgres:
 bench-large-table:
 	$(CARGO) build --release --locked
 	contrib/bench/large-table "$(BINARY)"
+
+# Measures the move of a table between two shards under load, beside its import; needs wrk.
+bench-move:
+	$(CARGO) build --release --locked
+	contrib/bench/move "$(BINARY)"

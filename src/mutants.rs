@@ -116,13 +116,21 @@ pub enum Mutant {
     SnapshotNotRaised,
     /// The bookmarks of a closed table go on.
     BookmarkWhileClosed,
+    /// The refusal of a write to a closed table is stored under its idempotency key.
+    MovedRemembered,
+    /// A recovered main goes on with its own copy of the catalog.
+    RecoveredCatalogTrusted,
+    /// A shard confirms its part of a snapshot before all have answered the first round.
+    ConfirmEarly,
+    /// A node confirms its part of a snapshot by its own state.
+    ConfirmWithoutQuorum,
     /// A merged feed does not wait for its slowest shard.
     MergeDoesNotWait,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 54] = [
+    pub const ALL: [(&str, Mutant); 58] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -176,6 +184,10 @@ impl Mutant {
         ("hold-trusted", Mutant::HoldTrusted),
         ("snapshot-not-raised", Mutant::SnapshotNotRaised),
         ("bookmark-while-closed", Mutant::BookmarkWhileClosed),
+        ("moved-remembered", Mutant::MovedRemembered),
+        ("recovered-catalog-trusted", Mutant::RecoveredCatalogTrusted),
+        ("confirm-early", Mutant::ConfirmEarly),
+        ("confirm-without-quorum", Mutant::ConfirmWithoutQuorum),
         ("merge-does-not-wait", Mutant::MergeDoesNotWait),
     ];
 }

@@ -37,7 +37,7 @@ impl Client {
         for filter in filters {
             request = request.param("filter", filter);
         }
-        self.stream(&self.past(request), "the export").await.map(Export)
+        self.stream(&self.past(self.filter_shard(request)), "the export").await.map(Export)
     }
 
     /// Starts a backup of these tables, by default of all, at one revision. The client's timeout limits how long the

@@ -40,7 +40,7 @@ impl Client {
             Some(table) => format!("{}/changes", table_path(table)?),
             None => "/v1/changes".into(),
         };
-        let mut request = self.get(&path);
+        let mut request = self.filter_shard(self.get(&path));
         for filter in &watch.filters {
             request = request.param("filter", filter);
         }

@@ -52,6 +52,8 @@ pub struct Client {
     pub(super) command: Option<u64>,
     /// The past moment at which rows are read.
     pub(super) moment: Option<String>,
+    /// The only shard whose rows are found.
+    pub(super) shard: Option<u64>,
     /// The name of the context that forbids changes, if one does.
     pub(super) read_only: Option<Arc<str>>,
 }
@@ -107,6 +109,7 @@ impl Client {
             warn: None,
             command: None,
             moment: None,
+            shard: None,
             read_only: None,
         })
     }

@@ -84,7 +84,7 @@ impl Pages<'_> {
         if let Some(cursor) = &self.cursor {
             request = request.param("cursor", cursor);
         }
-        let request = self.client.past(request);
+        let request = self.client.past(self.client.filter_shard(request));
         let answer = self.client.call(&request).await?;
         let page: Page = super::methods::read(&request, &answer)?;
         self.left = self.left.saturating_sub(page.count);

@@ -9,6 +9,21 @@ use crate::model::{ColumnSpec, ShardList};
 use crate::protocol::{CreatedTable, MoveRequest, NewShard, ShardsChanged, encode_create_table_in, encode_request};
 
 impl Client {
+    /// The same client, whose searches, exports, queries, feeds and bulk changes find only the rows in one shard.
+    #[must_use]
+    pub fn in_shard(mut self, shard: Option<u64>) -> Client {
+        self.shard = shard;
+        self
+    }
+
+    /// A request for the rows in the client's shard.
+    pub(super) fn filter_shard(&self, request: Request) -> Request {
+        match self.shard {
+            Some(shard) => request.param("shard", &shard.to_string()),
+            None => request,
+        }
+    }
+
     /// All shards, and the move that is in progress.
     ///
     /// # Errors

@@ -34,7 +34,8 @@ impl Client {
     /// As every call.
     pub async fn sql(&self, query: &SqlQuery) -> Result<SqlAnswer, ClientError> {
         let read = Request::read(Method::POST, "/v1/sql").param("format", "jsonl");
-        let mut request = self.past(self.at_level(read)).header("content-type", "application/json".into());
+        let mut request =
+            self.past(self.at_level(self.filter_shard(read))).header("content-type", "application/json".into());
         request.body = encode_sql(query, false).into();
         if self.endpoints().len() > 1 {
             // A query may need all the time, so first make sure that the node is not silent.

@@ -111,6 +111,7 @@ impl Client {
             }
             Change::Delete => Request::write(Method::DELETE, path, Vec::new()),
         };
+        request = self.filter_shard(request);
         for filter in &rows.filters {
             request = request.param("filter", &filter.to_string());
         }

@@ -271,6 +271,9 @@ pub struct ClusterStatus {
     /// All shards. Their problems and alarms are among those above.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shards: Vec<super::ShardStatus>,
+    /// The nodes of the other shards that answer, as those shards see them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_nodes: Vec<NodeStatus>,
 }
 
 /// How far the history of changes reaches back.

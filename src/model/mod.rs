@@ -115,7 +115,8 @@ pub use shard_map::{
 };
 pub use shard_status::{MoveStatus, ShardList, ShardStatus};
 pub use shard_step::{
-    CatalogUpdate, CopiedAnswer, CopyPosition, MapChange, MoveStep, Piece, ShardCatalog, ShardStep, TablePiece,
+    CatalogUpdate, CopiedAnswer, CopyPosition, MapChange, MoveStep, Piece, RecoveredShard, ShardCatalog, ShardStep,
+    TablePiece,
 };
 pub use sql::{SqlColumn, SqlParams, SqlQuery};
 pub use thresholds::Thresholds;

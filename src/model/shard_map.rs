@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::Reason;
+
 /// The number of a shard.
 pub type ShardId = u8;
 
@@ -103,11 +105,13 @@ pub struct Placement {
     pub moves: u32,
     /// The epoch of its last move with a table, where its history begins.
     pub history_start: u64,
+    /// Whether its shard was recovered without its table.
+    pub is_lost: bool,
 }
 
 /// The placement of a name that has never moved.
 static IN_MAIN: Placement =
-    Placement { name: String::new(), shard: MAIN, epoch: 0, job: 0, moves: 0, history_start: 0 };
+    Placement { name: String::new(), shard: MAIN, epoch: 0, job: 0, moves: 0, history_start: 0, is_lost: false };
 
 /// What a move carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,6 +166,26 @@ impl ShardMap {
     /// Where a name is.
     pub fn placement(&self, table: &str) -> &Placement {
         self.placements.get(&placement_key(table)).unwrap_or(&IN_MAIN)
+    }
+
+    /// Whether the table with this name is lost, so that the name can only be dropped or restored.
+    pub fn is_lost(&self, table: &str) -> bool {
+        let placement = self.placement(table);
+        placement.is_lost || !self.is_active(placement.shard)
+    }
+
+    /// Refuses the name of a lost table.
+    ///
+    /// # Errors
+    /// `shard_lost`.
+    pub fn check_not_lost(&self, table: &str) -> Result<(), Reason> {
+        let lost = || Reason::ShardIsLost { table: table.into(), shard: self.placement(table).shard.into() };
+        if self.is_lost(table) { Err(lost()) } else { Ok(()) }
+    }
+
+    /// The random id of a shard's group.
+    pub fn group_id(&self, shard: ShardId) -> Option<&str> {
+        self.shards.get(&shard).map(|own| own.nodes.cluster.as_str())
     }
 
     /// The move that a name is a part of.

@@ -1,8 +1,8 @@
 //! The rules by which main changes the map of shards. They run in apply, so they are frozen like a write.
 
 use super::{
-    MAIN, MapChange, Move, MoveKind, MoveStep, Placement, Reason, Shard, ShardId, ShardMap, ShardNodes, ShardState,
-    placement_key,
+    MAIN, MapChange, Move, MoveKind, MoveStep, Placement, Reason, RecoveredShard, Shard, ShardId, ShardMap, ShardNodes,
+    ShardState, placement_key,
 };
 
 /// The most names that are kept in the map although they are back in main, and have never moved with a table.
@@ -16,9 +16,13 @@ impl ShardMap {
     pub fn change(&mut self, change: &MapChange, revision: u64) -> Result<(), Reason> {
         match change {
             MapChange::Add { id, nodes, main } => self.add(*id, nodes, main, revision),
+            MapChange::SetNodes(id, nodes) if self.group_id(*id) != Some(&nodes.cluster) => {
+                Err(Reason::CatalogChanged {})
+            }
             MapChange::SetNodes(id, nodes) => self.active_shard(*id).map(|shard| shard.nodes = nodes.clone()),
+            MapChange::Rejoin(recovered) => self.rejoin(recovered, revision),
             MapChange::Remove { id, is_lost } => self.remove(*id, *is_lost, revision),
-            MapChange::Forget(name) if self.is_active(self.placement(name).shard) => Err(Reason::CatalogChanged {}),
+            MapChange::Forget(name) if !self.is_lost(name) => Err(Reason::CatalogChanged {}),
             MapChange::Forget(name) => {
                 self.place(name, MAIN, revision, revision).history_start = revision;
                 Ok(())
@@ -66,11 +70,35 @@ impl ShardMap {
         Ok(())
     }
 
+    fn moves_of_shard(&self, id: ShardId) -> Vec<u64> {
+        let is_involved = |own: &Move| own.target == id || self.sources(own).contains(&id);
+        self.moves.iter().filter(|(_, own)| is_involved(own)).map(|(job, _)| *job).collect()
+    }
+
+    fn rejoin(&mut self, recovered: &RecoveredShard, revision: u64) -> Result<(), Reason> {
+        let RecoveredShard { id, nodes, former_ids, tables, copies } = recovered;
+        let shard = self.active_shard(*id)?;
+        if shard.nodes.cluster == nodes.cluster {
+            return Ok(());
+        } else if !former_ids.contains(&shard.nodes.cluster) {
+            return Err(Reason::ShardExists { shard: (*id).into() });
+        }
+        shard.nodes = nodes.clone();
+        // It may have lost what it did for them.
+        let involved = self.moves_of_shard(*id);
+        self.moves.retain(|job, _| !involved.contains(job));
+        for (key, placement) in self.placements.iter_mut().filter(|(_, own)| own.shard == *id) {
+            if !tables.contains(key) && !copies.contains(&(key.clone(), placement.job)) {
+                (placement.is_lost, placement.epoch) = (true, revision);
+            }
+        }
+        self.layout = revision;
+        Ok(())
+    }
+
     fn remove(&mut self, id: ShardId, is_lost: bool, revision: u64) -> Result<(), Reason> {
         self.active_shard(id)?;
-        let is_involved = |own: &Move| own.target == id || self.sources(own).contains(&id);
-        let involved: Vec<u64> = self.moves.iter().filter(|(_, own)| is_involved(own)).map(|(job, _)| *job).collect();
-        let unused = self.check_unused(id);
+        let (involved, unused) = (self.moves_of_shard(id), self.check_unused(id));
         if !is_lost {
             unused.clone()?;
             involved.first().map_or(Ok(()), |_| Err(Reason::MoveInProgress {}))?;
@@ -93,12 +121,10 @@ impl ShardMap {
             return Err(Reason::MoveInProgress {});
         }
         for name in names {
-            let shard = self.placement(name).shard;
+            self.check_not_lost(name)?;
             if self.move_of(name).is_some() {
                 return Err(Reason::TableMoving { table: name.clone() });
-            } else if !self.is_active(shard) {
-                return Err(Reason::ShardIsLost { table: name.clone(), shard: shard.into() });
-            } else if shard == target && !kind.is_restore() {
+            } else if self.placement(name).shard == target && !kind.is_restore() {
                 return Err(Reason::CatalogChanged {});
             }
         }
@@ -132,7 +158,8 @@ impl ShardMap {
         if own.kind == (MoveKind::Restore { is_whole: true }) {
             self.restored = revision;
         }
-        let is_returned = |placement: &Placement| placement.shard == MAIN && placement.history_start == 0;
+        let is_returned =
+            |placement: &Placement| placement.shard == MAIN && placement.history_start == 0 && !placement.is_lost;
         let mut epochs: Vec<u64> =
             self.placements.values().filter(|own| is_returned(own)).map(|own| own.epoch).collect();
         epochs.sort_unstable();
@@ -147,7 +174,7 @@ impl ShardMap {
             source.history_end = revision;
         }
         let (moves, history_start) = (placement.moves + 1, placement.history_start);
-        *placement = Placement { name: name.into(), shard, epoch: revision, job, moves, history_start };
+        *placement = Placement { name: name.into(), shard, epoch: revision, job, moves, history_start, is_lost: false };
         self.layout = revision;
         placement
     }

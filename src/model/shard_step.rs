@@ -1,6 +1,6 @@
 //! The writes of a cluster with shards: changes of the map in main, and what each shard does to follow it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,32 @@ pub enum ShardStep {
     },
     /// Adds a piece of a move to its hidden tables, in the target. It takes no revision.
     Copy(Box<Piece>),
+    /// Marks a shard that was recovered as the group with this random id. It serves nothing until its catalog has that id.
+    Recover(String),
+    /// Makes a shard take catalogs only from a main that was recovered.
+    FollowMain {
+        /// The nodes of that main.
+        nodes: ShardNodes,
+        /// The ids that its group had before.
+        former_ids: BTreeSet<String>,
+    },
+    /// Makes a main that was recovered go on without the catalog of a shard, which is then lost.
+    GiveUp(ShardId),
+}
+
+/// What a shard has after a recovery.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecoveredShard {
+    /// Its number.
+    pub id: ShardId,
+    /// Its nodes, with the new id of its group.
+    pub nodes: ShardNodes,
+    /// The ids that its group had before.
+    pub former_ids: BTreeSet<String>,
+    /// The names that are not lost, by `placement_key`.
+    pub tables: BTreeSet<String>,
+    /// The same for its complete hidden tables, each with its move.
+    pub copies: BTreeSet<(String, u64)>,
 }
 
 /// A change of the map.
@@ -71,6 +97,8 @@ pub enum MapChange {
     },
     /// Ends a move, and leaves everything where it was.
     Cancel(u64),
+    /// Takes a recovered shard back. Its moves end, and the tables that it lacks are lost.
+    Rejoin(RecoveredShard),
 }
 
 /// A step of a move.

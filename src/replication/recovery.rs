@@ -24,7 +24,7 @@ use super::snapshot::read_marks;
 use super::start::{StartError, open_files};
 use super::types::{LogId, Membership};
 use crate::config::Config;
-use crate::model::{Members, NEWEST_EDITION, Proposal, RestoreStep, Write};
+use crate::model::{Members, NEWEST_EDITION, Proposal, RestoreStep, ShardStep, Write};
 use crate::store::{RaftMetadata, Store};
 use crate::world::{World, random_uuid};
 
@@ -32,6 +32,9 @@ use crate::world::{World, random_uuid};
 const COPY: &str = "recovering";
 /// The suffix of the original directory afterwards.
 const BEFORE: &str = "before-recovery";
+
+/// The revisions of a shard have gaps and can outrun the clock, so a recovery skips this many.
+const SHARD_REVISION_LEAD: u64 = 1 << 40;
 
 /// A prepared cluster of one that is not in place yet. Dropping it removes the copy.
 pub struct Recovery {
@@ -91,51 +94,26 @@ impl Recovery {
             _lock: lock,
         };
         let directory = Directory::open(&world, &copy, &config.cluster, id)?;
-        recovery.convert(&directory, config, id, fork.is_some()).await?;
+        Survivor {
+            revision: recovery.revision,
+            time_ms: recovery.time_ms,
+            last_log_entry: recovery.last_log_entry,
+            voters: recovery.voters,
+            members: recovery.members,
+        } = convert(&world, &directory, config, id, fork.is_some()).await?;
         fork.map_or(Ok(()), move |cluster| directory.renew(cluster)).map_err(failed)?;
         // The command may be run by root, and the node by a user of its own.
         give_to_owner(&copy.join(&name), &fs::metadata(&path).map_err(failed)?).map_err(failed)?;
         Ok(recovery)
     }
 
-    async fn convert(
-        &mut self,
-        directory: &Directory,
-        config: &Config,
-        id: u64,
-        is_fork: bool,
-    ) -> Result<(), StartError> {
-        let (store, mut log) = open_files(directory)?;
-        let (applied, _) = read_marks(&store.marks())?;
-        let entries = log.try_get_log_entries(applied.map_or(0, |applied| applied.index + 1)..).await?;
-        let time = |entry: &super::types::Entry| match &entry.payload {
-            EntryPayload::Normal(batch) => batch.at_ms,
-            _ => None,
-        };
-        self.time_ms = log.try_get_log_entries(..).await?.iter().rev().find_map(time);
-        let mut applier = Applier::new(id, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
-        applier.apply(stream::iter(entries.into_iter().map(|entry| Ok((entry, None))))).await?;
-        if store.view().shard().is_some() {
-            // Its copy of the catalog may be outdated, and would then give a table to two shards.
-            let message =
-                "a shard cannot be recovered alone; remove it with --lost, or restore a backup into a new cluster";
-            return Err(StartError::Sharded(message));
-        }
-        let (applied, list) = read_marks(&store.marks())?;
-        let empty = || io::Error::new(io::ErrorKind::InvalidData, "the node has no data");
-        let last = applied.ok_or_else(empty)?;
-        (self.revision, self.last_log_entry) = (store.view().revision(), (last.committed_leader_id().term, last.index));
-        let nodes = |disks: &BTreeSet<u64>| disks.iter().copied().map(node_of).collect();
-        self.voters = list.membership().get_joint_config().iter().map(nodes).collect();
-        self.members = list.nodes().map(|(disk, node)| (node_of(*disk), node.addr.clone())).collect();
-        // A node that joined with `--join` need not be in any configuration.
-        let address = config.node(id).map(|node| node.address.clone()).or_else(|| self.members.get(&id).cloned());
-        let address = address.unwrap_or_default();
-        let (disk, cluster) = found_anew(&store, &list, last, id, &address, is_fork)?;
-        store.checkpoint()?;
-        log.purge(last).await?;
-        directory.join(disk, &cluster, NEWEST_EDITION)?;
-        Ok(())
+    /// Makes node `id` a cluster of one in place and without any check, for a world with a disk of its own.
+    ///
+    /// # Errors
+    /// The data cannot be read or written.
+    pub async fn in_place(world: &World, config: &Config, id: u64) -> Result<(), StartError> {
+        let directory = Directory::open(world, &config.data_dir, &config.cluster, id)?;
+        convert(world, &directory, config, id, false).await.map(drop)
     }
 
     /// Replaces the data directory by the prepared one; returns the new path of the old data.
@@ -159,6 +137,52 @@ impl Drop for Recovery {
     }
 }
 
+/// What the remaining node had; `Recovery` explains the fields.
+struct Survivor {
+    revision: u64,
+    time_ms: Option<u64>,
+    last_log_entry: (u64, u64),
+    voters: Vec<BTreeSet<u64>>,
+    members: BTreeMap<u64, String>,
+}
+
+async fn convert(
+    world: &World,
+    directory: &Directory,
+    config: &Config,
+    id: u64,
+    is_fork: bool,
+) -> Result<Survivor, StartError> {
+    let (store, mut log) = open_files(directory)?;
+    let (applied, _) = read_marks(&store.marks())?;
+    let entries = log.try_get_log_entries(applied.map_or(0, |applied| applied.index + 1)..).await?;
+    let time = |entry: &super::types::Entry| match &entry.payload {
+        EntryPayload::Normal(batch) => batch.at_ms,
+        _ => None,
+    };
+    let time_ms = log.try_get_log_entries(..).await?.iter().rev().find_map(time);
+    let mut applier = Applier::new(id, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
+    applier.apply(stream::iter(entries.into_iter().map(|entry| Ok((entry, None))))).await?;
+    if is_fork && store.view().shard().is_some() {
+        return Err(StartError::Sharded("a cluster with shards cannot be forked; restore a backup into a new cluster"));
+    }
+    let (applied, list) = read_marks(&store.marks())?;
+    let empty = || io::Error::new(io::ErrorKind::InvalidData, "the node has no data");
+    let last = applied.ok_or_else(empty)?;
+    let (revision, last_log_entry) = (store.view().revision(), (last.committed_leader_id().term, last.index));
+    let nodes = |disks: &BTreeSet<u64>| disks.iter().copied().map(node_of).collect();
+    let voters = list.membership().get_joint_config().iter().map(nodes).collect();
+    let members: BTreeMap<u64, String> = list.nodes().map(|(disk, node)| (node_of(*disk), node.addr.clone())).collect();
+    // A node that joined with `--join` need not be in any configuration.
+    let address = config.node(id).map(|node| node.address.clone()).or_else(|| members.get(&id).cloned());
+    let address = address.unwrap_or_default();
+    let (disk, cluster) = found_anew(&store, &list, last, id, &address, is_fork, world.clock.now_ms())?;
+    store.checkpoint()?;
+    log.purge(last).await?;
+    directory.join(disk, &cluster, NEWEST_EDITION)?;
+    Ok(Survivor { revision, time_ms, last_log_entry, voters, members })
+}
+
 /// Makes node `id` the only member of a new cluster, with writes that only take effect here. Returns the ids of its
 /// disk and of the cluster.
 fn found_anew(
@@ -168,6 +192,7 @@ fn found_anew(
     id: u64,
     address: &str,
     is_fork: bool,
+    at_ms: u64,
 ) -> Result<(u64, String), StartError> {
     let odd = |e: serde_json::Error| io::Error::new(io::ErrorKind::InvalidData, e);
     let (version, json) = store.view().members()?;
@@ -182,10 +207,12 @@ fn found_anew(
     if is_fork {
         members = Members { cluster: members.cluster, disks: members.disks, ..Members::default() };
     }
+    let is_sharded = store.view().shard().is_some();
+    let lead = if is_sharded { store.view().revision() + SHARD_REVISION_LEAD } else { 0 };
     let writes = [
         Write::RaiseEdition { to: NEWEST_EDITION },
         // Clients of the former cluster must not mistake new revisions for old ones.
-        Write::Restore(RestoreStep::Begin { least: World::default().clock.now_ms() * 1_000 }),
+        Write::Restore(RestoreStep::Begin { least: lead.max(at_ms * 1_000) }),
         // Its watchers may have changes that are lost, so they must not continue.
         Write::TrimHistory { through: u64::MAX },
         Write::SetMembers { after: version, members: serde_json::to_string(&members).map_err(odd)? },
@@ -194,8 +221,8 @@ fn found_anew(
     let alone = openraft::Membership::new(vec![[disk].into()], nodes).map_err(|e| StartError::Raft(e.to_string()))?;
     let alone = Membership::new(Some(last), alone);
     let marks = RaftMetadata { applied: None, membership: Some(serde_json::to_vec(&Encoded(&alone)).map_err(odd)?) };
-    let at_ms = World::default().clock.now_ms();
-    for write in writes {
+    let mark = is_sharded.then(|| Write::Shard(ShardStep::Recover(members.cluster.clone())));
+    for write in writes.into_iter().chain(mark) {
         let proposal = Proposal { write, key: None, at_ms };
         if let Some(Err(refusal)) = store.apply(&[proposal], marks.clone())?.pop() {
             return Err(StartError::Raft(refusal.to_string()));

@@ -135,6 +135,7 @@ impl Group {
             moving,
             shard: None,
             shards: Vec::new(),
+            other_nodes: Vec::new(),
         }
     }
 

@@ -108,14 +108,14 @@ impl GroupState {
         if on(Mutant::MarkedTooEarly) {
             drop(self.prepare_for_edition(next));
         }
-        if let Some(why) = obstacle(&nodes, next, without) {
+        if let Some(why) = upgrade_obstacle(&nodes, next, without) {
             return Err(why);
         }
         if self.directory.edition() == SECOND_EDITION {
             let up = members.iter().zip(&nodes).filter(|(_, node)| node.up).map(|(disk, _)| *disk);
             self.require_equal_replicas(up.collect()).await?;
             // That may have taken long.
-            obstacle(&ask_members().await, next, without).map_or(Ok(()), Err)?;
+            upgrade_obstacle(&ask_members().await, next, without).map_or(Ok(()), Err)?;
         }
         // From now on, nodes that do not know it are refused, and their connections are closed.
         self.prepare_for_edition(next).map_err(Failure::internal)?;
@@ -134,7 +134,7 @@ impl GroupState {
 }
 
 /// What prevents the cluster from using `next`: a node that does not know it, or is down and not named.
-fn obstacle(nodes: &[NodeStatus], next: u32, without: &[u64]) -> Option<Failure> {
+pub(crate) fn upgrade_obstacle(nodes: &[NodeStatus], next: u32, without: &[u64]) -> Option<Failure> {
     let refuse = |message: String, hint: String| {
         Some(Failure::new(Code::NeedsUpgrade, format!("{message}; nothing was changed")).hint(hint))
     };

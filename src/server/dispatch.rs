@@ -31,11 +31,8 @@ use super::routes::{BodyKind, Endpoint, Found, Route, find};
 use super::shard_dispatch::forward_upload;
 use super::{Limits, assets, openapi, reply};
 use crate::model::{Code, Failure, PutMode, check_name, check_row_id, excerpt, normalize_name};
-use crate::protocol::{
-    decode_segment, parse_create_table, parse_create_table_v0, parse_delete, parse_insert, parse_table_shard,
-    parse_update,
-};
-use crate::service::{Disconnected, Outcome, SHARD_HEADER, Session, no_shard};
+use crate::protocol::{decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
+use crate::service::{Disconnected, Outcome, SHARD_HEADER, Session};
 use crate::tls::Shown;
 
 /// The parts of a request.
@@ -156,6 +153,9 @@ impl App {
             }
         };
         let deadline = began + params.timeout;
+        if let Some(shard) = params.number("shard")? {
+            Box::pin(session.limit_to_shard(shard, deadline)).await?;
+        }
         let headers = std::mem::take(&mut request.headers);
         let upgrade = request.upgrade.take();
         let context = RequestContext {
@@ -265,11 +265,7 @@ impl App {
             Endpoint::Undo => Box::pin(undo::undo(session, request)),
             Endpoint::Sql => Box::pin(sql::sql(session, request)),
             Endpoint::ListTables => Box::pin(read::tables(session, request)),
-            Endpoint::CreateTable => match parse_table_shard(&request.body) {
-                Ok(Some(shard)) if shard > 0 && !session.is_sharded() => at_once(Err(no_shard(shard))),
-                Err(failure) => at_once(Err(failure)),
-                Ok(_) => Box::pin(write::create_table(session, request, parse_create_table)),
-            },
+            Endpoint::CreateTable => Box::pin(write::create_placed_table(session, request)),
             Endpoint::DescribeTable => Box::pin(read::table(session, request)),
             Endpoint::DropTable => Box::pin(write::drop_table(session, request)),
             Endpoint::AlterTable => Box::pin(write::alter_table(session, request)),
@@ -281,7 +277,7 @@ impl App {
             Endpoint::RemoveNode => Box::pin(cluster::remove_member(session, request)),
             Endpoint::Lead => Box::pin(cluster::set_leader(session, request)),
             Endpoint::Verify => Box::pin(cluster::verify(session, request)),
-            Endpoint::Upgrade => Box::pin(cluster::upgrade(session)),
+            Endpoint::Upgrade => Box::pin(cluster::upgrade(session, request)),
             Endpoint::FinishUpgrade => Box::pin(cluster::finish_upgrade(session, request)),
             Endpoint::Backup => Box::pin(backup::backup(session, request)),
             Endpoint::Dump => Box::pin(backup::dump(session, request)),

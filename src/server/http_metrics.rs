@@ -16,7 +16,7 @@ const BOUNDS: [f64; 14] =
     [0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
 
 /// The help text of each metric.
-const HELP: [(&str, &str); 27] = [
+const HELP: [(&str, &str); 28] = [
     ("ddb_alarm", "1 while the alarm is on, else 0; the same alarms as in the cluster's status."),
     ("ddb_build_info", "The version that runs, as a label; always 1."),
     ("ddb_disk_free_bytes", "Free space on the disk of the data directory."),
@@ -35,6 +35,7 @@ const HELP: [(&str, &str); 27] = [
     ("ddb_replication_lag_entries", "Log entries that this node has not applied yet."),
     ("ddb_revision", "The revision of the last write that this node has applied."),
     ("ddb_shard", "The number of this node's shard; absent in a cluster without shards."),
+    ("ddb_shard_rows_received_total", "Rows of other shards that this node has asked for, for backups and dumps."),
     ("ddb_snapshots_installed_total", "Snapshots that this node took from a leader."),
     ("ddb_store_bytes", "Size of the store on disk."),
     ("ddb_tables", "Tables in the store."),

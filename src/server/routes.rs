@@ -122,7 +122,7 @@ pub(super) struct Route {
 
 const ROW: &str = "/v1/tables/{table}/rows/{id}";
 const ROWS: &str = "/v1/tables/{table}/rows";
-const CHANGE_PARAMS: &[&str] = &["filter", "all", "order", "limit", "dry_run"];
+const CHANGE_PARAMS: &[&str] = &["filter", "all", "order", "limit", "dry_run", "shard"];
 const IMPORT: &str = "/v1/tables/{table}/import";
 /// The parameters that say how to read a file, after these others.
 macro_rules! with_file_params {
@@ -145,9 +145,10 @@ const IMPORT_PARAMS: &[&str] = with_file_params!(
     "dry_run",
     "replacement"
 );
-const CHANGES_PARAMS: &[&str] = &["filter", "columns", "since", "initial", "follow", "wait", "limit", "format"];
+const CHANGES_PARAMS: &[&str] =
+    &["filter", "columns", "since", "initial", "follow", "wait", "limit", "format", "shard"];
 const ALL_CHANGES_PARAMS: &[&str] =
-    &["table", "since", "initial", "follow", "wait", "limit", "format", "report_replaced"];
+    &["table", "since", "initial", "follow", "wait", "limit", "format", "report_replaced", "shard"];
 const REPLACEMENT: &str = "/v1/tables/{table}/replacements/{replacement}";
 const TABLE: &str = "/v1/tables/{table}";
 const USER: &str = "/v1/users/{name}";
@@ -180,7 +181,12 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     write(Access::Named, Endpoint::DeleteV0, "POST", "/delete", BodyKind::JsonOrForm),
     get(Access::Named, Endpoint::SearchV0, "/search", &["table", "column", "value"]),
     write(Access::Named, Endpoint::CreateTableV0, "POST", "/create_table", BodyKind::JsonOrForm),
-    get(READ, Endpoint::Rows, ROWS, &["filter", "columns", "order", "limit", "cursor", "explain", "count", "at"]),
+    get(
+        READ,
+        Endpoint::Rows,
+        ROWS,
+        &["filter", "columns", "order", "limit", "cursor", "explain", "count", "at", "shard"],
+    ),
     Route { params: CHANGE_PARAMS, ..write(WRITE, Endpoint::UpdateRows, "PATCH", ROWS, BodyKind::Json) },
     Route { params: CHANGE_PARAMS, ..write(WRITE, Endpoint::DeleteRows, "DELETE", ROWS, BodyKind::Nothing) },
     Route {
@@ -191,7 +197,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     write(WRITE, Endpoint::BeginReplacement, "PUT", REPLACEMENT, BodyKind::Nothing),
     Route { params: &["yes"], ..write(WRITE, Endpoint::EndReplacement, "POST", REPLACEMENT, BodyKind::Nothing) },
     write(WRITE, Endpoint::DropReplacement, "DELETE", REPLACEMENT, BodyKind::Nothing),
-    get(READ, Endpoint::Export, "/v1/tables/{table}/export", &["format", "filter", "at"]),
+    get(READ, Endpoint::Export, "/v1/tables/{table}/export", &["format", "filter", "at", "shard"]),
     get(READ, Endpoint::TableChanges, "/v1/tables/{table}/changes", CHANGES_PARAMS),
     get(Access::Named, Endpoint::Changes, "/v1/changes", ALL_CHANGES_PARAMS),
     get(READ, Endpoint::TableHistory, "/v1/tables/{table}/history", &["since", "limit", "cursor"]),
@@ -200,7 +206,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     write(Access::Admin, Endpoint::LimitHistory, "PUT", "/v1/history", BodyKind::Json),
     write(Access::Named, Endpoint::Undo, "POST", "/v1/undo", BodyKind::Json),
     Route {
-        params: &["format", "dry_run", "at"],
+        params: &["format", "dry_run", "at", "shard"],
         ..write(Access::Named, Endpoint::Sql, "POST", "/v1/sql", BodyKind::Json)
     },
     get(Access::Login, Endpoint::ListTables, "/v1/tables", &["sizes"]),
@@ -229,7 +235,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
         params: RESTORE_PARAMS,
         ..write(Access::Admin, Endpoint::Restore, "POST", "/v1/restore", BodyKind::Backup)
     },
-    get(Access::Named, Endpoint::QuerySql, "/v1/sql", &["query", "params", "format", "at"]),
+    get(Access::Named, Endpoint::QuerySql, "/v1/sql", &["query", "params", "format", "at", "shard"]),
     write(INSERT, Endpoint::InsertNew, "POST", ROWS, BodyKind::Json),
     get(Access::Monitor, Endpoint::Slow, "/v1/slow", &["all"]),
     get(Access::Monitor, Endpoint::Load, "/v1/load", &["minutes"]),

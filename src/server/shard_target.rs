@@ -66,8 +66,10 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
             parse_leader_request(body).map(|own| Target::Members(own.id.into_iter().chain(own.prefer).collect()))?
         }
         History | LimitHistory | Restore | Login | Logout | ListUsers | GetUser | PutUser | PatchUser | DropUser
-        | ListTokens | CreateToken | RevokeToken | GetAuth | SetAuth | AddShard | RemoveShard | BeginMove
-        | CancelMove => Target::Main,
+        | ListTokens | CreateToken | RevokeToken | GetAuth | SetAuth | AddShard | BeginMove | CancelMove => {
+            Target::Main
+        }
+        RemoveShard => Target::Removal,
         ListTables | TableChanges | Changes | Backup | Dump | ListShards => Target::Cluster,
         Status | Nodes | Verify | Upgrade | FinishUpgrade | Slow | Load | Logs | Reload | Livez | Readyz | Version
         | Metrics | OpenApi | Root | Asset | Peer | Whoami | PreviewImport | ShardCall => Target::Node,

@@ -8,7 +8,6 @@ use tokio::time::Instant;
 use super::blocking::{blocking, read_error, store_failure};
 use super::output::{ByteStream, Revisioned};
 use super::session::Session;
-use super::shard_backup::tables;
 use super::time_slice::run_slice;
 use crate::backup::{About, Backup};
 use crate::model::{Failure, Level, Need, Table, utc};
@@ -31,7 +30,7 @@ impl Session {
         let (view, group) = (self.read(self.consistency, deadline).await?, self.group().clone());
         let revision = view.revision();
         let tables = blocking(move || {
-            let tables = tables(&view, &names)?.map_err(read_error(&group))?;
+            let tables = view.tables_named(&names)?.map_err(read_error(&group))?;
             let tables: Vec<Arc<Table>> = tables.into_iter().map(|(table, _)| table).collect();
             Ok((Dump::new(view, &tables, schema_only), tables))
         });
@@ -69,7 +68,7 @@ impl Session {
         };
         let (group, is_whole) = (self.group().clone(), names.is_empty());
         let begun = run_slice(&answers.scan_permits, move || {
-            let tables = tables(&view, &names)?.map_err(read_error(&group))?;
+            let tables = view.tables_named(&names)?.map_err(read_error(&group))?;
             let mut backup = Backup::new(&view, &tables, is_whole, about)
                 .map_err(|error| Failure::internal(format!("the backup has no first line: {error}")))?;
             // The first chunk is made before the answer begins, so that an early error gets its own status.

@@ -32,13 +32,19 @@ impl Session {
         }
     }
 
-    pub(crate) async fn upgrade_status(&self) -> Upgrade {
-        self.group().upgrade().await
+    pub(crate) async fn upgrade_status(&self, deadline: Instant) -> Result<Upgrade, Failure> {
+        match self.service.shards.local() {
+            Some(_) => Box::pin(self.upgrade_of_shards(deadline)).await,
+            None => Ok(self.group().upgrade().await),
+        }
     }
 
     /// Raises the edition, without waiting for the nodes in `without`.
     pub(crate) async fn finish_upgrade(&self, without: Vec<u64>, deadline: Instant) -> Result<Upgrade, Failure> {
-        self.group().finish_upgrade(without, deadline).await
+        match self.service.shards.local() {
+            Some(_) => Box::pin(self.finish_upgrade_of_shards(&without, deadline)).await,
+            None => self.group().finish_upgrade(without, deadline).await,
+        }
     }
 
     pub(crate) async fn members(&self) -> Vec<NodeStatus> {

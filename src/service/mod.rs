@@ -40,6 +40,7 @@ mod shard_admin;
 mod shard_backup;
 mod shard_calls;
 mod shard_reports;
+mod shard_upgrade;
 mod slow_log;
 mod sql;
 mod state;

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::blocking::read_error;
 use super::session::Session;
 use crate::model::{
-    AuthMode, Code, Failure, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap, TableRight, WriteOutcome,
+    AuthMode, Code, Failure, MAIN, MapChange, Need, Refusal, ShardId, ShardMap, TableRight, WriteOutcome,
 };
 use crate::shards::{Body, Caller, Exchange, Freshness, Head, calls, no_shard};
 use crate::sql::TableReferences;
@@ -37,6 +37,8 @@ pub(crate) enum Target {
     Cluster,
     /// Main.
     Main,
+    /// Main, even while it waits for other shards after a recovery.
+    Removal,
     /// The shard of these nodes.
     Members(Vec<u64>),
     /// The shard that has all these tables.
@@ -108,6 +110,27 @@ impl Session {
         self.service.is_sharded()
     }
 
+    /// Limits the rows that the operation finds to those in one shard.
+    ///
+    /// # Errors
+    /// `shard_not_found`.
+    pub(crate) async fn limit_to_shard(&mut self, shard: u64, deadline: Instant) -> Result<(), Failure> {
+        let shards = &self.service.shards;
+        let is_known = |id: &ShardId| *id == MAIN || shards.local().is_some_and(|local| local.map.is_active(*id));
+        let known = || ShardId::try_from(shard).ok().filter(is_known);
+        if known().is_none() && self.is_sharded() {
+            shards.required()?;
+            shards.refresh(deadline).await?;
+        }
+        self.shard_filter = Some(known().ok_or_else(|| no_shard(shard))?);
+        Ok(())
+    }
+
+    /// The shard to which the operation is limited.
+    pub(crate) fn shard_filter(&self) -> Option<ShardId> {
+        self.shard_filter
+    }
+
     /// Finds where a request goes. If that is here, its reads check from now on that its tables are still served.
     ///
     /// # Errors
@@ -121,7 +144,11 @@ impl Session {
         let (shards, until) = (self.service.shards.clone(), deadline.min(Instant::now() + SWITCH_WAIT));
         let (sender_version, mut is_current) = (self.caller.map_or(0, |caller| caller.version), false);
         self.catalog_version = shards.version();
-        if matches!(target, Target::Node) || matches!(target, Target::Members(_)) && shards.local().is_none() {
+        let is_recovered = shards.local().map(|local| local.recovered_as.is_some());
+        if matches!(target, Target::Node)
+            || matches!(target, Target::Members(_)) && is_recovered != Some(false)
+            || matches!(target, Target::Removal) && is_recovered == Some(true) && shards.id() == MAIN
+        {
             return Ok(Route::Here);
         }
         if shards.local().is_none() && sender_version > 0 {
@@ -133,9 +160,9 @@ impl Session {
             self.catalog_version = local.map.version;
             self.tables = self.tables_of(target, &view, is_placed, deadline).await?;
             let needed = needed_shards(target, &local.map, &self.tables)?;
-            let lost = self.tables.iter().find(|name| !local.map.is_active(local.map.placement(name).shard));
+            let lost = self.tables.iter().find(|name| local.map.is_lost(name));
             let only = needed.first().copied().unwrap_or(local.id);
-            let is_here = needed.len() <= 1 && only == local.id;
+            let is_here = needed.len() <= 1 && only == local.id && lost.is_none();
             if is_here && self.tables.iter().all(|name| local.serves(name)) {
                 return Ok(Route::Here);
             } else if is_here || local.map.version < sender_version {
@@ -157,7 +184,7 @@ impl Session {
                 let forget = MapChange::Forget(name.clone());
                 return shards.change_map(&crate::model::Actor::Trusted, forget, deadline).await.map(Route::Dropped);
             } else {
-                return Err(self.refusal(&local.map, lost.cloned(), target, key, deadline).await?);
+                return Err(self.refusal(&local.map, target, key, deadline).await?);
             }
         }
     }
@@ -225,7 +252,6 @@ impl Session {
     async fn refusal(
         &self,
         map: &ShardMap,
-        lost: Option<String>,
         target: &Target,
         key: Option<&str>,
         deadline: Instant,
@@ -235,9 +261,7 @@ impl Session {
             view.check(Need::Table(TableRight::Insert, name))
                 .or_else(|_| view.check(Need::Table(TableRight::Read, name)))?;
         }
-        if let Some(table) = lost {
-            return Ok(Refusal::from(Reason::ShardIsLost { shard: map.placement(&table).shard.into(), table }).into());
-        }
+        self.tables.iter().try_for_each(|name| map.check_not_lost(name)).map_err(Refusal::from)?;
         let is_missing =
             |name: &&String| map.placement(name).shard == MAIN && view.named_ignoring_case(name).is_empty();
         let creates = matches!(target, Target::Create(..)) || matches!(target, Target::Sql(own) if own.creates);
@@ -317,7 +341,7 @@ fn needed_shards(target: &Target, map: &ShardMap, tables: &[String]) -> Result<B
         _ => Err(cross_shard("the request concerns the tables of all shards", hint)),
     };
     match target {
-        Target::Main => Ok([MAIN].into()),
+        Target::Main | Target::Removal => Ok([MAIN].into()),
         Target::Revision(revision) => match map.shard_of_revision(*revision) {
             shard if map.shards.contains_key(&shard) && !map.is_active(shard) => Err(Failure::new(
                 Code::Compacted,

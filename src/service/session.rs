@@ -10,7 +10,7 @@ use super::auth::Credentials;
 use super::operation::Operation;
 use super::state::Service;
 use super::trace::{Trace, Wait};
-use crate::model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Requester, Token, Write};
+use crate::model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Requester, ShardId, Token, Write};
 use crate::replication::{Group, ReadWant};
 use crate::secrets::digest_of;
 use crate::shards::Caller;
@@ -38,6 +38,8 @@ pub struct Session {
     pub(super) catalog_version: u64,
     /// The tables for which it was routed here.
     pub(super) tables: Vec<String>,
+    /// The only shard whose rows it finds.
+    pub(super) shard_filter: Option<ShardId>,
 }
 
 /// How an operation has ended.
@@ -68,6 +70,7 @@ impl Session {
             caller: None,
             catalog_version: 0,
             tables: Vec::new(),
+            shard_filter: None,
         }
     }
 
@@ -151,6 +154,17 @@ impl Session {
 
     /// The tables that the client may see, as fresh as `want` requires.
     pub(super) async fn read(&self, want: ReadWant, deadline: Instant) -> Result<View, Failure> {
+        self.read_unfiltered(want, deadline).await.map(|view| self.filter_shard(view))
+    }
+
+    /// The view without rows, if the operation is limited to another shard.
+    pub(super) fn filter_shard(&self, view: View) -> View {
+        let is_left_out = self.shard_filter.is_some_and(|shard| view.shard().is_some_and(|local| local.id != shard));
+        if is_left_out { view.without_rows() } else { view }
+    }
+
+    /// As `read`, whatever shard the operation is limited to.
+    pub(super) async fn read_unfiltered(&self, want: ReadWant, deadline: Instant) -> Result<View, Failure> {
         // The revision may be one of another shard.
         let want = if want.min_revision.is_some() && self.service.is_sharded() { ReadWant::default() } else { want };
         let view = self.trace.measure(Wait::Quorum, self.service.read(&self.requester, want, deadline)).await?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::session::Session;
-use crate::model::{Code, Failure, MAIN, MapChange, MoveKind, Reason, Refusal, ShardId, placement_key};
+use crate::model::{Code, Failure, MAIN, MAX_SHARD, MapChange, MoveKind, Reason, Refusal, ShardId, placement_key};
 use crate::shards::no_shard;
 
 /// A request for a move answers this long before its deadline.
@@ -31,14 +31,22 @@ impl Session {
         deadline: Instant,
     ) -> Result<u64, Failure> {
         let local = self.service.shards.read(deadline).await?.shard().cloned();
-        let is_known = |id: &ShardId| *id == MAIN || local.is_some_and(|local| local.map.is_active(*id));
+        // After a recovery, the map may lack the shard.
+        let recovery = self.service.shards.recovery_failure();
+        let is_active =
+            |id: ShardId| recovery.is_some() && id <= MAX_SHARD || local.is_some_and(|local| local.map.is_active(id));
+        let is_known = |id: &ShardId| *id == MAIN || is_active(*id);
         match ShardId::try_from(id).ok().filter(is_known).ok_or_else(|| no_shard(id))? {
             MAIN => Err(Failure::new(Code::ShardInUse, "shard 0 keeps the catalog, and cannot be removed")),
             _ if !is_confirmed && is_lost => {
                 Err(unconfirmed(format!("the tables of shard {id} would be lost for good")))
             }
             _ if !is_confirmed => Err(unconfirmed(format!("the nodes of shard {id} would end"))),
-            id => self.service.shards.remove(&self.requester.actor, id, is_lost, deadline).await,
+            id => match recovery {
+                Some(_) if is_lost => self.service.shards.give_up(&self.requester.actor, id, deadline).await,
+                Some(failure) => Err(failure),
+                None => self.service.shards.remove(&self.requester.actor, id, is_lost, deadline).await,
+            },
         }
     }
 
@@ -77,7 +85,7 @@ impl Session {
                 if names.is_empty() {
                     return Ok(Some(view.revision()));
                 }
-                shards.check_space(target, bytes, deadline).await?;
+                shards.check_target(target, bytes, deadline).await?;
                 if !is_confirmed {
                     return Err(unconfirmed(format!(
                         "{} would move to shard {target} (rows: {rows}). Afterwards, transactions, SQL and foreign keys \

@@ -13,11 +13,11 @@ use super::output::{ByteStream, Revisioned};
 use super::session::Session;
 use crate::backup::{About, Packer};
 use crate::model::{
-    Actor, Failure, Level, MAIN, Need, Reason, Refusal, Requester, ShardId, ShardMap, THIRD_EDITION, Table, utc,
+    Actor, Failure, Level, MAIN, Need, Refusal, Requester, ShardId, ShardMap, THIRD_EDITION, Table, utc,
 };
 use crate::shards::{Chunks, Snapshot, calls};
 use crate::sql::Dump;
-use crate::store::{FrameMerger, Merged, StoreError, View, decode_schema, encode_schema};
+use crate::store::{FrameMerger, Merged, View, decode_schema, encode_schema};
 
 calls! {
     /// Begins to read tables from a snapshot; all without `names`.
@@ -42,29 +42,12 @@ pub(crate) struct OpenedTables {
 }
 
 /// Tables with their numbers of rows.
-pub(super) type Tables = Vec<(Arc<Table>, u64)>;
-
-/// The tables with these names, or all, sorted by name.
-pub(super) fn tables(view: &View, names: &[String]) -> Result<Result<Tables, StoreError>, Failure> {
-    if names.is_empty() {
-        return Ok(view.tables_and_views());
-    }
-    let mut named = names.iter().map(|name| view.table(name)).collect::<Result<Vec<_>, _>>()?;
-    named.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-    named.dedup_by(|a, b| a.id == b.id);
-    Ok(named.into_iter().map(|table| view.rows(&table).map(|rows| (table, rows))).collect())
-}
+type Tables = Vec<(Arc<Table>, u64)>;
 
 /// The shards that have these tables, or all.
 fn shards_of(map: &ShardMap, names: &[String]) -> Result<BTreeSet<ShardId>, Failure> {
     let all = map.placements.values().map(|own| &own.name).filter(|_| names.is_empty());
-    if let Some(table) = all.chain(names).find(|name| !map.is_active(map.placement(name).shard)) {
-        return Err(Refusal::from(Reason::ShardIsLost {
-            table: table.clone(),
-            shard: map.placement(table).shard.into(),
-        })
-        .into());
-    }
+    all.chain(names).try_for_each(|name| map.check_not_lost(name)).map_err(Refusal::from)?;
     Ok(if names.is_empty() {
         map.active().collect()
     } else {
@@ -78,7 +61,7 @@ fn open(view: View, OpenTables { actor, names, form, .. }: OpenTables) -> Result
     if matches!(form, Form::Backup) {
         view = view.whole(Need::Backup)?;
     }
-    let mut found = tables(&view, &names)?.map_err(store_failure)?;
+    let mut found = view.tables_named(&names)?.map_err(store_failure)?;
     found.retain(|(table, _)| is_main || table.view().is_none());
     let schemas = found.iter().map(|(table, rows)| Ok((encode_schema(table)?, *rows))).collect::<Result<_, _>>();
     let (all, has_users): (Vec<_>, _) =
@@ -123,6 +106,10 @@ impl Session {
             let opened = snapshot.call(index, &call, deadline).await?;
             for (schema, rows) in &opened.tables {
                 tables.push((Arc::new(decode_schema(schema).map_err(store_failure)?), *rows));
+            }
+            if part.shard != snapshot.local.id && !matches!(form, Form::Dump { schema_only: true }) {
+                metrics::counter!("ddb_shard_rows_received_total")
+                    .increment(opened.tables.iter().map(|own| own.1).sum());
             }
             parts.push(opened);
         }

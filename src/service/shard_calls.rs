@@ -40,6 +40,7 @@ impl Session {
     /// The encoded reply to a call.
     pub(crate) async fn answer_call(&self, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
         let shards = &self.service.shards;
+        shards.check_recovered(name)?;
         match name {
             HasAnswer::NAME => serve(body, |call| self.has_answer(call, deadline)).await,
             OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,

@@ -24,7 +24,7 @@ calls! {
     ListTables = "tables" { actor: Actor, with_sizes: bool, is_stale: bool } -> (u64, String);
 }
 
-fn parse<T: DeserializeOwned>(json: &str) -> Result<T, Failure> {
+pub(super) fn parse<T: DeserializeOwned>(json: &str) -> Result<T, Failure> {
     serde_json::from_str(json).map_err(|error| Failure::internal(format!("a shard sent an invalid report: {error}")))
 }
 
@@ -72,8 +72,11 @@ impl Session {
             all.revision = all.revision.max(list.revision);
             all.views.extend(list.views.into_iter().filter(|_| shard == MAIN));
         }
-        let unlisted =
-            local.map.placements.values().filter(|own| !answered.contains(&own.shard) && view.may_see(&own.name));
+        let unlisted = local
+            .map
+            .placements
+            .values()
+            .filter(|own| (own.is_lost || !answered.contains(&own.shard)) && view.may_see(&own.name));
         all.tables.extend(unlisted.map(|own| TableInfo::unavailable(&own.name, own.shard)));
         all.tables.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(TableList { count: all.tables.len() as u64, ..all })
@@ -127,13 +130,16 @@ impl Session {
                         .problems
                         .extend(other.problems.iter().map(|problem| format!("shard {}: {problem}", shard.id)));
                     status.alarms.extend(other.alarms);
+                    status.other_nodes.extend(other.nodes);
                 }
                 Err(failure) => status.problems.push(failure.message),
             }
             status.shards.push(shard);
         }
-        for id in local.map.shards.keys().filter(|id| !local.map.is_active(**id)) {
-            let lost = local.map.placements.values().filter(|own| own.shard == *id).count();
+        status.problems.extend(self.service.shards.recovery_failure().map(|failure| failure.message));
+        for id in local.map.shards.keys() {
+            let lost =
+                local.map.placements.values().filter(|own| own.shard == *id && local.map.is_lost(&own.name)).count();
             status
                 .problems
                 .extend((lost > 0).then(|| format!("tables lost with shard {id}: {lost}; restore or drop them")));

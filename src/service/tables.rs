@@ -33,7 +33,7 @@ impl Session {
         let (group, listed) = (self.group().clone(), view.clone());
         let tables = blocking(move || listed.tables().map_err(read_error(&group))).await?;
         let mut list = TableList::new(&tables, view.revision());
-        list.tables.iter_mut().zip(&tables).for_each(|(info, (table, _))| name_references(&view, table, info));
+        list.tables.iter_mut().zip(&tables).for_each(|(info, (table, _))| complete(&view, table, info));
         list.views = view
             .views()
             .filter_map(|own| Some(NamedSql { name: own.name.clone(), sql: own.view()?.select.clone() }))
@@ -101,9 +101,14 @@ impl Session {
     }
 }
 
-/// Names the columns of parents that the reader may see, where a key refers to their primary key; and the shard.
-fn name_references(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
+/// Adds what the schema alone does not tell.
+fn complete(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
     info.shards.extend(view.shard().map(|local| local.id));
+    name_references(view, table, info);
+}
+
+/// Names the columns of parents that the reader may see, where a key refers to their primary key.
+fn name_references(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
     for (key, described) in table.foreign_keys().zip(&mut info.foreign_keys) {
         let link = view.link(table, key);
         if let Some(parent) = link.parent.as_ref().filter(|parent| view.may_see(&parent.name)) {
@@ -120,6 +125,6 @@ fn describe(view: &View, table: &Arc<Table>) -> Result<TableInfo, StoreError> {
         builds.iter().find(matches).map(|build| build.rows)
     };
     let mut info = TableInfo::new(table, rows).with(view.bytes(table, rows)?, built);
-    name_references(view, table, &mut info);
+    complete(view, table, &mut info);
     Ok(info)
 }

@@ -7,11 +7,11 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use tokio::time::{Instant, sleep};
 
-use super::call::{Describe, Described, Introduce, Introduction, MoveNames, Raise, Summarize};
+use super::call::{Describe, Described, GetUpgrade, Introduce, Introduction, MoveNames, Raise};
 use super::link::{Node, lock};
 use super::node::{Shards, UNKNOWN_GROUP, no_shard};
 use crate::model::{
-    Actor, ClusterStatus, Code, Failure, MAIN, MapChange, MoveKind, Reason, Refusal, ShardId, ShardMap, ShardNodes,
+    Actor, Code, Failure, MAIN, MapChange, MoveKind, NodeStatus, Reason, Refusal, ShardId, ShardMap, ShardNodes,
     THIRD_EDITION, placement_key,
 };
 
@@ -47,7 +47,7 @@ impl Shards {
                 reply => break reply.map_err(|failure| unfit(id, failure.message))?,
             }
         };
-        check_fit(id, &other, &main).map_err(|why| unfit(id, why))?;
+        check_fit(id, &other, &main, self.group.local().edition()).map_err(|why| unfit(id, why))?;
         let revision = self.change_map(actor, MapChange::Add { id, nodes: other.nodes, main }, deadline).await?;
         self.links.forget_leader(id);
         self.push_catalog(id, deadline).await.map_err(Failure::unknown)?;
@@ -66,11 +66,9 @@ impl Shards {
         let local = local.ok_or_else(|| no_shard(id))?;
         let names: Vec<String> =
             local.map.placements.values().filter(|own| own.shard == id).map(|own| own.name.clone()).collect();
-        if is_lost && self.call(id, &Raise { to: 0 }, deadline).await.is_ok() {
-            let message = format!("shard {id} answers, so it is not lost; nothing was changed");
-            return Err(Failure::new(Code::ShardInUse, message).hint("move its tables away, or stop its nodes first"));
-        }
-        if !is_lost {
+        if is_lost {
+            self.check_silent(id, deadline).await?;
+        } else {
             if let Some(table) = self.describe(&local.map, &names, false, deadline).await?.first() {
                 return Err(
                     Refusal::from(Reason::ShardHasTables { shard: id.into(), table: table.name.clone() }).into()
@@ -85,6 +83,15 @@ impl Shards {
         Ok(revision)
     }
 
+    /// Refuses to give up a shard that has a leader.
+    pub(super) async fn check_silent(&self, id: ShardId, deadline: Instant) -> Result<(), Failure> {
+        if self.call(id, &Raise { to: 0 }, deadline).await.is_err() {
+            return Ok(());
+        }
+        let message = format!("shard {id} answers, so it is not lost; nothing was changed");
+        Err(Failure::new(Code::ShardInUse, message).hint("move its tables away, or stop its nodes first"))
+    }
+
     /// The tables and views with these names in any case, from their shards.
     pub(crate) async fn describe(
         &self,
@@ -95,11 +102,8 @@ impl Shards {
     ) -> Result<Vec<Described>, Failure> {
         let mut by_shard = BTreeMap::<ShardId, BTreeSet<String>>::new();
         for name in names {
-            let shard = map.placement(name).shard;
-            if !map.is_active(shard) {
-                return Err(Refusal::from(Reason::ShardIsLost { table: name.clone(), shard: shard.into() }).into());
-            }
-            by_shard.entry(shard).or_default().insert(placement_key(name));
+            map.check_not_lost(name).map_err(Refusal::from)?;
+            by_shard.entry(map.placement(name).shard).or_default().insert(placement_key(name));
         }
         let describe = async |(shard, names)| {
             // One that has not adopted the last move yet would lack its tables.
@@ -109,13 +113,17 @@ impl Shards {
         Ok(try_join_all(by_shard.into_iter().map(describe)).await?.into_iter().flatten().collect())
     }
 
-    /// Refuses a move of this many bytes if a node of the target has too little space.
-    pub(crate) async fn check_space(&self, target: ShardId, bytes: u64, deadline: Instant) -> Result<(), Failure> {
-        let summary = self.call(target, &Summarize {}, deadline).await?;
-        let status: ClusterStatus =
-            serde_json::from_str(&summary.status).map_err(|e| Failure::internal(e.to_string()))?;
+    /// Refuses a move of this many bytes if the target has an earlier edition, or a node of it too little space.
+    pub(crate) async fn check_target(&self, target: ShardId, bytes: u64, deadline: Instant) -> Result<(), Failure> {
+        let (edition, nodes) = self.call(target, &GetUpgrade {}, deadline).await?;
+        // Main is the first to get a new one.
+        if edition < self.group.local().edition() {
+            let message = format!("shard {target} still uses edition {edition}; nothing was changed");
+            return Err(Failure::new(Code::NeedsUpgrade, message).hint("ddb upgrade finish"));
+        }
+        let nodes: Vec<NodeStatus> = serde_json::from_str(&nodes).map_err(|e| Failure::internal(e.to_string()))?;
         let needed = bytes + bytes / 2;
-        match status.nodes.iter().find_map(|node| Some((node.id, node.disk_free.filter(|free| *free < needed)?))) {
+        match nodes.iter().find_map(|node| Some((node.id, node.disk_free.filter(|free| *free < needed)?))) {
             Some((node, free)) => {
                 let message =
                     format!("node {node} has {free} bytes free, and the move needs {needed}; nothing was changed");
@@ -197,13 +205,15 @@ impl Shards {
 }
 
 /// Why a group cannot become shard `id`.
-fn check_fit(id: ShardId, other: &Introduction, main: &ShardNodes) -> Result<(), String> {
+fn check_fit(id: ShardId, other: &Introduction, main: &ShardNodes, edition: u32) -> Result<(), String> {
     let shared = other.nodes.addresses.keys().find(|node| main.addresses.contains_key(node));
     match (shared, &other.unfit) {
         _ if other.shard != id => Err(format!("its nodes are configured as shard {}", other.shard)),
         (Some(node), _) => Err(format!("shard 0 has a node {node} too")),
         (_, Some(problem)) => Err(problem.clone()),
-        _ if other.edition < THIRD_EDITION => Err("its nodes use an earlier edition".into()),
+        _ if other.edition != edition => {
+            Err(format!("it uses edition {}, and shard 0 edition {edition}", other.edition))
+        }
         _ if other.main.as_ref().is_some_and(|own| *own != main.cluster) => Err("it belongs to another cluster".into()),
         _ if other.main.is_none() && other.has_tables => Err("its nodes have tables of their own".into()),
         _ => Ok(()),

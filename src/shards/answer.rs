@@ -6,15 +6,15 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::call::{
-    Adopt, AskNodes, Call, Confirm, CountRestored, Describe, Described, Fetch, GetProgress, Hold, Introduce,
-    Introduction, MoveNames, NextChunk, Poll, Propose, Pull, Raise, ReadPiece, Renew, Report, Summarize, Summary,
-    Verify, serve,
+    Adopt, AskNodes, Call, Confirm, CountRestored, Describe, Described, Fetch, FinishUpgrade, FollowMain, GetProgress,
+    GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Propose, Pull, Raise, ReadPiece, Rejoin,
+    Renew, Report, Summarize, Summary, Verify, serve,
 };
 use super::link::{PING, Pong, lock};
-use super::node::{Shards, store_failure};
+use super::node::Shards;
 use crate::model::{Actor, Code, Failure, MAIN, NodeStatus, ShardStep, move_restore, placement_key};
-use crate::store::{StoreError, View};
-use crate::world::spawn_blocking;
+use crate::replication::blocking::read_error;
+use crate::store::View;
 
 /// The timeout for the nodes of this shard to answer a question about themselves.
 const ASK_TIMEOUT: Duration = Duration::from_millis(500);
@@ -24,6 +24,12 @@ fn json(value: &impl serde::Serialize) -> Result<String, Failure> {
 }
 
 impl Shards {
+    /// Refuses a call that needs the catalog, while that may be old after a recovery.
+    pub(crate) fn check_recovered(&self, call: &str) -> Result<(), Failure> {
+        let is_needed = ![PING, Raise::NAME, FollowMain::NAME, Summarize::NAME, AskNodes::NAME].contains(&call);
+        self.recovery_failure().filter(|_| is_needed).map_or(Ok(()), Err)
+    }
+
     /// The encoded reply to a call.
     ///
     /// # Errors
@@ -63,13 +69,13 @@ impl Shards {
             ReadPiece::NAME => {
                 let read = async |ReadPiece { job, from }| {
                     let view = self.read(deadline).await?;
-                    self.blocking(move || view.read_piece(job, from)).await?
+                    self.group.read_blocking(move || view.read_piece(job, from)).await?
                 };
                 serve::<ReadPiece, _>(body, read).await
             }
             CountRestored::NAME => {
                 let count = async |CountRestored { job }| {
-                    let restores = group.local().restores().map_err(store_failure(group))?;
+                    let restores = group.local().restores().map_err(read_error(group))?;
                     Ok(restores.iter().find(|own| own.restore == move_restore(job)).map_or(0, |own| own.done))
                 };
                 serve::<CountRestored, _>(body, count).await
@@ -83,21 +89,21 @@ impl Shards {
             AskNodes::NAME => {
                 serve(body, async |AskNodes { question }| Ok(group.ask_all(&question, ASK_TIMEOUT).await)).await
             }
+            FollowMain::NAME => serve(body, |call| self.follow_main(call, deadline)).await,
+            Rejoin::NAME => serve(body, |Rejoin { recovered }| self.take_back(recovered, deadline)).await,
+            GetUpgrade::NAME => {
+                serve(body, async |GetUpgrade {}| Ok((group.local().edition(), json(&group.status().await.nodes)?)))
+                    .await
+            }
+            FinishUpgrade::NAME => {
+                serve(body, async |FinishUpgrade { without }| group.finish_upgrade(without, deadline).await.map(drop))
+                    .await
+            }
             _ => Err(Failure::new(
                 Code::BadRequest,
                 format!("this node does not know the call \"{}\"", name.escape_debug()),
             )),
         }
-    }
-
-    async fn blocking<T: Send + 'static>(
-        &self,
-        read: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<T, Failure> {
-        let result = spawn_blocking(read).await;
-        result
-            .map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?
-            .map_err(store_failure(&self.group))
     }
 
     async fn introduce(&self) -> Result<Introduction, Failure> {
@@ -130,7 +136,7 @@ impl Shards {
         let view = self.group.local();
         let placed = view.shard().filter(|_| lists_vacant).into_iter().flat_map(|local| {
             let own = local.map.placements.values().filter(|own| own.shard == local.id);
-            own.filter(|own| local.map.move_of(&own.name).is_none()).map(|own| own.name.clone())
+            own.filter(|own| !own.is_lost && local.map.move_of(&own.name).is_none()).map(|own| own.name.clone())
         });
         Ok(Report {
             version: view.shard().map_or(0, |local| local.map.version),
@@ -167,14 +173,15 @@ impl Shards {
             let (rows, is_view) = (view.rows(&table)?, table.view().is_some());
             Ok(Described { name: table.name.clone(), is_view, rows, bytes: view.bytes(&table, rows)? })
         };
-        self.blocking(move || tables.into_iter().map(describe).collect()).await
+        self.group.read_blocking(move || tables.into_iter().map(describe).collect()).await
     }
 
     pub(crate) async fn summarize(&self) -> Result<Summary, Failure> {
-        let (status, view) = (json(&self.group.status().await)?, self.group.local());
-        let tables = self.blocking(move || view.tables()).await?;
+        let (mut status, view) = (self.group.status().await, self.group.local());
+        status.problems.extend(self.recovery_failure().map(|failure| failure.message));
+        let tables = self.group.read_blocking(move || view.tables()).await?;
         let rows = tables.iter().map(|(_, rows)| rows).sum();
-        Ok(Summary { status, tables: tables.len() as u64, rows, bytes: self.group.store_bytes() })
+        Ok(Summary { status: json(&status)?, tables: tables.len() as u64, rows, bytes: self.group.store_bytes() })
     }
 }
 

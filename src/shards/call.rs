@@ -8,7 +8,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    Applied, Code, CopyPosition, Failure, IdempotencyKey, MoveStatus, Piece, ShardCatalog, ShardId, ShardNodes, Write,
+    Applied, Code, CopyPosition, Failure, IdempotencyKey, MoveStatus, Piece, RecoveredShard, ShardCatalog, ShardId,
+    ShardNodes, Write,
 };
 
 /// A request to a shard.
@@ -73,6 +74,14 @@ calls! {
     Verify = "verify" {} -> String;
     /// Asks all nodes of a shard a question about themselves.
     AskNodes = "ask" { question: String } -> Vec<String>;
+    /// Makes a shard follow a main that was recovered; it replies with its catalog.
+    FollowMain = "follow-main" { nodes: ShardNodes, former_ids: BTreeSet<String> } -> Option<ShardCatalog>;
+    /// Asks main to take a recovered shard back; it replies with its catalog.
+    Rejoin = "rejoin" { recovered: RecoveredShard } -> ShardCatalog;
+    /// Asks for the edition of a shard, and the JSON of the status of its nodes.
+    GetUpgrade = "upgrade" {} -> (u32, String);
+    /// Switches a shard to the newest edition that its nodes know.
+    FinishUpgrade = "finish-upgrade" { without: Vec<u64> } -> ();
 }
 
 /// A group that is to become a shard.

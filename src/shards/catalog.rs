@@ -115,7 +115,10 @@ impl Shards {
     /// # Errors
     /// There is a newer catalog, and this shard has no leader to adopt it.
     pub(crate) async fn fetch_once(&self) -> Result<(), Failure> {
-        let Some(local) = self.local().filter(|local| local.id != MAIN && !self.has_fetched.load(Relaxed)) else {
+        let Some(local) = self
+            .local()
+            .filter(|local| local.id != MAIN && local.recovered_as.is_none() && !self.has_fetched.load(Relaxed))
+        else {
             return Ok(());
         };
         let deadline = Instant::now() + FIRST_FETCH_TIMEOUT;

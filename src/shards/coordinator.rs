@@ -45,9 +45,17 @@ impl Shards {
             let local = self.local();
             if let Some(local) = local.as_ref().filter(|local| !local.map.is_active(local.id)) {
                 sleep(LAST_WORDS).await;
-                return self
-                    .group
-                    .leave(format!("shard {} was removed from the cluster; its files are left alone", local.id));
+                return self.group.leave(format!(
+                    "shard {} was removed from the cluster, or recovered elsewhere; its files are left alone",
+                    local.id
+                ));
+            }
+            if local.as_ref().is_some_and(|local| local.recovered_as.is_some()) {
+                if self.group.is_leader() {
+                    self.try_rejoin().await;
+                }
+                sleep(POLL_INTERVAL).await;
+                continue;
             }
             let led = local.iter().filter(|local| local.id == MAIN && self.group.is_leader());
             let due: Vec<Task> = led
@@ -115,5 +123,6 @@ impl Shards {
 
 fn measure(local: &LocalShard) {
     metrics::gauge!("ddb_shard").set(local.id);
+    metrics::counter!("ddb_shard_rows_received_total").increment(0);
     metrics::gauge!("ddb_move_rows").set(local.copies.values().map(|position| position.rows).sum::<u64>() as f64);
 }

@@ -2,7 +2,7 @@
 //!
 //! `link` has the connections, `call` the requests between shards, and `node` what a node knows and answers. Main's leader
 //! runs `coordinator`: it gives each shard the catalog (`catalog`), and drives moves (`move_tables`). `admin` adds and
-//! removes shards, and `snapshot` reads several at one instant.
+//! removes shards, `recovery` brings a recovered one back, and `snapshot` reads several at one instant.
 //!
 //! Invariants: a shard serves a name only by its own copy of the map, which apply checks; every step is a conditional
 //! write, so any may be repeated, late or lost; nothing depends on a clock.
@@ -18,9 +18,12 @@ mod link;
 mod move_tables;
 mod node;
 mod propose;
+mod recovery;
 mod snapshot;
 
-pub(crate) use call::{AskNodes, Call, GetProgress, Propose, Raise, Summarize, Verify, calls, serve};
+pub(crate) use call::{
+    AskNodes, Call, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, calls, serve,
+};
 pub(crate) use link::{Body, Caller, Exchange, Freshness, HEADER, Head};
 pub(crate) use node::{Shards, no_shard};
 pub(crate) use snapshot::{Chunks, Snapshot};

@@ -104,7 +104,20 @@ impl Shards {
     /// Changes a move, and tells its shards at once.
     async fn change_and_tell(self: &Arc<Self>, job: u64, change: MapChange) -> Result<(), Failure> {
         let (shards, deadline) = (self.participants(job), Instant::now() + STEP_TIMEOUT);
+        let done = match change {
+            MapChange::Advance { step: MoveStep::Close, .. } => "closed",
+            MapChange::Advance { step: MoveStep::Reopen, .. } => "opened again, as the switch took too long",
+            MapChange::Advance { step: MoveStep::Commit(_), .. } => "committed",
+            _ => "cancelled",
+        };
+        let tables = self.current_move(job).filter(|own| own.kind == MoveKind::Tables);
         self.change_map(&Actor::Trusted, change, deadline).await?;
+        if let Some(Move { names, target, .. }) = tables {
+            tracing::info!(
+                "move {job} of {} to shard {target}: {done}",
+                Vec::from_iter(names.into_values()).join(", ")
+            );
+        }
         // The polls tell those that this does not reach. It has a task of its own, as this one ends with the move.
         self.tell_soon(shards);
         Ok(())
@@ -215,6 +228,9 @@ impl Shards {
                 return Ok(position);
             }
             let applied = self.propose(ShardStep::Copy(Box::new(piece)), deadline).await?;
+            if own.kind == MoveKind::Tables && position.final_attempt.is_some() {
+                tracing::info!("move {job}: copied the last piece from shard {source}");
+            }
             // The commit has to follow the revisions of both shards.
             Ok(CopyPosition { revision: position.revision.max(applied.revision), ..position })
         };

@@ -12,12 +12,12 @@ use super::call::Call;
 use super::link::{Body, Caller, Connection, Exchange, Freshness, HEADER, Head, Links, Node};
 use super::snapshot::KeptViews;
 use crate::model::{
-    Actor, Answer, Code, Failure, MAIN, MapChange, Reason, Refusal, Requester, ShardId, ShardState, ShardStep, Write,
-    WriteOutcome,
+    Actor, Answer, Code, Failure, MAIN, MapChange, Reason, Refusal, Requester, ShardId, ShardNodes, ShardState,
+    ShardStep, Write, WriteOutcome,
 };
 use crate::protocol::decode_failure;
 use crate::replication::{Group, ReadWant};
-use crate::store::{LocalShard, StoreError, View};
+use crate::store::{LocalShard, View};
 
 /// Stands for the id of a group that the sender does not know yet.
 pub(super) const UNKNOWN_GROUP: &str = "-";
@@ -49,19 +49,13 @@ pub(crate) struct Shards {
     pub(super) has_fetched: AtomicBool,
     /// When main last polled this node, or this node last asked main for want of that.
     pub(super) last_contact: Mutex<Instant>,
+    /// Why the last attempt to come back after a recovery has failed.
+    pub(super) rejoin_problem: Mutex<Option<String>>,
 }
 
 /// The error for a number that no shard has.
 pub(crate) fn no_shard(shard: impl Into<u64>) -> Failure {
     Refusal::from(Reason::NoSuchShard { shard: shard.into() }).into()
-}
-
-/// The error of a read that failed in the store; it is also reported to the group.
-pub(crate) fn store_failure(group: &Group) -> impl Fn(StoreError) -> Failure + '_ {
-    |error| {
-        group.note(&error);
-        Failure::internal(format!("the store could not be read: {error}"))
-    }
 }
 
 impl Shards {
@@ -79,6 +73,7 @@ impl Shards {
             views: KeptViews::default(),
             has_fetched: AtomicBool::new(false),
             last_contact: Mutex::new(Instant::now()),
+            rejoin_problem: Mutex::default(),
         });
         tokio::spawn(shards.clone().coordinate());
         shards
@@ -94,6 +89,12 @@ impl Shards {
     /// # Errors
     /// `no_leader`, so that clients try again, or another node.
     pub(crate) fn required(&self) -> Result<Arc<LocalShard>, Failure> {
+        let local = self.added()?;
+        local.recovered_as.as_ref().and_then(|_| self.recovery_failure()).map_or(Ok(local), Err)
+    }
+
+    /// The same, even if its map may be old after a recovery.
+    fn added(&self) -> Result<Arc<LocalShard>, Failure> {
         self.local().ok_or_else(|| {
             let shard = self.id();
             let failure = Failure::new(Code::NoLeader, format!("shard {shard} has not been added to its cluster"));
@@ -156,7 +157,9 @@ impl Shards {
         };
         let own = &self.group.config().cluster;
         // A group that waits to be added has no data, and only tells who it is.
-        let is_known = Some(group) == self.group.random_id().as_deref() || group == UNKNOWN_GROUP && self.id() != MAIN;
+        let is_known = Some(group) == self.group.random_id().as_deref()
+            || group == UNKNOWN_GROUP && self.id() != MAIN
+            || self.local().is_some_and(|local| local.former_ids.contains(group));
         if !has_key && self.group.peers_need_key() {
             refuse("this cluster takes only nodes that have its cluster key".into())
         } else if cluster != own {
@@ -178,7 +181,7 @@ impl Shards {
         freshness: Freshness,
         deadline: Instant,
     ) -> Result<Connection, Failure> {
-        let local = self.required()?;
+        let local = self.added()?;
         let known = local.map.shards.get(&shard).filter(|known| known.state != ShardState::Lost);
         self.links.connect((shard, &known.ok_or_else(|| no_shard(shard))?.nodes), freshness, deadline).await
     }
@@ -214,6 +217,17 @@ impl Shards {
                 reply => return Ok((reply?, node)),
             }
         }
+    }
+
+    /// Calls a group that this node's map may lack.
+    pub(super) async fn call_group<C: Call>(
+        &self,
+        group: (ShardId, &ShardNodes),
+        call: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, Failure> {
+        self.links.forget_leader(group.0);
+        self.exchange(self.links.connect(group, Freshness::Current, deadline).await?, call, deadline).await
     }
 
     /// Calls one node.

@@ -20,6 +20,7 @@ use super::node::Shards;
 use crate::model::{Code, Failure, ShardId, ShardMap, ShardStep};
 use crate::mutants::{Mutant, on};
 use crate::replication::HoldScope;
+use crate::replication::blocking::blocking;
 use crate::store::{LocalShard, View};
 use crate::world::{random_u64, spawn_low_priority};
 
@@ -189,7 +190,16 @@ impl Shards {
     ) -> Result<(Snapshot, Vec<Held>), Failure> {
         let freshness = if is_stale { Freshness::Any } else { Freshness::Current };
         let call = Hold { token: random_u64(), hold_ms: hold.as_millis() as u64, is_stale };
-        let replies = join_all(shards.iter().map(|shard| self.call_any(*shard, freshness, &call, deadline))).await;
+        let first_round = async |shard: &ShardId| {
+            let (held, node) = self.call_any(*shard, freshness, &call, deadline).await?;
+            if on(Mutant::ConfirmEarly)
+                && !self.call_node(&node, &Confirm { token: call.token, revision: held.revision }, deadline).await?
+            {
+                return Err(expired());
+            }
+            Ok((held, node))
+        };
+        let replies = join_all(shards.iter().map(first_round)).await;
         let highest = replies.iter().flatten().map(|(held, _)| held.revision).max().unwrap_or(0);
         let part = |(held, node): &(Held, Node)| {
             let revision = if is_stale { held.revision } else { highest };
@@ -239,9 +249,13 @@ impl Shards {
         deadline: Instant,
     ) -> Result<bool, Failure> {
         let kept = lock(&self.views.0).get_mut(&token).map(|kept| (kept.view.revision(), kept.hold.take()));
-        let Some((own, _hold)) = kept else { return Ok(false) };
+        let Some((own, hold)) = kept else { return Ok(false) };
+        if on(Mutant::ConfirmEarly) && hold.is_none() {
+            return self.raise(revision, deadline).await.map(|_| true);
+        }
         if own == revision || on(Mutant::SnapshotNotRaised) {
-            return Ok(self.read(deadline).await?.revision() == own);
+            let view = if on(Mutant::ConfirmWithoutQuorum) { self.group.local() } else { self.read(deadline).await? };
+            return Ok(view.revision() == own);
         }
         match self.propose(ShardStep::Raise { to: revision, if_at: Some(own) }, deadline).await {
             Err(failure) if failure.code == Code::Conflict => Ok(false),
@@ -256,9 +270,7 @@ impl Shards {
         open: impl FnOnce(View) -> Result<(Chunks, T), Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         let view = lock(&self.views.0).get(&token).ok_or_else(expired)?.view.clone();
-        let opened = crate::world::spawn_blocking(move || open(view)).await;
-        let (chunks, reply) =
-            opened.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))??;
+        let (chunks, reply) = blocking(move || open(view)).await?;
         lock(&self.views.0).get_mut(&token).ok_or_else(expired)?.chunks = Some((chunks, 0));
         Ok(reply)
     }

@@ -4,13 +4,21 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::engine::snapshot::{Schemas, Snapshot};
+use super::tables::catalog_summary::CatalogSummary;
 use super::tables::records::{decode_table, encode_table};
 use super::{LocalShard, StoreError, View};
-use crate::model::{Code, Failure, Reason, Refusal, ShardCatalog, Table, hidden_parts, next_revision};
+use crate::model::{
+    Code, Failure, Reason, RecoveredShard, Refusal, ShardCatalog, ShardNodes, Table, hidden_parts, move_job,
+    next_revision, placement_key,
+};
 use crate::mutants::{Mutant, on};
 
 /// The name of a schema from another shard in messages.
 const REMOTE: &str = "a schema of another shard";
+
+/// No shard gives a table an id with this bit, so nothing is stored under one.
+const UNUSED_IDS: u32 = 1 << 31;
 
 impl View {
     /// The state of this shard; `None` in a cluster without shards, and in a shard that was not added yet.
@@ -68,6 +76,32 @@ impl View {
     pub fn is_being_restored(&self, name: &str) -> bool {
         let mut hidden = self.snapshot().schemas.keys().filter_map(|own| hidden_parts(own));
         hidden.any(|(_, own)| own.eq_ignore_ascii_case(name))
+    }
+
+    /// What this shard has after a recovery, as the group of these nodes.
+    pub fn recovered_shard(&self, nodes: ShardNodes) -> RecoveredShard {
+        let (local, names) = (self.shard().cloned().unwrap_or_default(), self.snapshot().schemas.keys());
+        let copies = names.filter_map(|name| hidden_parts(name));
+        RecoveredShard {
+            id: local.id,
+            nodes,
+            former_ids: local.former_ids.clone(),
+            tables: self.shown().map(|table| placement_key(&table.name)).collect(),
+            copies: copies.filter_map(|(restore, name)| Some((placement_key(name), move_job(restore)?))).collect(),
+        }
+    }
+
+    /// The same tables without their rows, as another shard has them.
+    #[must_use]
+    pub fn without_rows(&self) -> View {
+        let emptied = |(name, table): (&String, &Arc<Table>)| {
+            let mut table = Table::clone(table);
+            table.id |= UNUSED_IDS;
+            (name.clone(), Arc::new(table))
+        };
+        let schemas: Schemas = self.snapshot().schemas.iter().map(emptied).collect();
+        let summary = CatalogSummary::new(&schemas);
+        View::new(Arc::new(Snapshot { schemas, summary, ..Snapshot::clone(self.snapshot()) })).read_like(self)
     }
 
     /// The id of a table in cursors, which stays when it moves.

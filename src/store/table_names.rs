@@ -3,11 +3,28 @@
 use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
-use super::View;
 use super::engine::snapshot::Schemas;
-use crate::model::{Need, Table, TableRight, is_hidden};
+use super::{StoreError, View};
+use crate::model::{Failure, Need, Table, TableRight, is_hidden};
+
+/// Tables with their numbers of rows.
+type CountedTables = Vec<(Arc<Table>, u64)>;
 
 impl View {
+    /// The tables with these names, or all tables and views, sorted by name.
+    ///
+    /// # Errors
+    /// Those of `table`. The inner one is that the store's file cannot be read.
+    pub fn tables_named(&self, names: &[String]) -> Result<Result<CountedTables, StoreError>, Failure> {
+        if names.is_empty() {
+            return Ok(self.tables_and_views());
+        }
+        let mut named = names.iter().map(|name| self.table(name)).collect::<Result<Vec<_>, _>>()?;
+        named.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+        named.dedup_by(|a, b| a.id == b.id);
+        Ok(named.into_iter().map(|table| self.rows(&table).map(|rows| (table, rows))).collect())
+    }
+
     /// Whether a table has exactly this name, even if the reader may not see it.
     pub fn has_table(&self, name: &str) -> bool {
         !is_hidden(name) && self.snapshot().schemas.contains_key(name)

@@ -16,10 +16,10 @@ use super::read_changes::{End, compacted};
 use super::remote::{Changes, LONG_POLL, OpenFeed, OpenRows, ReadChanges, layout};
 use super::selection::Selection;
 use super::wake_watchers::{Feeds, LEADERLESS_TIMEOUT};
-use crate::model::{Actor, Code, Failure, Placement, Reason, Refusal, ShardId, ShardMap};
+use crate::model::{Actor, Code, Failure, Placement, Refusal, ShardId, ShardMap};
 use crate::mutants::{Mutant, on};
 use crate::protocol::{Moment, bookmark, feed_end};
-use crate::shards::{Freshness, Raise, Shards, Snapshot};
+use crate::shards::{Freshness, Raise, Shards, Snapshot, no_shard};
 
 /// The timeout of a call, besides its wait for changes.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -69,11 +69,20 @@ pub(crate) struct MergedFeed {
 
 /// The shards that have the tables of a selection.
 fn owners(map: &ShardMap, selection: &Selection) -> Result<BTreeSet<ShardId>, Failure> {
-    let owner = |name: &String| match map.placement(name).shard {
-        shard if map.is_active(shard) => Ok(shard),
-        shard => Err(Refusal::from(Reason::ShardIsLost { table: name.clone(), shard: shard.into() }).into()),
-    };
-    if selection.tables.is_empty() { Ok(map.active().collect()) } else { selection.tables.iter().map(owner).collect() }
+    let owner = |name: &String| map.check_not_lost(name).map(|()| map.placement(name).shard);
+    match selection.shard {
+        _ if !selection.tables.is_empty() => {
+            Ok(selection.tables.iter().map(owner).collect::<Result<_, _>>().map_err(Refusal::from)?)
+        }
+        Some(shard) if !map.is_active(shard) => Err(no_shard(shard)),
+        Some(shard) => Ok([shard].into()),
+        None => Ok(map.active().collect()),
+    }
+}
+
+fn moved_after(table: &str, after: u64, moved_at: u64) -> End {
+    let message = format!("table \"{table}\" was moved at revision {moved_at}, and revision {after} is older");
+    End::Compacted(Failure::new(Code::Compacted, message).hint("initial=true begins with the current rows"), moved_at)
 }
 
 impl From<Failure> for End {
@@ -172,7 +181,14 @@ impl MergedFeed {
                 Ok(())
             }
             _ if self.terms.heals => self.begin_with_rows(deadline).await,
-            _ => Err(compacted(latest, oldest)),
+            _ => match map
+                .placements
+                .values()
+                .find(|own| own.history_start == oldest && oldest > 0 && self.selection.has(&own.name))
+            {
+                Some(moved) => Err(moved_after(&moved.name, latest, oldest)),
+                None => Err(compacted(latest, oldest)),
+            },
         }
     }
 

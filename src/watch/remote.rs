@@ -68,8 +68,15 @@ pub(crate) async fn answer_call(
     deadline: Instant,
 ) -> Option<Result<Vec<u8>, Failure>> {
     let open_rows = async |OpenRows { token, selection, is_first }| {
-        let open =
-            move |view| Ok((Box::new(Rows::new(view, &selection)?.into_lines(selection, is_first)) as Chunks, ()));
+        let open = move |view: View| {
+            Ok((
+                Box::new(
+                    Rows::new(if is_left_out(&view, &selection) { view.without_rows() } else { view }, &selection)?
+                        .into_lines(selection, is_first),
+                ) as Chunks,
+                (),
+            ))
+        };
         shards.open_view(token, open).await
     };
     Some(match name {
@@ -78,6 +85,11 @@ pub(crate) async fn answer_call(
         OpenRows::NAME => serve::<OpenRows, _>(body, open_rows).await,
         _ => return None,
     })
+}
+
+/// Whether a selection is limited to another shard.
+fn is_left_out(view: &View, selection: &Selection) -> bool {
+    selection.shard.zip(view.shard()).is_some_and(|(wanted, local)| wanted != local.id)
 }
 
 fn with_id(table: &Table, id: u32) -> Table {
@@ -132,14 +144,15 @@ async fn read(shards: &Shards, group: &Group, call: ReadChanges, deadline: Insta
         selection.anchor = Some(Arc::new(with_id(&table, id)));
     }
     let encode = move || {
-        let (upto, mut ends) = (final_revision(&view, &selection), Vec::new());
+        let (upto, is_left_out, mut ends) =
+            (final_revision(&view, &selection), is_left_out(&view, &selection), Vec::new());
         let piece = encode_changes(&view, &Arc::new(selection), after..upto, u64::MAX, |revision, end| {
             ends.push((revision, end))
         })?;
         let mut start = 0;
         let line = |(revision, end)| (revision, piece.lines.slice(std::mem::replace(&mut start, end)..end));
+        ends.retain(|_| !is_left_out);
         Ok(Changes { layout, through: piece.through, lines: ends.into_iter().map(line).collect(), end: piece.end })
     };
-    let encoded = crate::world::spawn_blocking(encode).await;
-    encoded.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?.map_err(unreadable)
+    group.read_blocking(encode).await
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::shared::unreadable;
 use crate::model::{
-    Changed, Code, Condition, Failure, Filter, RevisionChanges, Row, RowChange, RowMigration, SchemaChange, Table,
-    Value,
+    Changed, Code, Condition, Failure, Filter, RevisionChanges, Row, RowChange, RowMigration, SchemaChange, ShardId,
+    Table, Value,
 };
 use crate::protocol::{
     ToldRow, Why, close_changes, open_changes, write_altered_table, write_changed_row, write_changed_table,
@@ -28,6 +28,8 @@ pub struct Selection {
     pub events: bool,
     /// Whether a table that was restored or replaced is reported, instead of ending the feed.
     pub reports_replaced: bool,
+    /// The only shard whose rows and changes are included.
+    pub shard: Option<ShardId>,
     /// The schema in which the filters and columns were given; set by `resolve`.
     #[serde(skip)]
     pub anchor: Option<Arc<Table>>,

@@ -19,6 +19,7 @@ fn linked_tables_move_together_and_keep_their_rules() {
         fails 8 ddb table create orders id:int user:int:references=users
         ddb table create orders id:int user:int:references=users:on-delete=cascade --shards 1
         ddb table create log id:int
+        ddb wait --for nodes=3
         ddb sql --write "INSERT INTO users (mail) VALUES ('a'), ('b'), ('c'); INSERT INTO orders (user) VALUES (1), (2);
             DELETE FROM users WHERE id = 3"
         ddb sql --write 'CREATE VIEW buyers AS SELECT mail FROM users JOIN orders ON user = users.id'
@@ -55,5 +56,33 @@ fn a_backup_puts_tables_back_into_their_shards() {
         ddb restore all.ddb --table t2 --as copy --shards 1
         is '2,2' ddb sql 'SELECT id, (SELECT id + 1 FROM t1) FROM copy'
         ddb verify
+    "#);
+}
+
+#[test]
+fn shard_limits_reads_and_bulk_changes_to_its_rows() {
+    run(r#"
+        ddb table create t id:int n:int --shards 1
+        ddb table index t add n
+        ddb insert t 1 n=5
+        for shard in 0 2; do
+            is '' ddb search t --shard $shard
+            is '' ddb search t n=5 --at 0s --shard $shard
+            is 't,0' ddb search t --count --shard $shard
+            is '' ddb export t --shard $shard
+            is 0 ddb sql 'SELECT count(*) FROM t' --shard $shard
+            is 0 ddb sql 'SELECT count(*) FROM t WHERE id = 1' --shard $shard
+            test -z "$(ddb watch t --initial --no-follow --shard $shard | grep n=5)"
+            ddb delete t --all --yes --shard $shard
+            fails 4 ddb update t --all --limit 1 n=6 --shard $shard
+        done
+        is 1 ddb sql 'SELECT count(*) FROM t WHERE id = 1' --shard 1
+        revision=$(ddb update t --where n=5 n=7 --yes --shard 1 -o csv | tail -n 1 | cut -d, -f4)
+        is '1,7' ddb export t --shard 1
+        for what in t --all; do
+            ddb watch $what --since $((revision - 1)) --no-follow --shard 1 -o jsonl | grep '"n":7'
+            test -z "$(ddb watch $what --since $((revision - 1)) --no-follow --shard 2 -o jsonl)"
+        done
+        fails 4 ddb search t --shard 3
     "#);
 }

@@ -33,6 +33,8 @@ pub(crate) struct Said {
     pub(crate) leader: Arc<AtomicU64>,
     /// The last granted vote, by whom and to whom, until it is taken.
     pub(crate) granted: Arc<Mutex<Option<(u64, u64)>>>,
+    /// The lines about the steps of moves, until they are taken.
+    pub(crate) moves: Arc<Mutex<Vec<String>>>,
     /// The node that is currently running.
     running: Arc<AtomicU64>,
 }
@@ -83,6 +85,8 @@ impl<S: Subscriber> Layer<S> for Listening {
             self.said.differences.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("acknowledged log entries are gone") {
             assert!(self.said.expects_rollback.load(Ordering::Relaxed), "{text}");
+        } else if text.starts_with("move ") {
+            self.said.moves.lock().unwrap().push(text.clone());
         } else if text.starts_with("the log has room again") {
             self.said.resumed.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("handle vote request result") && text.ends_with("result: Ok(())") {

@@ -10,7 +10,8 @@
 //! `growth.rs` adds nodes to the configuration; `scene.rs` plays scenarios, where nothing is left to chance: `clocks.rs`,
 //! `divergence.rs`, `far.rs`, `full.rs`, `left_out.rs`, `members.rs`, `partial.rs`.
 //! `mixed.rs` gives the mixed workload a cluster of its own, and `replay.rs` applies its log in other batches.
-//! `shards.rs` moves tables between three shards under faults, with the clients of `shard_clients.rs`.
+//! `shards.rs` moves tables between three shards under faults, with the clients of `shard_clients.rs`; `shard_races.rs`
+//! and `shard_recovery.rs` have its scenarios.
 //!
 //! `make sim` runs as many seeds as are asked for; SEED=… runs one, SIM_LOG=debug shows its nodes' logs.
 
@@ -51,6 +52,8 @@ mod run;
 mod scene;
 mod scripts;
 mod shard_clients;
+mod shard_races;
+mod shard_recovery;
 mod shards;
 mod upgrades;
 #[path = "../workload/mod.rs"]

@@ -142,16 +142,28 @@ pub(crate) fn run(seed: u64) -> BTreeSet<&'static str> {
     kinds
 }
 
-/// Runs seeds on all cores; three or more must have every kind of write between them.
-fn run_all(seeds: Vec<u64>) {
-    let (mut kinds, mut failed) = (BTreeSet::new(), Vec::new());
+/// Runs seeds on all cores, and returns their results. None may fail.
+pub(crate) fn in_parallel<T: Send + 'static>(seeds: &[u64], run: fn(u64) -> T) -> Vec<T> {
+    let (mut results, mut failed) = (Vec::new(), Vec::new());
     for seeds in seeds.chunks(std::thread::available_parallelism().map_or(1, usize::from)) {
         let threads: Vec<_> = seeds.iter().map(|&seed| (seed, std::thread::spawn(move || run(seed)))).collect();
         for (seed, thread) in threads {
-            thread.join().map_or_else(|_| failed.push(seed), |found| kinds.extend(found));
+            thread.join().map_or_else(|_| failed.push(seed), |result| results.push(result));
         }
     }
     assert!(failed.is_empty(), "{} of {} seeds failed: {failed:?}", failed.len(), seeds.len());
+    results
+}
+
+/// The number of seeds in SEEDS, beginning with SEED.
+pub(crate) fn chosen_seeds() -> Vec<u64> {
+    let number = |name: &str| std::env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
+    (number("SEED")..).take(number("SEEDS") as usize).collect()
+}
+
+/// Three or more seeds must have every kind of write between them.
+fn run_all(seeds: &[u64]) {
+    let kinds: BTreeSet<&str> = in_parallel(seeds, run).into_iter().flatten().collect();
     // `shards` replays the steps of shards.
     let missing: Vec<_> = replay::KINDS.iter().filter(|kind| !kinds.contains(*kind) && **kind != "Shard").collect();
     assert!(seeds.len() < 3 || missing.is_empty(), "these kinds of writes never took effect: {missing:?}");
@@ -159,13 +171,11 @@ fn run_all(seeds: Vec<u64>) {
 
 #[test]
 fn every_kind_of_write_keeps_the_eight_laws() {
-    run_all((1..=3).collect());
+    run_all(&[1, 2, 3]);
 }
 
-/// Runs the number of seeds in SEEDS, beginning with SEED.
 #[test]
 #[ignore = "make workload runs it"]
 fn seeds() {
-    let number = |name: &str| std::env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
-    run_all((number("SEED")..).take(number("SEEDS") as usize).collect());
+    run_all(&chosen_seeds());
 }

@@ -98,7 +98,9 @@ fn hunt() {
         panic!("{name}: no scenario reveals it");
     }
     if is_of_shards(mutant) {
+        crate::shard_races::ALL.iter().for_each(|scenario| scenario());
         crate::shards::a_revocation_waits_for_all_shards();
+        crate::shard_recovery::a_recovered_main_goes_on_with_the_newest_catalog();
     }
     SEEDS.store(true, Ordering::Relaxed);
     if matches!(mutant, Mutant::ScriptSharesBatch | Mutant::DefaultNotBackfilled) {

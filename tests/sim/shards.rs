@@ -11,6 +11,7 @@ use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use crate::http::{log_in, log_out};
+use crate::mixed::{chosen_seeds, in_parallel};
 use crate::replay;
 use crate::run::TICK;
 use crate::scene::{Scene, ask, play_seed};
@@ -24,12 +25,12 @@ const FAULTS: u64 = 10;
 /// The number of steps of the mixed workload.
 const MIXED_STEPS: u64 = 80;
 
-fn nodes_of(shard: u64) -> std::ops::RangeInclusive<u64> {
+pub(crate) fn nodes_of(shard: u64) -> std::ops::RangeInclusive<u64> {
     3 * shard + 1..=3 * shard + 3
 }
 
 /// Sends a request through a node until it succeeds.
-fn succeed(scene: &mut Scene, node: u64, method: &'static str, path: &str, body: Value) {
+pub(crate) fn succeed(scene: &mut Scene, node: u64, method: &'static str, path: &str, body: Value) {
     let request = Request::new(method, path).json(body);
     scene.ask(&request.to_string(), async move {
         loop {
@@ -42,7 +43,7 @@ fn succeed(scene: &mut Scene, node: u64, method: &'static str, path: &str, body:
 }
 
 /// Adds the shards, and creates a table in each.
-fn begin(scene: &mut Scene) {
+pub(crate) fn begin(scene: &mut Scene) {
     scene.shared.shard_size.set(Some(3));
     scene.sim.set_max_message_latency(TICK * 3);
     for (shard, table) in (0..).zip(TABLES) {
@@ -121,12 +122,15 @@ pub(crate) fn run(seed: u64) {
     });
 }
 
-/// The mixed workload through all nodes, on tables that move between its steps.
+/// The mixed workload through all nodes, under faults, on tables that move between its steps.
 fn run_mixed(seed: u64) {
     crate::mixed::thresholds(seed).install();
     play_seed(seed, NODES, |scene| {
         begin(scene);
+        let (is_running, mut rng) = (Rc::new(()), StdRng::seed_from_u64(seed));
+        let running = is_running.clone();
         start(scene, "workload", async move {
+            let _running = running;
             let mut workload = Workload::new(CLUSTER, Options::shared(seed, "mixed", Release::Current));
             for step in 0..MIXED_STEPS {
                 workload.step().await?;
@@ -136,7 +140,10 @@ fn run_mixed(seed: u64) {
             }
             workload.check_nodes().await
         });
-        scene.sim.run().unwrap();
+        while Rc::strong_count(&is_running) > 1 {
+            scene.pass(Duration::from_millis(rng.random_range(1_000..3_000)));
+            disturb(scene, &mut rng);
+        }
     });
 }
 
@@ -153,15 +160,7 @@ fn tables_keep_their_rows_and_changes_while_they_move() {
 #[test]
 #[ignore = "make shards runs it"]
 fn seeds() {
-    let number = |name: &str| std::env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
-    let seeds: Vec<u64> = (number("SEED")..).take(number("SEEDS") as usize).collect();
-    let mut failed = Vec::new();
-    for seeds in seeds.chunks(std::thread::available_parallelism().map_or(1, usize::from)) {
-        let threads: Vec<_> =
-            seeds.iter().map(|&seed| (seed, std::thread::spawn(move || (run_mixed(seed), run(seed))))).collect();
-        failed.extend(threads.into_iter().filter_map(|(seed, thread)| thread.join().err().map(|_| seed)));
-    }
-    assert_eq!(failed, Vec::<u64>::new());
+    in_parallel(&chosen_seeds(), |seed| (run_mixed(seed), run(seed)));
 }
 
 #[test]
@@ -206,6 +205,38 @@ fn a_shard_that_was_given_up_takes_no_write_when_it_starts_again() {
         while !scene.is_removed(4) {
             let answer = scene.ask(&format!("a write at {:?}", scene.sim.elapsed()), put(4));
             assert!(!matches!(answer, Ok((200..300, _))) && scene.sim.elapsed().as_secs() < 60, "{answer:?}");
+        }
+    });
+}
+
+#[test]
+#[cfg(feature = "next-edition")]
+#[ignore = "make upgrade runs it"]
+fn an_upgrade_checks_all_shards_before_it_raises_any() {
+    play_seed(1, NODES, |scene| {
+        let (new, old) = (ddb::model::NEWEST_EDITION, ddb::model::NEWEST_EDITION - 1);
+        (1..=NODES).for_each(|node| scene.runs(node, Some(old)));
+        begin(scene);
+        let renew = |scene: &mut Scene, node| {
+            scene.runs(node, None);
+            scene.restart(node);
+            scene.pass(Duration::from_secs(1));
+        };
+        (1..NODES).for_each(|node| renew(scene, node));
+        let mut number = 0;
+        let mut send = |scene: &mut Scene, node, method, path: &str| {
+            let request = Request::new(method, path).json(json!({}));
+            number += 1;
+            scene.ask(&number.to_string(), async move { CLUSTER.retry(node, &request).await.unwrap() })
+        };
+        let refused = send(scene, 5, "POST", "/v1/upgrade");
+        assert!(refused.code() == "needs_upgrade" && refused.to_string().contains("node 203"), "{refused}");
+        assert_eq!(send(scene, 1, "POST", "/v1/tables/a/truncate").code(), "needs_upgrade");
+        renew(scene, NODES);
+        let finished = send(scene, 5, "POST", "/v1/upgrade").json;
+        assert_eq!((&finished["edition"], finished["nodes"].as_array().map(Vec::len)), (&json!(new), Some(9)));
+        for table in TABLES {
+            assert_eq!(send(scene, 1, "POST", &format!("/v1/tables/{table}/truncate")).status, 200);
         }
     });
 }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use ddb::config::{Config, NodeConfig};
 use ddb::disk::{Disk as _, SimDisk};
 use ddb::model::{Configured, NEWEST_EDITION, NODES_PER_SHARD, ShardId};
-use ddb::replication::{Group, StartError};
+use ddb::replication::{Group, Recovery, StartError};
 use ddb::server::{Limits, run};
 use ddb::world::{Clock, Dialled, Listener, Network, Stream, World};
 use tokio::time::Instant;
@@ -169,6 +169,14 @@ impl Shared {
         let Some(size) = self.shard_size.get() else { return (0, node) };
         let shard = (node - 1) / size;
         (shard as ShardId, shard * NODES_PER_SHARD + (node - 1) % size + 1)
+    }
+
+    /// Does what `ddb recover` does to the disk of a node that is stopped.
+    pub(crate) async fn recover(&self, id: u64) -> Result<(), StartError> {
+        let (disk, offset) = self.with(id, |node| (node.disk.clone(), node.clock.clone()));
+        let (network, clock) = (Arc::new(SimNetwork), Arc::new(SimClock(offset)));
+        let world = World { network, clock, disk: Some(Arc::new(disk)), edition: None };
+        Recovery::in_place(&world, &self.config(id), self.identity(id).1).await
     }
 
     fn config(&self, id: u64) -> Config {

@@ -81,6 +81,17 @@ async fn pull(global: &Global, context: &Context) -> Result<(), CliError> {
         return Err(usage("there is no configuration file", "--config names one; ddb init writes one"));
     };
     let status = context.client()?.status().await?;
+    if let Some(shard) = status.shard
+        && let own = Config::load(Some(&path), &[])?.shard
+        && own != shard
+    {
+        let message = format!(
+            "{} is the configuration of shard {own}, and node {} is in shard {shard}",
+            path.display(),
+            status.node
+        );
+        return Err(usage(message, format!("name a node of shard {own} with -e")));
+    }
     let is_member = |node: &&NodeStatus| node.member.is_some_and(|member| member != Member::Waiting);
     let nodes = status.nodes.iter().filter(is_member).map(|node| {
         let leads = status.preferred_leader == Some(node.id);

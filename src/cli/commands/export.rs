@@ -56,6 +56,9 @@ pub(crate) struct Args {
     /// Answer as of this moment of the past: a revision, a time, or a span back from now
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true, conflicts_with_all = ["backup", "into"])]
     at: Option<String>,
+    /// Only the rows that are in this shard
+    #[arg(long, value_name = "N", conflicts_with_all = ["backup", "into"])]
+    shard: Option<u64>,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
@@ -69,7 +72,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Format::Csv => LineFormat::Csv,
         // The variable is for results that people read; an export is for programs.
         _ if !context.format_given => LineFormat::Jsonl,
-        Format::Excel if args.backup.is_none() && args.at.is_none() => {
+        Format::Excel if args.backup.is_none() && args.at.is_none() && args.shard.is_none() => {
             return printed(&args.table, &words, context).await;
         }
         Format::Excel | Format::Json | Format::Tsv | Format::Raw | Format::Line | Format::Markdown => {
@@ -85,7 +88,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         offline_backup::export(file, &args.table, &filters, format, |bytes| lines.write(bytes))?;
         return lines.end();
     }
-    let client = as_of(context.client()?, args.at.as_deref(), context).await?;
+    let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
     let mut export = client.export(&args.table, &words, format).await?;
     while let Some(bytes) = export.next().await? {
         lines.write(&bytes)?;

@@ -69,6 +69,9 @@ pub(crate) struct Args {
     /// Answer as of this moment of the past: a revision, a time, or a span back from now
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     at: Option<String>,
+    /// Only the rows that are in this shard
+    #[arg(long, value_name = "N")]
+    shard: Option<u64>,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
@@ -86,12 +89,12 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         explain: args.explain,
         count: args.count,
     };
-    let is_past = args.at.is_some();
-    let client = as_of(context.client()?, args.at.as_deref(), context).await?;
+    let is_limited = args.at.is_some() || args.shard.is_some();
+    let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
     let found = if args.explain {
         explain(&client, &search, context).await
     } else if args.count {
-        count(&client, &search, is_past, context).await
+        count(&client, &search, is_limited, context).await
     } else if args.keys_only {
         Listing::new(context, Some(Shape::only(&[ROW_ID.into()])), true).run(&client, &search).await
     } else {
@@ -118,8 +121,8 @@ fn check_order(order: &str) -> Result<(), CliError> {
     Err(usage(format!("\"{order}\" is not a list of columns"), format!("write --order {}", meant.join(","))))
 }
 
-async fn count(client: &Client, search: &Search, is_past: bool, context: &Context) -> Result<u64, CliError> {
-    let count = if search.filters.is_empty() && !is_past {
+async fn count(client: &Client, search: &Search, is_limited: bool, context: &Context) -> Result<u64, CliError> {
+    let count = if search.filters.is_empty() && !is_limited {
         client.table(&search.table).await?.rows.min(search.limit.unwrap_or(u64::MAX))
     } else {
         client.search(search).next().await?.map_or(0, |page| page.count)

@@ -89,6 +89,9 @@ pub(crate) struct Args {
     /// Answer as of this moment of the past: a revision, a time, or a span back from now
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true, conflicts_with = "backup")]
     at: Option<String>,
+    /// Only the rows that are in this shard
+    #[arg(long, value_name = "N", conflicts_with_all = ["backup", "write"])]
+    shard: Option<u64>,
     #[command(flatten)]
     assertions: Assertions,
 }
@@ -139,7 +142,7 @@ async fn execute(args: Args, context: &Context) -> Result<u64, CliError> {
     let warnings = match &args.backup {
         Some(file) => offline_backup::sql(file, &query, context, &mut shown)?,
         None => {
-            let client = as_of(context.client()?, args.at.as_deref(), context).await?;
+            let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
             let mut answer = client.sql(&query).await?;
             shown.columns(std::mem::take(&mut answer.columns))?;
             while let Some(rows) = answer.next().await? {

@@ -112,11 +112,15 @@ const SPARE: [&str; 8] = ["free", "version", "term", "disk", "applied", "fsync p
 /// The status of the cluster: a summary, its problems, and a row per node.
 pub(crate) fn view(status: &ClusterStatus, format: Format) -> View {
     let columns = ["id", "address", "role", "state", "term", "applied", "lag", "fsync p99", "disk", "free", "version"];
+    let is_led = |node: &NodeStatus| status.shards.iter().any(|shard| shard.quorum && shard.nodes.contains(&node.id));
     let mut rows: Vec<_> = status.nodes.iter().map(|node| row(node, status.leader.is_some())).collect();
+    rows.extend(status.other_nodes.iter().map(|node| row(node, is_led(node))));
     if format == Format::Table {
         // Without http://, which -e accepts as well and which all addresses have.
         let short = |address: &String| text(without_scheme(address));
-        rows.iter_mut().zip(&status.nodes).for_each(|(row, node)| row[1] = short(&node.address));
+        rows.iter_mut()
+            .zip(status.nodes.iter().chain(&status.other_nodes))
+            .for_each(|(row, node)| row[1] = short(&node.address));
     }
     View::list(&columns, rows).layout(Layout::Titled(title(status))).json(status).sparing(&SPARE)
 }
@@ -285,6 +289,7 @@ mod tests {
             moving: Vec::new(),
             shard: None,
             shards: Vec::new(),
+            other_nodes: Vec::new(),
         }
     }
 

@@ -8,7 +8,7 @@ use super::watch::wait_for_row;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
 use crate::client::{Client, ClientError};
-use crate::model::{Code, NodeStatus, check_name};
+use crate::model::{ClusterStatus, Code, NodeStatus, check_name};
 
 /// The default timeout.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -84,15 +84,22 @@ impl Condition {
             Condition::Leader => client.status().await.map(|status| {
                 (!status.quorum)
                     .then(|| status.problems.first().cloned().unwrap_or_else(|| "there is no leader".into()))
+                    .or_else(|| leaderless_shard(&status))
             }),
             Condition::Nodes(wanted) => client.status().await.map(|status| {
-                let up = status.nodes.iter().filter(|node| node.is_healthy()).count();
+                let up = status.nodes.iter().chain(&status.other_nodes).filter(|node| node.is_healthy()).count();
                 (up < *wanted).then(|| format!("{up} of {wanted} nodes are up"))
             }),
             Condition::AllNodes => client.status().await.map(|status| {
                 let moving = status.moving.first();
                 let moving = moving.map(|id| format!("the cluster has not stored the new address of node {id} yet"));
-                status.nodes.iter().find_map(behind).or(moving)
+                status
+                    .nodes
+                    .iter()
+                    .chain(&status.other_nodes)
+                    .find_map(behind)
+                    .or(moving)
+                    .or_else(|| leaderless_shard(&status))
             }),
             Condition::Table(name) => match client.table(name).await {
                 Err(error) if error.failure().is_some_and(|f| f.code == Code::TableNotFound) => {
@@ -112,6 +119,10 @@ fn behind(node: &NodeStatus) -> Option<String> {
         None => Some("there is no leader".into()),
         Some(lag) => (lag > CAUGHT_UP_ENTRIES).then(|| format!("node {} is {lag} log entries behind", node.id)),
     }
+}
+
+fn leaderless_shard(status: &ClusterStatus) -> Option<String> {
+    status.shards.iter().find(|shard| !shard.quorum).map(|shard| format!("shard {} has no leader", shard.id))
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {

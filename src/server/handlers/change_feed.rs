@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use warp::Reply as _;
 use warp::reply::Response;
 
-use crate::model::{Failure, Level, check_name};
+use crate::model::{Failure, Level, ShardId, check_name};
 use crate::protocol::{feed_end, feed_failure, parse_duration};
 use crate::server::connection::in_flight::Watching;
 use crate::server::reply;
@@ -33,7 +33,7 @@ const RETRY: &[u8] = b"retry: 1000\n\n";
 /// `GET /v1/changes` and `GET /v1/tables/{table}/changes`.
 pub(in crate::server) async fn changes(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let events = events(&request)?;
-    let (selection, terms) = (selection(&request, events)?, terms(&request)?);
+    let (selection, terms) = (selection(&request, events, session.shard_filter())?, terms(&request)?);
     // A browser that reconnects continues after the last event that it received.
     let last = request.headers.get(LAST_EVENT_ID).and_then(|value| value.to_str().ok()).filter(|id| !id.is_empty());
     let since = last.or(request.params.get("since"));
@@ -78,7 +78,7 @@ fn accepts_events(headers: &HeaderMap) -> bool {
     kinds.split(',').any(|kind| kind.split(';').next().is_some_and(|kind| kind.trim() == "text/event-stream"))
 }
 
-fn selection(request: &RequestContext, events: bool) -> Result<Selection, Failure> {
+fn selection(request: &RequestContext, events: bool, shard: Option<ShardId>) -> Result<Selection, Failure> {
     let is_single = !request.table.is_empty();
     let mut tables: Vec<String> = request.params.all("table").map(String::from).collect();
     tables.iter().try_for_each(|table| check_name("table", table))?;
@@ -93,7 +93,7 @@ fn selection(request: &RequestContext, events: bool) -> Result<Selection, Failur
         return Err(bad("parameter \"columns\" must be a list of names, separated by commas"));
     }
     let (filters, reports_replaced) = (request.params.filters()?, request.params.flag("report_replaced")?);
-    Ok(Selection { tables, is_single, filters, columns, events, reports_replaced, anchor: None })
+    Ok(Selection { tables, is_single, filters, columns, events, reports_replaced, shard, anchor: None })
 }
 
 fn terms(request: &RequestContext) -> Result<Terms, Failure> {

@@ -22,8 +22,8 @@ pub(in crate::server) async fn verify(session: &Session, request: RequestContext
 }
 
 /// `GET /v1/upgrade`.
-pub(in crate::server) async fn upgrade(session: &Session) -> Result<Response, Failure> {
-    encoded(200, &session.upgrade_status().await)
+pub(in crate::server) async fn upgrade(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    encoded(200, &session.upgrade_status(request.deadline).await?)
 }
 
 /// `POST /v1/upgrade`.

@@ -20,6 +20,7 @@ pub(in crate::server) async fn sql(session: &Session, request: RequestContext) -
             // It streams its rows.
             Ok(statements) if statements.is_query() => return read(session, &request, query).await,
             Ok(_) if request.params.get("at").is_some() => return Err(bad("parameter \"at\" goes with queries only")),
+            Ok(_) if session.shard_filter().is_some() => return Err(bad("parameter \"shard\" goes with queries only")),
             Ok(statements) => write(session, &request, &query, &statements).await,
             Err(failure) => Err(failure),
         };

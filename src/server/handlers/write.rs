@@ -4,14 +4,17 @@ use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
 use crate::model::{
-    Applied, Cell, Check, Code, Effect, Failure, Ids, Operation, Precondition, PutMode, Value, Write, check_name,
+    Applied, Cell, Check, Code, Effect, Failure, Ids, MAIN, Operation, Precondition, PutMode, Value, Write, check_name,
     check_row_id,
 };
-use crate::protocol::{Written, parse_alter_table, parse_cells, parse_create_index, parse_row_body, parse_transaction};
+use crate::protocol::{
+    Written, parse_alter_table, parse_cells, parse_create_index, parse_create_table, parse_row_body, parse_table_shard,
+    parse_transaction,
+};
 use crate::server::etags::EntityTags;
 use crate::server::reply::{at_revision, encoded_with, json, tagged, with_warnings};
 use crate::server::request::{RequestContext, bad};
-use crate::service::{Revisioned, Session};
+use crate::service::{Revisioned, Session, no_shard};
 
 /// `POST /insert`, `/update` and `/delete`, which differ in how the body is read.
 pub(in crate::server) async fn row_v0(
@@ -156,6 +159,17 @@ pub(in crate::server) async fn create_table(
 ) -> Result<Response, Failure> {
     let write = parse(&request.body)?;
     schema(session, &request, write, 201).await
+}
+
+/// `POST /v1/tables`. With shards, it has been routed to the one that it names.
+pub(in crate::server) async fn create_placed_table(
+    session: &Session,
+    request: RequestContext,
+) -> Result<Response, Failure> {
+    match parse_table_shard(&request.body)? {
+        Some(shard) if shard != MAIN && !session.is_sharded() => Err(no_shard(shard)),
+        _ => create_table(session, request, parse_create_table).await,
+    }
 }
 
 /// `PATCH /v1/tables/{table}`.

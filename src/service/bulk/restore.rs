@@ -118,14 +118,7 @@ async fn load(
     tables: u64,
     key: Option<IdempotencyKey>,
 ) -> Result<Loaded, Failure> {
-    // A backup of some tables leaves the history and the idempotency keys of the others alone.
-    let whole = options.table.is_none() && !header.partial && !options.beside;
-    // Old revisions, known to clients of the previous cluster, must not match new rows.
-    let least = if options.table.is_none() && !options.beside {
-        (header.revision + 1).max(session.group().now_ms() * 1_000)
-    } else {
-        0
-    };
+    let (whole, least) = (options.is_whole(header), options.least_revision(header, session.group().now_ms()));
     let mut staging =
         Staging { session: session.clone(), restore: crate::world::random_uuid(), number: 0, needs_cleanup: true };
     let revision = staging.propose(RestoreStep::Begin { least }).await?;

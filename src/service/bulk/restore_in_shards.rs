@@ -67,7 +67,7 @@ impl Session {
         let may_replace = options.replace || self.is_repeated(map, key, deadline).await?;
         let needs_empty = options.table.is_none() && !options.beside && !may_replace;
         names.extend(map.placements.values().filter(|_| needs_empty).map(|own| own.name.clone()));
-        names.retain(|name| map.is_active(map.placement(name).shard));
+        names.retain(|name| !map.is_lost(name));
         let found = shards.describe(map, &names, false, deadline).await?;
         let elsewhere = found.iter().filter(|own| map.placement(&own.name).shard != MAIN).count();
         if needs_empty && elsewhere + view.table_count() > 0 {
@@ -131,8 +131,7 @@ impl Session {
     pub(super) async fn claim_names(&self, plan: &Plan) -> Result<(), Failure> {
         let (shards, deadline) = (&self.service.shards, Instant::now() + STEP_TIMEOUT);
         for name in plan.vacant.keys() {
-            let map = &shards.required()?.map;
-            if !map.is_active(map.placement(name).shard) {
+            if shards.required()?.map.is_lost(name) {
                 shards.change_map(&Actor::Trusted, MapChange::Forget(name.clone()), deadline).await?;
             }
         }
@@ -150,9 +149,8 @@ impl Session {
         (plan, options, header): (&Plan, &RestoreOptions, &BackupHeader),
         key: Option<IdempotencyKey>,
     ) -> Result<Loaded, Failure> {
-        let is_whole = options.table.is_none() && !header.partial && !options.beside;
+        let (is_whole, least) = (options.is_whole(header), options.least_revision(header, self.group().now_ms()));
         let mut staging = Staging::begin(&self.service.shards, plan, is_whole).await?;
-        let least = if is_whole { (header.revision + 1).max(self.group().now_ms() * 1_000) } else { 0 };
         let (mut revisions, mut users, mut expired) = (BTreeMap::new(), None, 0);
         for shard in plan.shards() {
             revisions.insert(shard, staging.propose(shard, RestoreStep::Begin { least }, None).await?);

@@ -20,6 +20,16 @@ pub(crate) struct RestoreOptions {
 }
 
 impl RestoreOptions {
+    /// Whether the history and the idempotency keys begin anew. A backup of some tables leaves those of the others alone.
+    pub(super) fn is_whole(&self, header: &BackupHeader) -> bool {
+        self.table.is_none() && !header.partial && !self.beside
+    }
+
+    /// The least revision of the restored rows: old ones, known to clients of the previous cluster, must not match them.
+    pub(super) fn least_revision(&self, header: &BackupHeader, now_ms: u64) -> u64 {
+        if self.table.is_none() && !self.beside { (header.revision + 1).max(now_ms * 1_000) } else { 0 }
+    }
+
     /// Refuses a restore that conflicts with the current tables.
     pub(super) fn check(&self, view: &View) -> Result<(), Failure> {
         let existing = view.table_count() as u64;

@@ -21,6 +21,7 @@ use super::records::{decode, encode};
 use super::restore;
 use super::shard_catalog;
 use super::users;
+use crate::mutants::{Mutant, on};
 use crate::store::error::StoreError;
 
 /// Why a write has no effect.
@@ -87,6 +88,9 @@ pub(crate) fn apply(
     let names = if catalog.shard.is_some() { catalog.names_of(&proposal.write) } else { Vec::new() };
     // This refusal is not stored either: the request is sent to another shard, or again, with the same key.
     if let Err(reason) = catalog.check_placement(&proposal.write, &names) {
+        if let Some(key) = proposal.key.as_ref().filter(|_| on(Mutant::MovedRemembered)) {
+            return idempotency::remember(catalog, batch, key, Err(reason.into()), &names);
+        }
         return Ok(Err(Refusal::from(reason).into()));
     }
     let outcome = apply_write(catalog, batch, &proposal.write)?;

@@ -1,6 +1,6 @@
 //! What a store knows about shards: which one it is, and its copy of the map. Every write is checked against that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -24,12 +24,18 @@ pub struct LocalShard {
     pub copies: BTreeMap<(u64, ShardId), CopyPosition>,
     /// The ids that tables had before their first move, by their ids here.
     pub(crate) first_ids: BTreeMap<u32, u32>,
+    /// The ids that its group had before it was recovered.
+    pub former_ids: BTreeSet<String>,
+    /// After a recovery, until it has the newest catalog: the new id of its group.
+    pub recovered_as: Option<String>,
+    /// The shards without which a recovered main goes on.
+    pub given_up: BTreeSet<ShardId>,
 }
 
 impl LocalShard {
-    /// Whether this shard has a name, even if it is closed. One that was removed has none.
+    /// Whether this shard has a name, even if it is closed. One that was removed has none, nor one whose map may be old.
     pub fn owns(&self, table: &str) -> bool {
-        self.map.placement(table).shard == self.id && self.map.is_active(self.id)
+        self.map.placement(table).shard == self.id && !self.map.is_lost(table) && self.recovered_as.is_none()
     }
 
     /// Whether this shard reads and writes the table with this name.
@@ -111,7 +117,7 @@ impl Catalog {
         let Some(local) = &self.shard else { return Ok(()) };
         let is_for_main =
             matches!(write, Write::Access(_) | Write::LimitHistory(_) | Write::Restore(RestoreStep::ShowAll { .. }));
-        if is_for_main && local.id != MAIN {
+        if is_for_main && (local.id != MAIN || local.recovered_as.is_some()) {
             return Err(Reason::CatalogChanged {});
         }
         if let Write::Restore(RestoreStep::Table(table) | RestoreStep::TableWithOptions(table, _)) = write

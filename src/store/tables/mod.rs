@@ -35,6 +35,7 @@ pub(super) mod retype;
 pub(super) mod reverse_index_scan;
 pub(super) mod script;
 mod shard_catalog;
+mod shard_recovery;
 pub(super) mod transaction;
 pub(super) mod users;
 mod validate_rows;

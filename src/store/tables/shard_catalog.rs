@@ -36,6 +36,9 @@ pub(super) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &ShardSt
             Ok(())
         }
         ShardStep::Copy(piece) => executor.copy_piece(piece),
+        ShardStep::Recover(group) => executor.recover_shard(group),
+        ShardStep::FollowMain { nodes, former_ids } => executor.follow_main(nodes, former_ids),
+        ShardStep::GiveUp(shard) => executor.give_up_shard(*shard),
     };
     let revision = executor.revision;
     match result {
@@ -75,7 +78,7 @@ pub(super) fn raise_version(
 impl WriteExecutor<'_, '_> {
     fn change_map(&mut self, change: &MapChange) -> Result<(), ApplyError> {
         let mut local = self.catalog.shard.as_deref().cloned().unwrap_or_default();
-        if local.id != MAIN {
+        if local.id != MAIN || local.recovered_as.is_some() {
             return Err(Reason::CatalogChanged {}.into());
         }
         let least = match change {
@@ -98,7 +101,7 @@ impl WriteExecutor<'_, '_> {
         let local = self.catalog.shard.as_deref().cloned();
         let local = local.unwrap_or_else(|| LocalShard { id: update.shard, ..LocalShard::default() });
         let is_newer = update.map.version > local.map.version || on(Mutant::OlderCatalogAdopted);
-        if local.id != update.shard || local.id == MAIN || local.map.version != update.base || !is_newer {
+        if local.id != update.shard || local.map.version != update.base || !is_newer || !local.accepts(&update.map) {
             return Err(Reason::CatalogChanged {}.into());
         }
         let first_id = u32::from(local.id) << TABLE_ID_BITS;
@@ -115,7 +118,7 @@ impl WriteExecutor<'_, '_> {
         for (name, _) in &update.views {
             self.define_if_possible(&Definition::DropView { name: name.clone() })?;
         }
-        self.follow_map(LocalShard { map: update.map.clone(), ..local })?;
+        self.follow_map(local.with_map(update.map.clone()))?;
         for (name, view) in &update.views {
             let create = view.clone().map(|view| Definition::CreateView { name: name.clone(), view });
             create.iter().try_for_each(|create| self.define_if_possible(create))?;

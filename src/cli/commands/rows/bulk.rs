@@ -47,6 +47,9 @@ pub(crate) struct RowSelector {
     /// With --where or --all: show how many rows it would be, and the first ten, and change nothing
     #[arg(long)]
     dry_run: bool,
+    /// With --where or --all: only the rows that are in this shard
+    #[arg(long, value_name = "N", conflicts_with = "wait")]
+    shard: Option<u64>,
     /// Do not ask
     #[arg(long)]
     yes: bool,
@@ -65,8 +68,8 @@ impl RowSelector {
 
     /// Refuses a dry run of a change of single rows.
     pub(crate) fn check_single(&self) -> Result<(), CliError> {
-        if self.dry_run || self.limit.is_some() {
-            let option = if self.dry_run { "--dry-run" } else { "--limit" };
+        let given = [("--dry-run", self.dry_run), ("--limit", self.limit.is_some()), ("--shard", self.shard.is_some())];
+        if let Some((option, _)) = given.into_iter().find(|(_, is_given)| *is_given) {
             Err(usage(format!("{option} goes with --where or --all"), "name the rows by --where"))
         } else {
             Ok(())
@@ -76,7 +79,7 @@ impl RowSelector {
     /// Takes the first rows, and shows them as `ddb get` does.
     async fn take(&self, rows: &ChangeRows, limit: u64, context: &Context) -> Result<(), CliError> {
         check_returning(&context.client()?, &rows.table, &self.returning).await?;
-        let taken = take(rows, (self.order.as_deref(), limit), self.wait, context).await?;
+        let taken = take(rows, (self.order.as_deref(), limit), self.wait, self.shard, context).await?;
         if self.keys_only {
             return context.show_keys(ROW_ID, taken.into_iter().map(|row| row.id));
         }
@@ -104,7 +107,7 @@ impl RowSelector {
             context.check_confirmable(&format!("{verb} rows of {table}"))?;
         }
         let rows = ChangeRows { table: table.into(), filters, change, dry_run: true };
-        let client = context.client_for(DEFAULT_TIMEOUT)?;
+        let client = context.client_for(DEFAULT_TIMEOUT)?.in_shard(self.shard);
         if self.dry_run {
             return show_dry_run(&client, rows, verb, context).await;
         }
@@ -113,7 +116,11 @@ impl RowSelector {
             context.confirm(&format!("{verb} {} of {table}", plural(count, "row")), self.yes)?;
         }
         // Created after the confirmation, which may have taken time.
-        let changed = context.client_for(DEFAULT_TIMEOUT)?.change_rows(&ChangeRows { dry_run: false, ..rows }).await?;
+        let changed = context
+            .client_for(DEFAULT_TIMEOUT)?
+            .in_shard(self.shard)
+            .change_rows(&ChangeRows { dry_run: false, ..rows })
+            .await?;
         let Changed { rows, transactions, revision, .. } = changed;
         let (rows, parts) = (plural(rows, "row"), plural(transactions, "transaction"));
         let sentence = format!("{done} {rows} of {table} (in {parts}, revision {revision})");

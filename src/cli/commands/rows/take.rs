@@ -23,9 +23,10 @@ pub(super) async fn take(
     rows: &ChangeRows,
     (order, limit): (Option<&str>, u64),
     wait: Option<Duration>,
+    shard: Option<u64>,
     context: &Context,
 ) -> Result<Vec<RowObject>, CliError> {
-    let client = if wait.is_some() { context.lasting_client()? } else { context.client()? };
+    let client = if wait.is_some() { context.lasting_client()? } else { context.client()? }.in_shard(shard);
     let deadline = Instant::now() + wait.unwrap_or_default();
     let mut has_answered = false;
     loop {

@@ -27,11 +27,13 @@ pub(crate) struct Follower<'c> {
     lost: Option<String>,
     /// A revision that was read, and the identity of its history, which the next node must have too.
     pub(super) known: Option<(u64, String)>,
+    /// The only shard whose changes are read.
+    pub(super) shard: Option<u64>,
 }
 
 impl<'c> Follower<'c> {
     pub(crate) fn new(context: &'c Context, watch: Watch) -> Follower<'c> {
-        Follower { context, watch, client: None, feed: None, began: false, lost: None, known: None }
+        Follower { context, watch, client: None, feed: None, began: false, lost: None, known: None, shard: None }
     }
 
     /// A follower that uses a client which has reached the cluster, and so tries on if no node answers.
@@ -96,6 +98,7 @@ impl<'c> Follower<'c> {
             _ if self.watch.ends => self.context.client()?,
             _ => self.context.lasting_client()?,
         };
+        let client = client.in_shard(self.shard);
         self.client = Some(client.clone());
         if let Some((revision, identity)) = self.known.clone()
             && self.identity(revision).await.is_some_and(|found| found != identity)

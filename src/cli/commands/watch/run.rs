@@ -73,6 +73,9 @@ pub(crate) struct Args {
     /// Then continue with the next change
     #[arg(long, requires = "attempts")]
     keep_going: bool,
+    /// Only the rows that are in this shard
+    #[arg(long, value_name = "N")]
+    shard: Option<u64>,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
@@ -98,6 +101,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     });
     let mut has_position = watch.since.is_some();
     let mut follower = Follower::new(context, watch);
+    follower.shard = args.shard;
     follower.known = cursor.as_ref().and_then(Cursor::position);
     let mut left = args.limit;
     // Programs rely on the number of words in a line.

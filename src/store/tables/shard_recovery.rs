@@ -1,0 +1,77 @@
+//! Applies the steps after the recovery of a shard. Its copy of the catalog may be old, and would then give a table to two
+//! shards. So it serves nothing until it has adopted a catalog with the new id of its group.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::apply::{ApplyError, WriteExecutor};
+use super::local_shard::LocalShard;
+use super::shard_catalog::store;
+use crate::model::{MAIN, Reason, ShardId, ShardMap, ShardNodes, ShardState, Table, hidden_parts, move_job};
+
+impl LocalShard {
+    /// Whether it may adopt a newer map: one from the main that it follows, which knows of its recovery.
+    pub(super) fn accepts(&self, map: &ShardMap) -> bool {
+        let is_from_main = self.map.group_id(MAIN).is_none_or(|own| map.group_id(MAIN) == Some(own));
+        match self.recovered_as.as_deref() {
+            Some(own) if self.id == MAIN => map.group_id(MAIN) == Some(own),
+            Some(own) => is_from_main && (map.group_id(self.id) == Some(own) || !map.is_active(self.id)),
+            None => is_from_main && self.id != MAIN,
+        }
+    }
+
+    /// The state with a map that it accepts. If another group has its number by now, this one is left behind.
+    pub(super) fn with_map(self, mut map: ShardMap) -> LocalShard {
+        let own_id = self.recovered_as.as_deref().or(self.map.group_id(self.id));
+        if let Some(shard) = map.shards.get_mut(&self.id).filter(|new| own_id.is_some_and(|id| new.nodes.cluster != id))
+        {
+            shard.state = ShardState::Lost;
+        }
+        LocalShard { map, recovered_as: None, given_up: BTreeSet::new(), ..self }
+    }
+
+    /// Whether the hidden tables of a move had all rows when their sources closed.
+    fn has_complete_copy(&self, job: u64) -> bool {
+        let mut positions = self.copies.iter().filter(|((own, _), _)| *own == job);
+        self.map.moves.get(&job).is_some_and(|own| own.is_closed)
+            && positions.all(|(_, own)| own.final_attempt.is_some())
+    }
+}
+
+impl WriteExecutor<'_, '_> {
+    fn local_shard(&self) -> Result<LocalShard, Reason> {
+        self.catalog.shard.as_deref().cloned().ok_or(Reason::CatalogChanged {})
+    }
+
+    /// Removes the copies that are incomplete, too: their move may have been committed since.
+    pub(super) fn recover_shard(&mut self, group: &str) -> Result<(), ApplyError> {
+        let mut local = self.local_shard()?;
+        let former = local.recovered_as.replace(group.into());
+        local.former_ids.extend(former.or(local.map.group_id(local.id).map(String::from)));
+        let is_incomplete = |table: &Arc<Table>| {
+            let job = hidden_parts(&table.name).and_then(|(restore, _)| move_job(restore));
+            job.is_some_and(|job| !local.has_complete_copy(job))
+        };
+        let tables: Vec<Arc<Table>> =
+            self.catalog.tables.values().map(|entry| entry.table.clone()).filter(is_incomplete).collect();
+        tables.iter().try_for_each(|table| self.discard_table(table))?;
+        Ok(store(self.catalog, self.batch, local)?)
+    }
+
+    pub(super) fn follow_main(&mut self, nodes: &ShardNodes, former_ids: &BTreeSet<String>) -> Result<(), ApplyError> {
+        let mut local = self.local_shard()?;
+        let main = local.map.shards.get_mut(&MAIN).map(|main| &mut main.nodes);
+        let main = main.filter(|known| known.cluster == nodes.cluster || former_ids.contains(&known.cluster));
+        main.ok_or(Reason::CatalogChanged {})?.clone_from(nodes);
+        Ok(store(self.catalog, self.batch, local)?)
+    }
+
+    pub(super) fn give_up_shard(&mut self, shard: ShardId) -> Result<(), ApplyError> {
+        let mut local = self.local_shard()?;
+        if local.id != MAIN || local.recovered_as.is_none() {
+            return Err(Reason::CatalogChanged {}.into());
+        }
+        local.given_up.insert(shard);
+        Ok(store(self.catalog, self.batch, local)?)
+    }
+}

@@ -1,0 +1,93 @@
+//! `ddb recover` in a cluster with shards, from a replica that has missed moves.
+
+use serde_json::{Value, json};
+
+use crate::scene::{Scene, ask, play_seed};
+use crate::shard_clients::{NODES, TABLES};
+use crate::shards::{begin, nodes_of, succeed};
+
+fn move_table(scene: &mut Scene, table: &str, shard: u64) {
+    succeed(scene, 1, "POST", "/v1/move?yes=true&timeout=800ms", json!({"tables": [table], "shards": [shard]}));
+}
+
+/// Each table gets a row, and then `survivor` stops.
+fn begin_without(scene: &mut Scene, survivor: u64) {
+    begin(scene);
+    for table in TABLES {
+        succeed(scene, 1, "PUT", &format!("/v1/tables/{table}/rows/1"), json!({"data": {"n": 1}}));
+    }
+    assert_eq!(read_all(scene, survivor), ["1", "1", "1"]);
+    scene.kill(survivor);
+}
+
+/// Loses the other nodes of a shard, and goes on with this one.
+fn recover(scene: &mut Scene, survivor: u64) {
+    nodes_of((survivor - 1) / 3).for_each(|node| scene.kill(node));
+    let shared = scene.shared.clone();
+    scene.ask(&format!("the recovery of {survivor}"), async move { shared.recover(survivor).await.unwrap() });
+    scene.restart(survivor);
+}
+
+fn send(scene: &mut Scene, node: u64, method: &'static str, path: &str) -> Value {
+    let (what, path) = (format!("{path} at {:?}", scene.sim.elapsed()), path.to_string());
+    scene.ask(&what, async move { ask(node, method, &path, None).await.map_or(Value::Null, |(_, body)| body) })
+}
+
+/// The value in a table, or the code of its error.
+fn read(scene: &mut Scene, node: u64, table: &str) -> String {
+    let body = send(scene, node, "GET", &format!("/v1/tables/{table}/rows/1"));
+    body["error"]["code"].as_str().map_or_else(|| body["data"]["n"].to_string(), String::from)
+}
+
+/// The same for all tables, once their shards serve.
+fn read_all(scene: &mut Scene, node: u64) -> [String; 3] {
+    TABLES.map(|table| {
+        let mut answers = std::iter::repeat_with(|| read(scene, node, table)).take(500);
+        answers.find(|answer| !["no_leader", "null"].contains(&answer.as_str())).unwrap()
+    })
+}
+
+#[test]
+fn a_recovered_shard_gives_up_what_has_left_and_reports_what_it_lacks() {
+    play_seed(1, NODES, |scene| {
+        begin_without(scene, 6);
+        move_table(scene, "b", 2);
+        move_table(scene, "a", 1);
+        succeed(scene, 1, "PUT", "/v1/tables/b/rows/1", json!({"data": {"n": 2}}));
+        nodes_of(0).for_each(|node| scene.kill(node));
+        recover(scene, 6);
+        scene.pass(std::time::Duration::from_secs(2));
+        assert_eq!(read(scene, 6, "b"), "no_leader");
+        nodes_of(0).for_each(|node| scene.restart(node));
+        assert_eq!([read_all(scene, 6), read_all(scene, 1)], [["shard_lost", "2", "1"]; 2]);
+        assert!(send(scene, 6, "DELETE", "/v1/tables/a")["revision"].is_u64());
+        move_table(scene, "c", 1);
+        assert_eq!(read_all(scene, 8), ["table_not_found", "2", "1"]);
+        // The former majority learns from the catalog that it is left behind.
+        scene.kill(6);
+        [4, 5].into_iter().for_each(|node| scene.restart(node));
+        scene.pass(std::time::Duration::from_secs(8));
+        assert!(scene.is_removed(4) && scene.is_removed(5));
+    });
+}
+
+#[test]
+pub(crate) fn a_recovered_main_goes_on_with_the_newest_catalog() {
+    play_seed(1, NODES, |scene| {
+        begin_without(scene, 3);
+        move_table(scene, "a", 1);
+        move_table(scene, "c", 0);
+        succeed(scene, 1, "PUT", "/v1/tables/a/rows/1", json!({"data": {"n": 2}}));
+        // Both lose their majority at once.
+        assert_eq!(read(scene, 6, "a"), "2");
+        recover(scene, 6);
+        nodes_of(2).for_each(|node| scene.kill(node));
+        recover(scene, 3);
+        scene.pass(std::time::Duration::from_secs(4));
+        let problems = send(scene, 3, "GET", "/v1/status")["problems"].to_string();
+        assert!(problems.contains("waits for the catalog: shard 2 does not answer"), "{problems}");
+        assert_eq!(read(scene, 3, "a"), "no_leader");
+        assert!(send(scene, 3, "DELETE", "/v1/shards/2?yes=true&lost=true")["revision"].is_u64());
+        assert_eq!([read_all(scene, 3), read_all(scene, 6)], [["2", "1", "shard_lost"]; 2]);
+    });
+}
