@@ -82,13 +82,14 @@ impl Client {
 
     /// A client for each member of the cluster, with its endpoint; none if no node names them.
     pub async fn of_each_member(&self) -> Vec<(Endpoint, Client)> {
-        let Some((teller, members)) = self.ask_members().await else { return Vec::new() };
-        self.http.extend_login(&teller, &members);
+        let Some((teller, mut all)) = self.ask_members().await else { return Vec::new() };
+        all.extend(self.status().await.iter().flat_map(|status| members(&teller, &status.other_nodes)));
+        self.http.extend_login(&teller, &all);
         let client = |member: Endpoint| {
             let endpoints = Endpoints::new(std::slice::from_ref(&member));
             (member, self.clone().with_endpoints(endpoints))
         };
-        members.into_iter().map(client).collect()
+        all.into_iter().map(client).collect()
     }
 
     /// The members of the cluster, and the node that named them.

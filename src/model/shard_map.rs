@@ -73,7 +73,7 @@ pub struct Shard {
     pub nodes: ShardNodes,
     /// Whether it is a part of the cluster.
     pub state: ShardState,
-    /// The revision that added or removed it.
+    /// The revision that added or removed it, or took it back after a recovery.
     pub changed: u64,
     /// The last revision at which it gave up a name, or was lost. Once it is gone, so are the changes up to there.
     pub history_end: u64,

@@ -76,14 +76,14 @@ impl ShardMap {
     }
 
     fn rejoin(&mut self, recovered: &RecoveredShard, revision: u64) -> Result<(), Reason> {
-        let RecoveredShard { id, nodes, former_ids, tables, copies } = recovered;
+        let RecoveredShard { id, nodes, former_ids, tables, copies, .. } = recovered;
         let shard = self.active_shard(*id)?;
         if shard.nodes.cluster == nodes.cluster {
             return Ok(());
         } else if !former_ids.contains(&shard.nodes.cluster) {
             return Err(Reason::ShardExists { shard: (*id).into() });
         }
-        shard.nodes = nodes.clone();
+        (shard.nodes, shard.changed) = (nodes.clone(), revision);
         // It may have lost what it did for them.
         let involved = self.moves_of_shard(*id);
         self.moves.retain(|job, _| !involved.contains(job));
@@ -94,6 +94,18 @@ impl ShardMap {
         }
         self.layout = revision;
         Ok(())
+    }
+
+    /// Gives a recovered shard back the names of its tables that were dropped or renamed by writes that it has lost, unless
+    /// `is_used` says that main uses them by now.
+    pub fn reclaim(&mut self, recovered: &RecoveredShard, is_used: impl Fn(&str) -> bool, revision: u64) {
+        for key in &recovered.tables {
+            let Placement { name, shard, history_start, is_lost, .. } = self.placement(key).clone();
+            let is_returned = shard == MAIN && !is_lost && history_start <= recovered.known_revision;
+            if is_returned && self.move_of(key).is_none() && !is_used(key) {
+                self.place(if name.is_empty() { key } else { &name }, recovered.id, revision, revision);
+            }
+        }
     }
 
     fn remove(&mut self, id: ShardId, is_lost: bool, revision: u64) -> Result<(), Reason> {

@@ -48,6 +48,8 @@ pub struct RecoveredShard {
     pub nodes: ShardNodes,
     /// The ids that its group had before.
     pub former_ids: BTreeSet<String>,
+    /// The revision of main at the last change of the catalog that it knows.
+    pub known_revision: u64,
     /// The names that are not lost, by `placement_key`.
     pub tables: BTreeSet<String>,
     /// The same for its complete hidden tables, each with its move.

@@ -12,6 +12,13 @@ use crate::shards::no_shard;
 /// A request for a move answers this long before its deadline.
 const ANSWER_MARGIN: Duration = Duration::from_millis(100);
 
+enum MoveState {
+    /// The job, and one of its tables.
+    Running(u64, String),
+    /// The tables are in their shard as of this revision.
+    Done(u64),
+}
+
 fn unconfirmed(message: String) -> Failure {
     Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true")
 }
@@ -58,6 +65,35 @@ impl Session {
         is_confirmed: bool,
         deadline: Instant,
     ) -> Result<Option<u64>, Failure> {
+        let shards = &self.service.shards;
+        loop {
+            let version = shards.version();
+            match self.begin_move(tables.clone(), target, is_confirmed, deadline).await {
+                Ok(MoveState::Running(job, name)) => {
+                    return shards.await_move(job, &name, deadline - ANSWER_MARGIN).await;
+                }
+                Ok(MoveState::Done(revision)) => return Ok(Some(revision)),
+                // The same request, sent to another node as well, may have begun or even finished it meanwhile.
+                Err(failure) if !failure.retryable || failure.code == Code::Conflict => {
+                    if Instant::now() >= deadline
+                        || self.read_latest(deadline).await.is_err()
+                        || shards.version() == version
+                    {
+                        return Err(failure);
+                    }
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+    }
+
+    async fn begin_move(
+        &self,
+        tables: Vec<String>,
+        target: ShardId,
+        is_confirmed: bool,
+        deadline: Instant,
+    ) -> Result<MoveState, Failure> {
         let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
         let local = view.shard().cloned().unwrap_or_default();
         if target != MAIN && !local.map.is_active(target) {
@@ -70,7 +106,10 @@ impl Session {
             Some((job, own)) if own.target == target && own.names.keys().eq(&keys) => job,
             Some(_) => return Err(Refusal::from(Reason::MoveInProgress {}).into()),
             None if view.shard().is_none() => {
-                return stay.iter().try_for_each(|name| view.table(name).map(drop)).map(|()| Some(view.revision()));
+                return stay
+                    .iter()
+                    .try_for_each(|name| view.table(name).map(drop))
+                    .map(|()| MoveState::Done(view.revision()));
             }
             None => {
                 let mut found = shards.describe(&local.map, &names, true, deadline).await?;
@@ -83,7 +122,7 @@ impl Session {
                     }
                 }
                 if names.is_empty() {
-                    return Ok(Some(view.revision()));
+                    return Ok(MoveState::Done(view.revision()));
                 }
                 shards.check_target(target, bytes, deadline).await?;
                 if !is_confirmed {
@@ -97,7 +136,7 @@ impl Session {
                 shards.change_map(&self.requester.actor, begin, deadline).await?
             }
         };
-        shards.await_move(job, &names[0], deadline - ANSWER_MARGIN).await
+        Ok(MoveState::Running(job, names[0].clone()))
     }
 
     /// Cancels the move of tables; returns the revision.

@@ -37,6 +37,11 @@ impl Session {
         self.service.shards.fetch_once().await
     }
 
+    /// Why this node's shard serves nothing after a recovery.
+    pub(crate) fn recovery_failure(&self) -> Option<Failure> {
+        self.service.shards.recovery_failure()
+    }
+
     /// The encoded reply to a call.
     pub(crate) async fn answer_call(&self, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
         let shards = &self.service.shards;

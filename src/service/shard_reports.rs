@@ -126,9 +126,11 @@ impl Session {
             match other {
                 _ if shard.id == local.id => {}
                 Ok(other) => {
-                    status
-                        .problems
-                        .extend(other.problems.iter().map(|problem| format!("shard {}: {problem}", shard.id)));
+                    let name = format!("shard {}", shard.id);
+                    let named = |problem: String| {
+                        if problem.starts_with(&name) { problem } else { format!("{name}: {problem}") }
+                    };
+                    status.problems.extend(other.problems.into_iter().map(named));
                     status.alarms.extend(other.alarms);
                     status.other_nodes.extend(other.nodes);
                 }

@@ -178,7 +178,10 @@ impl Shards {
 
     pub(crate) async fn summarize(&self) -> Result<Summary, Failure> {
         let (mut status, view) = (self.group.status().await, self.group.local());
-        status.problems.extend(self.recovery_failure().map(|failure| failure.message));
+        if let Some(failure) = self.recovery_failure() {
+            status.problems.push(failure.message);
+            status.quorum = false;
+        }
         let tables = self.group.read_blocking(move || view.tables()).await?;
         let rows = tables.iter().map(|(_, rows)| rows).sum();
         Ok(Summary { status: json(&status)?, tables: tables.len() as u64, rows, bytes: self.group.store_bytes() })

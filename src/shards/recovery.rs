@@ -64,7 +64,8 @@ impl Shards {
             map.change(&change, revision).map_err(Refusal::from)?;
         }
         map.moves.clear();
-        (map.version, map.revision) = (map.version.max(version) + 1, revision);
+        // A shard that was given up may have a higher version than all others, and has to learn of this one.
+        (map.version, map.revision) = (revision.max(map.version.max(version) + 1), revision);
         self.adopt(MAIN, catalog, deadline).await
     }
 

@@ -85,6 +85,7 @@ impl View {
         RecoveredShard {
             id: local.id,
             nodes,
+            known_revision: local.map.revision,
             former_ids: local.former_ids.clone(),
             tables: self.shown().map(|table| placement_key(&table.name)).collect(),
             copies: copies.filter_map(|(restore, name)| Some((placement_key(name), move_job(restore)?))).collect(),

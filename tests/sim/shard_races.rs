@@ -251,6 +251,13 @@ fn commit_late(delay: u64) {
 }
 
 #[test]
+fn a_move_that_is_sent_twice_succeeds_twice() {
+    race(async |_| {
+        join_all([start_move(&["b"], 2), start_move(&["b"], 2)].map(finish)).await;
+    });
+}
+
+#[test]
 fn a_late_catalog_is_not_adopted() {
     race(async |_| {
         put(7, "c", 1, 1).await;

@@ -1,5 +1,7 @@
 //! `ddb recover` in a cluster with shards, from a replica that has missed moves.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use crate::scene::{Scene, ask, play_seed};
@@ -56,7 +58,7 @@ fn a_recovered_shard_gives_up_what_has_left_and_reports_what_it_lacks() {
         succeed(scene, 1, "PUT", "/v1/tables/b/rows/1", json!({"data": {"n": 2}}));
         nodes_of(0).for_each(|node| scene.kill(node));
         recover(scene, 6);
-        scene.pass(std::time::Duration::from_secs(2));
+        scene.pass(Duration::from_secs(2));
         assert_eq!(read(scene, 6, "b"), "no_leader");
         nodes_of(0).for_each(|node| scene.restart(node));
         assert_eq!([read_all(scene, 6), read_all(scene, 1)], [["shard_lost", "2", "1"]; 2]);
@@ -66,7 +68,7 @@ fn a_recovered_shard_gives_up_what_has_left_and_reports_what_it_lacks() {
         // The former majority learns from the catalog that it is left behind.
         scene.kill(6);
         [4, 5].into_iter().for_each(|node| scene.restart(node));
-        scene.pass(std::time::Duration::from_secs(8));
+        scene.pass(Duration::from_secs(8));
         assert!(scene.is_removed(4) && scene.is_removed(5));
     });
 }
@@ -83,11 +85,26 @@ pub(crate) fn a_recovered_main_goes_on_with_the_newest_catalog() {
         recover(scene, 6);
         nodes_of(2).for_each(|node| scene.kill(node));
         recover(scene, 3);
-        scene.pass(std::time::Duration::from_secs(4));
+        scene.pass(Duration::from_secs(4));
         let problems = send(scene, 3, "GET", "/v1/status")["problems"].to_string();
         assert!(problems.contains("waits for the catalog: shard 2 does not answer"), "{problems}");
         assert_eq!(read(scene, 3, "a"), "no_leader");
         assert!(send(scene, 3, "DELETE", "/v1/shards/2?yes=true&lost=true")["revision"].is_u64());
         assert_eq!([read_all(scene, 3), read_all(scene, 6)], [["2", "1", "shard_lost"]; 2]);
+        nodes_of(2).for_each(|node| scene.restart(node));
+        scene.pass(Duration::from_secs(6));
+        assert!(nodes_of(2).all(|node| scene.is_removed(node)));
+    });
+}
+
+#[test]
+fn a_recovered_shard_keeps_a_table_whose_rename_it_has_missed() {
+    play_seed(1, NODES, |scene| {
+        begin_without(scene, 6);
+        succeed(scene, 1, "POST", "/v1/sql", json!({"query": "ALTER TABLE b RENAME TO renamed", "write": true}));
+        assert_eq!(read(scene, 1, "b"), "table_not_found");
+        recover(scene, 6);
+        assert_eq!([read_all(scene, 6), read_all(scene, 1)], [["1"; 3]; 2]);
+        assert_eq!(read(scene, 1, "renamed"), "shard_lost");
     });
 }

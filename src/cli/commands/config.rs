@@ -121,7 +121,8 @@ async fn reload(id: Option<u64>, context: &Context) -> Result<(), CliError> {
     let asked = match id {
         None => each_node::all(context).await?,
         Some(id) => {
-            let nodes = context.client()?.status().await?.nodes;
+            let status = context.client()?.status().await?;
+            let nodes = [status.nodes, status.other_nodes].concat();
             let all: Vec<String> = nodes.iter().map(|node| node.id.to_string()).collect();
             let unknown = || usage(format!("there is no node {id}"), format!("the nodes are {}", all.join(", ")));
             let node = nodes.iter().find(|node| node.id == id).ok_or_else(unknown)?;

@@ -62,7 +62,14 @@ pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError>
         // A token that was received over TLS is never sent without it.
         let over_tls = endpoints.iter().all(Endpoint::is_tls);
         let safe = |address: String| if over_tls { address.replacen("http://", "https://", 1) } else { address };
-        known.extend(status.nodes.into_iter().map(|node| safe(node.address)).filter(|address| !address.is_empty()));
+        known.extend(
+            status
+                .nodes
+                .into_iter()
+                .chain(status.other_nodes)
+                .map(|node| safe(node.address))
+                .filter(|address| !address.is_empty()),
+        );
     }
     known.sort_unstable();
     known.dedup();

@@ -204,7 +204,7 @@ async fn list(context: &Context) -> Result<(), CliError> {
         list.tables.iter().map(row).collect(),
     ))?;
     if list.tables.iter().any(|table| table.rows == TableInfo::UNKNOWN_ROWS) {
-        context.note("a shard does not answer, so only the names of its tables are known; see: ddb status");
+        context.note("tables without figures are lost, or their shard does not answer; see: ddb status");
     }
     if !list.views.is_empty() && context.format == Format::Table {
         context.note(&format!(

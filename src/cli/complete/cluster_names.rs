@@ -95,7 +95,7 @@ impl ClusterNames for Cluster {
         let status = self.ask(async |client| client.status().await);
         status.map_or_else(
             || self.nodes(),
-            |status| status.nodes.into_iter().map(|node| (node.id, node.address)).collect(),
+            |status| status.nodes.into_iter().chain(status.other_nodes).map(|node| (node.id, node.address)).collect(),
         )
     }
 

@@ -28,7 +28,8 @@ pub(in crate::server) async fn readyz(
     session: &Session,
     request: RequestContext,
 ) -> Result<Response, Failure> {
-    let (checks, detail) = (app.group.checks(), detail(session, &request).await?);
+    let (mut checks, detail) = (app.group.checks(), detail(session, &request).await?);
+    checks.extend(session.recovery_failure().map(|failure| Check { name: "catalog", result: Err(failure.message) }));
     if app.group.is_draining() {
         return Ok(reply::text(503, format!("draining\n{}", lines(&checks, detail))));
     }

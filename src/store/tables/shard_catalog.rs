@@ -92,6 +92,10 @@ impl WriteExecutor<'_, '_> {
         }
         let revision = next_revision(self.revision.max(least), MAIN);
         local.map.change(change, revision)?;
+        if let MapChange::Rejoin(recovered) = change {
+            let used = self.used_names();
+            local.map.reclaim(recovered, |key| used.contains(key), revision);
+        }
         (local.map.version, local.map.revision) = (local.map.version + 1, revision);
         self.begin_at(revision);
         self.follow_map(local)

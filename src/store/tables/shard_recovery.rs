@@ -7,12 +7,17 @@ use std::sync::Arc;
 use super::apply::{ApplyError, WriteExecutor};
 use super::local_shard::LocalShard;
 use super::shard_catalog::store;
-use crate::model::{MAIN, Reason, ShardId, ShardMap, ShardNodes, ShardState, Table, hidden_parts, move_job};
+use crate::model::{
+    MAIN, Reason, ShardId, ShardMap, ShardNodes, ShardState, Table, hidden_parts, move_job, placement_key,
+};
 
 impl LocalShard {
     /// Whether it may adopt a newer map: one from the main that it follows, which knows of its recovery.
     pub(super) fn accepts(&self, map: &ShardMap) -> bool {
-        let is_from_main = self.map.group_id(MAIN).is_none_or(|own| map.group_id(MAIN) == Some(own));
+        let changed = |map: &ShardMap| map.shards.get(&MAIN).map(|main| main.changed);
+        // A recovered main that has gone on without this shard has never made it follow.
+        let is_given_up = !map.is_active(self.id) && changed(map) > changed(&self.map);
+        let is_from_main = is_given_up || self.map.group_id(MAIN).is_none_or(|own| map.group_id(MAIN) == Some(own));
         match self.recovered_as.as_deref() {
             Some(own) if self.id == MAIN => map.group_id(MAIN) == Some(own),
             Some(own) => is_from_main && (map.group_id(self.id) == Some(own) || !map.is_active(self.id)),
@@ -41,6 +46,15 @@ impl LocalShard {
 impl WriteExecutor<'_, '_> {
     fn local_shard(&self) -> Result<LocalShard, Reason> {
         self.catalog.shard.as_deref().cloned().ok_or(Reason::CatalogChanged {})
+    }
+
+    /// The names of this shard's tables and views, also hidden ones, and of their parents; by `placement_key`.
+    pub(super) fn used_names(&self) -> BTreeSet<String> {
+        let tables = || self.catalog.tables.values().map(|entry| &entry.table);
+        let own = tables().map(|table| hidden_parts(&table.name).map_or(table.name.as_str(), |(_, name)| name));
+        own.chain(tables().flat_map(|table| table.foreign_keys()).map(|key| key.table.as_str()))
+            .map(placement_key)
+            .collect()
     }
 
     /// Removes the copies that are incomplete, too: their move may have been committed since.

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::finding::Finding;
 use crate::client::{Client, ClientError, Credential, Endpoint, FailedAttempt};
 use crate::config::timings_for;
-use crate::model::{ClusterStatus, Code, Level, Member, NodeStatus, NodeVersion, REPLICAS_DIFFER};
+use crate::model::{ClusterStatus, Code, Level, Member, NodeStatus, NodeVersion, REPLICAS_DIFFER, ShardId};
 
 /// The clock difference from which timestamps are misleading, and the one from which idempotency keys expire early.
 const WARN_SKEW: Duration = Duration::from_secs(1);
@@ -91,6 +91,11 @@ pub(super) fn members(asked: &[Asked]) -> BTreeMap<u64, String> {
     };
     let is_member = |node: &&NodeStatus| matches!(node.member, Some(Member::Voter | Member::Replica));
     status.nodes.iter().filter(is_member).map(|node| (node.id, node.address.clone())).collect()
+}
+
+/// The shard whose nodes `members` returns.
+pub(super) fn shard(asked: &[Asked]) -> Option<ShardId> {
+    asked.iter().filter_map(|asked| asked.status.as_ref()).find(|status| status.quorum)?.shard
 }
 
 /// Whether any node answered.
@@ -273,6 +278,9 @@ fn quorum(answered: &[&Asked]) -> Finding {
     let mut grave = local.filter(|alarm| alarm.code != "node_copied").chain(waiting.filter(|_| !status.quorum));
     if let Some(alarm) = grave.next() {
         return Finding::fail(name, alarm.message.clone(), alarm.hint.clone());
+    }
+    if status.shards.iter().any(|shard| !shard.quorum) {
+        return Finding::fail(name, status.problems.join("; "), "start the nodes that do not run");
     }
     let size = status.nodes.len();
     let (up, spare) = status.up_and_spare();

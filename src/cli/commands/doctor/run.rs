@@ -79,7 +79,8 @@ async fn run_checks(global: &Global, context: &Context) -> Vec<Finding> {
         asked.extend(check_cluster::ask(missing, known, timeout).await);
     }
     if let Some(config) = &config {
-        findings.insert(0, check_machine::nodes(config, &members));
+        let is_own = check_cluster::shard(&asked).is_none_or(|shard| shard == config.shard);
+        findings.insert(0, check_machine::nodes(config, &if is_own { members } else { Default::default() }));
     }
     if global.endpoints.is_empty() && config.is_none() && !check_cluster::anybody_answers(&asked) {
         // No endpoint was given, so there need not be a node.
