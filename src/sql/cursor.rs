@@ -142,6 +142,8 @@ impl Cursor {
     /// Moves to the next row that may match.
     fn find(&mut self) -> Result<()> {
         for passed in 1_u32.. {
+            // After an error there is no current row, which `note_reads` would ask for.
+            self.there = false;
             self.there = self.rows.advance().map_err(|error| self.noted(error))?;
             self.examined += u64::from(self.there);
             if !self.there || !self.fails().map_err(|error| self.noted(error))? {
@@ -249,6 +251,7 @@ unsafe impl VTabCursor for Cursor {
         let plan = self.plan.as_ref().ok_or_else(|| stopped(ffi::SQLITE_NOMEM))?.1.clone();
         catch_panic(|| {
             self.note_reads();
+            self.there = false;
             let Source { table, notes, .. } = &self.source;
             let values = sought_values(&plan, given, &mut self.memory)?;
             let (sought, tested) = values.split_at(plan.bounds.len());

@@ -1,13 +1,20 @@
 //! Tests that transactions are serializable however much they read, and indexes that are created within them.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-use super::ScriptOutput;
 use super::tests::Tables;
-use crate::model::{Code, Detail, Failure, IndexState, Proposal, Reason, THIRD_EDITION, Thresholds, Write};
-use crate::store::RaftMetadata;
+use super::{ExecutionContext, NewIds, ScriptOutput, Statements, Transaction};
+use crate::disk::{SimDisk, try_nonblocking};
+use crate::model::{
+    Code, Detail, Failure, IndexState, Proposal, Reason, SqlParams, SqlQuery, THIRD_EDITION, Thresholds, Write,
+};
+use crate::sql::{QueryCancellation, SqlError};
+use crate::store::{RaftMetadata, Store};
 
 /// A table `t` with this many rows, in edition 3.
 fn filled(rows: u32) -> Tables {
@@ -173,4 +180,26 @@ fn an_unfinished_or_failed_unique_index_does_not_count_as_existing() {
     assert_eq!(tables.write(&migration).unwrap_err().code, Code::UniqueViolation);
     tables.write(&format!("UPDATE t SET b = id; {migration}")).unwrap();
     assert_eq!(states_of_indexes(&tables), [IndexState::Ready, IndexState::Ready]);
+}
+
+#[test]
+fn a_scan_that_fails_after_its_first_rows_ends_with_the_error() {
+    let tables = Tables::on(Store::in_file(SimDisk::new().open_or_create("store").unwrap()).unwrap());
+    tables.apply(Write::RaiseEdition { to: THIRD_EDITION }, None).unwrap();
+    let numbers = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000)";
+    tables.write("CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT)").unwrap();
+    tables.write(&format!("{numbers} INSERT INTO t SELECT x, hex(zeroblob(100)) FROM c")).unwrap();
+    tables.store.checkpoint().unwrap();
+    tables.store.set_memory(0);
+    tables.store.set_memory(64 << 20);
+    // Only the first page is cached.
+    assert_eq!(tables.line("SELECT id FROM t LIMIT 1"), "1");
+
+    let query = SqlQuery { text: "DELETE FROM t WHERE length(s) = 1".into(), params: SqlParams::Listed(Vec::new()) };
+    let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
+    let transaction = Transaction::begin(tables.store.view(), NewIds::new(String::new), 0).unwrap();
+    let context = ExecutionContext { cancellation: &cancellation, choices: 4 };
+    let statements = Statements::parse(&query).unwrap();
+    let run = || assert!(matches!(transaction.execute_all(&statements, context), Err(SqlError::Store(_))));
+    assert!(try_nonblocking(run).is_none());
 }

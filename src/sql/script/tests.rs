@@ -23,7 +23,10 @@ pub(crate) struct Tables {
 
 impl Tables {
     pub(super) fn new() -> Tables {
-        let store = Store::in_memory().unwrap();
+        Tables::on(Store::in_memory().unwrap())
+    }
+
+    pub(super) fn on(store: Store) -> Tables {
         let tables = Tables { store, ids: Arc::default(), reserved: RefCell::default() };
         tables.apply(Write::RaiseEdition { to: 2 }, None).unwrap();
         tables
