@@ -116,6 +116,14 @@ pub enum Mutant {
     SnapshotNotRaised,
     /// The bookmarks of a closed table go on.
     BookmarkWhileClosed,
+    /// A move is committed once one of its targets has all rows.
+    OneTargetEnough,
+    /// A bulk change is run again although its key was used under another split.
+    BatchAnswersStay,
+    /// A row with a generated id goes to any shard, whatever its idempotency key.
+    NewIdRoutedAtRandom,
+    /// A read shares a snapshot that began before it.
+    JoinedAfterBegin,
     /// The refusal of a write to a closed table is stored under its idempotency key.
     MovedRemembered,
     /// A recovered main goes on with its own copy of the catalog.
@@ -130,7 +138,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 58] = [
+    pub const ALL: [(&str, Mutant); 62] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -188,6 +196,10 @@ impl Mutant {
         ("recovered-catalog-trusted", Mutant::RecoveredCatalogTrusted),
         ("confirm-early", Mutant::ConfirmEarly),
         ("confirm-without-quorum", Mutant::ConfirmWithoutQuorum),
+        ("one-target-enough", Mutant::OneTargetEnough),
+        ("batch-answers-stay", Mutant::BatchAnswersStay),
+        ("new-id-routed-at-random", Mutant::NewIdRoutedAtRandom),
+        ("joined-after-begin", Mutant::JoinedAfterBegin),
         ("merge-does-not-wait", Mutant::MergeDoesNotWait),
     ];
 }

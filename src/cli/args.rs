@@ -24,7 +24,7 @@ Examples:
 
 const TOPICS: &str = "\
 Topics: ddb help exit-codes|environment|filters|values|output|config|consistency
-        ddb help rights";
+        ddb help rights|scaling";
 
 /// A distributed table database: run its nodes, and work with its tables.
 #[derive(Debug, Parser)]

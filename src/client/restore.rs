@@ -44,8 +44,8 @@ pub struct Restore {
     pub users: bool,
     /// Whether the cluster may have other tables.
     pub beside: bool,
-    /// The shard for all tables, instead of those that they were in.
-    pub shard: Option<u64>,
+    /// The shards for all tables, instead of those that they were in.
+    pub shards: Vec<u64>,
 }
 
 impl Client {
@@ -64,9 +64,11 @@ impl Client {
             Request::read(Method::POST, "/v1/restore").header("content-type", "application/octet-stream".into());
         // It is sent only once and needs no key.
         request.write = true;
-        for (name, value) in
-            [("table", &restore.table), ("as", &restore.name), ("shards", &restore.shard.map(|id| id.to_string()))]
-        {
+        for (name, value) in [
+            ("table", &restore.table),
+            ("as", &restore.name),
+            ("shards", &restore.shards.iter().map(u64::to_string).reduce(|all, id| format!("{all},{id}"))),
+        ] {
             if let Some(value) = value {
                 request = request.param(name, value);
             }

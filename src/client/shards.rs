@@ -58,7 +58,7 @@ impl Client {
         name: &str,
         columns: &[ColumnSpec],
         ttl: Option<&str>,
-        shards: &[u64],
+        shards: (&[u64], Option<&str>),
     ) -> Result<CreatedTable, ClientError> {
         self.ask(&Request::write(Method::POST, "/v1/tables", encode_create_table_in(name, columns, ttl, shards))).await
     }

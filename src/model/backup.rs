@@ -39,7 +39,7 @@ pub struct BackupHeader {
     pub partial: bool,
     /// The shards of the tables that were not in main.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub shards: BTreeMap<String, super::ShardId>,
+    pub shards: BTreeMap<String, super::Distribution>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

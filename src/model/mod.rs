@@ -19,11 +19,13 @@ mod condition;
 mod decimal;
 mod definition;
 mod did_you_mean;
+mod distribution;
 mod edition;
 mod expression;
 mod failure;
 mod file_text;
 mod filter;
+mod hashed_writes;
 mod history;
 mod increment;
 mod json;
@@ -75,6 +77,7 @@ pub use condition::Condition;
 pub use decimal::{Decimal, Precision};
 pub use definition::Definition;
 pub use did_you_mean::{nearest, suggestion};
+pub use distribution::Distribution;
 pub use edition::{FIRST_EDITION, NEWEST_EDITION, SECOND_EDITION, THIRD_EDITION, brought_by};
 pub use expression::{
     Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule, quote_if_needed, sql_literal,
@@ -83,6 +86,7 @@ pub(crate) use failure::StoredFailure;
 pub use failure::{Code, Detail, Failure, Position, SqlErrorKind, WriteOutcome};
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op};
+pub use hashed_writes::{SchemaUpdate, not_for_hashed};
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
 pub use member::{
     AddedNode, EndedChange, JoiningNode, LeaderRequest, Member, MemberChange, Members, MembersAnswer, MembersRequest,
@@ -110,13 +114,13 @@ pub use script::{
 };
 pub use search_index_plan::IndexPlan;
 pub use shard_map::{
-    MAIN, MAX_SHARD, Move, MoveKind, NODES_PER_SHARD, Placement, Shard, ShardId, ShardMap, ShardNodes, ShardState,
-    move_job, move_restore, next_revision, placement_key,
+    MAIN, MAX_SHARD, Move, MoveKind, NODES_PER_SHARD, Placement, SHARED_TABLE_IDS, Shard, ShardId, ShardMap,
+    ShardNodes, ShardState, move_job, move_restore, next_revision, placement_key,
 };
 pub use shard_status::{MoveStatus, ShardList, ShardStatus};
 pub use shard_step::{
-    CatalogUpdate, CopiedAnswer, CopyPosition, MapChange, MoveStep, Piece, RecoveredShard, ShardCatalog, ShardStep,
-    TablePiece,
+    CatalogUpdate, CopiedAnswer, CopyPosition, DefineAction, MapChange, MoveStep, Piece, RecoveredShard, ShardCatalog,
+    ShardStep, TablePiece,
 };
 pub use sql::{SqlColumn, SqlParams, SqlQuery};
 pub use thresholds::Thresholds;

@@ -9,7 +9,7 @@ use super::condition::Predicate;
 use super::{ColumnType, Condition, RowKey, Table};
 
 /// The part of a table that a search has to read.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum RowIdPlan {
     /// These rows, in key order; each may be missing.
     Point(Vec<RowKey>),

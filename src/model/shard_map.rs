@@ -1,13 +1,14 @@
 //! The map of a cluster with shards: which shards there are, which of them has each table, and what is being moved.
 //!
-//! Every name belongs to one shard, whether or not a table has it, and by default to main. Names that differ only in case
+//! Every name belongs to one shard, or to several if its table is hashed, whether or not a table has it, and by default to main. Names that differ only in case
 //! are one name here, as they are in SQL. Main changes the map, and the other shards adopt copies of it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::Reason;
+use super::{Distribution, Reason};
 
 /// The number of a shard.
 pub type ShardId = u8;
@@ -23,6 +24,9 @@ pub const NODES_PER_SHARD: u64 = 100;
 
 /// The remainder of a revision by this number is the shard that wrote it.
 const REVISION_STRIDE: u64 = MAX_SHARD as u64 + 1;
+
+/// The parts of a hashed table have the same id in all shards, from this one on. No shard gives a table of its own such an id.
+pub const SHARED_TABLE_IDS: u32 = 1 << 31;
 
 /// The first revision after `revision` that belongs to a shard.
 pub fn next_revision(revision: u64, shard: ShardId) -> u64 {
@@ -49,6 +53,8 @@ pub struct ShardMap {
     pub history_start: u64,
     /// The revision of the last restore of all tables into several shards.
     pub restored: u64,
+    /// How many ids of hashed tables were given out.
+    pub shared_ids: u32,
     /// All shards that there have been, with main.
     pub shards: BTreeMap<ShardId, Shard>,
     /// The names that have been moved, by `placement_key`.
@@ -95,9 +101,9 @@ pub enum ShardState {
 pub struct Placement {
     /// The name as it was last spelled.
     pub name: String,
-    /// The shard that has it.
-    pub shard: ShardId,
-    /// The revision at which it got there. All later changes of its table are in that shard.
+    /// The shards that have it.
+    pub distribution: Distribution,
+    /// The revision at which it got there, or its hashed table was altered. All later changes of the table are in those shards.
     pub epoch: u64,
     /// The move that brought it there.
     pub job: u64,
@@ -107,11 +113,24 @@ pub struct Placement {
     pub history_start: u64,
     /// Whether its shard was recovered without its table.
     pub is_lost: bool,
+    /// The last revision that dropped its hashed or lost table.
+    pub dropped: u64,
+    /// The `SchemaUpdate` of its epoch, encoded, and the id of the table if that creates one.
+    pub update: Option<(Bytes, u32)>,
 }
 
 /// The placement of a name that has never moved.
-static IN_MAIN: Placement =
-    Placement { name: String::new(), shard: MAIN, epoch: 0, job: 0, moves: 0, history_start: 0, is_lost: false };
+static IN_MAIN: Placement = Placement {
+    name: String::new(),
+    distribution: Distribution::whole(MAIN),
+    epoch: 0,
+    job: 0,
+    moves: 0,
+    history_start: 0,
+    is_lost: false,
+    dropped: 0,
+    update: None,
+};
 
 /// What a move carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,6 +139,10 @@ pub enum MoveKind {
     Tables,
     /// Names without tables: before one is created in another shard, or after it was dropped.
     Names,
+    /// Nothing: a hashed table is altered where it is.
+    Alter,
+    /// The name of a hashed table, which is dropped.
+    Drop,
     /// The tables of a backup, which appear in the shards that have their names.
     Restore {
         /// Whether it has all tables, so that the history and the idempotency keys of all shards begin anew.
@@ -141,8 +164,12 @@ pub struct Move {
     pub kind: MoveKind,
     /// The names as they were spelled, by `placement_key`.
     pub names: BTreeMap<String, String>,
-    /// The shard that gets them; unused for a restore.
-    pub target: ShardId,
+    /// The shards that get them; unused for a restore.
+    pub target: Distribution,
+    /// The id of the table with the first name if it is hashed; the others follow.
+    pub first_table_id: u32,
+    /// The `SchemaUpdate` that its commit makes, encoded.
+    pub update: Option<Bytes>,
     /// How often it has closed them.
     pub attempt: u32,
     /// Whether their shards have to stop serving them.
@@ -168,10 +195,15 @@ impl ShardMap {
         self.placements.get(&placement_key(table)).unwrap_or(&IN_MAIN)
     }
 
+    /// The shards that have a name.
+    pub fn distribution(&self, table: &str) -> Distribution {
+        self.placement(table).distribution
+    }
+
     /// Whether the table with this name is lost, so that the name can only be dropped or restored.
     pub fn is_lost(&self, table: &str) -> bool {
         let placement = self.placement(table);
-        placement.is_lost || !self.is_active(placement.shard)
+        placement.is_lost || !placement.distribution.shards().all(|shard| self.is_active(shard))
     }
 
     /// Refuses the name of a lost table.
@@ -179,7 +211,9 @@ impl ShardMap {
     /// # Errors
     /// `shard_lost`.
     pub fn check_not_lost(&self, table: &str) -> Result<(), Reason> {
-        let lost = || Reason::ShardIsLost { table: table.into(), shard: self.placement(table).shard.into() };
+        let shards = self.distribution(table);
+        let shard = || shards.shards().find(|shard| !self.is_active(*shard)).unwrap_or(shards.first());
+        let lost = || Reason::ShardIsLost { table: table.into(), shard: shard().into() };
         if self.is_lost(table) { Err(lost()) } else { Ok(()) }
     }
 
@@ -206,7 +240,7 @@ impl ShardMap {
 
     /// The shards that have the names of a move.
     pub fn sources(&self, of: &Move) -> BTreeSet<ShardId> {
-        of.names.keys().map(|name| self.placement(name).shard).collect()
+        of.names.keys().flat_map(|name| self.distribution(name).shards()).collect()
     }
 
     /// The shards that are a part of the cluster, main first.

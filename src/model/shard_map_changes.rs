@@ -1,12 +1,17 @@
 //! The rules by which main changes the map of shards. They run in apply, so they are frozen like a write.
 
+use bytes::Bytes;
+
 use super::{
-    MAIN, MapChange, Move, MoveKind, MoveStep, Placement, Reason, RecoveredShard, Shard, ShardId, ShardMap, ShardNodes,
-    ShardState, placement_key,
+    DefineAction, Distribution, MAIN, MapChange, Move, MoveKind, MoveStep, Placement, Reason, RecoveredShard,
+    SHARED_TABLE_IDS, Shard, ShardId, ShardMap, ShardNodes, ShardState, placement_key,
 };
 
 /// The most names that are kept in the map although they are back in main, and have never moved with a table.
 const MAX_RETURNED_NAMES: usize = 1_000;
+
+/// The most ids of hashed tables. Those above are for views of tables that are elsewhere.
+const MAX_SHARED_IDS: u32 = 1 << 30;
 
 impl ShardMap {
     /// Makes a change at this revision, or leaves the map as it is.
@@ -24,10 +29,29 @@ impl ShardMap {
             MapChange::Remove { id, is_lost } => self.remove(*id, *is_lost, revision),
             MapChange::Forget(name) if !self.is_lost(name) => Err(Reason::CatalogChanged {}),
             MapChange::Forget(name) => {
-                self.place(name, MAIN, revision, revision).history_start = revision;
+                let placement = self.place(name, Distribution::default(), revision, revision);
+                (placement.history_start, placement.dropped) = (revision, revision);
                 Ok(())
             }
-            MapChange::Begin { kind, names, target } => self.begin(*kind, names, *target, revision),
+            MapChange::Begin { kind, names, target } => {
+                let is_there = !kind.is_restore() && names.iter().any(|name| self.distribution(name) == *target);
+                if is_there {
+                    Err(Reason::CatalogChanged {})
+                } else {
+                    self.begin(*kind, names, *target, None, revision)
+                }
+            }
+            MapChange::Define { name, epoch, .. } if self.placement(name).epoch != *epoch => {
+                Err(Reason::CatalogChanged {})
+            }
+            MapChange::Define { name, action, update, .. } => {
+                let (kind, target) = match action {
+                    DefineAction::Create(target) => (MoveKind::Names, *target),
+                    DefineAction::Alter => (MoveKind::Alter, self.distribution(name)),
+                    DefineAction::Drop => (MoveKind::Drop, Distribution::default()),
+                };
+                self.begin(kind, std::slice::from_ref(name), target, Some(update.clone()), revision)
+            }
             MapChange::Advance { job, attempt, step } => self.advance(*job, *attempt, *step, revision),
             MapChange::Cancel(job) => self.moves.remove(job).map(drop).ok_or(Reason::CatalogChanged {}),
         }
@@ -39,7 +63,7 @@ impl ShardMap {
     }
 
     fn check_unused(&self, id: ShardId) -> Result<(), Reason> {
-        match self.placements.values().find(|placement| placement.shard == id) {
+        match self.placements.values().find(|placement| placement.distribution.contains(id)) {
             Some(placement) => Err(Reason::ShardHasTables { shard: id.into(), table: placement.name.clone() }),
             None => Ok(()),
         }
@@ -71,12 +95,12 @@ impl ShardMap {
     }
 
     fn moves_of_shard(&self, id: ShardId) -> Vec<u64> {
-        let is_involved = |own: &Move| own.target == id || self.sources(own).contains(&id);
+        let is_involved = |own: &Move| own.target.contains(id) || self.sources(own).contains(&id);
         self.moves.iter().filter(|(_, own)| is_involved(own)).map(|(job, _)| *job).collect()
     }
 
     fn rejoin(&mut self, recovered: &RecoveredShard, revision: u64) -> Result<(), Reason> {
-        let RecoveredShard { id, nodes, former_ids, tables, copies, .. } = recovered;
+        let RecoveredShard { id, nodes, former_ids, known_revision, parts, tables, copies } = recovered;
         let shard = self.active_shard(*id)?;
         if shard.nodes.cluster == nodes.cluster {
             return Ok(());
@@ -87,8 +111,13 @@ impl ShardMap {
         // It may have lost what it did for them.
         let involved = self.moves_of_shard(*id);
         self.moves.retain(|job, _| !involved.contains(job));
-        for (key, placement) in self.placements.iter_mut().filter(|(_, own)| own.shard == *id) {
-            if !tables.contains(key) && !copies.contains(&(key.clone(), placement.job)) {
+        for (key, placement) in self.placements.iter_mut().filter(|(_, own)| own.distribution.contains(*id)) {
+            // A part is useless without the split and the schema that the others have.
+            let has_table = match placement.distribution.is_hashed() {
+                true => parts.contains(key) && placement.epoch <= *known_revision,
+                false => tables.contains(key),
+            };
+            if !has_table && !copies.contains(&(key.clone(), placement.job)) {
                 (placement.is_lost, placement.epoch) = (true, revision);
             }
         }
@@ -100,10 +129,16 @@ impl ShardMap {
     /// `is_used` says that main uses them by now.
     pub fn reclaim(&mut self, recovered: &RecoveredShard, is_used: impl Fn(&str) -> bool, revision: u64) {
         for key in &recovered.tables {
-            let Placement { name, shard, history_start, is_lost, .. } = self.placement(key).clone();
-            let is_returned = shard == MAIN && !is_lost && history_start <= recovered.known_revision;
+            let Placement { name, distribution, history_start, is_lost, .. } = self.placement(key).clone();
+            let is_returned =
+                distribution == Distribution::default() && !is_lost && history_start <= recovered.known_revision;
             if is_returned && self.move_of(key).is_none() && !is_used(key) {
-                self.place(if name.is_empty() { key } else { &name }, recovered.id, revision, revision);
+                self.place(
+                    if name.is_empty() { key } else { &name },
+                    Distribution::whole(recovered.id),
+                    revision,
+                    revision,
+                );
             }
         }
     }
@@ -127,8 +162,15 @@ impl ShardMap {
         Ok(())
     }
 
-    fn begin(&mut self, kind: MoveKind, names: &[String], target: ShardId, revision: u64) -> Result<(), Reason> {
-        self.active_shard(target)?;
+    fn begin(
+        &mut self,
+        kind: MoveKind,
+        names: &[String],
+        target: Distribution,
+        update: Option<Bytes>,
+        revision: u64,
+    ) -> Result<(), Reason> {
+        target.shards().try_for_each(|shard| self.active_shard(shard).map(drop))?;
         if kind == MoveKind::Tables && self.table_move().is_some() {
             return Err(Reason::MoveInProgress {});
         }
@@ -136,14 +178,22 @@ impl ShardMap {
             self.check_not_lost(name)?;
             if self.move_of(name).is_some() {
                 return Err(Reason::TableMoving { table: name.clone() });
-            } else if self.placement(name).shard == target && !kind.is_restore() {
-                return Err(Reason::CatalogChanged {});
             }
+        }
+        let is_hashed =
+            target.is_hashed() || kind.is_restore() && names.iter().any(|name| self.distribution(name).is_hashed());
+        let (first_table_id, shared_ids) = (SHARED_TABLE_IDS + self.shared_ids, self.shared_ids + names.len() as u32);
+        if is_hashed && kind != MoveKind::Alter {
+            self.shared_ids =
+                Some(shared_ids).filter(|count| *count < MAX_SHARED_IDS).ok_or(Reason::OutOfTableIds {})?;
         }
         let names = names.iter().map(|name| (placement_key(name), name.clone())).collect();
         // Without rows there is nothing to copy first.
-        let is_closed = kind == MoveKind::Names;
-        self.moves.insert(revision, Move { kind, names, target, attempt: is_closed.into(), is_closed });
+        let is_closed = matches!(kind, MoveKind::Names | MoveKind::Alter | MoveKind::Drop);
+        self.moves.insert(
+            revision,
+            Move { kind, names, target, first_table_id, update, attempt: is_closed.into(), is_closed },
+        );
         Ok(())
     }
 
@@ -161,17 +211,21 @@ impl ShardMap {
 
     fn commit(&mut self, job: u64, own: &Move, revision: u64) {
         for name in own.names.values() {
-            let target = if own.kind.is_restore() { self.placement(name).shard } else { own.target };
+            let target = if own.kind.is_restore() { self.distribution(name) } else { own.target };
             let placement = self.place(name, target, job, revision);
-            if own.kind == MoveKind::Tables {
-                placement.history_start = revision;
+            placement.update = own.update.clone().map(|update| (update, own.first_table_id));
+            match own.kind {
+                MoveKind::Tables => placement.history_start = revision,
+                MoveKind::Drop => placement.dropped = revision,
+                _ => {}
             }
         }
         if own.kind == (MoveKind::Restore { is_whole: true }) {
             self.restored = revision;
         }
-        let is_returned =
-            |placement: &Placement| placement.shard == MAIN && placement.history_start == 0 && !placement.is_lost;
+        let is_returned = |placement: &Placement| {
+            placement.distribution == Distribution::default() && placement.history_start == 0 && !placement.is_lost
+        };
         let mut epochs: Vec<u64> =
             self.placements.values().filter(|own| is_returned(own)).map(|own| own.epoch).collect();
         epochs.sort_unstable();
@@ -180,13 +234,25 @@ impl ShardMap {
         }
     }
 
-    fn place(&mut self, name: &str, shard: ShardId, job: u64, revision: u64) -> &mut Placement {
+    fn place(&mut self, name: &str, distribution: Distribution, job: u64, revision: u64) -> &mut Placement {
         let placement = self.placements.entry(placement_key(name)).or_default();
-        if let Some(source) = self.shards.get_mut(&placement.shard).filter(|own| own.state == ShardState::Active) {
-            source.history_end = revision;
-        }
-        let (moves, history_start) = (placement.moves + 1, placement.history_start);
-        *placement = Placement { name: name.into(), shard, epoch: revision, job, moves, history_start, is_lost: false };
+        let sources = self
+            .shards
+            .iter_mut()
+            .filter(|(id, own)| placement.distribution.contains(**id) && own.state == ShardState::Active);
+        sources.for_each(|(_, source)| source.history_end = revision);
+        let (moves, history_start, dropped) = (placement.moves + 1, placement.history_start, placement.dropped);
+        *placement = Placement {
+            name: name.into(),
+            distribution,
+            epoch: revision,
+            job,
+            moves,
+            history_start,
+            is_lost: false,
+            dropped,
+            update: None,
+        };
         self.layout = revision;
         placement
     }

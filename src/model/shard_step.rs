@@ -6,8 +6,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AccessControl, AuthSwitch, HistoryLimits, MoveKind, RowKey, ShardId, ShardMap, ShardNodes, Token, TokenDigest,
-    User, ViewDefinition,
+    AccessControl, AuthSwitch, Distribution, HistoryLimits, MoveKind, RowKey, ShardId, ShardMap, ShardNodes, Token,
+    TokenDigest, User, ViewDefinition,
 };
 
 /// A write that concerns shards.
@@ -50,7 +50,9 @@ pub struct RecoveredShard {
     pub former_ids: BTreeSet<String>,
     /// The revision of main at the last change of the catalog that it knows.
     pub known_revision: u64,
-    /// The names that are not lost, by `placement_key`.
+    /// The names of its parts of hashed tables, by `placement_key`.
+    pub parts: BTreeSet<String>,
+    /// The same for its whole tables.
     pub tables: BTreeSet<String>,
     /// The same for its complete hidden tables, each with its move.
     pub copies: BTreeSet<(String, u64)>,
@@ -85,8 +87,8 @@ pub enum MapChange {
         kind: MoveKind,
         /// The names.
         names: Vec<String>,
-        /// The shard that gets them.
-        target: ShardId,
+        /// The shards that get them.
+        target: Distribution,
     },
     /// Takes a step of a move, if that is still at this attempt.
     Advance {
@@ -101,6 +103,28 @@ pub enum MapChange {
     Cancel(u64),
     /// Takes a recovered shard back. Its moves end, and the tables that it lacks are lost.
     Rejoin(RecoveredShard),
+    /// Begins to create, alter or drop a hashed table. That is a move which closes it at once.
+    Define {
+        /// Its name.
+        name: String,
+        /// What is done.
+        action: DefineAction,
+        /// The epoch that it must still have.
+        epoch: u64,
+        /// The `SchemaUpdate`, encoded.
+        update: Bytes,
+    },
+}
+
+/// What is done to a hashed table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DefineAction {
+    /// It is created in these shards.
+    Create(Distribution),
+    /// Its schema changes.
+    Alter,
+    /// It is dropped.
+    Drop,
 }
 
 /// A step of a move.
@@ -187,7 +211,7 @@ pub struct CopyPosition {
     pub after: Option<RowKey>,
     /// The number of the next stored answer to look at.
     pub next_answer: u64,
-    /// How many rows were copied.
+    /// How many rows were read for it.
     pub rows: u64,
     /// How many rows the source's tables have.
     pub total: u64,

@@ -193,6 +193,9 @@ pub struct TableInfo {
     /// The shards that have it; none in a cluster without shards.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shards: Vec<ShardId>,
+    /// The character that ends the shard key in its row ids.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub separator: Option<char>,
     /// How many rows it has; `UNKNOWN_ROWS`, which is null in JSON, if its shard does not answer.
     #[serde(with = "row_count")]
     pub rows: u64,
@@ -221,9 +224,9 @@ impl TableInfo {
     pub const UNKNOWN_ROWS: u64 = u64::MAX;
 
     /// All that is known of a table whose shard does not answer.
-    pub fn unavailable(name: &str, shard: ShardId) -> TableInfo {
+    pub fn unavailable(name: &str, distribution: crate::model::Distribution) -> TableInfo {
         let (columns, indexes, primary_key, checks, foreign_keys, type_change, ttl, bytes) = Default::default();
-        let (name, shards, rows) = (name.into(), vec![shard], TableInfo::UNKNOWN_ROWS);
+        let (name, shards, rows) = (name.into(), distribution.shards().collect(), TableInfo::UNKNOWN_ROWS);
         TableInfo {
             name,
             columns,
@@ -234,6 +237,7 @@ impl TableInfo {
             type_change,
             ttl,
             shards,
+            separator: distribution.separator(),
             rows,
             bytes,
             revision: 0,
@@ -256,6 +260,7 @@ impl TableInfo {
             type_change,
             ttl,
             shards: Vec::new(),
+            separator: None,
             rows,
             bytes: None,
             revision: table.revision,

@@ -55,14 +55,14 @@ pub use members::{Led, encode_request, parse_leader_request, parse_members_reque
 pub use moment::Moment;
 pub use request::{
     encode_create_table, encode_create_table_in, encode_insert, encode_row_body, parse_cells, parse_create_table,
-    parse_create_table_v0, parse_delete, parse_insert, parse_row_body, parse_table_shard, parse_update,
+    parse_create_table_v0, parse_delete, parse_insert, parse_row_body, parse_table_shards, parse_update,
 };
 pub use rows::{Explain, Page, RowObject, RowShape, parse_exported, write_row};
 pub use schema::{
     IndexInfo, TypeChange, encode_alter_table, encode_create_index, encode_rename_table, index_path, parse_alter_table,
     parse_create_index,
 };
-pub use shards::{MoveRequest, NewShard, ShardsChanged, parse_move, parse_new_shard, single_shard};
+pub use shards::{MoveRequest, NewShard, ShardsChanged, parse_move, parse_new_shard, parse_shard_list};
 pub use slow::{SlowRequest, SlowRequests};
 pub use sql::{SqlLine, SqlShape, decode_sql_line, encode_sql, parse_sql, parse_sql_params};
 pub use sql_results::{SqlResults, StatementResult, decode_sql_results, encode_sql_answer, encode_sql_results};

@@ -7,8 +7,8 @@ use super::column_json::Declared;
 use super::json::{bad_json, read_object, write_text, write_value};
 use super::row_json::{Columns, Exact, RowId};
 use crate::model::{
-    Cell, ColumnSpec, Failure, Naming, Precondition, PutMode, ShardId, Table, Write, check_name, check_row_id, excerpt,
-    new_name,
+    Cell, ColumnSpec, Distribution, Failure, Naming, Precondition, PutMode, Table, Write, check_name, check_row_id,
+    excerpt, new_name,
 };
 
 #[derive(Deserialize)]
@@ -25,6 +25,7 @@ struct Create {
     columns: Vec<Declared>,
     ttl: Option<String>,
     shards: Option<Vec<u64>>,
+    separator: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -70,12 +71,14 @@ pub fn parse_create_table(body: &[u8]) -> Result<Write, Failure> {
     create(&name, columns, ttl)
 }
 
-/// The shard in `"shards"` of `POST /v1/tables`.
+/// The `"shards"` and the `"separator"` of `POST /v1/tables`.
 ///
 /// # Errors
 /// `bad_json` or `bad_request`.
-pub fn parse_table_shard(body: &[u8]) -> Result<Option<ShardId>, Failure> {
-    read_object::<Create>(body)?.shards.as_deref().map(super::single_shard).transpose()
+pub fn parse_table_shards(body: &[u8]) -> Result<Option<Distribution>, Failure> {
+    let Create { shards, separator, .. } = read_object(body)?;
+    let shards = shards.or(separator.as_ref().map(|_| vec![0]));
+    shards.map(|shards| Distribution::new(&shards, separator.as_deref())).transpose()
 }
 
 fn create(name: &str, columns: Vec<Declared>, ttl: Option<String>) -> Result<Write, Failure> {
@@ -183,11 +186,16 @@ fn check_distinct<T>(cells: &[(String, Cell)], more: &[(String, T)], both: &str)
 
 /// The body for `parse_create_table`.
 pub fn encode_create_table(name: &str, columns: &[ColumnSpec], ttl: Option<&str>) -> Vec<u8> {
-    encode_create_table_in(name, columns, ttl, &[])
+    encode_create_table_in(name, columns, ttl, (&[], None))
 }
 
 /// The same for a table in these shards, or in main if there are none.
-pub fn encode_create_table_in(name: &str, columns: &[ColumnSpec], ttl: Option<&str>, shards: &[u64]) -> Vec<u8> {
+pub fn encode_create_table_in(
+    name: &str,
+    columns: &[ColumnSpec],
+    ttl: Option<&str>,
+    (shards, separator): (&[u64], Option<&str>),
+) -> Vec<u8> {
     #[derive(serde::Serialize)]
     struct Body<'a> {
         name: &'a str,
@@ -197,9 +205,11 @@ pub fn encode_create_table_in(name: &str, columns: &[ColumnSpec], ttl: Option<&s
         ttl: Option<&'a str>,
         #[serde(skip_serializing_if = "<[u64]>::is_empty")]
         shards: &'a [u64],
+        #[serde(skip_serializing_if = "Option::is_none")]
+        separator: Option<&'a str>,
     }
     // Strings always serialize.
-    serde_json::to_vec(&Body { name, columns, ttl, shards }).unwrap_or_default()
+    serde_json::to_vec(&Body { name, columns, ttl, shards, separator }).unwrap_or_default()
 }
 
 /// The body for `parse_insert` and `parse_update`.

@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::json::read_object;
-use crate::model::{Code, Failure, MAX_SHARD, ShardId, check_name, excerpt, normalize_name, parse_address};
+use crate::model::{
+    Code, Distribution, Failure, MAX_SHARD, ShardId, check_name, excerpt, normalize_name, parse_address,
+};
 
 /// The most tables of a move.
 const MAX_MOVED_TABLES: usize = 1_000;
@@ -26,6 +28,9 @@ pub struct MoveRequest {
     pub tables: Vec<String>,
     /// The shards that get them.
     pub shards: Vec<u64>,
+    /// With several shards: the character that ends the shard key in a row id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub separator: Option<String>,
 }
 
 /// The answer to a change of the shards: `{"revision"}`, which is absent while a move goes on.
@@ -40,16 +45,13 @@ fn bad(message: impl Into<String>) -> Failure {
     Failure::new(Code::BadRequest, message)
 }
 
-/// The shard in a list of shards, which must have one.
+/// The shards in a parameter, separated by commas.
 ///
 /// # Errors
 /// `bad_request`.
-pub fn single_shard(shards: &[u64]) -> Result<ShardId, Failure> {
-    match shards {
-        [id] if *id <= MAX_SHARD.into() => Ok(*id as ShardId),
-        [id] => Err(bad(format!("{id} is not a shard: they have the numbers 0 to {MAX_SHARD}"))),
-        _ => Err(bad("a table lies in exactly one shard").hint("name one shard")),
-    }
+pub fn parse_shard_list(text: &str) -> Result<Distribution, Failure> {
+    let shards = text.split(',').map(str::parse).collect::<Result<Vec<u64>, _>>();
+    Distribution::new(&shards.map_err(|_| bad(format!("\"{}\" is not a list of shards", excerpt(text, 80))))?, None)
 }
 
 /// The number and the address of a new shard.
@@ -69,12 +71,12 @@ pub fn parse_new_shard(body: &[u8]) -> Result<(ShardId, String), Failure> {
 ///
 /// # Errors
 /// `bad_json`, `bad_name` or `bad_request`.
-pub fn parse_move(body: &[u8]) -> Result<(Vec<String>, ShardId), Failure> {
-    let MoveRequest { tables, shards } = read_object(body)?;
+pub fn parse_move(body: &[u8]) -> Result<(Vec<String>, Distribution), Failure> {
+    let MoveRequest { tables, shards, separator } = read_object(body)?;
     if !(1..=MAX_MOVED_TABLES).contains(&tables.len()) {
         return Err(bad(format!("a move has 1 to {MAX_MOVED_TABLES} tables")));
     }
     let tables: Vec<String> = tables.iter().map(|name| normalize_name(name).into_owned()).collect();
     tables.iter().try_for_each(|name| check_name("table", name))?;
-    Ok((tables, single_shard(&shards)?))
+    Ok((tables, Distribution::new(&shards, separator.as_deref())?))
 }

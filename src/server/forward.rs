@@ -14,9 +14,9 @@ use warp::reply::Response;
 
 use super::reply;
 use super::request::{DDB_COMMAND, IDEMPOTENCY_KEY, RequestContext};
-use crate::model::{Code, Failure, ShardId, WriteOutcome};
-use crate::protocol::decode_failure;
-use crate::service::{Body, Exchange, Head, Session, Upload};
+use crate::model::{Code, Distribution, Failure, ShardId, WriteOutcome};
+use crate::protocol::{Changed, decode_failure};
+use crate::service::{Body, BulkError, Exchange, Head, Session, Upload};
 
 /// Within this time, a request that has met a node which has just ended is sent to another one.
 const RESEND_TIME: Duration = Duration::from_millis(300);
@@ -61,6 +61,49 @@ pub(super) async fn whole(
             return answer.map(response);
         }
     }
+}
+
+/// Forwards a bulk change to each shard of a hashed table in turn, and adds up their answers.
+pub(super) async fn to_each(
+    session: &Session,
+    (shards, moved_at): (Distribution, u64),
+    head: &Head,
+    request: &RequestContext,
+) -> Result<Response, Failure> {
+    let mut all = Changed { table: request.table.clone(), rows: 0, transactions: 0, revision: 0 };
+    for shard in shards.shards() {
+        let mut head = Head {
+            path: format!("{}{}shard={shard}", head.path, if head.path.contains('?') { '&' } else { '?' }),
+            ..head.clone()
+        };
+        head.caller.split_at = Some(moved_at);
+        let deadline = Instant::now() + request.params.timeout;
+        let (mut failure, rows) = match session.forward(shard, head, Body::Whole(request.body.clone()), deadline).await
+        {
+            Ok(Exchange { body: Body::Whole(body), .. }) => match serde_json::from_slice::<Changed>(&body) {
+                Ok(Changed { rows, transactions, revision, .. }) => {
+                    (all.rows, all.transactions, all.revision) =
+                        (all.rows + rows, all.transactions + transactions, all.revision.max(revision));
+                    continue;
+                }
+                Err(error) => {
+                    let rows =
+                        serde_json::from_slice::<serde_json::Value>(&body).ok().and_then(|own| own["rows"].as_u64());
+                    (decode_failure(&body).unwrap_or_else(|| Failure::internal(error.to_string()).unknown()), rows)
+                }
+            },
+            Ok(_) => (Failure::internal(format!("shard {shard} answered with a stream")).unknown(), None),
+            Err(failure) => (failure, None),
+        };
+        if all.rows == 0 || request.params.flag("dry_run")? {
+            return reply::bulk_error(BulkError { failure, rows });
+        }
+        failure.message.push_str(&format!("; {} rows were changed in the shards before shard {shard}", all.rows));
+        return reply::bulk_error(BulkError { failure: failure.unknown(), rows: Some(all.rows + rows.unwrap_or(0)) });
+    }
+    let mut response = reply::at_revision(reply::encoded(200, &all)?, all.revision);
+    response.extensions_mut().insert(Forwarded);
+    Ok(response)
 }
 
 /// Forwards a request with a file, as that arrives.

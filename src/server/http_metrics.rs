@@ -35,7 +35,7 @@ const HELP: [(&str, &str); 28] = [
     ("ddb_replication_lag_entries", "Log entries that this node has not applied yet."),
     ("ddb_revision", "The revision of the last write that this node has applied."),
     ("ddb_shard", "The number of this node's shard; absent in a cluster without shards."),
-    ("ddb_shard_rows_received_total", "Rows of other shards that this node has asked for, for backups and dumps."),
+    ("ddb_shard_rows_received_total", "Rows that this node has fetched from shards for reads of several."),
     ("ddb_snapshots_installed_total", "Snapshots that this node took from a leader."),
     ("ddb_store_bytes", "Size of the store on disk."),
     ("ddb_tables", "Tables in the store."),

@@ -34,6 +34,9 @@ impl App {
                 Ok(Destination::Forward(shard)) => {
                     return forward::whole(session, shard, head, &request, is_write).await.or_else(refuse);
                 }
+                Ok(Destination::Each(shards, moved_at)) => {
+                    forward::to_each(session, (shards, moved_at), &head, &request).await
+                }
                 Ok(Destination::Dropped(revision)) => {
                     let body = Written::encode(&request.table, None, revision);
                     return Ok(reply::at_revision(reply::json(200, body), revision));
@@ -45,7 +48,9 @@ impl App {
                 Err(failure) => Some(failure.clone()),
             };
             match failure {
-                Some(failure) if session.is_outdated(&failure, request.deadline).await => {}
+                Some(failure)
+                    if session.is_redirected(&failure, request.deadline)
+                        || session.is_outdated(&failure, request.deadline).await => {}
                 _ => return answer,
             }
         }
@@ -62,6 +67,6 @@ pub(super) async fn forward_upload(
 ) -> Result<Option<Response>, Failure> {
     match session.route(&target(route.endpoint, request)?.0, None, request.deadline).await? {
         Destination::Forward(shard) => forward::upload(session, shard, head, request, file).await.map(Some),
-        Destination::Here | Destination::Dropped(_) => Ok(None),
+        Destination::Here | Destination::Each(..) | Destination::Dropped(_) => Ok(None),
     }
 }

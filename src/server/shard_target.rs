@@ -1,13 +1,14 @@
 //! What each request needs in a cluster with shards.
 
+use super::handlers::write::given_id;
 use super::request::RequestContext;
 use super::routes::Endpoint;
-use crate::model::{Failure, Need, Write};
+use crate::model::{Distribution, Failure, Need, Write};
 use crate::protocol::{
     parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert, parse_leader_request,
-    parse_members_request, parse_sql, parse_table_shard, parse_transaction, parse_update,
+    parse_members_request, parse_row_body, parse_sql, parse_table_shards, parse_transaction, parse_update,
 };
-use crate::service::Target;
+use crate::service::{TableUse, Target};
 
 /// The tables that a write needs, in their order. The new name of a table follows its shard.
 fn tables(write: &Write) -> Vec<String> {
@@ -27,32 +28,58 @@ fn tables(write: &Write) -> Vec<String> {
     names
 }
 
+fn rows(write: &Write) -> Target {
+    let mut rows = Vec::new();
+    write.each_row(&mut |table, id| rows.push((table.into(), id.into())));
+    Target::Rows(rows)
+}
+
 /// The target of a request, and whether it is SQL that may write.
 ///
 /// # Errors
 /// Its body is invalid.
 pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Target, bool), Failure> {
     use Endpoint::*;
-    let (body, of) = (&request.body, |write: Write| Target::Tables(tables(&write)));
+    let (body, table) = (&request.body, |used| Target::Table(request.table.clone(), used));
     let target = match endpoint {
         Sql => return parse_sql(body).and_then(|(query, may_write)| Ok((Target::sql(&query.text)?, may_write))),
         QuerySql => Target::sql(request.params.get("query").unwrap_or_default())?,
-        GetRow | PutRow | PatchRow | DeleteRow | InsertNew | Rows | UpdateRows | DeleteRows | Import | Export
-        | BeginReplacement | EndReplacement | DropReplacement | TableHistory | RowHistory | DescribeTable
-        | CreateIndex | DropIndex => Target::Tables(vec![request.table.clone()]),
+        GetRow | PutRow | PatchRow | DeleteRow | RowHistory => {
+            Target::Rows(vec![(request.table.clone(), request.row_id.clone())])
+        }
+        InsertNew => match given_id(&parse_row_body(body)?) {
+            Some(row_id) => Target::Rows(vec![(request.table.clone(), row_id)]),
+            None => table(TableUse::NewRow),
+        },
+        Rows | Export => table(TableUse::Read(request.params.filters()?)),
+        UpdateRows | DeleteRows if request.params.get("limit").is_some() => {
+            table(TableUse::Take(request.params.filters()?))
+        }
+        UpdateRows | DeleteRows => table(TableUse::Change(request.params.filters()?)),
+        DescribeTable if request.params.get("at").is_none() => table(TableUse::Read(Vec::new())),
+        Import if request.params.get("replacement").is_none() => table(TableUse::Schema),
+        DescribeTable | CreateIndex | DropIndex => table(TableUse::Schema),
+        Import | BeginReplacement | EndReplacement | DropReplacement => table(TableUse::Unsupported("replacements")),
+        TableHistory => table(TableUse::Unsupported("lists of commands")),
         #[cfg(feature = "next-edition")]
-        Truncate => Target::Tables(vec![request.table.clone()]),
+        Truncate => table(TableUse::Schema),
         DropTable => Target::Drop(request.table.clone()),
-        AlterTable => of(parse_alter_table(&request.table, body)?),
-        InsertV0 => of(parse_insert(body)?),
-        UpdateV0 => of(parse_update(body)?),
-        DeleteV0 => of(parse_delete(body)?),
-        Transaction => of(parse_transaction(body)?),
-        SearchV0 => Target::Tables(request.params.get("table").map(String::from).into_iter().collect()),
-        CreateTable => Target::Create(tables(&parse_create_table(body)?), parse_table_shard(body)?),
+        AlterTable => Target::Tables(tables(&parse_alter_table(&request.table, body)?)),
+        InsertV0 => rows(&parse_insert(body)?),
+        UpdateV0 => rows(&parse_update(body)?),
+        DeleteV0 => rows(&parse_delete(body)?),
+        Transaction => rows(&parse_transaction(body)?),
+        SearchV0 => request
+            .params
+            .get("table")
+            .map_or(Target::Cluster, |name| Target::Table(name.into(), TableUse::Read(Vec::new()))),
+        CreateTable => match parse_table_shards(body)? {
+            Some(shards) if shards.is_hashed() => Target::Main,
+            shards => Target::Create(tables(&parse_create_table(body)?), shards.map(Distribution::first)),
+        },
         CreateTableV0 => Target::Create(tables(&parse_create_table_v0(body)?), None),
         Undo => match crate::protocol::Undo::parse(body)? {
-            crate::protocol::Undo { table: Some(table), .. } => Target::Tables(vec![table]),
+            crate::protocol::Undo { table: Some(table), .. } => Target::Table(table, TableUse::Unsupported("undos")),
             crate::protocol::Undo { revision: Some(revision), .. } => Target::Revision(revision),
             _ => Target::AllTables("name one with --table"),
         },

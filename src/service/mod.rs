@@ -23,6 +23,7 @@ mod bulk;
 mod change_feed;
 mod cluster;
 mod commit;
+mod hashed_routing;
 mod history;
 mod inline_sql;
 mod jobs;
@@ -34,6 +35,7 @@ mod revocation;
 mod routing;
 mod row_ids;
 mod rows;
+mod scatter;
 mod search;
 mod session;
 mod shard_admin;
@@ -68,6 +70,7 @@ pub(crate) use bulk::{
     BulkError, Disconnected, Import, ImportFormat, RestoreOptions, UndoOutcome, Upload, UploadLimits,
 };
 pub use commit::Committed;
+pub(crate) use hashed_routing::TableUse;
 pub(crate) use history::PageRequest;
 pub use operation::{Access, Operation};
 pub(crate) use output::{ByteStream, Payload, Revisioned};

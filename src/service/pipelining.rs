@@ -45,7 +45,7 @@ impl Session {
         // Transactions run one after the other, so that each sees the previous ones.
         let mut pipeline = lock(&self.service.pipeline);
         let latest = self.group().local();
-        self.check_served(&latest).ok()?;
+        self.check_served(&latest).ok().filter(|()| !self.is_scattered)?;
         let run = |view: &View| {
             behaviors.run_inline(text, |cancellation| self.run_on(view.clone(), statements, reserved, cancellation))
         };

@@ -10,13 +10,15 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::blocking::read_error;
+use super::hashed_routing::TableUse;
 use super::session::Session;
 use crate::model::{
-    AuthMode, Code, Failure, MAIN, MapChange, Need, Refusal, ShardId, ShardMap, TableRight, WriteOutcome,
+    AuthMode, Code, Detail, Distribution, Failure, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap,
+    TableRight, WriteOutcome, not_for_hashed,
 };
 use crate::shards::{Body, Caller, Exchange, Freshness, Head, calls, no_shard};
 use crate::sql::TableReferences;
-use crate::store::View;
+use crate::store::{LocalShard, View};
 
 /// How long a request waits for a table to be switched. It takes less unless a leader has failed.
 const SWITCH_WAIT: Duration = Duration::from_millis(1_800);
@@ -41,7 +43,11 @@ pub(crate) enum Target {
     Removal,
     /// The shard of these nodes.
     Members(Vec<u64>),
-    /// The shard that has all these tables.
+    /// The shards of a table.
+    Table(String, TableUse),
+    /// The shard that has all these rows, by table and id.
+    Rows(Vec<(String, String)>),
+    /// The shard that has all these tables, whose schemas change.
     Tables(Vec<String>),
     /// The shard of a table that is dropped.
     Drop(String),
@@ -66,8 +72,26 @@ impl Target {
 pub(crate) enum Route {
     Here,
     Forward(ShardId),
+    /// To each of these shards in turn, while the table's last move has this revision.
+    Each(Distribution, u64),
     /// It has dropped a table of a lost shard, at this revision.
     Dropped(u64),
+}
+
+/// The shards that a request needs by one map.
+pub(super) enum Needed {
+    /// These; none if any will do. Several are an error.
+    Shards(BTreeSet<ShardId>),
+    /// Those of its tables, which this node reads.
+    Scatter,
+    Each(Distribution, u64),
+    Refused(Failure),
+}
+
+impl Needed {
+    pub(super) fn one(shard: ShardId) -> Needed {
+        Needed::Shards([shard].into())
+    }
 }
 
 fn cross_shard(message: impl Into<String>, hint: impl Into<String>) -> Failure {
@@ -75,10 +99,9 @@ fn cross_shard(message: impl Into<String>, hint: impl Into<String>) -> Failure {
 }
 
 /// The error for tables in several shards.
-fn split(map: &ShardMap, tables: &[String]) -> Failure {
-    let places: Vec<String> =
-        tables.iter().map(|name| format!("\"{name}\" in shard {}", map.placement(name).shard)).collect();
-    let shard = tables.iter().map(|name| map.placement(name).shard).max().unwrap_or(MAIN);
+pub(super) fn split(map: &ShardMap, tables: &[String]) -> Failure {
+    let places: Vec<String> = tables.iter().map(|name| format!("\"{name}\" in {}", map.distribution(name))).collect();
+    let shard = tables.iter().map(|name| map.distribution(name).first()).max().unwrap_or(MAIN);
     cross_shard(
         format!("the tables are in several shards: {}", places.join(", ")),
         format!(
@@ -157,20 +180,30 @@ impl Session {
         let is_placed = self.place_new_table(target, deadline).await?;
         loop {
             let (local, view) = (shards.required()?, self.group().local());
-            self.catalog_version = local.map.version;
+            (self.catalog_version, self.routed_at, self.is_scattered) = (local.map.version, local.map.revision, false);
             self.tables = self.tables_of(target, &view, is_placed, deadline).await?;
-            let needed = needed_shards(target, &local.map, &self.tables)?;
-            let lost = self.tables.iter().find(|name| local.map.is_lost(name));
+            let is_lost = self.tables.iter().any(|name| local.map.is_lost(name));
+            let may_pass = !is_lost && local.map.version >= sender_version;
+            let (needed, refused) = match self.needed(target, &local, key)? {
+                Needed::Shards(needed) => (needed, None),
+                Needed::Scatter if may_pass => {
+                    self.is_scattered = true;
+                    return Ok(Route::Here);
+                }
+                Needed::Each(shards, moved_at) if may_pass => return Ok(Route::Each(shards, moved_at)),
+                Needed::Scatter | Needed::Each(..) => (BTreeSet::new(), Some(None)),
+                Needed::Refused(failure) => (BTreeSet::new(), Some(Some(failure))),
+            };
             let only = needed.first().copied().unwrap_or(local.id);
-            let is_here = needed.len() <= 1 && only == local.id && lost.is_none();
+            let is_here = needed.len() <= 1 && only == local.id && !is_lost && refused.is_none();
             if is_here && self.tables.iter().all(|name| local.serves(name)) {
-                return Ok(Route::Here);
+                return self.check_split(&local.map).map(|()| Route::Here);
             } else if is_here || local.map.version < sender_version {
                 if !shards.await_newer(local.map.version, until).await {
                     let message = format!("shard {} waits for shard 0 to finish a move", local.id);
                     return Err(Failure::new(Code::NoLeader, message).hint("ddb status says why"));
                 }
-            } else if needed.len() == 1 && lost.is_none() {
+            } else if needed.len() == 1 && !is_lost {
                 return Ok(Route::Forward(only));
             } else if local.id != MAIN && (needed.contains(&MAIN) || matches!(target, Target::Drop(_))) {
                 // Only main knows whether its names are those of tables.
@@ -179,17 +212,36 @@ impl Session {
                 let refreshed = shards.refresh(deadline).await;
                 // Without main nothing moves, so this copy is as good as any.
                 refreshed.or_else(|failure| if local.id == MAIN { Err(failure) } else { Ok(()) })?;
-            } else if let Target::Drop(name) = target {
+            } else if let (Target::Drop(name), true) = (target, is_lost) {
                 self.check_right(Need::Table(TableRight::Schema, name)).await?;
                 let forget = MapChange::Forget(name.clone());
                 return shards.change_map(&crate::model::Actor::Trusted, forget, deadline).await.map(Route::Dropped);
             } else {
-                return Err(self.refusal(&local.map, target, key, deadline).await?);
+                let failure = refused.flatten().unwrap_or_else(|| split(&local.map, &self.tables));
+                return Err(self.refusal(&local.map, failure, target, key, deadline).await?);
             }
         }
     }
 
-    async fn check_right(&self, need: Need<'_>) -> Result<(), Failure> {
+    fn needed(&self, target: &Target, local: &LocalShard, key: Option<&str>) -> Result<Needed, Failure> {
+        if let Some(table) = self.tables.iter().find(|name| local.map.distribution(name).is_hashed()) {
+            return Ok(self.needed_for_hashed(target, local, table, key));
+        }
+        let shards = needed_shards(target, &local.map, &self.tables)?;
+        let is_query = matches!(target, Target::Sql(own) if own.is_query());
+        Ok(if is_query && shards.len() > 1 { Needed::Scatter } else { Needed::Shards(shards) })
+    }
+
+    /// Refuses one of the requests for each shard of a table if that has moved since the first.
+    fn check_split(&self, map: &ShardMap) -> Result<(), Failure> {
+        let split_at = self.caller.and_then(|caller| caller.split_at);
+        match self.tables.iter().find(|name| split_at.is_some_and(|at| at != map.placement(name).history_start)) {
+            Some(table) => Err(Refusal::from(Reason::WrongShard { table: table.clone() }).into()),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) async fn check_right(&self, need: Need<'_>) -> Result<(), Failure> {
         if self.group().auth_mode() == AuthMode::Off {
             return Ok(());
         }
@@ -203,7 +255,8 @@ impl Session {
         if wanted.is_some() {
             self.check_right(Need::Admin).await?;
         }
-        if shards.required()?.map.placement(name).shard == shard {
+        let target = Distribution::whole(shard);
+        if shards.required()?.map.distribution(name) == target {
             return Ok(true);
         }
         for table in tables {
@@ -211,15 +264,18 @@ impl Session {
         }
         shards.refresh(deadline).await?;
         let map = &shards.required()?.map;
-        let is_apart = |parent: &&String| !parent.eq_ignore_ascii_case(name) && map.placement(parent).shard != shard;
+        let is_apart = |parent: &&String| !parent.eq_ignore_ascii_case(name) && map.distribution(parent) != target;
         if !map.is_active(shard) {
             return Err(no_shard(shard));
         } else if let Some(parent) = tables.iter().find(is_apart) {
-            let own = map.placement(parent).shard;
+            if map.distribution(parent).is_hashed() {
+                return Err(Refusal::from(not_for_hashed(parent, "foreign keys")).into());
+            }
+            let own = map.distribution(parent).first();
             let message = format!("table \"{name}\" has a foreign key to \"{parent}\", which is in shard {own}");
             return Err(cross_shard(message, format!("create it there: --shards {own}")));
         }
-        match shards.move_names(vec![name.clone()], shard, deadline).await {
+        match shards.move_names(vec![name.clone()], target, deadline).await {
             Err(failure) if failure.code == Code::TableExists => Ok(false),
             moved => moved.map(|()| true).map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure }),
         }
@@ -235,7 +291,11 @@ impl Session {
         Ok(match target {
             Target::Tables(tables) => tables.clone(),
             Target::Create(tables, _) => tables[..if is_placed { tables.len() } else { 1 }].to_vec(),
-            Target::Drop(table) => vec![table.clone()],
+            Target::Drop(table) | Target::Table(table, _) => vec![table.clone()],
+            Target::Rows(rows) => {
+                let mut seen = BTreeSet::new();
+                rows.iter().map(|(table, _)| table).filter(|table| seen.insert(*table)).cloned().collect()
+            }
             Target::Sql(references) if references.dropped_indexes.is_empty() => expand_views(view, references)?,
             Target::Sql(references) => {
                 let is_dropped =
@@ -252,6 +312,7 @@ impl Session {
     async fn refusal(
         &self,
         map: &ShardMap,
+        failure: Failure,
         target: &Target,
         key: Option<&str>,
         deadline: Instant,
@@ -262,20 +323,21 @@ impl Session {
                 .or_else(|_| view.check(Need::Table(TableRight::Read, name)))?;
         }
         self.tables.iter().try_for_each(|name| map.check_not_lost(name)).map_err(Refusal::from)?;
-        let is_missing =
-            |name: &&String| map.placement(name).shard == MAIN && view.named_ignoring_case(name).is_empty();
+        let is_missing = |name: &&String| {
+            map.distribution(name) == Distribution::default() && view.named_ignoring_case(name).is_empty()
+        };
         let creates = matches!(target, Target::Create(..)) || matches!(target, Target::Sql(own) if own.creates);
         if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !creates) {
             view.table(name)?;
         }
         if let Some((key, first)) = key.zip(self.tables.first()) {
             let call = HasAnswer { key: key.into(), actor: self.requester.actor.clone() };
-            if self.service.shards.call(map.placement(first).shard, &call, deadline).await? {
+            if self.service.shards.call(map.distribution(first).first(), &call, deadline).await? {
                 let message = "a request with this idempotency key took effect before its tables were moved apart";
                 return Ok(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() });
             }
         }
-        Ok(split(map, &self.tables))
+        Ok(failure)
     }
 
     pub(super) async fn has_answer(
@@ -299,7 +361,11 @@ impl Session {
         }
         match failure.code {
             // A request for several shards has learned it from another one.
-            Code::TableMoved if self.tables.is_empty() && shards.refresh(deadline).await.is_err() => false,
+            Code::TableMoved
+                if (self.tables.is_empty() || self.is_scattered) && shards.refresh(deadline).await.is_err() =>
+            {
+                false
+            }
             Code::TableMoved => {
                 shards.await_newer(version, Instant::now() + REROUTE_PAUSE).await;
                 true
@@ -311,6 +377,15 @@ impl Session {
             Code::TableNotFound => shards.version() > version,
             _ => false,
         }
+    }
+
+    /// Whether SQL that has failed here has to be routed again, because it needs the rows of another shard.
+    pub(crate) fn is_redirected(&mut self, failure: &Failure, deadline: Instant) -> bool {
+        self.redirect = match failure.detail() {
+            Some(Detail::Refusal(Reason::OtherShard { shard })) => ShardId::try_from(*shard).ok(),
+            _ => None,
+        };
+        self.redirect.is_some() && Instant::now() < deadline
     }
 
     /// Sends a request to the shard that has to answer it.
@@ -328,14 +403,14 @@ impl Session {
         let is_stale = self.consistency.level == crate::model::Level::Stale && self.consistency.min_revision.is_none();
         let connection =
             shards.connect(shard, if is_stale { Freshness::Any } else { Freshness::Current }, deadline).await?;
-        head.caller = Caller { version: self.catalog_version, origin: self.origin };
+        head.caller = Caller { version: self.catalog_version, origin: self.origin, ..head.caller };
         shards.links.send(connection, head, body).await
     }
 }
 
 /// The shards of a request with these tables; none if any will do.
 fn needed_shards(target: &Target, map: &ShardMap, tables: &[String]) -> Result<BTreeSet<ShardId>, Failure> {
-    let of_tables: BTreeSet<ShardId> = tables.iter().map(|name| map.placement(name).shard).collect();
+    let of_tables: BTreeSet<ShardId> = tables.iter().map(|name| map.distribution(name).first()).collect();
     let all = |hint: &str| match map.active().count() {
         1 => Ok([MAIN].into()),
         _ => Err(cross_shard("the request concerns the tables of all shards", hint)),

@@ -92,8 +92,10 @@ impl Session {
         // The digest of the key covers the request without the row id, which is new in each attempt.
         let key =
             options.key_for(&Write::InsertNew { table: table.into(), row_id: String::new(), cells: cells.clone() })?;
-        let write =
-            Write::InsertNew { table: table.into(), row_id: crate::world::time_uuid(self.group().now_ms()), cells };
+        let (view, now_ms) = (self.group().local(), self.group().now_ms());
+        let row_id = view.distribution(table).text_id_in(view.shard_id(), || crate::world::time_uuid(now_ms));
+        drop(view);
+        let write = Write::InsertNew { table: table.into(), row_id, cells };
         match self.propose(write, key, options.deadline).await? {
             Applied { revision, effect: Effect::InsertedNew(value) } => Ok(Revisioned { value, revision }),
             other => Err(Failure::internal(format!("a new row was answered with {other:?}"))),

@@ -7,13 +7,14 @@ use tokio::time::Instant;
 
 use super::audit_log::{AuditEvent, AuditLevel, auth_method};
 use super::auth::Credentials;
+use super::blocking::store_failure;
 use super::operation::Operation;
 use super::state::Service;
 use super::trace::{Trace, Wait};
 use crate::model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Requester, ShardId, Token, Write};
 use crate::replication::{Group, ReadWant};
 use crate::secrets::digest_of;
-use crate::shards::Caller;
+use crate::shards::{Caller, Propose};
 use crate::store::View;
 use crate::world::Origin;
 
@@ -40,6 +41,12 @@ pub struct Session {
     pub(super) tables: Vec<String>,
     /// The only shard whose rows it finds.
     pub(super) shard_filter: Option<ShardId>,
+    /// The revision of the map by which it was routed.
+    pub(super) routed_at: u64,
+    /// Whether it reads its tables from their shards, and none from this one.
+    pub(super) is_scattered: bool,
+    /// The shard that its SQL was found to need.
+    pub(super) redirect: Option<ShardId>,
 }
 
 /// How an operation has ended.
@@ -71,6 +78,9 @@ impl Session {
             catalog_version: 0,
             tables: Vec::new(),
             shard_filter: None,
+            routed_at: 0,
+            is_scattered: false,
+            redirect: None,
         }
     }
 
@@ -154,13 +164,13 @@ impl Session {
 
     /// The tables that the client may see, as fresh as `want` requires.
     pub(super) async fn read(&self, want: ReadWant, deadline: Instant) -> Result<View, Failure> {
-        self.read_unfiltered(want, deadline).await.map(|view| self.filter_shard(view))
+        self.read_unfiltered(want, deadline).await.and_then(|view| self.filter_shard(view))
     }
 
     /// The view without rows, if the operation is limited to another shard.
-    pub(super) fn filter_shard(&self, view: View) -> View {
+    pub(super) fn filter_shard(&self, view: View) -> Result<View, Failure> {
         let is_left_out = self.shard_filter.is_some_and(|shard| view.shard().is_some_and(|local| local.id != shard));
-        if is_left_out { view.without_rows() } else { view }
+        if is_left_out { view.without_rows().map_err(store_failure) } else { Ok(view) }
     }
 
     /// As `read`, whatever shard the operation is limited to.
@@ -181,7 +191,7 @@ impl Session {
                 Failure::new(Code::TableMoved, "the cluster has got shards meanwhile").hint("send the request again")
             );
         }
-        view.check_served(&self.tables)
+        view.check_served(if self.is_scattered { &[] } else { &self.tables }, self.routed_at)
     }
 
     /// An operation that a move stops after its first write has taken effect in part.
@@ -202,6 +212,23 @@ impl Session {
             self.trace.record_write();
         }
         answer.map_err(|failure| self.after_writes(failure))
+    }
+
+    /// As `propose`, in any shard. Apply checks the rights there.
+    pub(super) async fn propose_in(
+        &self,
+        shard: ShardId,
+        write: Write,
+        key: IdempotencyKey,
+        deadline: Instant,
+    ) -> Answer {
+        let shards = &self.service.shards;
+        if shard == shards.id() {
+            return self.propose(write, Some(key), deadline).await;
+        }
+        let call = Propose { actor: self.requester.actor.clone(), write, key: Some(key) };
+        let answer = self.trace.measure(Wait::Write, shards.call(shard, &call, deadline)).await;
+        answer.inspect(|_| self.trace.record_write()).map_err(|failure| self.after_writes(failure))
     }
 
     /// Ends the operation: counts a refusal, and writes the line of the audit log if one is due. `details` are the names

@@ -6,8 +6,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::session::Session;
-use crate::model::{Code, Failure, MAIN, MAX_SHARD, MapChange, MoveKind, Reason, Refusal, ShardId, placement_key};
-use crate::shards::no_shard;
+use crate::model::{
+    Code, Distribution, Failure, MAIN, MAX_SHARD, MapChange, MoveKind, Reason, Refusal, ShardId, placement_key,
+};
+use crate::shards::{check_active, no_shard};
 
 /// A request for a move answers this long before its deadline.
 const ANSWER_MARGIN: Duration = Duration::from_millis(100);
@@ -61,7 +63,7 @@ impl Session {
     pub(crate) async fn move_tables(
         &self,
         tables: Vec<String>,
-        target: ShardId,
+        target: Distribution,
         is_confirmed: bool,
         deadline: Instant,
     ) -> Result<Option<u64>, Failure> {
@@ -90,17 +92,15 @@ impl Session {
     async fn begin_move(
         &self,
         tables: Vec<String>,
-        target: ShardId,
+        target: Distribution,
         is_confirmed: bool,
         deadline: Instant,
     ) -> Result<MoveState, Failure> {
         let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
         let local = view.shard().cloned().unwrap_or_default();
-        if target != MAIN && !local.map.is_active(target) {
-            return Err(no_shard(target));
-        }
+        check_active(&local.map, target)?;
         let (stay, names): (Vec<String>, _) =
-            tables.into_iter().partition(|name| local.map.placement(name).shard == target);
+            tables.into_iter().partition(|name| local.map.distribution(name) == target);
         let keys: BTreeSet<String> = names.iter().map(|name| placement_key(name)).collect();
         let job = match local.map.table_move() {
             Some((job, own)) if own.target == target && own.names.keys().eq(&keys) => job,
@@ -113,6 +113,11 @@ impl Session {
             }
             None => {
                 let mut found = shards.describe(&local.map, &names, true, deadline).await?;
+                if let Some(failure) =
+                    found.iter().find_map(|own| own.unhashable.clone()).filter(|_| target.is_hashed())
+                {
+                    return Err(Failure { hint: None, ..failure });
+                }
                 let (rows, bytes) =
                     found.iter().fold((0, 0), |(rows, bytes), own| (rows + own.rows, bytes + own.bytes));
                 found.extend(shards.describe(&local.map, &stay, false, deadline).await?);
@@ -124,11 +129,16 @@ impl Session {
                 if names.is_empty() {
                     return Ok(MoveState::Done(view.revision()));
                 }
-                shards.check_target(target, bytes, deadline).await?;
+                for shard in target.shards() {
+                    shards.check_target(shard, bytes / target.shards().count() as u64, deadline).await?;
+                }
                 if !is_confirmed {
+                    let refused = match target.is_hashed() {
+                        true => "transactions over several shard keys, unique columns, foreign keys and undo",
+                        false => "transactions and foreign keys with tables of other shards",
+                    };
                     return Err(unconfirmed(format!(
-                        "{} would move to shard {target} (rows: {rows}). Afterwards, transactions, SQL and foreign keys \
-                         with tables of other shards are refused, and the history begins at the move",
+                        "{} would move to {target} (rows: {rows}). Afterwards, {refused} are refused, and the history begins at the move",
                         names.join(", ")
                     )));
                 }

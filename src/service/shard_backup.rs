@@ -13,7 +13,7 @@ use super::output::{ByteStream, Revisioned};
 use super::session::Session;
 use crate::backup::{About, Packer};
 use crate::model::{
-    Actor, Failure, Level, MAIN, Need, Refusal, Requester, ShardId, ShardMap, THIRD_EDITION, Table, utc,
+    Actor, Distribution, Failure, Level, MAIN, Need, Refusal, Requester, ShardId, ShardMap, THIRD_EDITION, Table, utc,
 };
 use crate::shards::{Chunks, Snapshot, calls};
 use crate::sql::Dump;
@@ -51,7 +51,7 @@ fn shards_of(map: &ShardMap, names: &[String]) -> Result<BTreeSet<ShardId>, Fail
     Ok(if names.is_empty() {
         map.active().collect()
     } else {
-        names.iter().map(|name| map.placement(name).shard).collect()
+        names.iter().flat_map(|name| map.distribution(name).shards()).collect()
     })
 }
 
@@ -100,8 +100,11 @@ impl Session {
         let snapshot = self.service.shards.snapshot(|map| shards_of(map, names), is_stale, deadline).await?;
         let (mut tables, mut parts) = (Tables::new(), Vec::new());
         for (index, part) in snapshot.parts.iter().enumerate() {
-            let names =
-                names.iter().filter(|name| snapshot.local.map.placement(name).shard == part.shard).cloned().collect();
+            let names = names
+                .iter()
+                .filter(|name| snapshot.local.map.distribution(name).contains(part.shard))
+                .cloned()
+                .collect();
             let call = OpenTables { token: snapshot.token, actor: self.requester.actor.clone(), names, form };
             let opened = snapshot.call(index, &call, deadline).await?;
             for (schema, rows) in &opened.tables {
@@ -114,6 +117,7 @@ impl Session {
             parts.push(opened);
         }
         tables.sort_by(|a, b| a.0.name.cmp(&b.0.name));
+        tables.dedup_by(|part, table| (part.0.id == table.0.id).then(|| table.1 += part.1).is_some());
         Ok((snapshot, tables, parts))
     }
 
@@ -156,9 +160,8 @@ impl Session {
             About { cluster: group.config().cluster.clone(), time, stale: self.consistency.level == Level::Stale };
         let mut header =
             about.header((revision, THIRD_EDITION), &tables, is_whole.then(|| parts.iter().map(|own| own.users).sum()));
-        let placed =
-            header.tables.iter().map(|own| (own.table.clone(), snapshot.local.map.placement(&own.table).shard));
-        header.shards = placed.filter(|(_, shard)| *shard != MAIN).collect();
+        let placed = header.tables.iter().map(|own| (own.table.clone(), snapshot.local.map.distribution(&own.table)));
+        header.shards = placed.filter(|(_, shards)| *shards != Distribution::default()).collect();
         let packer = Packer::new(&header).map_err(|error| Failure::internal(error.to_string()))?;
         let memory = self.service.answers.stream(&[], 0)?;
         let state = Some((snapshot, FrameMerger::new(parts.len()), packer));
@@ -182,7 +185,7 @@ impl Session {
 /// The next frame of all parts together, and whether it is the last.
 async fn next_frame(snapshot: &mut Snapshot, merger: &mut FrameMerger) -> Result<(Vec<u8>, bool), Failure> {
     loop {
-        match merger.advance() {
+        match merger.advance().map_err(store_failure)? {
             Merged::Frame(frame) => return Ok((frame, false)),
             Merged::End(frame) => return Ok((frame, true)),
             Merged::Needs(part) => {

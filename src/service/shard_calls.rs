@@ -3,6 +3,7 @@
 use tokio::time::Instant;
 
 use super::routing::HasAnswer;
+use super::scatter::{DescribeParts, FetchRows, SearchRows};
 use super::session::Session;
 use super::shard_backup::OpenTables;
 use super::shard_reports::ListTables;
@@ -48,6 +49,9 @@ impl Session {
         shards.check_recovered(name)?;
         match name {
             HasAnswer::NAME => serve(body, |call| self.has_answer(call, deadline)).await,
+            SearchRows::NAME => serve(body, |call| self.search_part(call, deadline)).await,
+            FetchRows::NAME => serve(body, |call| self.fetch_part(call)).await,
+            DescribeParts::NAME => serve(body, |call| self.describe_parts(call)).await,
             OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,
             ListTables::NAME => serve(body, |call| self.list_own_tables(call, deadline)).await,
             _ => match crate::watch::answer_call((shards, self.group()), name, body, deadline).await {

@@ -6,6 +6,7 @@ use futures::future::{join_all, try_join_all};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 
+use super::scatter::merge_parts;
 use super::session::Session;
 use crate::model::{
     Actor, ClusterStatus, Code, Failure, Level, MAIN, ShardId, ShardList, ShardMap, ShardStatus, VerifyReport,
@@ -72,13 +73,15 @@ impl Session {
             all.revision = all.revision.max(list.revision);
             all.views.extend(list.views.into_iter().filter(|_| shard == MAIN));
         }
-        let unlisted = local
-            .map
-            .placements
-            .values()
-            .filter(|own| (own.is_lost || !answered.contains(&own.shard)) && view.may_see(&own.name));
-        all.tables.extend(unlisted.map(|own| TableInfo::unavailable(&own.name, own.shard)));
+        let is_listed = |name: &str| {
+            !local.map.is_lost(name) && local.map.distribution(name).shards().all(|shard| answered.contains(&shard))
+        };
+        all.tables.retain(|table| is_listed(&table.name));
+        let unlisted = local.map.placements.values().filter(|own| !is_listed(&own.name) && view.may_see(&own.name));
+        all.tables.extend(unlisted.map(|own| TableInfo::unavailable(&own.name, own.distribution)));
         all.tables.sort_by(|a, b| a.name.cmp(&b.name));
+        all.tables
+            .dedup_by(|part, table| (part.name == table.name).then(|| merge_parts(table, part.clone())).is_some());
         Ok(TableList { count: all.tables.len() as u64, ..all })
     }
 
@@ -140,8 +143,12 @@ impl Session {
         }
         status.problems.extend(self.service.shards.recovery_failure().map(|failure| failure.message));
         for id in local.map.shards.keys() {
-            let lost =
-                local.map.placements.values().filter(|own| own.shard == *id && local.map.is_lost(&own.name)).count();
+            let lost = local
+                .map
+                .placements
+                .values()
+                .filter(|own| own.distribution.first() == *id && local.map.is_lost(&own.name))
+                .count();
             status
                 .problems
                 .extend((lost > 0).then(|| format!("tables lost with shard {id}: {lost}; restore or drop them")));

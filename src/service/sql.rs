@@ -19,7 +19,9 @@ use super::time_travel::Scope;
 use super::trace::Trace;
 use crate::model::{Code, Failure, SqlColumn, SqlQuery, Value};
 use crate::replication::Group;
-use crate::sql::{Answered, QueryCancellation, Sink, SqlError, Statements, late, run, thread_cpu_time};
+use crate::sql::{
+    Answered, QueryCancellation, RemoteTables, Sink, SqlError, Statements, late, run, run_with, thread_cpu_time,
+};
 use crate::store::View;
 
 /// How many chunks of an answer can wait for the client.
@@ -115,11 +117,11 @@ impl Session {
         encoder: impl RowEncoder,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<Payload>, Failure> {
-        let text = TextHash::of(&query).filter(|_| options.as_of.is_none());
+        let text = TextHash::of(&query).filter(|_| options.as_of.is_none() && !self.is_scattered);
         // Those who wait for a thread share one question to the quorum. Going back in time is work for a thread.
         let latest = match options.as_of {
-            None => Some(self.snapshot(Scope::Query(&query.text), options).await?),
-            Some(_) => None,
+            None if !self.is_scattered => Some(self.snapshot(Scope::Query(&query.text), options).await?),
+            _ => None,
         };
         if let Some((text, view)) = text.zip(latest.as_ref())
             && let Some(whole) = self.query_inline(text, &query, view, encoder)
@@ -158,18 +160,21 @@ impl Session {
         };
         let permit = self.thread_permit(&self.service.query_permits, query.text.len());
         let permit = timeout_at(options.deadline, permit).await.map_err(busy)?;
-        let view = match latest {
-            Some(view) => view,
-            None => self.snapshot(Scope::Query(&query.text), options).await?,
+        let local = |view: View| (view.revision(), view, None);
+        let (revision, view, remote) = match latest {
+            Some(view) => local(view),
+            None if self.is_scattered => {
+                self.remote_tables(options).await.map(|(view, remote, revision)| (revision, view, Some(remote)))?
+            }
+            None => local(self.snapshot(Scope::Query(&query.text), options).await?),
         };
-        let (revision, service, cancellation) =
-            (view.revision(), self.service.clone(), CancelOnDrop::until(options.deadline));
+        let (service, cancellation) = (self.service.clone(), CancelOnDrop::until(options.deadline));
         let (chunks, receiver) = channel(BUFFERED_CHUNKS);
         let (trace, shared) = (self.trace.clone(), cancellation.0.clone());
         let buffer = BufferSink { encoder, revision, out: Vec::new(), rows: 0 };
         let sink = ChunkSink { buffer, has_sent: false, chunks, cancellation: shared, trace };
         tokio::task::spawn_blocking(move || {
-            sink.run(view, (text, query), &service);
+            sink.run((view, remote), (text, query), &service);
             drop(permit);
         });
         let mut running = RunningQuery { receiver, cancellation };
@@ -269,9 +274,14 @@ struct ChunkSink<E> {
 
 impl<E: RowEncoder> ChunkSink<E> {
     /// Runs the query; blocks while the client reads slowly.
-    fn run(mut self, view: View, (text, query): (Option<TextHash>, Arc<SqlQuery>), service: &Service) {
+    fn run(
+        mut self,
+        (view, remote): (View, Option<Arc<dyn RemoteTables>>),
+        (text, query): (Option<TextHash>, Arc<SqlQuery>),
+        service: &Service,
+    ) {
         let (cancellation, group, began) = (self.cancellation.clone(), &service.group, thread_cpu_time());
-        let result = run(&view, &query, &cancellation, group.now_ms(), &mut self);
+        let result = run_with((&view, remote.as_ref()), &query, &cancellation, group.now_ms(), &mut self);
         if let Some(text) = text {
             let is_whole = result.is_ok() && !self.has_sent;
             service.behaviors.set(

@@ -10,7 +10,7 @@ use super::request_options::RequestOptions;
 use super::session::Session;
 use super::time_travel::Scope;
 use super::warnings::expires_at_once;
-use crate::model::{Alteration, Applied, Definition, Effect, Failure, THIRD_EDITION, Table, Write};
+use crate::model::{Alteration, Applied, Definition, Distribution, Effect, Failure, Need, THIRD_EDITION, Table, Write};
 use crate::protocol::{CreatedTable, NamedSql, TableInfo, TableList, TypeChange};
 use crate::store::{Build, StoreError, View};
 
@@ -49,9 +49,14 @@ impl Session {
         name: &str,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<TableInfo>, Failure> {
+        if self.is_scattered {
+            return Box::pin(self.describe_scattered(name, options)).await;
+        }
         let view = self.snapshot(Scope::Table(name), options).await?;
+        let is_part = view.distribution(name).is_hashed();
         let (table, revision, group) = (view.table(name)?, view.revision(), self.group().clone());
-        let value = blocking(move || describe(&view, &table).map_err(read_error(&group))).await?;
+        let info = blocking(move || describe(&view, &table).map_err(read_error(&group))).await?;
+        let value = if is_part { TableInfo { rows: TableInfo::UNKNOWN_ROWS, bytes: None, ..info } } else { info };
         Ok(Revisioned { value, revision })
     }
 
@@ -82,8 +87,29 @@ impl Session {
             Effect::Altering(table) => (table, Some(TypeChange::checking())),
             other => return Err(Failure::internal(format!("a change of a schema was answered with {other:?}"))),
         };
-        let shards = self.service.shards.local().iter().map(|local| local.id).collect();
+        let shards =
+            self.service.shards.local().iter().flat_map(|local| local.map.distribution(&table.name).shards()).collect();
         Ok((CreatedTable { type_change, shards, ..CreatedTable::new(&table, revision) }, warning))
+    }
+
+    /// Creates a hashed table, in main.
+    pub(crate) async fn create_hashed(
+        &self,
+        write: Write,
+        target: Distribution,
+        options: &RequestOptions<'_>,
+    ) -> Result<CreatedTable, Failure> {
+        self.check_right(Need::Admin).await?;
+        let (name, key) = (write.created_table().unwrap_or_default().to_string(), options.key_for(&write)?);
+        let defined =
+            self.service.shards.define(&self.requester.actor, (&name, Some(target)), write, key, options.deadline);
+        let Applied { revision, effect } = defined.await?;
+        let table = match effect {
+            Effect::Created(table) | Effect::Altered(table) => table,
+            Effect::Defined(table, options) => table.with_options(options),
+            other => return Err(Failure::internal(format!("a new table was answered with {other:?}"))),
+        };
+        Ok(CreatedTable { shards: target.shards().collect(), ..CreatedTable::new(&table, revision) })
     }
 
     /// Refuses changes whose new expiry edition 2 would drop, because they also convert the values of a column.
@@ -103,7 +129,8 @@ impl Session {
 
 /// Adds what the schema alone does not tell.
 fn complete(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
-    info.shards.extend(view.shard().map(|local| local.id));
+    info.shards.extend(view.shard().into_iter().flat_map(|_| view.distribution(&table.name).shards()));
+    info.separator = view.distribution(&table.name).separator();
     name_references(view, table, info);
 }
 
@@ -117,7 +144,7 @@ fn name_references(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
     }
 }
 
-fn describe(view: &View, table: &Arc<Table>) -> Result<TableInfo, StoreError> {
+pub(super) fn describe(view: &View, table: &Arc<Table>) -> Result<TableInfo, StoreError> {
     let rows = view.rows(table)?;
     let builds = view.builds()?;
     let built = |index: Option<&str>| {

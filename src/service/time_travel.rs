@@ -30,10 +30,10 @@ impl Session {
             Box::pin(self.service.shards.catch_up(revision, options.deadline)).await?;
         }
         let view = self.read_unfiltered(self.consistency, options.deadline).await?;
-        Ok(self.filter_shard(match options.as_of {
+        self.filter_shard(match options.as_of {
             Some(moment) => Box::pin(self.rewind(view, moment, scope, options.deadline)).await?,
             None => view,
-        }))
+        })
     }
 
     /// Refuses a request about the past while the cluster keeps no history.

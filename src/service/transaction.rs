@@ -63,6 +63,10 @@ impl Session {
     /// # Errors
     /// There is no quorum, or the login has ended.
     pub async fn begin(&self, deadline: Instant) -> Result<Transaction, Failure> {
+        if self.is_scattered {
+            let failure = Failure::new(Code::CrossShard, "only a single query can read several shards");
+            return Err(failure.hint("send it alone"));
+        }
         let view = self.read_latest(deadline).await?;
         let owner = self.requester.actor.clone();
         Ok(Transaction { owner, view, state: State::New, actions: Vec::new(), changes_schema: false, changed_rows: 0 })

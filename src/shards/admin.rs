@@ -11,8 +11,8 @@ use super::call::{Describe, Described, GetUpgrade, Introduce, Introduction, Move
 use super::link::{Node, lock};
 use super::node::{Shards, UNKNOWN_GROUP, no_shard};
 use crate::model::{
-    Actor, Code, Failure, MAIN, MapChange, MoveKind, NodeStatus, Reason, Refusal, ShardId, ShardMap, ShardNodes,
-    THIRD_EDITION, placement_key,
+    Actor, Code, Distribution, Failure, MAIN, MapChange, MoveKind, NodeStatus, Reason, Refusal, ShardId, ShardMap,
+    ShardNodes, THIRD_EDITION, placement_key,
 };
 
 /// The pause before a group that is still forming is asked again.
@@ -64,8 +64,13 @@ impl Shards {
     ) -> Result<u64, Failure> {
         let local = self.read(deadline).await?.shard().cloned().filter(|local| local.map.is_active(id));
         let local = local.ok_or_else(|| no_shard(id))?;
-        let names: Vec<String> =
-            local.map.placements.values().filter(|own| own.shard == id).map(|own| own.name.clone()).collect();
+        let names: Vec<String> = local
+            .map
+            .placements
+            .values()
+            .filter(|own| own.distribution.contains(id))
+            .map(|own| own.name.clone())
+            .collect();
         if is_lost {
             self.check_silent(id, deadline).await?;
         } else {
@@ -74,7 +79,7 @@ impl Shards {
                     Refusal::from(Reason::ShardHasTables { shard: id.into(), table: table.name.clone() }).into()
                 );
             }
-            self.move_names(names, MAIN, deadline).await?;
+            self.move_names(names, Distribution::default(), deadline).await?;
         }
         let revision = self.change_map(actor, MapChange::Remove { id, is_lost }, deadline).await?;
         let until = deadline.min(Instant::now() + TELL_TIMEOUT);
@@ -92,7 +97,7 @@ impl Shards {
         Err(Failure::new(Code::ShardInUse, message).hint("move its tables away, or stop its nodes first"))
     }
 
-    /// The tables and views with these names in any case, from their shards.
+    /// The tables and views with these names in any case, from their shards; a hashed one once for each.
     pub(crate) async fn describe(
         &self,
         map: &ShardMap,
@@ -103,7 +108,9 @@ impl Shards {
         let mut by_shard = BTreeMap::<ShardId, BTreeSet<String>>::new();
         for name in names {
             map.check_not_lost(name).map_err(Refusal::from)?;
-            by_shard.entry(map.placement(name).shard).or_default().insert(placement_key(name));
+            map.distribution(name)
+                .shards()
+                .for_each(|shard| _ = by_shard.entry(shard).or_default().insert(placement_key(name)));
         }
         let describe = async |(shard, names)| {
             // One that has not adopted the last move yet would lack its tables.
@@ -153,14 +160,32 @@ impl Shards {
         }
     }
 
-    /// Gives a shard names that have no tables.
+    /// Refuses names that a table has, or that a foreign key refers to.
+    pub(super) async fn check_vacant(
+        &self,
+        map: &ShardMap,
+        names: &[String],
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        if let Some(table) = self.describe(map, names, false, deadline).await?.into_iter().next() {
+            return Err(Refusal::from(Reason::TableExists { table: table.name }).into());
+        }
+        self.describe(map, names, true, deadline).await.map(drop)
+    }
+
+    /// Refuses shards without a quorum, as names stay closed until all have answered.
+    pub(super) async fn check_serving(&self, shards: Distribution, deadline: Instant) -> Result<(), Failure> {
+        try_join_all(shards.shards().map(|shard| self.call(shard, &Raise { to: 0 }, deadline))).await.map(drop)
+    }
+
+    /// Gives shards names that have no tables.
     ///
     /// # Errors
     /// `table_exists` if one has; `cross_shard` if a foreign key refers to one.
     pub(crate) async fn move_names(
         &self,
         mut names: Vec<String>,
-        target: ShardId,
+        target: Distribution,
         deadline: Instant,
     ) -> Result<(), Failure> {
         if self.id() != MAIN {
@@ -168,16 +193,12 @@ impl Shards {
             return moved.and(self.refresh(deadline).await);
         }
         loop {
-            let local = self.read(deadline).await?.shard().cloned().filter(|local| local.map.is_active(target));
-            let map = &local.ok_or_else(|| no_shard(target))?.map;
-            names.retain(|name| map.placement(name).shard != target);
+            let map = &self.read(deadline).await?.shard().cloned().unwrap_or_default().map;
+            check_active(map, target)?;
+            names.retain(|name| map.distribution(name) != target);
             let Some(first) = names.first().cloned() else { return Ok(()) };
-            if let Some(table) = self.describe(map, &names, false, deadline).await?.into_iter().next() {
-                return Err(Refusal::from(Reason::TableExists { table: table.name }).into());
-            }
-            self.describe(map, &names, true, deadline).await?;
-            // Names stay closed until the target has answered.
-            self.call(target, &Raise { to: 0 }, deadline).await?;
+            self.check_vacant(map, &names, deadline).await?;
+            self.check_serving(target, deadline).await?;
             let begin = MapChange::Begin { kind: MoveKind::Names, names: names.clone(), target };
             let running =
                 names.iter().find_map(|name| map.move_of(name)).filter(|(_, own)| own.kind == MoveKind::Names);
@@ -189,7 +210,7 @@ impl Shards {
                 // The next round tells how it has ended.
                 Ok(job) if !matches!(self.await_move(job, &first, deadline).await, Ok(None)) => {}
                 Ok(_) => {
-                    return Err(Failure::new(Code::Timeout, format!("shard {target} did not get \"{first}\" in time")));
+                    return Err(Failure::new(Code::Timeout, format!("{target} did not get \"{first}\" in time")));
                 }
                 Err(_) if self.version() > map.version && Instant::now() < deadline => {}
                 Err(failure) => return Err(Failure { fate: crate::model::WriteOutcome::NotApplied, ..failure }),
@@ -202,6 +223,11 @@ impl Shards {
         let (this, deadline) = (self.clone(), Instant::now() + TELL_TIMEOUT);
         tokio::spawn(async move { this.publish_to(shards, deadline).await });
     }
+}
+
+/// Refuses shards that are not a part of the cluster.
+pub(crate) fn check_active(map: &ShardMap, shards: Distribution) -> Result<(), Failure> {
+    shards.shards().find(|shard| *shard != MAIN && !map.is_active(*shard)).map_or(Ok(()), |shard| Err(no_shard(shard)))
 }
 
 /// Why a group cannot become shard `id`.

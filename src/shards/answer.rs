@@ -6,13 +6,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::call::{
-    Adopt, AskNodes, Call, Confirm, CountRestored, Describe, Described, Fetch, FinishUpgrade, FollowMain, GetProgress,
-    GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Propose, Pull, Raise, ReadPiece, Rejoin,
-    Renew, Report, Summarize, Summary, Verify, serve,
+    Adopt, AskNodes, Call, Confirm, CountRestored, Define, Describe, Described, DryRun, Fetch, FinishUpgrade,
+    FollowMain, GetProgress, GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Propose, Pull,
+    Raise, ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, serve,
 };
 use super::link::{PING, Pong, lock};
 use super::node::Shards;
-use crate::model::{Actor, Code, Failure, MAIN, NodeStatus, ShardStep, move_restore, placement_key};
+use crate::model::{Code, Distribution, Failure, MAIN, NodeStatus, Refusal, ShardStep, move_restore, placement_key};
 use crate::replication::blocking::read_error;
 use crate::store::View;
 
@@ -58,8 +58,11 @@ impl Shards {
             }
             Raise::NAME => serve(body, |Raise { to }| self.raise(to, deadline)).await,
             Propose::NAME => {
-                serve(body, |Propose { write, key }| group.propose(&Actor::Trusted, write, key, deadline)).await
+                serve(body, async |Propose { actor, write, key }| group.propose(&actor, write, key, deadline).await)
+                    .await
             }
+            DryRun::NAME => serve(body, |DryRun { actor, write }| self.dry_run(actor, write, deadline)).await,
+            Define::NAME => serve(body, |call| self.commit_definition(call, deadline)).await,
             Describe::NAME => serve(body, |call| self.describe_own(call, deadline)).await,
             MoveNames::NAME => {
                 serve(body, |MoveNames { names, target }| self.move_names(names, target, deadline)).await
@@ -67,9 +70,9 @@ impl Shards {
             GetProgress::NAME => serve(body, async |GetProgress {}| Ok(self.move_status())).await,
             Pull::NAME => serve(body, |Pull { job }| self.pull(job, deadline)).await,
             ReadPiece::NAME => {
-                let read = async |ReadPiece { job, from }| {
+                let read = async |ReadPiece { job, target, from }| {
                     let view = self.read(deadline).await?;
-                    self.group.read_blocking(move || view.read_piece(job, from)).await?
+                    self.group.read_blocking(move || view.read_piece(job, target, from)).await?
                 };
                 serve::<ReadPiece, _>(body, read).await
             }
@@ -82,8 +85,18 @@ impl Shards {
             }
             Hold::NAME => serve(body, |call| self.hold(call, deadline)).await,
             Confirm::NAME => serve(body, |call| self.confirm(call, deadline)).await,
-            NextChunk::NAME => serve(body, |NextChunk { token, number }| self.views.next_chunk(token, number)).await,
+            NextChunk::NAME => {
+                serve(body, |NextChunk { token, stream, number }| self.views.next_chunk(token, stream, number)).await
+            }
             Renew::NAME => serve(body, async |Renew { token, is_needed }| self.views.renew(token, is_needed)).await,
+            _ => self.answer_operator(name, body, deadline).await,
+        }
+    }
+
+    /// As `answer`, for the calls about nodes.
+    async fn answer_operator(&self, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
+        let group = &self.group;
+        match name {
             Summarize::NAME => serve(body, |Summarize {}| self.summarize()).await,
             Verify::NAME => serve(body, async |Verify {}| json(&group.verify(deadline).await?)).await,
             AskNodes::NAME => {
@@ -135,7 +148,7 @@ impl Shards {
         }
         let view = self.group.local();
         let placed = view.shard().filter(|_| lists_vacant).into_iter().flat_map(|local| {
-            let own = local.map.placements.values().filter(|own| own.shard == local.id);
+            let own = local.map.placements.values().filter(|own| own.distribution.first() == local.id);
             own.filter(|own| !own.is_lost && local.map.move_of(&own.name).is_none()).map(|own| own.name.clone())
         });
         Ok(Report {
@@ -150,9 +163,16 @@ impl Shards {
     /// Gives main those of these names that have no table any more.
     pub(crate) async fn release(&self, names: Vec<String>, deadline: Instant) -> Result<(), Failure> {
         let view = self.read(deadline).await?;
-        let names =
-            vacant(&view, names.into_iter().filter(|name| view.shard().is_some_and(|own| own.owns(name))).collect());
-        if names.is_empty() { Ok(()) } else { self.move_names(names, MAIN, deadline).await }
+        let names = vacant(
+            &view,
+            names
+                .into_iter()
+                .filter(|name| {
+                    view.shard().is_some_and(|own| own.owns(name) && !own.map.distribution(name).is_hashed())
+                })
+                .collect(),
+        );
+        if names.is_empty() { Ok(()) } else { self.move_names(names, Distribution::default(), deadline).await }
     }
 
     async fn describe_own(
@@ -171,7 +191,8 @@ impl Shards {
         }
         let describe = move |table: std::sync::Arc<crate::model::Table>| {
             let (rows, is_view) = (view.rows(&table)?, table.view().is_some());
-            Ok(Described { name: table.name.clone(), is_view, rows, bytes: view.bytes(&table, rows)? })
+            let unhashable = table.check_hashable().err().map(|reason| Refusal::from(reason).into());
+            Ok(Described { name: table.name.clone(), is_view, rows, unhashable, bytes: view.bytes(&table, rows)? })
         };
         self.group.read_blocking(move || tables.into_iter().map(describe).collect()).await
     }

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    Applied, Code, CopyPosition, Failure, IdempotencyKey, MoveStatus, Piece, RecoveredShard, ShardCatalog, ShardId,
-    ShardNodes, Write,
+    Actor, Applied, Code, CopyPosition, DefineAction, Distribution, Failure, IdempotencyKey, MoveStatus, Piece,
+    RecoveredShard, ShardCatalog, ShardId, ShardNodes, Write,
 };
 
 /// A request to a shard.
@@ -46,18 +46,22 @@ calls! {
     Fetch = "fetch" { known: u64 } -> Option<ShardCatalog>;
     /// Makes a shard skip to a revision unless it is there; it replies with its revision, as of a default read.
     Raise = "raise" { to: u64 } -> u64;
-    /// Proposes a write of the cluster itself.
-    Propose = "propose" { write: Write, key: Option<IdempotencyKey> } -> Applied;
+    /// Proposes a write.
+    Propose = "propose" { actor: Actor, write: Write, key: Option<IdempotencyKey> } -> Applied;
+    /// Asks what a write would do.
+    DryRun = "dry-run" { actor: Actor, write: Write } -> Applied;
+    /// Asks main to create, alter or drop a hashed table; it replies with the revision.
+    Define = "define" { name: String, action: DefineAction, epoch: u64, update: Bytes } -> u64;
     /// Asks for the tables that have these names in any case. With `alone`, keys to other tables are an error.
     Describe = "describe" { names: BTreeSet<String>, alone: bool } -> Vec<Described>;
     /// Asks main to move names without tables; it replies when they are there.
-    MoveNames = "move-names" { names: Vec<String>, target: ShardId } -> ();
+    MoveNames = "move-names" { names: Vec<String>, target: Distribution } -> ();
     /// Asks main's leader about the move of tables.
     GetProgress = "progress" {} -> Option<MoveStatus>;
     /// Makes the target of a move copy the next piece of each source; it replies with its positions.
     Pull = "pull" { job: u64 } -> Vec<CopyPosition>;
     /// Asks a source for a piece.
-    ReadPiece = "piece" { job: u64, from: Option<CopyPosition> } -> Piece;
+    ReadPiece = "piece" { job: u64, target: ShardId, from: Option<CopyPosition> } -> Piece;
     /// Asks how many tables and rows a restore over several shards has put into this one.
     CountRestored = "restored" { job: u64 } -> u64;
     /// The first round of a snapshot: keeps a view under the token, and holds writes back for that long.
@@ -65,7 +69,7 @@ calls! {
     /// The second round: raises the revision to that of the snapshot; the reply is false if it has changed.
     Confirm = "confirm" { token: u64, revision: u64 } -> bool;
     /// Asks for the next chunk of what is read from a snapshot.
-    NextChunk = "chunk" { token: u64, number: u64 } -> Option<Bytes>;
+    NextChunk = "chunk" { token: u64, stream: u64, number: u64 } -> Option<Bytes>;
     /// Keeps the view of a snapshot for longer, or gives it up.
     Renew = "renew" { token: u64, is_needed: bool } -> ();
     /// Asks for the status of a shard, which needs no quorum.
@@ -117,6 +121,8 @@ pub(crate) struct Described {
     pub(crate) rows: u64,
     /// An estimate.
     pub(crate) bytes: u64,
+    /// Why it cannot be hashed.
+    pub(crate) unhashable: Option<Failure>,
 }
 
 /// A view that is kept for a snapshot.

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::call::{Poll, Report};
 use super::link::lock;
 use super::node::Shards;
-use crate::model::{Actor, Failure, MAIN, MapChange, ShardId, ShardNodes};
+use crate::model::{Actor, Distribution, Failure, MAIN, MapChange, ShardId, ShardNodes};
 use crate::store::LocalShard;
 
 /// How often the shards are polled, and how often a node without shards looks whether it has got some.
@@ -95,7 +95,7 @@ impl Shards {
                     let stale: Vec<String> = names.iter().filter(|name| vacant.contains(*name)).cloned().collect();
                     (vacant, listed) = (names, Instant::now());
                     // If it fails, they are listed again.
-                    let _ = self.move_names(stale, MAIN, Instant::now() + STEP_TIMEOUT).await;
+                    let _ = self.move_names(stale, Distribution::default(), Instant::now() + STEP_TIMEOUT).await;
                 }
                 Ok(_) => {}
                 Err(failure) => tracing::debug!("shard {shard} was not polled: {failure}"),

@@ -23,7 +23,7 @@ use crate::mutants::{Mutant, on};
 use crate::world::{Network, Origin};
 
 /// The header of a request from another shard: the id of the receiver's group, the version of the sender's catalog, the
-/// origin of the client, and the cluster's name.
+/// origin of the client, the move by which it was split, and the cluster's name.
 pub(crate) const HEADER: HeaderName = HeaderName::from_static("ddb-shard");
 
 /// The request for a node's `Pong`.
@@ -64,18 +64,21 @@ pub(crate) struct Caller {
     pub(crate) version: u64,
     /// Where its client is.
     pub(crate) origin: Origin,
+    /// If it is one of several for the shards of a hashed table: the revision of that table's last move.
+    pub(crate) split_at: Option<u64>,
 }
 
 impl Caller {
     /// Parses the header; returns the id of the group and the name of the cluster that it is meant for, too.
     pub(super) fn parse(value: &[u8]) -> Option<(Caller, &str, &str)> {
-        let mut words = str::from_utf8(value).ok()?.splitn(4, ' ');
+        let mut words = str::from_utf8(value).ok()?.splitn(5, ' ');
         let (group, version) = (words.next()?, words.next()?.parse().ok()?);
         let origin = match words.next()? {
             "local" => Origin::LocalSocket,
             address => address.parse().map_or(Origin::Unknown, Origin::Address),
         };
-        Some((Caller { version, origin }, group, words.next()?))
+        let split_at = words.next()?.parse().ok();
+        Some((Caller { version, origin, split_at }, group, words.next()?))
     }
 }
 
@@ -277,7 +280,8 @@ impl Links {
                 StreamBody::new(chunks.map_ok(Frame::data).map_err(io::Error::other)).boxed_unsync()
             }
         };
-        let sender_info = format!("{} {} {} {}", node.group, caller.version, caller.origin, self.cluster);
+        let split_at = caller.split_at.map_or("-".into(), |revision| revision.to_string());
+        let sender_info = format!("{} {} {} {split_at} {}", node.group, caller.version, caller.origin, self.cluster);
         let request = http::Request::builder().method(method).uri(path).header(HEADER, sender_info);
         let mut request = request.header(HOST, without_scheme(&node.address)).body(body).map_err(|e| e.to_string())?;
         request.headers_mut().extend(headers);

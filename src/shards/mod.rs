@@ -2,28 +2,31 @@
 //!
 //! `link` has the connections, `call` the requests between shards, and `node` what a node knows and answers. Main's leader
 //! runs `coordinator`: it gives each shard the catalog (`catalog`), and drives moves (`move_tables`). `admin` adds and
-//! removes shards, `recovery` brings a recovered one back, and `snapshot` reads several at one instant.
+//! removes shards, `define` changes hashed tables, `recovery` brings a recovered one back, and `snapshot` reads several at one instant.
 //!
 //! Invariants: a shard serves a name only by its own copy of the map, which apply checks; every step is a conditional
 //! write, so any may be repeated, late or lost; nothing depends on a clock.
 //!
-//! Not here: which shard a request needs (`service/routing`). Not supported: tables over several shards.
+//! Not here: which shard a request needs (`service/routing`).
 
 mod admin;
 mod answer;
 mod call;
 mod catalog;
 mod coordinator;
+mod define;
 mod link;
 mod move_tables;
 mod node;
 mod propose;
 mod recovery;
+mod shared_snapshot;
 mod snapshot;
 
+pub(crate) use admin::check_active;
 pub(crate) use call::{
-    AskNodes, Call, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, calls, serve,
+    AskNodes, Call, DryRun, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, calls, serve,
 };
 pub(crate) use link::{Body, Caller, Exchange, Freshness, HEADER, Head};
 pub(crate) use node::{Shards, no_shard};
-pub(crate) use snapshot::{Chunks, Snapshot};
+pub(crate) use snapshot::{ChunkReader, Chunks, Snapshot};

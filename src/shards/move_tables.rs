@@ -4,6 +4,7 @@
 //! serving them. When the last piece of every source names this attempt, main commits. If that takes too long, the tables
 //! are opened again.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,7 +69,7 @@ impl Shards {
             is_slow.then(|| format!("the switch has taken too long {} times", own.attempt - u32::from(own.is_closed)));
         let (tables, problem) =
             (own.names.values().cloned().collect(), problem.map(|failure| failure.message).or(slow));
-        Some(MoveStatus { tables, shards: vec![own.target], rows: rows.min(total), of: total, problem })
+        Some(MoveStatus { tables, shards: own.target.shards().collect(), rows: rows.min(total), of: total, problem })
     }
 
     /// Drives a move until it has ended.
@@ -77,7 +78,10 @@ impl Shards {
         while let Some(own) = self.current_move(job) {
             let result = match own.kind {
                 MoveKind::Restore { .. } => self.watch_restore(job, &own).await,
-                MoveKind::Names if began.elapsed() > NAMES_TIMEOUT => self.cancel(job).await,
+                MoveKind::Names | MoveKind::Alter | MoveKind::Drop if began.elapsed() > NAMES_TIMEOUT => {
+                    self.cancel(job).await
+                }
+                MoveKind::Alter | MoveKind::Drop => self.commit_closed(job, began + NAMES_TIMEOUT).await,
                 MoveKind::Names => self.switch(job, &own, began + NAMES_TIMEOUT).await,
                 MoveKind::Tables if own.is_closed => {
                     let result = self.switch_or_reopen(job, &own).await;
@@ -87,7 +91,7 @@ impl Shards {
                 MoveKind::Tables => self.copy_or_close(job, &own, may_close).await,
             };
             let Err(failure) = result else { continue };
-            let is_final = matches!(failure.code, Code::CrossShard | Code::TableExists);
+            let is_final = matches!(failure.code, Code::CrossShard | Code::TableExists | Code::Compacted);
             if failure.code != Code::Conflict {
                 self.update_progress(job, |progress| progress.problem = Some(failure));
             }
@@ -113,10 +117,7 @@ impl Shards {
         let tables = self.current_move(job).filter(|own| own.kind == MoveKind::Tables);
         self.change_map(&Actor::Trusted, change, deadline).await?;
         if let Some(Move { names, target, .. }) = tables {
-            tracing::info!(
-                "move {job} of {} to shard {target}: {done}",
-                Vec::from_iter(names.into_values()).join(", ")
-            );
+            tracing::info!("move {job} of {} to {target}: {done}", Vec::from_iter(names.into_values()).join(", "));
         }
         // The polls tell those that this does not reach. It has a task of its own, as this one ends with the move.
         self.tell_soon(shards);
@@ -125,7 +126,14 @@ impl Shards {
 
     fn participants(&self, job: u64) -> Vec<ShardId> {
         let Some((local, own)) = self.local().zip(self.current_move(job)) else { return Vec::new() };
-        local.map.sources(&own).into_iter().chain((!own.kind.is_restore()).then_some(own.target)).collect()
+        local
+            .map
+            .sources(&own)
+            .into_iter()
+            .chain(own.target.shards().filter(|_| !own.kind.is_restore()))
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect()
     }
 
     /// Gives the shards of a move the catalog.
@@ -133,13 +141,20 @@ impl Shards {
         self.publish_to(self.participants(job), deadline).await
     }
 
-    /// Makes the target copy the next pieces; returns its positions.
+    /// Makes each target copy the next pieces; returns their positions.
     async fn copy(&self, job: u64, own: &Move) -> Result<Vec<CopyPosition>, Failure> {
         let deadline = Instant::now() + STEP_TIMEOUT;
         self.tell_participants(job, deadline).await?;
-        let positions = self.call(own.target, &Pull { job }, deadline).await?;
+        let pull = Pull { job };
+        let targets =
+            own.target.shards().take(if on(Mutant::OneTargetEnough) && own.is_closed { 1 } else { usize::MAX });
+        let pulled = join_all(targets.map(|target| self.call(target, &pull, deadline))).await;
+        let pulled = pulled.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let (targets, positions) = (pulled.len() as u64, pulled.concat());
         let (rows, total) = positions.iter().fold((0, 0), |(rows, total), own| (rows + own.rows, total + own.total));
-        self.update_progress(job, |progress| *progress = Progress { rows, total, problem: None });
+        self.update_progress(job, |progress| {
+            *progress = Progress { rows: rows / targets, total: total / targets, problem: None }
+        });
         Ok(positions)
     }
 
@@ -205,6 +220,16 @@ impl Shards {
     pub(crate) async fn close_restore(&self, job: u64, deadline: Instant) -> Result<MapChange, Failure> {
         self.change_map(&Actor::Trusted, MapChange::Advance { job, attempt: 0, step: MoveStep::Close }, deadline)
             .await?;
+        self.closed_commit(job, deadline).await
+    }
+
+    /// Commits a move that copies nothing.
+    async fn commit_closed(self: &Arc<Self>, job: u64, deadline: Instant) -> Result<(), Failure> {
+        self.change_and_tell(job, self.closed_commit(job, deadline).await?).await
+    }
+
+    /// Makes all shards of a move close its names, and returns its commit.
+    async fn closed_commit(&self, job: u64, deadline: Instant) -> Result<MapChange, Failure> {
         self.tell_participants(job, deadline).await?;
         let revision = async |shard| self.call(shard, &Raise { to: 0 }, deadline).await;
         let revisions = try_join_all(self.participants(job).into_iter().map(revision)).await?;
@@ -213,15 +238,21 @@ impl Shards {
 
     /// Copies the next piece of each source, in the target; returns the positions afterwards.
     pub(super) async fn pull(&self, job: u64, deadline: Instant) -> Result<Vec<CopyPosition>, Failure> {
-        let local = self.read(deadline).await?.shard().cloned().unwrap_or_default();
+        let view = self.read(deadline).await?;
+        let (local, revision) = (view.shard().cloned().unwrap_or_default(), view.revision());
+        drop(view);
         let own = local.map.moves.get(&job).ok_or(Refusal::from(Reason::CatalogChanged {}))?;
         let copy = async |source| {
             let from = local.copies.get(&(job, source)).cloned();
-            let is_final = |own: &CopyPosition| own.final_attempt.is_some() && on(Mutant::EarlierFinalCounts);
-            if let Some(position) = from.clone().filter(is_final) {
-                return Ok(CopyPosition { final_attempt: Some(own.attempt), ..position });
+            let is_current = |attempt| own.is_closed && attempt == own.attempt || on(Mutant::EarlierFinalCounts);
+            if let Some(position) = from.clone().filter(|at| at.final_attempt.is_some_and(is_current)) {
+                return Ok(CopyPosition {
+                    final_attempt: Some(own.attempt),
+                    revision: position.revision.max(revision),
+                    ..position
+                });
             }
-            let piece = self.call(source, &ReadPiece { job, from }, deadline).await?;
+            let piece = self.call(source, &ReadPiece { job, target: local.id, from }, deadline).await?;
             let mut position = piece.to.clone();
             if on(Mutant::CommitBeforeFinal) && piece.from.is_some() && own.is_closed {
                 position.final_attempt = Some(own.attempt);

@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::call::Call;
 use super::link::{Body, Caller, Connection, Exchange, Freshness, HEADER, Head, Links, Node};
+use super::shared_snapshot::SharedSnapshots;
 use super::snapshot::KeptViews;
 use crate::model::{
     Actor, Answer, Code, Failure, MAIN, MapChange, Reason, Refusal, Requester, ShardId, ShardNodes, ShardState,
@@ -45,6 +46,7 @@ pub(crate) struct Shards {
     /// The latest moves that this node has driven.
     pub(super) progress: Mutex<BTreeMap<u64, Progress>>,
     pub(super) views: KeptViews,
+    pub(super) shared: SharedSnapshots,
     /// Whether this node has asked main for the catalog since it started.
     pub(super) has_fetched: AtomicBool,
     /// When main last polled this node, or this node last asked main for want of that.
@@ -71,6 +73,7 @@ impl Shards {
             versions: Mutex::default(),
             progress: Mutex::default(),
             views: KeptViews::default(),
+            shared: SharedSnapshots::default(),
             has_fetched: AtomicBool::new(false),
             last_contact: Mutex::new(Instant::now()),
             rejoin_problem: Mutex::default(),

@@ -7,7 +7,8 @@ use tokio::time::Instant;
 
 use super::node::Shards;
 use crate::model::{
-    AccessStep, Actor, Answer, Code, Definition, Failure, IdempotencyKey, MAIN, Need, TableRight, Write, WriteOutcome,
+    AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, TableRight, Write,
+    WriteOutcome,
 };
 use crate::mutants::{Mutant, on};
 
@@ -53,6 +54,9 @@ impl Shards {
             }
             Ok(())
         });
+        if let Some(name) = defined.iter().find(|name| local.map.distribution(name).is_hashed()) {
+            return Box::pin(self.define(actor, (name, None), write, key, deadline)).await;
+        }
         let mut is_shared = false;
         for part in parts(&write) {
             is_shared |= changes_views(part);
@@ -61,7 +65,7 @@ impl Shards {
             }
         }
         if !new_names.is_empty() {
-            self.move_names(new_names, local.id, deadline).await?;
+            self.move_names(new_names, Distribution::whole(local.id), deadline).await?;
         }
         let revokes = revokes(&write) && !on(Mutant::RevokedInMainOnly);
         let answer = self.group.propose(actor, write, key, deadline).await;

@@ -47,8 +47,8 @@ struct KeptView {
     until: Instant,
     /// Ends the hold when it is dropped.
     hold: Option<oneshot::Sender<()>>,
-    /// What is being read, and the number of its next chunk.
-    chunks: Option<(Chunks, u64)>,
+    /// What is being read, by stream, and the number of its next chunk.
+    streams: BTreeMap<u64, (Chunks, u64)>,
 }
 
 /// The views that this node keeps for snapshots, by token.
@@ -71,12 +71,14 @@ impl KeptViews {
         Ok(())
     }
 
-    pub(super) async fn next_chunk(&self, token: u64, number: u64) -> Result<Option<Bytes>, Failure> {
-        let chunks = lock(&self.0).get_mut(&token).and_then(|kept| kept.chunks.take_if(|(_, next)| *next == number));
+    pub(super) async fn next_chunk(&self, token: u64, stream: u64, number: u64) -> Result<Option<Bytes>, Failure> {
+        let chunks = lock(&self.0)
+            .get_mut(&token)
+            .and_then(|kept| kept.streams.remove(&stream).filter(|(_, next)| *next == number));
         let (mut chunks, _) = chunks.ok_or_else(expired)?;
         let read = spawn_low_priority(move || (chunks.next(), chunks)).await;
         let (chunk, chunks) = read.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?;
-        lock(&self.0).get_mut(&token).ok_or_else(expired)?.chunks = Some((chunks, number + 1));
+        lock(&self.0).get_mut(&token).ok_or_else(expired)?.streams.insert(stream, (chunks, number + 1));
         Ok(chunk.transpose()?.map(Bytes::from))
     }
 }
@@ -110,7 +112,7 @@ impl Snapshot {
 
     /// The next chunk of what is read from a part.
     pub(crate) async fn next_chunk(&mut self, part: usize) -> Result<Option<Bytes>, Failure> {
-        let call = NextChunk { token: self.token, number: self.parts[part].next_chunk };
+        let call = NextChunk { token: self.token, stream: 0, number: self.parts[part].next_chunk };
         self.parts[part].next_chunk += 1;
         self.call(part, &call, Instant::now() + CHUNK_TIMEOUT).await
     }
@@ -128,6 +130,26 @@ impl Snapshot {
                 }
             }
         }
+    }
+}
+
+/// Reads one of several streams from a part of a snapshot.
+pub(crate) struct ChunkReader {
+    snapshot: Arc<Snapshot>,
+    part: usize,
+    call: NextChunk,
+}
+
+impl ChunkReader {
+    pub(crate) fn new(snapshot: &Arc<Snapshot>, part: usize, stream: u64) -> ChunkReader {
+        ChunkReader { snapshot: snapshot.clone(), part, call: NextChunk { token: snapshot.token, stream, number: 0 } }
+    }
+
+    /// The next chunk, which there must be.
+    pub(crate) async fn next(&mut self) -> Result<Bytes, Failure> {
+        let chunk = self.snapshot.call(self.part, &self.call, Instant::now() + CHUNK_TIMEOUT).await?;
+        self.call.number += 1;
+        chunk.ok_or_else(|| Failure::internal("a shard ended early"))
     }
 }
 
@@ -239,7 +261,10 @@ impl Shards {
         if views.len() >= MAX_VIEWS {
             return Err(Failure::new(Code::Overloaded, "too many reads of several shards are running"));
         }
-        views.insert(token, KeptView { view, until: Instant::now() + LEASE, hold: Some(release), chunks: None });
+        views.insert(
+            token,
+            KeptView { view, until: Instant::now() + LEASE, hold: Some(release), streams: BTreeMap::new() },
+        );
         Ok(held)
     }
 
@@ -269,9 +294,19 @@ impl Shards {
         token: u64,
         open: impl FnOnce(View) -> Result<(Chunks, T), Failure> + Send + 'static,
     ) -> Result<T, Failure> {
-        let view = lock(&self.views.0).get(&token).ok_or_else(expired)?.view.clone();
+        let view = self.kept_view(token)?;
         let (chunks, reply) = blocking(move || open(view)).await?;
-        lock(&self.views.0).get_mut(&token).ok_or_else(expired)?.chunks = Some((chunks, 0));
-        Ok(reply)
+        self.keep_stream(token, 0, chunks).map(|()| reply)
+    }
+
+    /// The view under a token.
+    pub(crate) fn kept_view(&self, token: u64) -> Result<View, Failure> {
+        Ok(lock(&self.views.0).get(&token).ok_or_else(expired)?.view.clone())
+    }
+
+    /// Keeps chunks for a `ChunkReader`, instead of those that the stream had.
+    pub(crate) fn keep_stream(&self, token: u64, stream: u64, chunks: Chunks) -> Result<(), Failure> {
+        lock(&self.views.0).get_mut(&token).ok_or_else(expired)?.streams.insert(stream, (chunks, 0));
+        Ok(())
     }
 }

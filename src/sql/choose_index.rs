@@ -27,7 +27,7 @@ impl VtabColumn {
 }
 
 /// A comparison operator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) enum Sign {
     /// `=`, with a value that is known only when the query runs.
     Equal,

@@ -2,7 +2,7 @@
 
 use std::ffi::c_int;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};
 
 use rusqlite::fallible_iterator::FallibleIterator as _;
@@ -17,11 +17,12 @@ use super::grouped::Grouped;
 use super::memory::Reservation;
 use super::pushdown::Test;
 use super::read_plan::ReadPlan;
+use super::remote::FoundRows;
 use super::rows_to_read::{BYTES_PER_VALUE, RowsToRead, Sought, combined_bytes, reach};
 use super::value;
 use super::vtab::Source;
 use super::watchdog::spare_next_allocation;
-use crate::model::{ColumnType, KeyRange, RowIdPlan};
+use crate::model::{ColumnType, Failure};
 use crate::store::{RowCursor, StoreError, View};
 
 /// The number of skipped rows between checks whether the query has to end: SQLite does not check while it gets no rows.
@@ -29,6 +30,9 @@ const LOOK: u32 = 1_000;
 
 /// The most memory for the values that a cursor searches for. For more it reads all rows, which SQLite then tests.
 const MAX_SOUGHT_BYTES: usize = 48 << 20;
+
+/// Numbers the cursors of remote tables.
+static STREAMS: AtomicU64 = AtomicU64::new(0);
 
 #[repr(C)]
 pub(super) struct Cursor {
@@ -40,6 +44,8 @@ pub(super) struct Cursor {
     /// The columns without a type in which no numeric text has been found yet, although it would matter.
     watched: Vec<usize>,
     rows: RowCursor,
+    /// If the table is in other shards: the stream of this cursor, and the rows for `rows`.
+    fetched: Option<(u64, FoundRows)>,
     /// The last plan, after its description. In a join it is used for each row of the outer table.
     plan: Option<(String, Arc<ReadPlan>)>,
     /// The conditions that rows must pass before SQLite sees them.
@@ -76,25 +82,49 @@ impl Cursor {
         let (base, plan, tests) = (sqlite3_vtab_cursor::default(), None, Vec::new());
         let memory = source.notes.budget.empty();
         let (grouped, there, reach, examined) = (None, false, None, 0);
-        Cursor { base, source, view, places, watched, rows, plan, tests, grouped, there, reach, examined, memory }
+        Cursor {
+            base,
+            source,
+            view,
+            places,
+            watched,
+            rows,
+            fetched: None,
+            plan,
+            tests,
+            grouped,
+            there,
+            reach,
+            examined,
+            memory,
+        }
     }
 
     /// Starts reading these rows.
-    fn begin(&mut self, reach: RowsToRead) -> Result<(), StoreError> {
-        if let Some(reads) = &self.source.notes.reads {
+    fn begin(&mut self, reach: RowsToRead, plan: &ReadPlan) -> Result<()> {
+        let Source { table, notes, .. } = &self.source;
+        if let Some(reads) = &notes.reads {
             reads.depend_on_actions();
+            reads.shard_keys.iter().for_each(|keys| keys.note_rows(table, &reach));
             self.reach = Some(reach.clone());
         }
-        let (view, table) = (&self.view, &self.source.table);
-        match reach {
-            RowsToRead::Rows(RowIdPlan::Scan) => self.rows.scan(&KeyRange::default())?,
-            RowsToRead::Rows(RowIdPlan::Range(range)) => self.rows.scan(&range)?,
-            RowsToRead::Rows(RowIdPlan::Point(keys)) => self.rows.look_up(keys),
-            RowsToRead::Index(place, ranges) => {
-                self.rows.look_up_entries(view.index_scan(table, &table.indexes[place], &ranges))
-            }
-        }
+        let Some(remote) = &notes.remote else {
+            return reach.open(&mut self.rows, &self.view, table).map_err(|error| self.noted(error));
+        };
+        let count = self.view.rows(table).map_err(|error| self.noted(error))?;
+        let stream = self.fetched.take().map_or_else(|| STREAMS.fetch_add(1, Ordering::Relaxed), |(stream, _)| stream);
+        let rows = remote.read((table, count), reach, (&self.tests, &plan.columns), stream, &notes.budget);
+        self.fetched = Some((stream, rows.map_err(|failure| self.failed(failure))?));
         Ok(())
+    }
+
+    /// Moves to the next row; false at the end.
+    fn step(&mut self) -> Result<bool> {
+        let Some((_, fetched)) = &mut self.fetched else {
+            return self.rows.advance().map_err(|error| self.noted(error));
+        };
+        let row = fetched.next().transpose().map_err(|failure| self.failed(failure))?;
+        Ok(row.map(|row| self.rows.stand_on(row)).is_some())
     }
 
     /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
@@ -144,24 +174,14 @@ impl Cursor {
         for passed in 1_u32.. {
             // After an error there is no current row, which `note_reads` would ask for.
             self.there = false;
-            self.there = self.rows.advance().map_err(|error| self.noted(error))?;
+            self.there = self.step()?;
             self.examined += u64::from(self.there);
-            if !self.there || !self.fails().map_err(|error| self.noted(error))? {
+            if !self.there || !Test::any_fails(&self.tests, &self.rows).map_err(|error| self.noted(error))? {
                 break;
             }
             self.look(passed)?;
         }
         if self.there && !self.watched.is_empty() { self.watch().map_err(|error| self.noted(error)) } else { Ok(()) }
-    }
-
-    /// Whether the row certainly fails one of the conditions.
-    fn fails(&self) -> Result<bool, StoreError> {
-        for test in &self.tests {
-            if test.fails(&self.rows)? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 
     /// Records the columns that contain a numeric text in this row.
@@ -184,6 +204,13 @@ impl Cursor {
     fn noted(&self, error: StoreError) -> Error {
         let said = Error::ModuleError(error.to_string());
         self.source.notes.error.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+        said
+    }
+
+    /// The same for rows of another shard.
+    fn failed(&self, failure: Failure) -> Error {
+        let said = Error::ModuleError(failure.message.clone());
+        self.source.notes.failure.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(failure);
         said
     }
 
@@ -257,7 +284,7 @@ unsafe impl VTabCursor for Cursor {
             let (sought, tested) = values.split_at(plan.bounds.len());
             self.tests = Test::bind(&plan.tests, tested);
             let grouped = plan.grouping.clone().map(|grouping| Grouped::new(grouping, notes.budget.empty()));
-            self.begin(reach(table, &plan, sought, notes.now_ms)).map_err(|error| self.noted(error))?;
+            self.begin(reach(table, &plan, sought, notes.now_ms), &plan)?;
             self.grouped = None;
             grouped.map_or(Ok(()), |grouped| self.gather(grouped))?;
             self.advance()

@@ -38,6 +38,9 @@ impl ErrorContext<'_> {
         if let Some(error) = self.notes.error.lock().unwrap_or_else(PoisonError::into_inner).take() {
             return error.into();
         }
+        if let Some(failure) = self.notes.failure.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            return failure.into();
+        }
         if let Some(what) = self.denied.lock().unwrap_or_else(PoisonError::into_inner).take() {
             return only_reading(&what).into();
         }

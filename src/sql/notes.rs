@@ -7,8 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use super::hints::PlanHints;
 use super::memory::Budget;
 use super::read_set::ReadSet;
+use super::remote::Remote;
 use super::script::LastWrite;
 use super::type_probe::TypeProbe;
+use crate::model::Failure;
 use crate::store::StoreError;
 
 /// The most warnings for a request.
@@ -30,6 +32,9 @@ pub(super) struct Notes {
     pub(super) columns: Mutex<Vec<String>>,
     /// The failure of a read.
     pub(super) error: Mutex<Option<StoreError>>,
+    /// The tables, if they are in other shards, and why a row could not be fetched.
+    pub(super) remote: Option<Remote>,
+    pub(super) failure: Mutex<Option<Failure>>,
     /// What a script reads, to be checked when it is applied; `None` for a query.
     pub(super) reads: Option<Arc<ReadSet>>,
     /// The time that `'now'` means, in milliseconds since 1970.

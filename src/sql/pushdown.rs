@@ -25,6 +25,7 @@ pub(super) fn tested(table: &Table, asked: &[Asked], taken: &[Asked]) -> Vec<Ask
 }
 
 /// A comparison of a column with a value.
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
 pub(super) struct Test {
     column: usize,
     sign: Sign,
@@ -32,6 +33,16 @@ pub(super) struct Test {
 }
 
 impl Test {
+    /// Whether the row certainly fails one of the tests.
+    pub(super) fn any_fails(tests: &[Test], row: &RowCursor) -> Result<bool, StoreError> {
+        for test in tests {
+            if test.fails(row)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// The comparisons of a plan, with their values.
     pub(super) fn bind(comparisons: &[Comparison], values: &[Sought]) -> Vec<Test> {
         let bind = |pair: (&Comparison, &Sought)| match pair {

@@ -20,6 +20,8 @@ pub(super) struct ReadPlan {
     pub(super) tests: Vec<Comparison>,
     /// The columns to group by, and the other ones that are needed.
     pub(super) grouping: Option<(Vec<VtabColumn>, Vec<VtabColumn>)>,
+    /// For a table in other shards: the positions of the columns that the query uses.
+    pub(super) columns: Vec<usize>,
 }
 
 impl ReadPlan {

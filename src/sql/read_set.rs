@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::read_ranges::ReadRanges;
 use super::rows_to_read::RowsToRead;
+use super::shard_keys::ShardKeys;
 use crate::model::{
     Filter, Guard, KeyRange, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION, Table,
     Thresholds,
@@ -23,6 +24,8 @@ pub(super) struct ReadSet {
     intermediate: Mutex<Vec<Arc<Table>>>,
     /// Whether the revision of a row was read.
     pub(super) has_revision: AtomicBool,
+    /// In a cluster with shards.
+    pub(super) shard_keys: Option<ShardKeys>,
 }
 
 /// What a script read and changed in one table.
@@ -46,6 +49,10 @@ fn max_seen_rows() -> usize {
 }
 
 impl ReadSet {
+    pub(super) fn new(view: &View) -> ReadSet {
+        ReadSet { shard_keys: view.shard().cloned().map(ShardKeys::new), ..ReadSet::default() }
+    }
+
     fn tables(&self) -> MutexGuard<'_, BTreeMap<String, OfTable>> {
         self.tables.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -84,6 +91,7 @@ impl ReadSet {
 
     /// Records that a row was looked up, whether or not it exists.
     pub(super) fn row(&self, table: &Table, key: RowKey) {
+        self.shard_keys.iter().for_each(|keys| keys.note_row(table, &key));
         self.of(table, |own| own.add(Some(key)));
     }
 
@@ -103,6 +111,7 @@ impl ReadSet {
 
     /// Records that a row is changed. Such rows are checked however much was read.
     pub(super) fn changed(&self, table: &Table, key: RowKey) {
+        self.shard_keys.iter().for_each(|keys| keys.note_row(table, &key));
         self.of(table, |own| own.changed.extend([key]));
     }
 

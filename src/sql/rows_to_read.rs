@@ -9,6 +9,7 @@ use super::read_plan::{Comparison, ReadPlan};
 use crate::model::{
     ColumnType, Condition, Filter, IndexPlan, KeyRange, Op, RowIdPlan, RowKey, Table, Value, encode_base64,
 };
+use crate::store::{RowCursor, StoreError, View};
 
 /// The most combinations of values from several lists that are looked up one by one.
 const MOST_CHOICES: usize = 100_000;
@@ -20,6 +21,21 @@ pub(super) enum RowsToRead {
     Rows(RowIdPlan),
     /// The rows in these ranges of the index at this position, in its order.
     Index(usize, Vec<KeyRange>),
+}
+
+impl RowsToRead {
+    /// Makes a cursor read these rows.
+    pub(super) fn open(self, rows: &mut RowCursor, view: &View, table: &Table) -> Result<(), StoreError> {
+        match self {
+            RowsToRead::Rows(RowIdPlan::Scan) => rows.scan(&KeyRange::default())?,
+            RowsToRead::Rows(RowIdPlan::Range(range)) => rows.scan(&range)?,
+            RowsToRead::Rows(RowIdPlan::Point(keys)) => rows.look_up(keys),
+            RowsToRead::Index(place, ranges) => {
+                rows.look_up_entries(view.index_scan(table, &table.indexes[place], &ranges))
+            }
+        }
+        Ok(())
+    }
 }
 
 /// The value that a column is compared with; `None` for one that has no equivalent in ddb.

@@ -14,6 +14,7 @@ use super::memory::{Budget, Reservation};
 use super::moment::has_relative_time;
 use super::notes::Notes;
 use super::pool::PoolKey;
+use super::remote::{Remote, RemoteTables};
 use super::session::{Query, Session};
 use super::text_cache::TextCache;
 use super::watchdog::supervise;
@@ -75,6 +76,20 @@ pub fn run(
     now_ms: u64,
     sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
+    run_with((view, None), query, gate, now_ms, sink)
+}
+
+/// As `run`. With remote tables, the view only has their schemas and numbers of rows.
+///
+/// # Errors
+/// As `run`; a shard does not answer.
+pub fn run_with(
+    (view, remote): (&View, Option<&Arc<dyn RemoteTables>>),
+    query: &SqlQuery,
+    gate: &Arc<QueryCancellation>,
+    now_ms: u64,
+    sink: &mut dyn Sink,
+) -> Result<Answered, SqlError> {
     let budget = Budget::default();
     let normalized = match with_normalized_names(&query.text) {
         Cow::Owned(text) => Some(SqlQuery { text, params: query.params.clone() }),
@@ -100,6 +115,7 @@ pub fn run(
             has_slow_pattern,
             has_relative_time,
             budget: budget.clone(),
+            remote: remote.cloned().map(Remote::new),
             ..Notes::default()
         });
         warn_about_text(&analysis, query, &notes)?;
@@ -154,7 +170,7 @@ fn attempt(
     sink: &mut Begun<'_>,
 ) -> Result<Answered, SqlError> {
     let key = PoolKey::new(&query.text, [false, notes.has_slow_pattern, notes.has_relative_time, notes.groups]);
-    let session = Session::open(view.clone(), gate, notes, key)?;
+    let session = Session::open(view.clone(), gate, notes, key.filter(|_| notes.remote.is_none()))?;
     answer(&session, (view, query, words), gate, sink).inspect(|_| session.finish())
 }
 
@@ -170,7 +186,7 @@ fn answer(
     if !sink.columns(statement.columns.clone()) {
         return Err(ended(gate).into());
     }
-    if let Some(row) = shortcut::answer(view, words)? {
+    if let Some(row) = shortcut::answer(view, words, notes.remote.is_none())? {
         return if sink.row(&row) { Ok(Answered { rows: 1, warnings: Vec::new() }) } else { Err(ended(gate).into()) };
     }
     let (mut values, mut number, mut widest_row) = (Vec::new(), 0, notes.budget.empty());

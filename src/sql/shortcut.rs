@@ -31,11 +31,12 @@ pub(super) fn words(tokens: &Tokens<'_>) -> Vec<String> {
 
 /// The only row of the answer to a query, if it consists of `count(*)`, `min` and `max` over a whole table, and all of
 /// them are known without a scan.
-pub(super) fn answer(view: &View, words: &[String]) -> Result<Option<Vec<Value>>, StoreError> {
+pub(super) fn answer(view: &View, words: &[String], has_rows: bool) -> Result<Option<Vec<Value>>, StoreError> {
     let Some((asked, name)) = read(words) else { return Ok(None) };
     let [table] = &view.tables_ignoring_case(&name)[..] else { return Ok(None) };
     let known = |asked: &Asked| match asked {
         Asked::Count => Ok(Some(Value::Int(i64::try_from(view.rows(table)?).unwrap_or(i64::MAX)))),
+        Asked::End { .. } if !has_rows => Ok(None),
         Asked::End { column, greatest } => end(view, table, column, *greatest),
     };
     asked.iter().map(known).collect()
@@ -146,7 +147,7 @@ mod tests {
         ] {
             let query = format!("SELECT {items} FROM {table}");
             same(&view, &plain, &query);
-            let answer = answer(&view, &words(&Tokens::new(&query, &Default::default()).unwrap())).unwrap();
+            let answer = answer(&view, &words(&Tokens::new(&query, &Default::default()).unwrap()), true).unwrap();
             assert_eq!(answer.is_some(), known, "{query}");
         }
     }

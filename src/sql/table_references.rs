@@ -28,6 +28,10 @@ pub struct TableReferences {
     pub dropped_indexes: BTreeSet<String>,
     /// Whether they create a table or a view.
     pub creates: bool,
+    /// Whether a statement changes a schema.
+    pub defines: bool,
+    /// Whether a statement changes rows.
+    pub writes: bool,
     /// Whether they drop or rename a table.
     pub removes_table: bool,
     /// Whether they check the foreign keys of all tables.
@@ -70,6 +74,11 @@ impl TableReferences {
         Ok(CACHE.insert(text, found))
     }
 
+    /// Whether it is a single statement that only reads.
+    pub fn is_query(&self) -> bool {
+        self.statements <= 1 && !(self.defines || self.writes || self.checks_all_keys)
+    }
+
     fn add_statement(&mut self, tokens: &Tokens<'_>, start: usize, end: usize) {
         // The name at this place, after `IF NOT EXISTS` and a schema.
         let object = |at: usize| {
@@ -103,6 +112,8 @@ impl TableReferences {
             }
         }
         self.creates |= tokens.kind(start) == TK_CREATE;
+        self.defines |= matches!(tokens.kind(start), TK_CREATE | TK_ALTER | TK_DROP);
+        self.writes |= (start..end).any(|at| matches!(tokens.kind(at), TK_INTO | TK_UPDATE | TK_DELETE));
         self.statements += 1;
     }
 

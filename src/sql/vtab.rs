@@ -193,6 +193,8 @@ impl Tab {
         let rising = |by: OrderBy<'_>| if by.is_order_by_desc() { None } else { self.place(by.column()) };
         let order: Vec<Option<VtabColumn>> = info.order_bys().map(rising).collect();
         let mut way = best(table, self.source.rows, &asked, &order);
+        // Rows from several shards are merged by id.
+        way.ordered &= way.index.is_none() || request.notes.remote.is_none();
         if let Some(index) = way.index.filter(|_| way.ordered && order.first() != Some(&Some(VtabColumn::RowId))) {
             // The next write may add a value that is too long to be in order.
             self.source.shared.is_single_use.store(true, Ordering::Relaxed);
@@ -216,8 +218,16 @@ impl Tab {
                 (by, kept)
             });
         let comparisons = |all: &[Asked]| all.iter().map(|own| (own.place, own.sign)).collect();
-        let plan =
-            ReadPlan { index: way.index, bounds: comparisons(&way.taken), tests: comparisons(&tested), grouping };
+        let used = self.used(info.col_used()).filter(|_| request.notes.remote.is_some());
+        let columns =
+            used.filter_map(|place| if let VtabColumn::Column(at) = place { Some(at) } else { None }).collect();
+        let plan = ReadPlan {
+            index: way.index,
+            bounds: comparisons(&way.taken),
+            tests: comparisons(&tested),
+            grouping,
+            columns,
+        };
         let (mut description, mut plans) =
             (plan.describe(table), self.source.plans.lock().unwrap_or_else(PoisonError::into_inner));
         // Names with spaces can make different plans read the same.

@@ -25,7 +25,7 @@ pub struct RowCursor {
     place: Cell<CellPosition>,
     /// Whether the table was altered in such a way that its rows have to be decoded completely.
     altered: bool,
-    whole: Option<Row>,
+    whole: Option<Arc<(RowKey, Row)>>,
 }
 
 /// The rows of the cursor.
@@ -95,6 +95,11 @@ impl RowCursor {
         self.look_up_all(Keys::Index(Box::new(entries)));
     }
 
+    /// Stands on a row that another shard has sent.
+    pub fn stand_on(&mut self, row: Arc<(RowKey, Row)>) {
+        (self.rows, self.whole) = (Rows::None, Some(row));
+    }
+
     fn look_up_all(&mut self, keys: Keys) {
         // A join looks up one row after the other, and needs no new buffer for each.
         let record = match &mut self.rows {
@@ -134,8 +139,9 @@ impl RowCursor {
         };
         if there && self.altered {
             let (key, record) = self.pair();
-            let row = decode_row(self.snapshot.file(), &self.table, &RowKey(key.to_vec()), record)?;
-            self.whole = Some(row);
+            let key = RowKey(key.to_vec());
+            let row = decode_row(self.snapshot.file(), &self.table, &key, record)?;
+            self.whole = Some(Arc::new((key, row)));
         }
         Ok(there)
     }
@@ -144,7 +150,7 @@ impl RowCursor {
     #[inline]
     fn pair(&self) -> (&[u8], &[u8]) {
         match &self.rows {
-            Rows::None => (&[], &[]),
+            Rows::None => (self.whole.as_ref().map_or(&[], |whole| &whole.0.0), &[]),
             Rows::Range(pairs) => (keys::row_bytes(pairs.key()), pairs.value()),
             Rows::Under(_, key, record) => (&key.0, record),
         }
@@ -177,7 +183,9 @@ impl RowCursor {
     /// # Errors
     /// The store's file is damaged.
     pub fn revision(&self) -> Result<u64, StoreError> {
-        row_revision(self.snapshot.file(), self.record())
+        self.whole
+            .as_ref()
+            .map_or_else(|| row_revision(self.snapshot.file(), self.record()), |whole| Ok(whole.1.revision))
     }
 
     /// The row's value in the column at `column`. Reading columns in ascending order takes a single pass.
@@ -189,8 +197,8 @@ impl RowCursor {
         if self.id_column == Some(column) {
             return self.id();
         }
-        if let Some(row) = &self.whole {
-            return Ok(row.values.get(column).map_or(ValueRef::Null, ValueRef::from));
+        if let Some(whole) = &self.whole {
+            return Ok(whole.1.values.get(column).map_or(ValueRef::Null, ValueRef::from));
         }
         let mut place = self.place.get();
         let found = find(self.record(), column, &mut place);

@@ -15,8 +15,8 @@ use super::tables::records::{decode, encode_table};
 use super::tables::{idempotency, keys};
 use super::{StoreError, View};
 use crate::model::{
-    Code, CopyPosition, Failure, IndexState, MoveKind, Piece, Reason, Refusal, RowKey, Table, TablePiece, Thresholds,
-    placement_key,
+    Code, CopyPosition, Failure, Ids, IndexState, Move, MoveKind, Piece, Reason, Refusal, RowKey, ShardId, Table,
+    TablePiece, Thresholds, placement_key,
 };
 use crate::mutants::{Mutant, on};
 
@@ -48,16 +48,21 @@ impl View {
         Ok(names.iter().flat_map(|name| self.named_ignoring_case(name)).collect())
     }
 
-    /// The piece of the move `job` that follows `from`.
+    /// The piece of the move `job` that follows `from`, with the rows for one of its targets.
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged. The inner failure is `retryable` if the move has to wait.
-    pub fn read_piece(&self, job: u64, from: Option<CopyPosition>) -> Result<Result<Piece, Failure>, StoreError> {
+    pub fn read_piece(
+        &self,
+        job: u64,
+        target: ShardId,
+        from: Option<CopyPosition>,
+    ) -> Result<Result<Piece, Failure>, StoreError> {
         let Some((local, own)) = self.shard().and_then(|local| Some((local, local.map.moves.get(&job)?))) else {
             return Ok(Err(Refusal::from(Reason::CatalogChanged {}).into()));
         };
         let names: BTreeSet<String> = own.names.keys().filter(|name| local.owns(name)).cloned().collect();
-        let tables = match self.unlinked_tables(&names).and_then(|tables| check_movable(own.kind, tables)) {
+        let tables = match self.unlinked_tables(&names).and_then(|tables| check_movable(own, tables)) {
             Ok(tables) => tables,
             Err(failure) => return Ok(Err(failure)),
         };
@@ -66,6 +71,18 @@ impl View {
         piece.tables = tables.iter().map(|table| self.describe_piece(table)).collect::<Result<_, _>>()?;
         let continues = piece.from.as_ref().is_some_and(|from| from.revision >= self.oldest());
         if !(continues && self.add_changes(&tables, &mut piece)?) {
+            let is_hashed =
+                |table: &Arc<Table>| own.target.is_hashed() || local.map.distribution(&table.name).is_hashed();
+            if piece.from.is_some() && tables.iter().any(is_hashed) {
+                // The hidden tables have the rows of other sources too.
+                let message = format!(
+                    "the history of shard {} has lost changes that the move needs; nothing was changed",
+                    local.id
+                );
+                return Ok(Err(
+                    Failure::new(Code::Compacted, message).hint("keep more of it, and move again: ddb history")
+                ));
+            }
             piece.to =
                 CopyPosition { revision: self.revision(), next_answer: piece.to.next_answer, ..Default::default() };
             for (table, own) in tables.iter().zip(&mut piece.tables) {
@@ -75,6 +92,11 @@ impl View {
         let is_current = piece.to.revision == self.revision();
         if is_current {
             self.add_rows(&tables, &mut piece)?;
+        }
+        for (table, sent) in tables.iter().zip(&mut piece.tables).filter(|_| own.target.is_hashed()) {
+            let is_wanted = |key: &Bytes| own.target.shard_of(&RowKey(key.to_vec()).text(table)) == target;
+            sent.changed.retain(|(key, _)| is_wanted(key));
+            sent.rows.retain(|(key, _)| is_wanted(key));
         }
         let (catalog, mut known) = (Catalog::without_tables(self.snapshot())?, ExistingKeyCache::default());
         let batch = Batch::new(self.snapshot(), &mut known, 0);
@@ -90,9 +112,13 @@ impl View {
     fn describe_piece(&self, table: &Table) -> Result<TablePiece, StoreError> {
         let number = |key: Vec<u8>| self.snapshot().look(&key, |record| decode(self.snapshot().file(), record));
         let (deleted_id, last_number) = (number(keys::deleted_id(table.id))?, number(keys::last_number(table.id))?);
+        // The last row may go to another target, and its id must not be generated again.
+        let rows = keys::rows(table.id);
+        let last = self.snapshot().range_back(rows.clone(), keys::end(&rows))?.next().transpose()?;
+        let last = last.filter(|_| table.ids() == Ids::Int).and_then(|(key, _)| keys::row_bytes(&key).try_into().ok());
         Ok(TablePiece {
             name: table.name.clone(),
-            deleted_id,
+            deleted_id: last.map(RowKey::number).max(deleted_id),
             last_number: last_number.unwrap_or(0),
             ..Default::default()
         })
@@ -152,10 +178,13 @@ impl View {
 }
 
 /// The tables, if a move of this kind can copy them now. Their schemas then stay as they are until it ends.
-fn check_movable(kind: MoveKind, tables: Vec<Arc<Table>>) -> Result<Vec<Arc<Table>>, Failure> {
+fn check_movable(own: &Move, tables: Vec<Arc<Table>>) -> Result<Vec<Arc<Table>>, Failure> {
     for table in &tables {
-        if kind == MoveKind::Names || table.view().is_some() {
+        if own.kind == MoveKind::Names || table.view().is_some() {
             return Err(Refusal::from(Reason::TableExists { table: table.name.clone() }).into());
+        }
+        if own.target.is_hashed() {
+            table.check_hashable().map_err(Refusal::from)?;
         }
         if table.is_checking_rows() || table.indexes.iter().any(|index| index.state == IndexState::Building) {
             let message = format!("table \"{}\" is still building an index or checking its rows", table.name);

@@ -4,21 +4,23 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::engine::memtable::Hashed;
 use super::engine::snapshot::{Schemas, Snapshot};
 use super::tables::catalog_summary::CatalogSummary;
-use super::tables::records::{decode_table, encode_table};
+use super::tables::keys;
+use super::tables::records::{decode_table, encode, encode_table};
 use super::{LocalShard, StoreError, View};
 use crate::model::{
-    Code, Failure, Reason, RecoveredShard, Refusal, ShardCatalog, ShardNodes, Table, hidden_parts, move_job,
-    next_revision, placement_key,
+    Code, Distribution, Failure, MAIN, Reason, RecoveredShard, Refusal, ShardCatalog, ShardId, ShardNodes, Table,
+    hidden_parts, move_job, next_revision, placement_key,
 };
 use crate::mutants::{Mutant, on};
 
 /// The name of a schema from another shard in messages.
 const REMOTE: &str = "a schema of another shard";
 
-/// No shard gives a table an id with this bit, so nothing is stored under one.
-const UNUSED_IDS: u32 = 1 << 31;
+/// No table has an id from this one on, so nothing is stored under one.
+const UNUSED_IDS: u32 = 3 << 30;
 
 impl View {
     /// The state of this shard; `None` in a cluster without shards, and in a shard that was not added yet.
@@ -41,13 +43,14 @@ impl View {
         }
     }
 
-    /// Refuses a read of names that this shard does not serve.
+    /// Refuses a read of names that this shard does not serve, or that have moved since the map of revision `routed_at`.
     ///
     /// # Errors
     /// `table_moved`.
-    pub fn check_served(&self, names: &[String]) -> Result<(), Failure> {
+    pub fn check_served(&self, names: &[String], routed_at: u64) -> Result<(), Failure> {
         let Some(local) = self.shard() else { return Ok(()) };
-        let is_served = |name: &&String| local.serves(name) || local.owns(name) && on(Mutant::ReadWhileClosed);
+        let is_open = |name: &str| local.serves(name) || local.owns(name) && on(Mutant::ReadWhileClosed);
+        let is_served = |name: &&String| is_open(name) && self.moved_at(name) <= routed_at;
         match names.iter().find(|name| !is_served(name)) {
             Some(table) => Err(Refusal::from(Reason::WrongShard { table: table.clone() }).into()),
             None => Ok(()),
@@ -82,27 +85,53 @@ impl View {
     pub fn recovered_shard(&self, nodes: ShardNodes) -> RecoveredShard {
         let (local, names) = (self.shard().cloned().unwrap_or_default(), self.snapshot().schemas.keys());
         let copies = names.filter_map(|name| hidden_parts(name));
+        let (parts, tables) =
+            self.shown().map(|table| placement_key(&table.name)).partition(|key| self.distribution(key).is_hashed());
         RecoveredShard {
             id: local.id,
             nodes,
             known_revision: local.map.revision,
             former_ids: local.former_ids.clone(),
-            tables: self.shown().map(|table| placement_key(&table.name)).collect(),
+            parts,
+            tables,
             copies: copies.filter_map(|(restore, name)| Some((placement_key(name), move_job(restore)?))).collect(),
         }
     }
 
     /// The same tables without their rows, as another shard has them.
-    #[must_use]
-    pub fn without_rows(&self) -> View {
-        let emptied = |(name, table): (&String, &Arc<Table>)| {
-            let mut table = Table::clone(table);
-            table.id |= UNUSED_IDS;
-            (name.clone(), Arc::new(table))
-        };
-        let schemas: Schemas = self.snapshot().schemas.iter().map(emptied).collect();
-        let summary = CatalogSummary::new(&schemas);
-        View::new(Arc::new(Snapshot { schemas, summary, ..Snapshot::clone(self.snapshot()) })).read_like(self)
+    ///
+    /// # Errors
+    /// None are known.
+    pub fn without_rows(&self) -> Result<View, StoreError> {
+        self.with_remote_tables(self.shown().map(|table| (Table::clone(table), 0)).collect())
+    }
+
+    /// The same views, and only these tables with their numbers of rows. It has none of those rows.
+    ///
+    /// # Errors
+    /// None are known.
+    pub fn with_remote_tables(&self, tables: Vec<(Table, u64)>) -> Result<View, StoreError> {
+        let views = self.snapshot().schemas.iter().filter(|(_, own)| own.view().is_some());
+        let (mut schemas, counts): (Schemas, _) =
+            (views.map(|(name, own)| (name.clone(), own.clone())).collect(), self.snapshot().active.sibling());
+        for ((mut table, rows), id) in tables.into_iter().zip(UNUSED_IDS..) {
+            let (key, value) = (keys::count(id), Some(encode(REMOTE, &rows)?));
+            counts.insert(0, [Hashed { hash: counts.hash(&key), key, value }]);
+            table.id = id;
+            schemas.insert_mut(table.name.clone(), Arc::new(table));
+        }
+        let (summary, past) = (CatalogSummary::new(&schemas), Some(Arc::new(counts)));
+        Ok(View::new(Arc::new(Snapshot { schemas, summary, past, ..Snapshot::clone(self.snapshot()) })).read_like(self))
+    }
+
+    /// The shards of a table; main in a cluster without shards.
+    pub fn distribution(&self, table: &str) -> Distribution {
+        self.shard().map(|local| local.map.distribution(table)).unwrap_or_default()
+    }
+
+    /// The number of this shard.
+    pub fn shard_id(&self) -> ShardId {
+        self.shard().map_or(MAIN, |local| local.id)
     }
 
     /// The id of a table in cursors, which stays when it moves.

@@ -69,11 +69,17 @@ pub(crate) struct MergedFeed {
 
 /// The shards that have the tables of a selection.
 fn owners(map: &ShardMap, selection: &Selection) -> Result<BTreeSet<ShardId>, Failure> {
-    let owner = |name: &String| map.check_not_lost(name).map(|()| map.placement(name).shard);
+    let owner = |name: &String| map.check_not_lost(name).map(|()| map.distribution(name).shards());
     match selection.shard {
-        _ if !selection.tables.is_empty() => {
-            Ok(selection.tables.iter().map(owner).collect::<Result<_, _>>().map_err(Refusal::from)?)
-        }
+        _ if !selection.tables.is_empty() => Ok(selection
+            .tables
+            .iter()
+            .map(owner)
+            .collect::<Result<Vec<_>, _>>()
+            .map_err(Refusal::from)?
+            .into_iter()
+            .flatten()
+            .collect()),
         Some(shard) if !map.is_active(shard) => Err(no_shard(shard)),
         Some(shard) => Ok([shard].into()),
         None => Ok(map.active().collect()),
@@ -149,7 +155,7 @@ impl MergedFeed {
             since.and_then(|since| if let Moment::Revision(revision) = since { Some(revision) } else { None });
         let open = async |shard| {
             let (mut selection, actor) = (self.selection.clone(), self.actor.clone());
-            selection.tables.retain(|name| map.placement(name).shard == shard);
+            selection.tables.retain(|name| map.distribution(name).contains(shard));
             let call = OpenFeed { selection, actor, since: revision, since_ms, is_stale: self.terms.stale };
             Ok::<_, Failure>((shard, self.shards.call_any(shard, self.freshness(), &call, deadline).await?.0))
         };
@@ -290,15 +296,17 @@ impl MergedFeed {
             (self.layout, self.sources) = (layout(map, &self.selection), BTreeMap::new());
             for (name, known) in self.selection.tables.iter().zip(&mut self.placements) {
                 let now = map.placement(name);
-                let was_there = |shard: &&ShardId| now.moves != known.moves + 1 || **shard == known.shard;
+                let was_there = |shard: &&ShardId| now.moves != known.moves + 1 || known.distribution.contains(**shard);
                 for shard in map.shards.keys().filter(|_| now.epoch > known.epoch).filter(was_there) {
                     let until = self.former.entry(*shard).or_default();
-                    *until = now.epoch.min(map.shards[shard].history_end).max(*until);
+                    // Each shard of a hashed table logs its drop at a revision of its own.
+                    let has_drop = now.dropped > known.epoch.max(self.position) && map.is_active(*shard);
+                    *until = if has_drop { u64::MAX } else { now.epoch.min(map.shards[shard].history_end).max(*until) };
                 }
                 known.clone_from(now);
             }
         }
-        self.former.retain(|_, until| *until > self.position);
+        self.former.retain(|shard, until| *until > self.position && (*until < u64::MAX || map.is_active(*shard)));
         let is_gone = self.selection.tables.is_empty() || self.former.keys().any(|shard| !map.is_active(*shard));
         if is_gone && self.position < map.history_start {
             return Err(compacted(self.position, map.history_start));

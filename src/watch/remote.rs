@@ -71,8 +71,11 @@ pub(crate) async fn answer_call(
         let open = move |view: View| {
             Ok((
                 Box::new(
-                    Rows::new(if is_left_out(&view, &selection) { view.without_rows() } else { view }, &selection)?
-                        .into_lines(selection, is_first),
+                    Rows::new(
+                        if is_left_out(&view, &selection) { view.without_rows().map_err(unreadable)? } else { view },
+                        &selection,
+                    )?
+                    .into_lines(selection, is_first),
                 ) as Chunks,
                 (),
             ))
@@ -105,7 +108,7 @@ async fn open(group: &Group, call: OpenFeed, deadline: Instant) -> Result<Opened
     if selection.tables.is_empty() {
         view.check(Need::Table(TableRight::Read, "%"))?;
     }
-    view.check_served(&selection.tables)?;
+    view.check_served(&selection.tables, u64::MAX)?;
     selection.resolve(&view)?;
     let at_time = since_ms.map(|at_ms| view.revision_at(at_ms, group.leaders_time_ms())).transpose();
     let at_time = at_time.map_err(unreadable)?.flatten();

@@ -34,6 +34,7 @@ mod fixtures;
 mod formation;
 mod formats;
 mod guarantees;
+mod hashed;
 mod health;
 mod history;
 mod http_data;

@@ -24,6 +24,8 @@ fn linked_tables_move_together_and_keep_their_rules() {
             DELETE FROM users WHERE id = 3"
         ddb sql --write 'CREATE VIEW buyers AS SELECT mail FROM users JOIN orders ON user = users.id'
         fails 8 ddb sql --write 'INSERT INTO log SELECT id FROM users'
+        is '1 2' ddb sql 'SELECT id FROM users WHERE id NOT IN (SELECT id FROM log)'
+        fails 8 ddb table move users orders --shards 1,2 --yes
         fails 8 ddb table move users --shards 2 --yes
         fails 2 ddb table move users orders --shards 2
         fails 5 ddb shard remove 1 --yes
@@ -84,5 +86,58 @@ fn shard_limits_reads_and_bulk_changes_to_its_rows() {
             test -z "$(ddb watch $what --since $((revision - 1)) --no-follow --shard 2 -o jsonl)"
         done
         fails 4 ddb search t --shard 3
+    "#);
+}
+
+#[test]
+fn a_transaction_in_hashed_tables_keeps_to_one_shard_key() {
+    run(r#"
+        ddb table create customers id n:int:not-null --shards 0,1,2 --separator /
+        ddb table create orders id total:int:not-null --shards 0,1,2 --separator /
+        for id in 1 2 3 4 5 6; do
+            ddb insert customers $id n=$id
+            ddb sql --write "UPDATE customers SET n = n + 10 WHERE id = '$id';
+                INSERT INTO orders VALUES ('$id/1', (SELECT n FROM customers WHERE id = '$id')), ('$id/2', 0);
+                DELETE FROM orders WHERE id >= '$id/2' AND id < '$id/9'; INSERT INTO orders (total) VALUES (100)"
+        done
+        is '12,681' ddb sql 'SELECT count(*), sum(total) FROM orders'
+        is '3/1,13' ddb search orders id.prefix=3/
+        for other in 2 3 4 5 6; do fails 8 ddb sql --write "UPDATE customers SET n = 0 WHERE id IN ('1', '$other')"; done
+        fails 8 ddb sql --write 'UPDATE customers SET n = 0 WHERE n = 11'
+        fails 8 ddb update customers --all --limit 1 n=0
+        fails 8 ddb search customers --at 0s
+        is 81 ddb sql 'SELECT sum(n) FROM customers'
+    "#);
+}
+
+#[test]
+fn a_hashed_table_changes_in_all_shards_and_comes_back_from_a_backup() {
+    run(r#"
+        fails 8 ddb table create t id:int mail:unique --shards 1,2
+        ddb table create t id:int v:int --shards 1,2
+        fails 5 ddb table create t id --shards 0,1
+        fails 5 ddb table create t id
+        ddb sql --write 'INSERT INTO t (v) VALUES (1), (2), (3)'
+        for v in 4 5 6; do ddb sql --write "INSERT INTO t (v) VALUES ($v)"; done
+        ddb sql --write 'ALTER TABLE t ADD COLUMN w INT DEFAULT 7'
+        ddb sql --write 'CREATE INDEX by_w ON t (w)'
+        for change in 'CREATE UNIQUE INDEX one ON t (v)' 'ALTER TABLE t RENAME TO u' 'DROP INDEX by_w; SELECT 1' \
+            'CREATE TABLE child (t INT REFERENCES t)'; do fails 8 ddb sql --write "$change"; done
+        fails 8 ddb table alter t type v text
+        ddb backup all.ddb
+        highest=$(ddb sql 'SELECT max(id) FROM t' -o raw)
+        ddb dump | grep -c '^INSERT INTO t ' | grep -x 6
+        revision=$(ddb sql --write 'DROP TABLE t' --yes -o json | sed 's/.*"revision": *\([0-9]*\).*/\1/' | grep -x '[0-9]*')
+        ddb watch --all --since $((revision - 1)) --no-follow -o jsonl | grep -c '"drop"' | grep -x 2
+        fails 4 ddb search t
+        ddb restore all.ddb
+        ddb table show t | grep 'in shards 1,2'
+        is '6,21,42' ddb sql 'SELECT count(*), sum(v), sum(w) FROM t WHERE w = 7'
+        ddb restore all.ddb --table t --as copy --shards 0,1,2
+        ddb table move t --shards 0 --yes
+        is 6 ddb sql 'SELECT count(*) FROM t JOIN copy USING (id, v, w)'
+        test $(ddb sql --write 'INSERT INTO t (v) VALUES (7) RETURNING id' -o raw) -gt $highest
+        ddb table drop copy --yes
+        ddb verify
     "#);
 }

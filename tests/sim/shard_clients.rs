@@ -30,13 +30,16 @@ struct Segment {
     sent: Vec<u64>,
 }
 
+/// The rows of some tables at a revision.
+type Rows = (u64, &'static [&'static str], BTreeMap<RowName, i64>);
+
 /// What the clients have seen.
 #[derive(Default)]
 pub(crate) struct Ledger {
     /// The acknowledged writes by revision, with the value afterwards.
     writes: RefCell<BTreeMap<u64, (RowName, Option<i64>)>>,
     segments: RefCell<Vec<Segment>>,
-    dumps: RefCell<Vec<(u64, BTreeMap<RowName, i64>)>>,
+    dumps: RefCell<Vec<Rows>>,
     pub(crate) moves: Cell<u64>,
     pub(crate) is_over: Cell<bool>,
 }
@@ -53,13 +56,16 @@ impl Ledger {
                 return Err(format!("a feed of {tables:?} has {sent:?} for {revisions:?}, instead of {expected:?}"));
             }
         }
-        for (revision, rows) in self.dumps.borrow().iter() {
+        for (revision, tables, rows) in self.dumps.borrow().iter() {
             let last: BTreeMap<RowName, Option<i64>> =
                 writes.range(..=revision).map(|(_, write)| write.clone()).collect();
-            let expected: BTreeMap<RowName, i64> =
-                last.into_iter().filter_map(|(row, value)| Some((row, value?))).collect();
+            let expected: BTreeMap<RowName, i64> = last
+                .into_iter()
+                .filter(|((table, _), _)| tables.contains(&table.as_str()))
+                .filter_map(|(row, value)| Some((row, value?)))
+                .collect();
             if *rows != expected {
-                return Err(format!("the dump of revision {revision} has {rows:?} instead of {expected:?}"));
+                return Err(format!("{tables:?} at revision {revision} have {rows:?} instead of {expected:?}"));
             }
         }
         let counts = (writes.len(), self.segments.borrow().len(), self.dumps.borrow().len());
@@ -184,18 +190,48 @@ pub(crate) async fn dump(ledger: Rc<Ledger>, mut rng: StdRng) -> Checked {
                 let (id, n) = values.split_once(',')?;
                 Some(((table.to_string(), id.parse().ok()?), n.parse().ok()?))
             };
-            ledger.dumps.borrow_mut().push((revision, lines.iter().filter_map(row).collect()));
+            ledger.dumps.borrow_mut().push((revision, &TABLES, lines.iter().filter_map(row).collect()));
         }
         sleep(Duration::from_millis(300)).await;
     }
     Ok(())
 }
 
-/// Moves some of the tables to any shard, again and again, and cancels some moves.
+/// Searches one table, which may be in several shards.
+pub(crate) async fn search(ledger: Rc<Ledger>, mut rng: StdRng) -> Checked {
+    while !ledger.is_over.get() {
+        let last = ledger
+            .writes
+            .borrow()
+            .iter()
+            .rev()
+            .find(|(_, ((table, _), _))| table == "b")
+            .map_or(0, |(revision, _)| *revision);
+        if let Some(page) = lines(&mut rng, "/v1/tables/b/rows?order=-n")
+            .await
+            .first()
+            .and_then(|line| serde_json::from_str::<Value>(line).ok())
+        {
+            let row =
+                |row: &Value| (("b".to_string(), row["row_id"].as_u64().unwrap()), row["data"]["n"].as_i64().unwrap());
+            let (revision, rows): (_, Vec<_>) =
+                (page["revision"].as_u64().unwrap(), page["rows"].as_array().unwrap().iter().map(row).collect());
+            if revision < last || !rows.is_sorted_by(|a, b| a.1 >= b.1) {
+                return Err(format!("a search has {page} after revision {last} was acknowledged"));
+            }
+            ledger.dumps.borrow_mut().push((revision, &["b"], rows.into_iter().collect()));
+        }
+        sleep(Duration::from_millis(150)).await;
+    }
+    Ok(())
+}
+
+/// Moves some of the tables to any shard, or hashes them over several, again and again, and cancels some moves.
 pub(crate) async fn move_tables(ledger: Rc<Ledger>, mut rng: StdRng) -> Checked {
     while !ledger.is_over.get() {
         let count = rng.random_range(1..=TABLES.len());
-        let body = json!({"tables": TABLES.choose_multiple(&mut rng, count).collect::<Vec<_>>(), "shards": [rng.random_range(0..3)]});
+        let shards: Vec<u64> = (0..*[1, 1, 2, 4].choose(&mut rng).unwrap()).map(|_| rng.random_range(0..3)).collect();
+        let body = json!({"tables": TABLES.choose_multiple(&mut rng, count).collect::<Vec<_>>(), "shards": shards});
         let request = match rng.random_range(0..12) {
             0 => Request::new("DELETE", "/v1/move"),
             _ => Request::new("POST", "/v1/move?yes=true&timeout=800ms").json(body),

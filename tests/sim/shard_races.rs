@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use ddb::model::Thresholds;
+use ddb::model::{Distribution, Thresholds};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::task::{JoinHandle, spawn_local};
@@ -25,7 +25,7 @@ const TARGET: &[u64] = &[7, 8, 9];
 
 /// All scenarios, for the search for mutants.
 #[cfg(feature = "mutants")]
-pub(crate) const ALL: [fn(); 9] = [
+pub(crate) const ALL: [fn(); 12] = [
     a_source_that_misses_the_commit_neither_reads_nor_writes_nor_bookmarks,
     a_refusal_during_a_switch_is_not_stored_under_its_key,
     a_lagging_follower_cannot_create_a_table_that_has_left,
@@ -35,6 +35,9 @@ pub(crate) const ALL: [fn(); 9] = [
     a_late_commit_of_a_former_leader_is_refused,
     a_late_catalog_is_not_adopted,
     a_former_leader_does_not_confirm_a_snapshot,
+    a_commit_waits_for_every_target,
+    retries_of_writes_to_a_hashed_table_take_effect_once,
+    a_search_does_not_share_an_earlier_snapshot,
 ];
 
 fn race<F: Future<Output = ()> + 'static>(steps: impl FnOnce(Said) -> F) {
@@ -106,8 +109,8 @@ fn create(table: &str, shard: u64) -> Request {
     Request::new("POST", "/v1/tables").json(json!({"name": table, "columns": ["id:int", "n:int"], "shards": [shard]}))
 }
 
-fn start_move(tables: &[&str], shard: u64) -> JoinHandle<Response> {
-    let body = json!({"tables": tables, "shards": [shard]});
+fn start_move(tables: &[&str], shards: &[u64]) -> JoinHandle<Response> {
+    let body = json!({"tables": tables, "shards": shards});
     spawn_local(send(1, Request::new("POST", "/v1/move?yes=true&timeout=15s").json(body)))
 }
 
@@ -129,7 +132,7 @@ fn a_source_that_misses_the_commit_neither_reads_nor_writes_nor_bookmarks() {
         let feed = spawn_local(succeed(5, Request::new("GET", format!("/v1/tables/b/changes?since={since}&limit=2"))));
         pass(100).await;
         hold(&[6], &[4, 5]);
-        start_move(&["b"], 2);
+        start_move(&["b"], &[2]);
         step(&said, "committed").await;
         hold(MAIN, SOURCE);
         let first = put(1, "b", 1, 2).await;
@@ -156,7 +159,7 @@ fn a_source_that_misses_the_commit_neither_reads_nor_writes_nor_bookmarks() {
 fn a_refusal_during_a_switch_is_not_stored_under_its_key() {
     race(async |said| {
         hold(&[6], &[4, 5]);
-        start_move(&["b"], 2);
+        start_move(&["b"], &[2]);
         step(&said, "closed").await;
         hold(SOURCE, TARGET);
         let write = spawn_local(put(6, "b", 1, 1));
@@ -172,7 +175,7 @@ fn a_refusal_during_a_switch_is_not_stored_under_its_key() {
 fn a_lagging_follower_cannot_create_a_table_that_has_left() {
     race(async |_| {
         hold(&[3], &[1, 2]);
-        finish(start_move(&["a"], 2)).await;
+        finish(start_move(&["a"], &[2])).await;
         let created = spawn_local(send(3, create("a", 0)));
         pass(20).await;
         release(&[3], &[1, 2]);
@@ -183,7 +186,7 @@ fn a_lagging_follower_cannot_create_a_table_that_has_left() {
 #[test]
 fn the_last_piece_of_an_earlier_attempt_does_not_count() {
     race(async |said| {
-        let moved = start_move(&["b"], 2);
+        let moved = start_move(&["b"], &[2]);
         step(&said, "last piece").await;
         hold(MAIN, TARGET);
         step(&said, "opened again").await;
@@ -196,8 +199,17 @@ fn the_last_piece_of_an_earlier_attempt_does_not_count() {
 
 #[test]
 fn a_commit_waits_for_every_source() {
-    race(async |said| {
-        let moved = start_move(&["a", "b"], 2);
+    write_until_closed(&["a", "b"], &[2]);
+}
+
+#[test]
+fn a_commit_waits_for_every_target() {
+    write_until_closed(&["b"], &[0, 2]);
+}
+
+fn write_until_closed(tables: &'static [&str], shards: &'static [u64]) {
+    race(async move |said| {
+        let moved = start_move(tables, shards);
         step(&said, "closed").await;
         hold(MAIN, SOURCE);
         // These changes need several pieces.
@@ -212,7 +224,7 @@ fn a_commit_waits_for_every_source() {
 fn a_piece_that_two_leaders_pull_is_applied_once() {
     race(async |_| {
         join_all((0..40).map(|id| put(4, "b", id, 1))).await;
-        let moved = start_move(&["b"], 2);
+        let moved = start_move(&["b"], &[2]);
         pass(400).await;
         hold(SOURCE, TARGET);
         pass(50).await;
@@ -233,7 +245,7 @@ fn a_late_commit_of_a_former_leader_is_refused() {
 
 fn commit_late(delay: u64) {
     race(async move |said| {
-        let moved = start_move(&["b"], 2);
+        let moved = start_move(&["b"], &[2]);
         step(&said, "last piece").await;
         hold(MAIN, TARGET);
         pass(delay).await;
@@ -253,7 +265,7 @@ fn commit_late(delay: u64) {
 #[test]
 fn a_move_that_is_sent_twice_succeeds_twice() {
     race(async |_| {
-        join_all([start_move(&["b"], 2), start_move(&["b"], 2)].map(finish)).await;
+        join_all([start_move(&["b"], &[2]), start_move(&["b"], &[2])].map(finish)).await;
     });
 }
 
@@ -266,7 +278,7 @@ fn a_late_catalog_is_not_adopted() {
         // The node fetches the catalog, and cannot adopt it yet.
         let listed = spawn_local(succeed(6, Request::new("GET", "/v1/shards")));
         pass(50).await;
-        finish(start_move(&["c"], 1)).await;
+        finish(start_move(&["c"], &[1])).await;
         assert_eq!(get(1, "c", 1).await, 1);
         release(&[6], &[4, 5]);
         listed.await.unwrap();
@@ -292,5 +304,50 @@ fn a_former_leader_does_not_confirm_a_snapshot() {
         release(&[4], &[5, 6]);
         let dump = String::from_utf8(dump.await.unwrap().body.into()).unwrap();
         assert!(dump.contains("(1,111)") && dump.contains("(1,222)"), "{dump}");
+    });
+}
+
+#[test]
+fn retries_of_writes_to_a_hashed_table_take_effect_once() {
+    race(async |_| {
+        finish(start_move(&["b"], &[0, 1])).await;
+        join_all((101..=110).map(|id| put(1, "b", id, 0))).await;
+        let insert = Request::new("POST", "/v1/tables/b/rows")
+            .json(json!({"data": {"n": 7}}))
+            .header("idempotency-key", "new".into());
+        let add = Request::new("PATCH", "/v1/tables/b/rows?filter=n.lt=7").json(json!({"increment": {"n": 1}}));
+        let add = add.header("idempotency-key", "add".into());
+        for node in [1, 4, 7] {
+            assert_eq!(succeed(node, add.clone()).await.json["rows"], 10);
+            succeed(node, insert.clone()).await;
+        }
+        finish(start_move(&["b"], &[1, 2])).await;
+        succeed(7, insert).await;
+        assert_eq!(send(7, add).await.code(), "table_moved");
+        let found = succeed(1, Request::new("GET", "/v1/tables/b/rows?filter=n=1&count=1")).await;
+        assert_eq!((&found.json["count"], count("b").await), (&json!(10), json!(11)));
+    });
+}
+
+#[test]
+fn a_search_does_not_share_an_earlier_snapshot() {
+    race(async |_| {
+        finish(start_move(&["b"], &[1, 2])).await;
+        let id =
+            (1..).find(|id: &u64| Distribution::new(&[1, 2], None).unwrap().shard_of(&id.to_string()) == 1).unwrap();
+        let search = || spawn_local(succeed(3, Request::new("GET", "/v1/tables/b/rows")));
+        // After one of these times the first search has its snapshot, and waits for the rows.
+        for n in 1..12 {
+            let first = search();
+            pass(8 * n).await;
+            hold(&[3], TARGET);
+            put(4, "b", id, n).await;
+            let second = search();
+            pass(20).await;
+            release(&[3], TARGET);
+            assert_eq!(second.await.unwrap().json["rows"][0]["data"]["n"], n);
+            first.await.unwrap();
+            pass(100).await;
+        }
     });
 }

@@ -15,7 +15,7 @@ use crate::mixed::{chosen_seeds, in_parallel};
 use crate::replay;
 use crate::run::TICK;
 use crate::scene::{Scene, ask, play_seed};
-use crate::shard_clients::{CLUSTER, Ledger, NODES, TABLES, dump, move_tables, watch, write};
+use crate::shard_clients::{CLUSTER, Ledger, NODES, TABLES, dump, move_tables, search, watch, write};
 use crate::workload::{Checked, Options, Release, Request, Transport as _, Workload};
 use crate::world::{address, name};
 
@@ -102,6 +102,7 @@ pub(crate) fn run(seed: u64) {
         start(scene, "one", watch(ledger.clone(), StdRng::from_rng(&mut rng), vec!["a"]));
         start(scene, "all", watch(ledger.clone(), StdRng::from_rng(&mut rng), TABLES.into()));
         start(scene, "dump", dump(ledger.clone(), StdRng::from_rng(&mut rng)));
+        start(scene, "search", search(ledger.clone(), StdRng::from_rng(&mut rng)));
         start(scene, "mover", move_tables(ledger.clone(), StdRng::from_rng(&mut rng)));
         for _ in 0..FAULTS {
             scene.pass(Duration::from_millis(rng.random_range(300..1_500)));

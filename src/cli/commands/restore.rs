@@ -52,9 +52,9 @@ pub(crate) struct Args {
     /// Turn expiry off in the restored tables, so that rows whose time has passed stay
     #[arg(long)]
     no_ttl: bool,
-    /// Put the tables into this shard, instead of those that they were in
-    #[arg(long = "shards", value_name = "N")]
-    shard: Option<u64>,
+    /// Put the tables into these shards, instead of those that they were in
+    #[arg(long, value_name = "N,…", value_delimiter = ',')]
+    shards: Vec<u64>,
     /// Add the backup's users and tokens to those of the cluster; tokens revoked since are valid again
     #[arg(long, conflicts_with = "table")]
     users: bool,
@@ -67,7 +67,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { file, table, name, replace, no_ttl, shard, users, dry_run, yes } = args;
+    let Args { file, table, name, replace, no_ttl, shards, users, dry_run, yes } = args;
     // A pipe can be read only once.
     let is_file = std::fs::metadata(&file).is_ok_and(|about| about.is_file());
     let header = is_file.then(|| check_header(&file, table.as_deref())).transpose()?;
@@ -83,7 +83,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if in_backup > 0 {
         announce_left_out(in_backup, yes, context).await?;
     }
-    let restore = Restore { table, name, replace, dry_run, no_ttl, users, beside: false, shard };
+    let restore = Restore { table, name, replace, dry_run, no_ttl, users, beside: false, shards };
     let restored = send(&restore, &file, context).await?;
     context.done(&result_view(&restored, dry_run))?;
     if restored.users_left_out > 0 {

@@ -102,7 +102,7 @@ pub(super) fn joined(numbers: &[impl ToString]) -> String {
 /// The progress of a move, as a sentence.
 pub(super) fn progress(MoveStatus { tables, shards, rows, of, problem }: &MoveStatus) -> String {
     let problem = problem.as_ref().map(|problem| format!("; {problem}")).unwrap_or_default();
-    escape(&format!("moving {} to shard {}: {rows} of {of} rows{problem}", tables.join(", "), joined(shards)))
+    escape(&format!("moving {} to {}: {rows} of {of} rows{problem}", tables.join(", "), shards_in_words(shards)))
         .to_string()
 }
 
@@ -132,4 +132,9 @@ async fn list(context: &Context) -> Result<(), CliError> {
         Some(moving) => view.layout(Layout::Titled(progress(moving))),
         None => view,
     })
+}
+
+/// "shard 1", or "shards 0,1".
+pub(super) fn shards_in_words(shards: &[impl ToString]) -> String {
+    format!("{} {}", if shards.len() == 1 { "shard" } else { "shards" }, joined(shards))
 }

@@ -6,7 +6,7 @@ mod move_tables;
 
 use std::time::Duration;
 
-use super::shard::joined;
+use super::shard::{joined, shards_in_words};
 use crate::cli::context::Context;
 use crate::cli::error::CliError;
 use crate::cli::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
@@ -88,9 +88,12 @@ pub(crate) enum Command {
         /// Delete each row once the time in this column has come, which is a timestamp
         #[arg(long, value_name = "COLUMN")]
         ttl: Option<String>,
-        /// The shard that gets it, instead of shard 0
+        /// The shard that gets it, instead of shard 0; with several, its rows are hashed over them
         #[arg(long, value_name = "N", value_delimiter = ',')]
         shards: Vec<u64>,
+        /// With several shards: rows whose ids are equal up to this character stay together
+        #[arg(long, value_name = "CHAR", requires = "shards")]
+        separator: Option<String>,
     },
     /// List the tables of the cluster; revision is that of the last schema change
     #[command(after_help = LIST_EXAMPLES)]
@@ -122,7 +125,7 @@ pub(crate) enum Command {
         /// The new name
         to: String,
     },
-    /// Move tables to another shard while they are in use
+    /// Move tables to other shards while they are in use
     #[command(after_help = move_tables::EXAMPLES)]
     Move(move_tables::Args),
     /// Drop a table with all its rows
@@ -141,8 +144,8 @@ pub(crate) enum Command {
 
 pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliError> {
     match command {
-        Command::Create { name, columns, if_not_exists, ttl, shards } => {
-            create(&name, &columns, if_not_exists, ttl.as_deref(), &shards, context).await
+        Command::Create { name, columns, if_not_exists, ttl, shards, separator } => {
+            create(&name, &columns, if_not_exists, ttl.as_deref(), (&shards, separator.as_deref()), context).await
         }
         Command::List { keys_only: true, .. } => context
             .show_keys("name", context.client()?.tables().await?.tables.into_iter().map(|table| text(table.name))),
@@ -162,7 +165,7 @@ async fn create(
     columns: &[String],
     if_not_exists: bool,
     ttl: Option<&str>,
-    shards: &[u64],
+    shards: (&[u64], Option<&str>),
     context: &Context,
 ) -> Result<(), CliError> {
     let columns = columns.iter().map(|word| ColumnSpec::parse(word)).collect::<Result<Vec<_>, _>>()?;
@@ -259,7 +262,8 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         table.revision
     );
     if !table.shards.is_empty() {
-        title += &format!(", in shard {}", joined(&table.shards));
+        title += &format!(", in {}", shards_in_words(&table.shards));
+        title.extend(table.separator.map(|separator| format!(" by the id up to \"{separator}\"")));
     }
     if !table.primary_key.is_empty() {
         title += &format!("\nprimary key ({})", table.primary_key.join(", "));

@@ -23,7 +23,7 @@ impl Topic {
 pub(crate) const EXIT_CODES: &str = include_str!("topics/exit-codes.txt");
 
 /// All topics.
-pub(crate) const TOPICS: [Topic; 8] = [
+pub(crate) const TOPICS: [Topic; 9] = [
     Topic { name: "exit-codes", about: "the exit codes of commands", text: EXIT_CODES },
     Topic { name: "environment", about: "the environment variables", text: include_str!("topics/environment.txt") },
     Topic { name: "filters", about: "the syntax of filters", text: include_str!("topics/filters.txt") },
@@ -36,6 +36,11 @@ pub(crate) const TOPICS: [Topic; 8] = [
         text: include_str!("topics/consistency.txt"),
     },
     Topic { name: "rights", about: "what users and tokens may do", text: include_str!("topics/rights.txt") },
+    Topic {
+        name: "scaling",
+        about: "when to add shards, and what they cost",
+        text: include_str!("topics/scaling.txt"),
+    },
 ];
 
 /// The topic with this name.

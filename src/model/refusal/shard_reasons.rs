@@ -27,6 +27,15 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// The shard of a table was removed as lost.
     ShardIsLost { table: String, shard: u64 } ShardLost "table \"{table}\" was lost with shard {shard}"
         hint "restore it from a backup, or drop it";
+    /// A hashed table cannot have or do this.
+    NotForHashed { table: String, what: String } CrossShard "{what} are not possible for the hashed table \"{table}\"" nothing changed
+        hint "they need a table in one shard: ddb table move {table} --shards N";
+    /// A transaction needs rows of a hashed table with different shard keys.
+    SeveralShardKeys { table: String } CrossShard
+        "a transaction in the hashed table \"{table}\" must keep to rows with one shard key" nothing changed
+        hint "name rows by their ids, one key for each transaction; ddb update and ddb delete take --where";
+    /// The rows of SQL are in another shard, which gets the request. It is never stored as an answer.
+    OtherShard { shard: u64 } TableMoved "the rows are in shard {shard}" hint "send the request again";
 } } }
 
 pub(super) use with_shard_reasons;

@@ -124,7 +124,13 @@ pub(super) fn shard_writes() -> Vec<Vec<Proposal>> {
         when: Precondition::Always,
     };
     let advance = |job, attempt, step| change(MapChange::Advance { job, attempt, step });
-    let begin = |target| change(MapChange::Begin { kind: MoveKind::Tables, names: vec!["s".into()], target });
+    let begin = |target| {
+        change(MapChange::Begin {
+            kind: MoveKind::Tables,
+            names: vec!["s".into()],
+            target: crate::model::Distribution::whole(target),
+        })
+    };
     apply(Write::RaiseEdition { to: 3 });
     // The log has other revisions before, and jobs are revisions.
     apply(Write::Shard(ShardStep::Raise { to: 1 << 60, if_at: None }));
@@ -137,7 +143,7 @@ pub(super) fn shard_writes() -> Vec<Vec<Proposal>> {
     for write in [advance(job, 0, MoveStep::Close), put("refused"), advance(job, 1, MoveStep::Reopen), put("1")] {
         apply(write);
     }
-    let piece = apply(advance(job, 1, MoveStep::Close)).read_piece(job, None).unwrap().unwrap();
+    let piece = apply(advance(job, 1, MoveStep::Close)).read_piece(job, 1, None).unwrap().unwrap();
     apply(advance(job, 2, MoveStep::Commit(1 << 61)));
     let job = apply(begin(0)).revision();
     apply(Write::Shard(ShardStep::Copy(Box::new(Piece { job, source: 1, ..piece }))));

@@ -3,7 +3,7 @@
 use warp::reply::Response;
 
 use crate::model::{Code, Failure, check_name, new_name};
-use crate::protocol::single_shard;
+use crate::protocol::parse_shard_list;
 use crate::server::Limits;
 use crate::server::reply::{at_revision, encoded_with};
 use crate::server::request::RequestContext;
@@ -40,6 +40,6 @@ fn restore_options(request: &RequestContext) -> Result<RestoreOptions, Failure> 
     if users && table.is_some() {
         return Err(Failure::new(Code::BadRequest, "parameters \"users\" and \"table\" cannot be used together"));
     }
-    let shard = request.params.number("shards")?.map(|shard| single_shard(&[shard])).transpose()?;
-    Ok(RestoreOptions { shard, table, replace, no_ttl, users, beside: request.params.flag("beside")? })
+    let shards = request.params.get("shards").map(parse_shard_list).transpose()?;
+    Ok(RestoreOptions { shards, table, replace, no_ttl, users, beside: request.params.flag("beside")? })
 }

@@ -8,8 +8,8 @@ use crate::model::{
     check_row_id,
 };
 use crate::protocol::{
-    Written, parse_alter_table, parse_cells, parse_create_index, parse_create_table, parse_row_body, parse_table_shard,
-    parse_transaction,
+    Written, parse_alter_table, parse_cells, parse_create_index, parse_create_table, parse_row_body,
+    parse_table_shards, parse_transaction,
 };
 use crate::server::etags::EntityTags;
 use crate::server::reply::{at_revision, encoded_with, json, tagged, with_warnings};
@@ -61,17 +61,8 @@ pub(in crate::server) async fn put(
 /// `POST /v1/tables/{table}/rows`: a new row, whose id the cluster makes unless the body has one.
 pub(in crate::server) async fn insert_new(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let cells = parse_row_body(&request.body)?;
-    let given = cells.iter().find(|(name, _)| name == "id").and_then(|(_, cell)| match cell {
-        Cell::Exact(Value::Null) | Cell::Increment(_) => None,
-        Cell::Exact(Value::Text(id)) | Cell::Text(id) => Some(id.clone()),
-        Cell::Exact(other) => {
-            let mut id = String::new();
-            other.write_json(&mut id);
-            Some(id)
-        }
-    });
     let table = request.table.clone();
-    if let Some(row_id) = given {
+    if let Some(row_id) = given_id(&cells) {
         check_row_id(&row_id)?;
         let write =
             Write::Put { table, row_id: row_id.clone(), cells, mode: PutMode::Insert, when: Precondition::Always };
@@ -166,8 +157,18 @@ pub(in crate::server) async fn create_placed_table(
     session: &Session,
     request: RequestContext,
 ) -> Result<Response, Failure> {
-    match parse_table_shard(&request.body)? {
-        Some(shard) if shard != MAIN && !session.is_sharded() => Err(no_shard(shard)),
+    match parse_table_shards(&request.body)? {
+        Some(shards)
+            if !session.is_sharded()
+                && let Some(shard) = shards.shards().find(|shard| *shard != MAIN) =>
+        {
+            Err(no_shard(shard))
+        }
+        Some(shards) if shards.is_hashed() => {
+            let table =
+                session.create_hashed(parse_create_table(&request.body)?, shards, &request.write_options()?).await?;
+            Ok(at_revision(encoded_with(201, &table, &[])?, table.revision))
+        }
         _ => create_table(session, request, parse_create_table).await,
     }
 }
@@ -229,4 +230,17 @@ fn written(status: u16, table: &str, row_id: &str, applied: &Applied) -> Respons
     };
     let body = Written::encode(table, Some(&ids.value(row_id)), applied.revision);
     at_revision(json(status, body), applied.revision)
+}
+
+/// The id among the cells of a new row.
+pub(in crate::server) fn given_id(cells: &[(String, Cell)]) -> Option<String> {
+    cells.iter().find(|(name, _)| name == "id").and_then(|(_, cell)| match cell {
+        Cell::Exact(Value::Null) | Cell::Increment(_) => None,
+        Cell::Exact(Value::Text(id)) | Cell::Text(id) => Some(id.clone()),
+        Cell::Exact(other) => {
+            let mut id = String::new();
+            other.write_json(&mut id);
+            Some(id)
+        }
+    })
 }

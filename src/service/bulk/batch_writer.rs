@@ -6,9 +6,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Answer, Failure, IdempotencyKey, SECOND_EDITION, Write};
+use crate::model::{Answer, Code, Failure, IdempotencyKey, MAX_SHARD, SECOND_EDITION, ShardId, Write};
+use crate::mutants::{Mutant, on};
+use crate::service::blocking::store_failure;
 use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
+use crate::store::View;
 
 /// The error of a command with several batches.
 pub(crate) struct BulkError {
@@ -40,6 +43,8 @@ pub(super) struct BatchWriter {
     /// The revision of its first batch; `None` before that, and in an edition without commands.
     pub(super) command: Option<u64>,
     has_commands: bool,
+    /// For a hashed table: the revision of its last move, and the shard of the next batch.
+    pub(super) part: Option<(u64, ShardId)>,
 }
 
 impl BatchWriter {
@@ -51,7 +56,27 @@ impl BatchWriter {
             key: options.key_or_new(),
             command: None,
             has_commands: edition >= SECOND_EDITION,
+            part: None,
         }
+    }
+
+    /// Prepares it for a table that may be hashed, and refuses a retry after that was split anew: the stored answers of its
+    /// batches would be for other rows.
+    pub(super) fn write_to(&mut self, view: &View, table: &str) -> Result<(), Failure> {
+        let moved_at = view.moved_at(table);
+        self.part = view.distribution(table).is_hashed().then_some((moved_at, view.shard_id()));
+        if moved_at == 0 || on(Mutant::BatchAnswersStay) {
+            return Ok(());
+        }
+        for shard in (0..=MAX_SHARD).map(Some).chain([None]) {
+            let key = shard.map_or_else(|| self.key_of(1), |shard| format!("{}@{shard}#1", self.key));
+            let Some((digest, _)) = view.stored_answers([key]).map_err(store_failure)?.pop() else { continue };
+            if shard.map(|_| digest as u64) != self.part.map(|(moved_at, _)| moved_at) {
+                let message = format!("a request with this idempotency key began before table \"{table}\" was moved");
+                return Err(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() });
+            }
+        }
+        Ok(())
     }
 
     /// The deadline of a step that begins now.
@@ -67,6 +92,14 @@ impl BatchWriter {
 
     /// Proposes a batch; `digest` tells it from another write under the same key.
     pub(super) async fn write(&mut self, batch: impl Display, digest: u128, write: Write) -> Answer {
+        if let Some((moved_at, shard)) = self.part {
+            // A move gives every target the answers of all sources.
+            let key = IdempotencyKey {
+                key: format!("{}@{shard}#{batch}", self.key),
+                digest: digest << 64 | u128::from(moved_at),
+            };
+            return self.session.propose_in(shard, write, key, self.deadline()).await;
+        }
         let key = IdempotencyKey { key: self.key_of(batch), digest };
         let write = match self.command {
             Some(command) => Write::Continue { command, write: Box::new(write) },

@@ -37,9 +37,10 @@ impl Session {
             last: false,
         };
         let view = self.read_latest(options.deadline).await?;
-        let writer = BatchWriter::new(self, options, view.edition());
+        let mut writer = BatchWriter::new(self, options, view.edition());
         let digest = idempotency_key(writer.key.as_bytes(), &template)?.digest;
         let table = view.table_to(TableRight::Write, name)?;
+        writer.write_to(&view, name)?;
         let conditions = bind_filters(filters, &table, self.group().leaders_time_ms())?;
         let path = AccessPath::choose(&self.service, &view, &table, &conditions, None).await?;
         self.trace.record_search(&table, filters, path.name(&table));

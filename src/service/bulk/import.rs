@@ -15,10 +15,13 @@ use super::import_lines::Lines;
 use super::replace_table::hidden_copy;
 use super::upload::{Upload, UploadLimits};
 use crate::ingest::{Options, Reader, Target};
-use crate::model::{Answer, Applied, Code, Counts, Effect, Failure, OnConflict, PutRow, Table, Write, WriteOutcome};
+use crate::model::{
+    Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, Table, Write, WriteOutcome,
+};
 use crate::protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, idempotency_key};
 use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
+use crate::shards::DryRun;
 use crate::world::time_uuid;
 
 /// The most bad lines that an error names.
@@ -62,13 +65,16 @@ impl Session {
             None => (view.table_to(import.on_conflict.right(), import.table)?, import.table.to_string()),
         };
         let mut writer = BatchWriter::new(self, options, view.edition());
-        writer.command = self.continued_command(options)?;
+        writer.write_to(&view, import.table)?;
+        let distribution = view.distribution(import.table);
+        writer.command = self.continued_command(options)?.filter(|_| !distribution.is_hashed());
         let mut importer = Importer {
             import,
             writer,
             target,
+            distribution,
             dry_run: options.dry_run,
-            is_resuming: import.on_conflict == OnConflict::Same,
+            is_resuming: import.on_conflict == OnConflict::Same && !distribution.is_hashed(),
             batches: 0,
             counts: Counts::default(),
             rejected: Vec::new(),
@@ -126,6 +132,7 @@ struct Importer<'a> {
     writer: BatchWriter,
     /// The name of the table in writes.
     target: String,
+    distribution: Distribution,
     dry_run: bool,
     /// Whether all rows so far already existed, as in a resumed import.
     is_resuming: bool,
@@ -192,15 +199,38 @@ impl Importer<'_> {
     }
 
     /// Applies a batch, without its bad lines if some may be left out. It takes several writes if it replaces large rows.
-    async fn apply(&mut self, mut write: Write) -> Result<(), Failure> {
+    async fn apply(&mut self, write: Write) -> Result<(), Failure> {
         self.batches += 1;
+        let (Some((moved_at, _)), Write::PutRows { table, columns, rows, on_conflict }) = (self.writer.part, &write)
+        else {
+            return self.apply_part(write).await;
+        };
+        // New rows fit any shard.
+        let (distribution, for_new) = (self.distribution, self.distribution.pick(self.batches));
+        let shard_of = |row: &PutRow| if row.row_id.is_empty() { for_new } else { distribution.shard_of(&row.row_id) };
+        for shard in distribution.shards() {
+            let rows: Vec<PutRow> = rows.iter().filter(|row| shard_of(row) == shard).cloned().collect();
+            self.writer.part = Some((moved_at, shard));
+            if !rows.is_empty() {
+                let part =
+                    Write::PutRows { table: table.clone(), columns: columns.clone(), rows, on_conflict: *on_conflict };
+                // Other shards may lack earlier lines.
+                self.apply_part(part).await.inspect_err(|_| self.continued_at = None)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the rows of a batch that are in one shard.
+    async fn apply_part(&mut self, mut write: Write) -> Result<(), Failure> {
         for attempt in 0.. {
             let retry = (self.import.on_conflict.overwrites() || self.rejected.len() < self.import.max_errors)
                 .then(|| write.clone());
             let (written, bad_line) = match self.write(write, attempt).await {
                 Ok(Applied { revision, effect: Effect::Imported(counts) }) => {
                     if !self.dry_run {
-                        self.revision = revision;
+                        self.revision =
+                            if self.distribution.is_hashed() { revision.max(self.revision) } else { revision };
                     }
                     self.counts.add(counts);
                     (counts.rows() as usize, None)
@@ -243,9 +273,13 @@ impl Importer<'_> {
         let is_new = |row: &PutRow| row.row_id.is_empty();
         match write {
             Write::PutRows { table, columns, rows, on_conflict } if self.import.append || rows.iter().any(is_new) => {
+                let shard = self.writer.part.map_or(self.distribution.first(), |(_, shard)| shard);
                 let now_ms = self.writer.session.group().now_ms();
-                let mut text_ids: Vec<String> =
-                    rows.iter().filter(|row| is_new(row)).map(|_| time_uuid(now_ms)).collect();
+                let mut text_ids: Vec<String> = rows
+                    .iter()
+                    .filter(|row| is_new(row))
+                    .map(|_| self.distribution.text_id_in(shard, || time_uuid(now_ms)))
+                    .collect();
                 text_ids.sort_unstable();
                 Write::AppendRows { table, columns, rows, on_conflict, text_ids }
             }
@@ -256,6 +290,10 @@ impl Importer<'_> {
     /// What a batch would do to the current table.
     async fn try_write(&self, write: Write) -> Answer {
         let session = &self.writer.session;
+        if let Some((_, shard)) = self.writer.part {
+            let call = DryRun { actor: session.requester.actor.clone(), write: self.with_new_ids(write) };
+            return session.service.shards.call(shard, &call, self.writer.deadline()).await;
+        }
         session.service.dry_run(session.read_latest(self.writer.deadline()).await?, self.with_new_ids(write)).await
     }
 

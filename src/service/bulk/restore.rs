@@ -42,7 +42,7 @@ impl Session {
         let (file, header) = receive(group, upload, idle_timeout).await?;
         let tables = options.tables(&header)?;
         let key = key.map(|key| commit_key(key, options, &tables)).transpose()?;
-        let (file, plan) = match options.shard {
+        let (file, plan) = match options.shards.and_then(|shards| shards.shards().last()) {
             _ if self.is_sharded() => {
                 let (file, schemas) = file.schemas().await?;
                 (

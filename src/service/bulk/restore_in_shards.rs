@@ -13,12 +13,13 @@ use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT};
 use super::restore_options::RestoreOptions;
 use crate::backup::Held;
 use crate::model::{
-    AccessControl, AccessStep, Actor, Applied, BackupHeader, Code, Failure, IdempotencyKey, MAIN, MapChange, MoveKind,
-    Reason, Refusal, RestoreStep, ShardId, ShardMap, ShardStep, Table, Write, move_restore, placement_key,
+    AccessControl, AccessStep, Actor, Applied, BackupHeader, Code, Distribution, Failure, IdempotencyKey, MAIN,
+    MapChange, MoveKind, Reason, Refusal, RestoreStep, ShardId, ShardMap, ShardStep, Table, Write, move_restore,
+    placement_key,
 };
 use crate::service::routing::HasAnswer;
 use crate::service::session::Session;
-use crate::shards::{Propose, Shards, no_shard};
+use crate::shards::{Propose, Shards, check_active};
 
 /// The pause before a step is sent again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -26,26 +27,39 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Where the tables and views of a backup go.
 pub(super) struct Plan {
     /// The shard of each, by its new name.
-    targets: BTreeMap<String, ShardId>,
+    targets: BTreeMap<String, Distribution>,
     /// The names that have to be in a shard before: those without a table, and missing parents.
-    vacant: BTreeMap<String, ShardId>,
+    vacant: BTreeMap<String, Distribution>,
     /// A restored table with an enforced key to one that is not restored, and that one.
     outside_key: Option<(String, String)>,
 }
 
 impl Plan {
     fn shards(&self) -> BTreeSet<ShardId> {
-        self.targets.values().copied().collect()
+        self.targets.values().flat_map(|own| own.shards()).collect()
     }
 
     /// Whether all of it goes to main.
     pub(super) fn is_local(&self) -> bool {
-        self.targets.values().all(|shard| *shard == MAIN)
+        self.targets.values().all(|shards| *shards == Distribution::default())
     }
 }
 
 fn across(table: &str, parent: &str) -> Failure {
     Refusal::from(Reason::KeyAcrossShards { table: table.into(), parent: parent.into() }).into()
+}
+
+/// What each shard of a table gets of a part of the file.
+fn split(part: Held, shards: Distribution) -> Vec<(ShardId, Held)> {
+    match part {
+        Held::Rows(table, rows) => {
+            let mut by_shard = BTreeMap::<ShardId, Vec<_>>::new();
+            rows.into_iter()
+                .for_each(|row| by_shard.entry(shards.shard_of(&row.0.text(&table))).or_default().push(row));
+            by_shard.into_iter().map(|(shard, rows)| (shard, Held::Rows(table.clone(), rows))).collect()
+        }
+        part => shards.shards().map(|shard| (shard, part.clone())).collect(),
+    }
 }
 
 impl Session {
@@ -69,30 +83,32 @@ impl Session {
         names.extend(map.placements.values().filter(|_| needs_empty).map(|own| own.name.clone()));
         names.retain(|name| !map.is_lost(name));
         let found = shards.describe(map, &names, false, deadline).await?;
-        let elsewhere = found.iter().filter(|own| map.placement(&own.name).shard != MAIN).count();
+        let elsewhere = found.iter().filter(|own| map.distribution(&own.name) != Distribution::default()).count();
         if needs_empty && elsewhere + view.table_count() > 0 {
             return Err(
                 Refusal::from(Reason::ClusterNotEmpty { tables: (elsewhere + view.table_count()) as u64 }).into()
             );
         }
         let owner =
-            |name: &str| found.iter().any(|own| own.name.eq_ignore_ascii_case(name)).then(|| map.placement(name).shard);
+            |name: &str| found.iter().any(|own| own.name.eq_ignore_ascii_case(name)).then(|| map.distribution(name));
         let mut plan = Plan { targets: BTreeMap::new(), vacant: BTreeMap::new(), outside_key: None };
         for (table, name) in &restored {
-            let wanted = if table.view().is_some() { Some(MAIN) } else { options.shard };
-            let shard = wanted.or(owner(name)).or(header.shards.get(&table.name).copied()).unwrap_or(MAIN);
+            let known = owner(name).or(header.shards.get(&table.name).copied()).unwrap_or_default();
+            let wanted = options.shards.map(|shards| shards.with_separator_of(known));
+            let shard = if table.view().is_some() { Distribution::default() } else { wanted.unwrap_or(known) };
+            shard.is_hashed().then(|| table.check_hashable()).transpose().map_err(Refusal::from)?;
             if !may_replace && found.iter().any(|own| own.name == *name) {
                 return Err(Refusal::from(Reason::RestoredExists { table: name.to_string() }).into());
-            } else if !map.is_active(shard) {
-                return Err(no_shard(shard).hint(format!("choose another one for table \"{name}\" with --shards")));
+            } else if let Err(failure) = check_active(map, shard) {
+                return Err(failure.hint(format!("choose another one for table \"{name}\" with --shards")));
             } else if let Some(own) = owner(name).filter(|own| *own != shard) {
-                let message = format!("table \"{name}\" is in shard {own}, and cannot be replaced in shard {shard}");
+                let message = format!("table \"{name}\" is in {own}, and cannot be replaced in {shard}");
                 return Err(Failure::new(Code::CrossShard, message).hint("drop or move it first"));
             }
             plan.targets.insert(name.to_string(), shard);
             plan.vacant.extend(owner(name).is_none().then(|| (name.to_string(), shard)));
         }
-        let by_key: BTreeMap<String, ShardId> =
+        let by_key: BTreeMap<String, Distribution> =
             plan.targets.iter().map(|(name, own)| (placement_key(name), *own)).collect();
         for (table, name) in &restored {
             let shard = plan.targets[*name];
@@ -155,6 +171,8 @@ impl Session {
         for shard in plan.shards() {
             revisions.insert(shard, staging.propose(shard, RestoreStep::Begin { least }, None).await?);
         }
+        // The parts of a hashed table need the same.
+        let highest = revisions.values().copied().max().unwrap_or(0);
         while let Some((rest, parts)) = file.next().await? {
             file = rest;
             for part in parts {
@@ -164,10 +182,13 @@ impl Session {
                 let Some(name) = part.table().and_then(|table| options.name(&table.name)).map(String::from) else {
                     continue;
                 };
-                let shard = plan.targets[&name];
+                let shards = plan.targets[&name];
                 expired += options.count_expired(&part, self.group().leaders_time_ms());
-                if let Some(step) = options.step(part, (&staging.restore, &name), revisions[&shard]) {
-                    staging.propose(shard, step, None).await?;
+                let revision = if shards.is_hashed() { highest } else { revisions[&shards.first()] };
+                for (shard, part) in split(part, shards) {
+                    if let Some(step) = options.step(part, (&staging.restore, &name), revision) {
+                        staging.propose(shard, step, None).await?;
+                    }
                 }
             }
         }
@@ -226,7 +247,11 @@ impl Staging {
             return Ok(staging);
         }
         let names: Vec<String> = plan.targets.keys().cloned().collect();
-        let begin = MapChange::Begin { kind: MoveKind::Restore { is_whole }, names: names.clone(), target: MAIN };
+        let begin = MapChange::Begin {
+            kind: MoveKind::Restore { is_whole },
+            names: names.clone(),
+            target: Distribution::default(),
+        };
         let job = shards.change_map(&Actor::Trusted, begin, deadline).await?;
         (staging.job, staging.restore) = (Some(job), move_restore(job));
         // No shard can refuse the commit, so there must be no key to check then.
@@ -251,7 +276,11 @@ impl Staging {
         key: Option<IdempotencyKey>,
     ) -> Result<u64, Failure> {
         let is_visible = matches!(step, RestoreStep::Show { .. });
-        let call = Propose { write: Write::Restore(step), key: Some(key.unwrap_or_else(|| self.key())) };
+        let call = Propose {
+            actor: Actor::Trusted,
+            write: Write::Restore(step),
+            key: Some(key.unwrap_or_else(|| self.key())),
+        };
         let (deadline, mut is_open) = (Instant::now() + STEP_TIMEOUT, false);
         loop {
             match self.shards.call(shard, &call, deadline).await {
@@ -282,7 +311,8 @@ impl Drop for Staging {
                 let _ = shards.change_map(&Actor::Trusted, MapChange::Cancel(job), deadline).await;
                 return drop(shards.publish_to(targets, deadline).await);
             }
-            let call = Propose { write: Write::Restore(RestoreStep::Abandon { restore }), key: None };
+            let call =
+                Propose { actor: Actor::Trusted, write: Write::Restore(RestoreStep::Abandon { restore }), key: None };
             futures::future::join_all(targets.iter().map(|shard| shards.call(*shard, &call, deadline))).await;
         });
     }

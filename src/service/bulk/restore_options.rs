@@ -1,7 +1,7 @@
 //! Which tables of a backup are restored, and how.
 
 use crate::backup::Held;
-use crate::model::{BackupHeader, Failure, Reason, Refusal, RestoreStep, ShardId, TableRows};
+use crate::model::{BackupHeader, Distribution, Failure, Reason, Refusal, RestoreStep, TableRows};
 use crate::store::View;
 
 /// The options of a restore.
@@ -16,7 +16,7 @@ pub(crate) struct RestoreOptions {
     /// Whether the cluster may have other tables, whose history goes on. Users are not restored then.
     pub(crate) beside: bool,
     /// The shard for all tables, instead of those that they were in.
-    pub(crate) shard: Option<ShardId>,
+    pub(crate) shards: Option<Distribution>,
 }
 
 impl RestoreOptions {

@@ -7,7 +7,7 @@ use tokio::sync::Semaphore;
 
 use super::access_path::{AccessPath, bind_filters};
 use super::scan::Rows;
-use crate::model::{Condition, Failure, Filter, Table};
+use crate::model::{Condition, Failure, Filter, Row, Table};
 use crate::protocol::{LineFormat, write_csv_head, write_excel_head, write_excel_row, write_line};
 use crate::service::blocking::store_failure;
 use crate::service::output::{ByteStream, CHUNK_BYTES, Revisioned};
@@ -27,6 +27,33 @@ pub(crate) enum ExportFormat {
     Excel,
 }
 
+impl ExportFormat {
+    /// What comes before the rows.
+    pub(in crate::service) fn head(self, table: &Table) -> Vec<u8> {
+        let mut head = Vec::new();
+        match self {
+            ExportFormat::Excel => {
+                let row_id = table.id_column().is_none().then_some("row_id");
+                let names = table.columns.iter().map(|column| column.name.as_str());
+                write_excel_head(&mut head, row_id.into_iter().chain(names));
+            }
+            ExportFormat::Lines(LineFormat::Csv) => write_csv_head(&mut head, table),
+            ExportFormat::Lines(LineFormat::Jsonl) => {}
+        }
+        head
+    }
+
+    pub(in crate::service) fn write_row(self, out: &mut Vec<u8>, table: &Table, row: &Row) {
+        match self {
+            ExportFormat::Lines(format) => write_line(out, format, table, row),
+            ExportFormat::Excel => {
+                let row_id = table.id_column().is_none().then_some(&row.id);
+                write_excel_row(out, row_id.into_iter().chain(&row.values));
+            }
+        }
+    }
+}
+
 impl Session {
     pub(crate) async fn export(
         &self,
@@ -35,6 +62,9 @@ impl Session {
         format: ExportFormat,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<ByteStream>, Failure> {
+        if self.is_scattered {
+            return Box::pin(self.export_scattered(table, filters, format, options)).await;
+        }
         let answers = &self.service.answers;
         answers.check()?;
         let view = self.snapshot(Scope::Table(table), options).await?;
@@ -43,16 +73,7 @@ impl Session {
         let path = AccessPath::choose(&self.service, &view, &table, &conditions, None).await?;
         self.trace.record_search(&table, filters, path.name(&table));
         let rows = path.rows(self.group(), &view, &table, None, &conditions);
-        let mut head = Vec::new();
-        match format {
-            ExportFormat::Excel => {
-                let row_id = table.id_column().is_none().then_some("row_id");
-                let names = table.columns.iter().map(|column| column.name.as_str());
-                write_excel_head(&mut head, row_id.into_iter().chain(names));
-            }
-            ExportFormat::Lines(LineFormat::Csv) => write_csv_head(&mut head, &table),
-            ExportFormat::Lines(LineFormat::Jsonl) => {}
-        }
+        let mut head = format.head(&table);
         let export = Export { rows, table, conditions, format, trace: self.trace.clone(), done: false };
         // The first chunk is made before the answer begins, so that an early error gets its own status.
         let (export, first) = next_chunk(export, &answers.scan_permits).await?;
@@ -96,13 +117,7 @@ impl Export {
             let Examined { rows, found } = next.map_err(store_failure)?;
             examined += rows;
             if let Some((_, row)) = found.filter(|(_, row)| Condition::all_pass(&self.conditions, row)) {
-                match self.format {
-                    ExportFormat::Lines(format) => write_line(&mut out, format, &self.table, &row),
-                    ExportFormat::Excel => {
-                        let row_id = self.table.id_column().is_none().then_some(&row.id);
-                        write_excel_row(&mut out, row_id.into_iter().chain(&row.values));
-                    }
-                }
+                self.format.write_row(&mut out, &self.table, &row);
                 returned += 1;
             }
         }

@@ -46,6 +46,9 @@ impl Session {
         search: Search<'_>,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<Payload>, Failure> {
+        if self.is_scattered {
+            return Box::pin(self.search_scattered(search, options)).await;
+        }
         self.service.answers.check()?;
         let view = self.snapshot(Scope::Table(search.table), options).await?;
         let revision = view.revision();
@@ -64,7 +67,12 @@ impl Session {
         Ok(Revisioned { value, revision })
     }
 
-    async fn open_scan(&self, view: &View, search: &Search<'_>, deadline: Instant) -> Result<Scan, Failure> {
+    pub(in crate::service) async fn open_scan(
+        &self,
+        view: &View,
+        search: &Search<'_>,
+        deadline: Instant,
+    ) -> Result<Scan, Failure> {
         let &Search { table, ref filters, columns, order, limit, cursor, explain, count, ref shape } = search;
         let (group, table) = (self.group(), view.table(table)?);
         let conditions = bind_filters(filters, &table, group.leaders_time_ms())?;

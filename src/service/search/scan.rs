@@ -95,6 +95,11 @@ impl Scan {
         trace.set_rows(self.examined, self.count);
     }
 
+    /// Its plan and rows, before it has run; and if they were sorted, how many were examined for that.
+    pub(crate) fn into_rows(self) -> (Plan, Rows, Option<u64>) {
+        (self.plan, self.rows, self.is_filtered.then_some(self.examined))
+    }
+
     fn run(&mut self, slice: &TimeSlice) -> Result<Vec<u8>, Failure> {
         let mut out = Vec::with_capacity(INITIAL_CAPACITY);
         if !self.opened {

@@ -60,7 +60,7 @@ impl Workspace {
     pub(super) fn new(view: &View, budget: &Budget, now_ms: u64) -> Result<Workspace, StoreError> {
         Ok(Workspace {
             draft: Draft::new(view)?,
-            read_set: Arc::default(),
+            read_set: Arc::new(ReadSet::new(view)),
             write_set: WriteSet::new(budget.empty()),
             last: LastWrite::default(),
             index_owners: None,
@@ -262,6 +262,9 @@ impl<'a> Executor<'a> {
         table: &Table,
         writes: Vec<Write>,
     ) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
+        if let Some(keys) = self.notes.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()) {
+            writes.iter().for_each(|write| write.each_row(&mut |_, id| keys.note_id(table, id)));
+        }
         self.draft.check(&writes)?;
         let mut effects = self.apply(&table.name, &writes)?;
         for (write, effect) in writes.into_iter().zip(&mut effects) {

@@ -44,14 +44,16 @@ impl Executor<'_> {
         let (mut next, mut above): (Option<i64>, Option<i64>) = (None, None);
         let mut needed = 0;
         let mut all = Vec::with_capacity(rows.len());
+        let (distribution, shard) = (self.draft.view().distribution(&table.name), self.draft.view().shard_id());
         for id in rows {
+            let is_generated = id.is_none();
             let row_id = match (id, table.ids()) {
                 (Some(id), Ids::Int) => {
                     above = above.max(id.parse::<i64>().ok().and_then(|id| id.checked_add(1)));
                     id
                 }
                 (Some(id), Ids::Text) => id,
-                (None, Ids::Text) => (self.ids.text)(),
+                (None, Ids::Text) => distribution.text_id_in(shard, &self.ids.text),
                 (None, Ids::Int) => {
                     needed += 1;
                     let is_first = next.is_none() && above.is_none();
@@ -60,6 +62,7 @@ impl Executor<'_> {
                         Some(id) => id,
                         None => {
                             let id = Some(next.map_or_else(|| self.next_id(table), Ok)?).max(above).unwrap_or_default();
+                            let id = distribution.int_id_in(shard, id).unwrap_or(id);
                             if next.is_none() {
                                 self.ids.unreserved.entry(table.name.clone()).or_insert(id);
                             }
@@ -70,6 +73,11 @@ impl Executor<'_> {
                     id.to_string()
                 }
             };
+            if let Some(keys) =
+                self.notes.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()).filter(|_| is_generated)
+            {
+                keys.note_generated(table, &row_id);
+            }
             all.push(row_id);
         }
         if needed > 0 {
@@ -82,7 +90,10 @@ impl Executor<'_> {
     fn next_reserved(&mut self, table: &Table) -> Result<Option<i64>, SqlError> {
         while let Some(id) = self.ids.reserved.get_mut(&table.name).and_then(Range::next) {
             let key = RowKey::new(table, &id.to_string()).map_err(Failure::from)?;
-            if self.draft.view().row(table, &key)?.is_none() {
+            let view = self.draft.view();
+            if view.distribution(&table.name).shard_of(&id.to_string()) == view.shard_id()
+                && view.row(table, &key)?.is_none()
+            {
                 return Ok(Some(id));
             }
         }

@@ -151,7 +151,8 @@ impl Transaction {
         work: impl FnOnce(&mut Executor<'a>) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
         let Transaction { workspace, ids, budget, warnings, .. } = self;
-        budget.including(&statements.budget, || {
+        let reads = workspace.read_set.clone();
+        let result = budget.including(&statements.budget, || {
             supervise(statements.longest, cancellation, budget, move || {
                 let mut executor = Executor::new(workspace, ids, statements, cancellation)?;
                 let result = work(&mut executor)?;
@@ -159,7 +160,10 @@ impl Transaction {
                 executor.finish();
                 Ok(result)
             })
-        })
+        });
+        // A change of the schema is sent alone, and made in all shards.
+        reads.shard_keys.iter().filter(|_| !statements.declare()).try_for_each(|keys| keys.check())?;
+        result
     }
 
     fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {

@@ -53,7 +53,9 @@ impl WriteExecutor<'_, '_> {
         naming: Naming,
     ) -> Result<Effect, ApplyError> {
         let before = self.settled(name)?;
-        let table = before.alter_in(changes, self.context(self.row_count(name), naming))?;
+        // An empty part must change as those do that have rows.
+        let rows = self.row_count(name).max(self.catalog.hashed(name).is_some().into());
+        let table = self.date_new_columns(before.alter_in(changes, self.context(rows, naming))?);
         let table = self.follow_parent(&before, table)?;
         let mut table = self.bind_new_keys(Some(&before), table)?;
         if table.retypes(&before) {

@@ -9,20 +9,23 @@ use super::apply::{ApplyError, WriteExecutor};
 use super::local_shard::LocalShard;
 use super::records::{RowRecord, decode_table};
 use super::{idempotency, keys, shard_catalog};
-use crate::model::{Piece, Reason, RowKey, Table, TablePiece, hidden_name, move_restore};
+use crate::model::{Move, Piece, Reason, RowKey, Table, TablePiece, hidden_name, move_restore};
 use crate::mutants::{Mutant, on};
 
 impl WriteExecutor<'_, '_> {
     /// Applies a piece if its move goes on, and the copy is at the position that it continues.
     pub(super) fn copy_piece(&mut self, piece: &Piece) -> Result<(), ApplyError> {
         let mut local = self.catalog.shard.as_deref().cloned().unwrap_or_default();
-        let is_next = local.copies.get(&(piece.job, piece.source)) == piece.from.as_ref();
-        let is_target = local.map.moves.get(&piece.job).is_some_and(|own| own.target == local.id);
-        if !is_target || !is_next && !on(Mutant::PieceUnconditional) {
+        let position = local.copies.get(&(piece.job, piece.source));
+        let is_next = position == piece.from.as_ref();
+        // Main may have been told of the last piece, and then commits.
+        let is_final = |own: &Move| own.is_closed && position.is_some_and(|at| at.final_attempt == Some(own.attempt));
+        let is_due = local.map.moves.get(&piece.job).is_some_and(|own| own.target.contains(local.id) && !is_final(own));
+        if !is_due || !is_next && !on(Mutant::PieceUnconditional) {
             return Err(Reason::CatalogChanged {}.into());
         }
         self.all_or_nothing(|step| {
-            piece.tables.iter().try_for_each(|table| step.copy_table(&mut local, piece.job, table))?;
+            piece.tables.iter().try_for_each(|table| step.copy_table(&mut local, piece, table))?;
             for answer in piece.answers.iter().filter(|_| !on(Mutant::AnswersStay)) {
                 idempotency::import(step.catalog, step.batch, answer)?;
             }
@@ -32,9 +35,12 @@ impl WriteExecutor<'_, '_> {
         Ok(shard_catalog::store(self.catalog, self.batch, local)?)
     }
 
-    fn copy_table(&mut self, local: &mut LocalShard, job: u64, piece: &TablePiece) -> Result<(), ApplyError> {
-        let name = hidden_name(&move_restore(job), &piece.name);
-        if let Some((schema, first_id)) = &piece.schema {
+    fn copy_table(&mut self, local: &mut LocalShard, whole: &Piece, piece: &TablePiece) -> Result<(), ApplyError> {
+        let name = hidden_name(&move_restore(whole.job), &piece.name);
+        // Another source of a hashed table may have come first.
+        let is_shared =
+            whole.from.is_none() && self.hidden_table(&name).is_ok() && local.map.distribution(&piece.name).is_hashed();
+        if let Some((schema, first_id)) = piece.schema.as_ref().filter(|_| !is_shared) {
             self.hidden_table(&name).iter().try_for_each(|earlier| self.discard_table(earlier))?;
             let mut table = decode_table(self.batch.file(), schema)?;
             table.name.clone_from(&name);
@@ -55,7 +61,8 @@ impl WriteExecutor<'_, '_> {
         for (key, record) in changed.chain(piece.rows.iter().map(|(key, record)| (key, record))) {
             self.copy_row(&table, RowKey(key.to_vec()), record)?;
         }
-        piece.deleted_id.into_iter().try_for_each(|id| self.begin_ids_after(&table, id))?;
+        let highest = piece.deleted_id.max(self.deleted_id(&table)?);
+        highest.into_iter().try_for_each(|id| self.begin_ids_after(&table, id))?;
         Ok(self.raise_number(&table, piece.last_number)?)
     }
 

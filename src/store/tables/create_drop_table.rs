@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{ColumnSpec, Effect, Naming, Reason, Retype, Table};
+use crate::model::{ColumnSpec, Effect, Naming, Reason, Retype, SHARED_TABLE_IDS, Table};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_record::TableChange;
@@ -40,16 +40,20 @@ impl WriteExecutor<'_, '_> {
         if self.catalog.tables.len() >= limits::MAX_TABLES && self.catalog.shown() >= limits::MAX_TABLES {
             return Err(Reason::TooManyTables { most: limits::MAX_TABLES as u64 }.into());
         }
-        Ok(Table::declare_named(self.catalog.counters.next_table, name, columns, self.revision, naming)?)
+        let id = self.catalog.shared_id(name).unwrap_or(self.catalog.counters.next_table);
+        Ok(Table::declare_named(id, name, columns, self.revision, naming)?)
     }
 
     /// Adds an empty table with the next id.
     pub(super) fn add_table(&mut self, table: &Table) -> Result<(), ApplyError> {
         self.catalog.check_parents(table)?;
+        let table = &self.date_new_columns(table.clone());
         let next = table.id.checked_add(1).ok_or(Reason::OutOfTableIds {})?;
         self.batch.put(keys::table(&table.name), encode_table(self.batch.file(), table)?);
         self.batch.put(keys::count(table.id), encode(self.batch.file(), &0_u64)?);
-        self.catalog.counters.next_table = next;
+        if table.id < SHARED_TABLE_IDS {
+            self.catalog.counters.next_table = next;
+        }
         self.catalog.add_table(Arc::new(table.clone()));
         self.list_as_referrer(table, true)?;
         self.log_table(None, table, TableChange::Created)?;

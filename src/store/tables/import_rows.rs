@@ -45,7 +45,7 @@ impl WriteExecutor<'_, '_> {
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
             let row_id = match row.row_id.is_empty().then(|| text_ids.next()).flatten() {
                 Some(_) if table.ids() == Ids::Int => {
-                    &self.next_id(&table).map_err(|stop| stop.of(Part::Line(row.line)))?.max(least_id).to_string()
+                    &self.next_id_from(&table, least_id).map_err(|stop| stop.of(Part::Line(row.line)))?.to_string()
                 }
                 text_id => text_id.unwrap_or(&row.row_id),
             };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::catalog::Catalog;
 use crate::model::{
     CopyPosition, MAIN, MoveKind, Need, Reason, RestoreStep, ShardId, ShardMap, Table, TableRight, Write, hidden_parts,
-    move_job, next_revision,
+    move_job, next_revision, not_for_hashed,
 };
 use crate::mutants::{Mutant, on};
 
@@ -35,7 +35,7 @@ pub struct LocalShard {
 impl LocalShard {
     /// Whether this shard has a name, even if it is closed. One that was removed has none, nor one whose map may be old.
     pub fn owns(&self, table: &str) -> bool {
-        self.map.placement(table).shard == self.id && !self.map.is_lost(table) && self.recovered_as.is_none()
+        self.map.distribution(table).contains(self.id) && !self.map.is_lost(table) && self.recovered_as.is_none()
     }
 
     /// Whether this shard reads and writes the table with this name.
@@ -63,8 +63,30 @@ impl LocalShard {
             Some((_, own)) if changes_schema && own.kind != MoveKind::Names => {
                 Err(Reason::TableMoving { table: table.into() })
             }
+            _ if changes_schema && self.map.distribution(table).is_hashed() => {
+                Err(not_for_hashed(table, "such changes"))
+            }
             _ => Ok(()),
         }
+    }
+
+    /// Refuses a write to rows of other shards, and one that has read a table before it was moved.
+    fn check_rows(&self, write: &Write, names: &[(String, bool)]) -> Result<(), Reason> {
+        let placements = || names.iter().map(|(name, _)| (name.as_str(), self.map.placement(name)));
+        let read_at = write.script().map_or(u64::MAX, |script| script.revision);
+        let mut wrong = placements().find(|(_, own)| own.history_start > read_at).map(|(name, _)| name);
+        if let Some((name, _)) = placements().find(|(_, own)| own.distribution.is_hashed()) {
+            let inner = if let Write::Continue { write, .. } = write { write } else { write };
+            if matches!(inner, Write::Revert { .. }) {
+                return Err(not_for_hashed(name, "undos"));
+            }
+            write.each_row(&mut |table, id| {
+                wrong = wrong.or((self.map.distribution(table).shard_of(id) != self.id).then_some(table));
+            });
+        }
+        wrong
+            .filter(|_| !on(Mutant::EpochNotChecked))
+            .map_or(Ok(()), |table| Err(Reason::WrongShard { table: table.into() }))
     }
 }
 
@@ -126,7 +148,8 @@ impl Catalog {
         {
             return Err(Reason::RestoreEnded {});
         }
-        names.iter().try_for_each(|(table, changes_schema)| local.check(table, *changes_schema))
+        names.iter().try_for_each(|(table, changes_schema)| local.check(table, *changes_schema))?;
+        local.check_rows(write, names)
     }
 
     /// Refuses a schema with a foreign key to a name that is elsewhere, or moves without it.
@@ -134,7 +157,7 @@ impl Catalog {
         let Some(local) = &self.shard else { return Ok(()) };
         let job = |name: &str| local.map.move_of(name).map(|(job, _)| job);
         for key in table.foreign_keys() {
-            if !local.owns(&key.table) {
+            if !local.owns(&key.table) || local.map.distribution(&key.table).is_hashed() {
                 return Err(Reason::KeyAcrossShards { table: table.name.clone(), parent: key.table.clone() });
             }
             let is_new = || {

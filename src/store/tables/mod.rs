@@ -18,6 +18,7 @@ mod detect_range_conflicts;
 pub(super) mod existing_keys;
 mod foreign_keys;
 pub(super) mod garbage_collection;
+mod hashed_parts;
 pub(super) mod history;
 pub(super) mod idempotency;
 mod import_rows;

@@ -52,9 +52,10 @@ impl WriteExecutor<'_, '_> {
             Some(highest) => Some(highest),
             None => self.highest_id(table)?,
         };
-        let Some(highest) = highest else { return Ok(1) };
+        let Some(highest) = highest else { return Ok(self.own_id(table, 1)?) };
         self.catalog.set_highest_id(&table.name, highest);
-        highest.checked_add(1).ok_or_else(|| Reason::OutOfRowIds { table: table.name.clone() }.into())
+        Ok(self
+            .own_id(table, highest.checked_add(1).ok_or_else(|| Reason::OutOfRowIds { table: table.name.clone() })?)?)
     }
 
     /// The highest id that has ever existed; `None` without any row so far.
@@ -68,7 +69,7 @@ impl WriteExecutor<'_, '_> {
         Ok(live.max(self.deleted_id(table)?))
     }
 
-    fn deleted_id(&self, table: &Table) -> Result<Option<i64>, StoreError> {
+    pub(super) fn deleted_id(&self, table: &Table) -> Result<Option<i64>, StoreError> {
         let file = self.batch.file();
         self.batch.look(&keys::deleted_id(table.id), |record| decode(file, record))
     }

@@ -82,9 +82,12 @@ impl WriteExecutor<'_, '_> {
         if self.catalog.tables.contains_key(&table.name) {
             return Err(Reason::TableExists { table: name.into() }.into());
         }
-        let id = self.catalog.counters.next_table;
-        let next = id.checked_add(1).ok_or(Reason::OutOfTableIds {})?;
-        let mut table = table.clone();
+        let (shared, own) = (self.catalog.shared_id(&table.name), self.catalog.counters.next_table);
+        let next = own.checked_add(shared.is_none().into()).ok_or(Reason::OutOfTableIds {})?;
+        if shared.is_some_and(|id| self.catalog.tables.values().any(|entry| entry.table.id == id)) {
+            return Err(crate::model::not_for_hashed(name, "names that differ only in case").into());
+        }
+        let (mut table, id) = (table.clone(), shared.unwrap_or(own));
         table.id = id;
         let file = self.batch.file();
         self.batch.put(keys::table(&table.name), encode_table(file, &table)?);

@@ -151,24 +151,28 @@ impl WriteExecutor<'_, '_> {
         local.closed_at =
             closed.into_iter().map(|key| (key, *local.closed_at.get(&key).unwrap_or(&self.revision))).collect();
         local.copies.retain(|(job, _), _| moves.contains_key(job));
+        let before = self.catalog.shard.clone().unwrap_or_default();
         // The files of a shard that was removed stay as they are.
         if local.map.is_active(local.id) {
             let tables: Vec<Arc<Table>> = self.catalog.tables.values().map(|entry| entry.table.clone()).collect();
             for table in tables.iter().filter(|table| !is_hidden(&table.name) && table.view().is_none()) {
                 let placement = local.map.placement(&table.name);
-                if placement.epoch > 0 && placement.shard != local.id {
+                if placement.dropped > before.map.placement(&table.name).epoch {
+                    self.remove_table(table)?;
+                } else if placement.epoch > 0 && !placement.distribution.contains(local.id) {
                     self.give_up(table)?;
                 }
             }
             tables.iter().try_for_each(|table| self.settle_copy(&local, table))?;
         }
-        if self.catalog.shard.as_ref().is_some_and(|before| before.map.restored < local.map.restored) {
+        if self.catalog.shard.is_some() && before.map.restored < local.map.restored {
             idempotency::forget_all(self.catalog, self.batch)?;
             history::begin_anew(self.catalog, self.batch, self.revision)?;
         }
         let ids: BTreeSet<u32> = self.catalog.tables.values().map(|entry| entry.table.id).collect();
         local.first_ids.retain(|id, _| ids.contains(id));
-        Ok(store(self.catalog, self.batch, local)?)
+        store(self.catalog, self.batch, local.clone())?;
+        Ok(self.update_parts(&before, &local)?)
     }
 
     /// Removes a table that has moved away. Watchers see no change, and can still read its earlier ones.
@@ -184,17 +188,18 @@ impl WriteExecutor<'_, '_> {
             return Ok(());
         };
         let placement = local.map.placement(name);
+        let is_moved = placement.history_start == placement.epoch;
         match local.map.moves.get(&job) {
             Some(_) => Ok(()),
-            None if (placement.job, placement.shard) != (job, local.id) => self.discard_table(table),
+            None if placement.job != job || !placement.distribution.contains(local.id) => self.discard_table(table),
             None => {
                 if let Some(old) = self.catalog.tables.get(name).map(|entry| entry.table.clone()) {
                     self.continue_ids(&old, table)?;
-                    self.remove_table(&old)?;
+                    if is_moved { self.give_up(&old)? } else { self.remove_table(&old)? }
                 }
                 let shown = self.rename_hidden(table, name)?;
                 // Copied rows are no changes, but the history has to know since when they are here.
-                match placement.history_start == placement.epoch {
+                match is_moved {
                     true => self.log_table(Some(&shown), &shown, TableChange::Kept),
                     false => self.log_table(None, &shown, TableChange::Replaced),
                 }

@@ -20,7 +20,7 @@ const ROWS: usize = 1_000;
 const MAX_USER_BYTES: usize = 32 << 20;
 
 /// A part of a backup's contents.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub enum Held {
     /// A table, which precedes all rows.
     Table(Arc<Table>),

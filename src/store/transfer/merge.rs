@@ -4,6 +4,11 @@ use std::collections::VecDeque;
 
 use super::stream::{Frame, FrameWriter, bad, end_frame, parse};
 use crate::store::error::StoreError;
+use crate::store::tables::keys;
+use crate::store::tables::records::{decode, encode};
+
+/// The name of an input in messages.
+const PART: &str = "the part of a shard";
 
 /// The pairs of one stream that were not merged yet, and whether its end has come.
 #[derive(Clone, Default)]
@@ -49,19 +54,38 @@ impl FrameMerger {
     }
 
     /// Merges until a frame is complete, or an input is needed.
-    pub fn advance(&mut self) -> Merged {
+    ///
+    /// # Errors
+    /// A record is invalid.
+    pub fn advance(&mut self) -> Result<Merged, StoreError> {
         while !self.frame.is_full() {
             if let Some(input) = self.inputs.iter().position(|input| input.pairs.is_empty() && !input.has_ended) {
-                return Merged::Needs(input);
+                return Ok(Merged::Needs(input));
             }
             let queues = self.inputs.iter_mut().map(|input| &mut input.pairs).filter(|pairs| !pairs.is_empty());
             match queues.min_by(|a, b| a[0].0.cmp(&b[0].0)).and_then(VecDeque::pop_front) {
-                Some((key, value)) => self.frame.add(&key, &value),
-                None if self.frame.is_empty() => return Merged::End(end_frame(self.count)),
+                Some((key, value)) => {
+                    let value = self.combine(&key, value)?;
+                    self.frame.add(&key, &value);
+                }
+                None if self.frame.is_empty() => return Ok(Merged::End(end_frame(self.count))),
                 None => break,
             }
             self.count += 1;
         }
-        Merged::Frame(std::mem::replace(&mut self.frame, FrameWriter::new()).finish())
+        Ok(Merged::Frame(std::mem::replace(&mut self.frame, FrameWriter::new()).finish()))
+    }
+
+    /// One record for all that the inputs have under a key. Only the parts of a hashed table share keys.
+    fn combine(&mut self, key: &[u8], mut value: Vec<u8>) -> Result<Vec<u8>, StoreError> {
+        for (_, other) in self.inputs.iter_mut().filter_map(|input| input.pairs.pop_front_if(|(own, _)| own == key)) {
+            value = match key[0] {
+                keys::COUNT => encode(PART, &(decode::<u64>(PART, &value)? + decode::<u64>(PART, &other)?))?,
+                keys::DELETED_ID => encode(PART, &decode::<i64>(PART, &value)?.max(decode(PART, &other)?))?,
+                keys::TABLE => value,
+                _ => return Err(bad("two shards have the same row")),
+            };
+        }
+        Ok(value)
     }
 }

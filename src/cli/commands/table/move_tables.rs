@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cli::commands::shard::{done, joined, progress};
+use crate::cli::commands::shard::{done, progress, shards_in_words};
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
 use crate::cli::progress::Progress;
@@ -12,11 +12,12 @@ use crate::protocol::MoveRequest;
 pub(super) const EXAMPLES: &str = "\
 The tables stay in use while they are copied, and are switched together. Those
 that foreign keys link have to move together. If the command is interrupted, the
-move goes on.
+move goes on. See also ddb help scaling.
 
 Examples:
   ddb table move orders customers --shards 1 --dry-run
   ddb table move orders customers --shards 1 --yes
+  ddb table move events --shards 0,1,2 --yes
   ddb table move orders --cancel";
 
 /// The interval at which the progress is asked for.
@@ -27,9 +28,12 @@ pub(crate) struct Args {
     /// Their names
     #[arg(value_name = "TABLE", required = true)]
     tables: Vec<String>,
-    /// The shard that gets them
+    /// The shard that gets them; with several, their rows are hashed over these
     #[arg(long, value_name = "N", value_delimiter = ',', required_unless_present = "cancel")]
     shards: Vec<u64>,
+    /// With several shards: rows whose ids are equal up to this character stay together
+    #[arg(long, value_name = "CHAR", requires = "shards")]
+    separator: Option<String>,
     /// Cancel their move
     #[arg(long, conflicts_with_all = ["shards", "dry_run"])]
     cancel: bool,
@@ -42,7 +46,7 @@ pub(crate) struct Args {
 }
 
 pub(super) async fn run(
-    Args { tables, shards, cancel, dry_run, yes }: Args,
+    Args { tables, shards, separator, cancel, dry_run, yes }: Args,
     context: &Context,
 ) -> Result<(), CliError> {
     let (client, names) = (context.client()?, tables.join(", "));
@@ -55,7 +59,7 @@ pub(super) async fn run(
         }
         return done(&format!("cancelled the move of {names}"), client.cancel_move().await?, context);
     }
-    let request = MoveRequest { tables, shards };
+    let request = MoveRequest { tables, shards, separator };
     let mut moved = match client.move_tables(&request, false).await {
         Err(error) if error.failure().is_some_and(|failure| failure.code == Code::ConfirmationNeeded) => {
             if dry_run || !yes {
@@ -81,7 +85,7 @@ pub(super) async fn run(
             moved => moved?,
         };
     }
-    done(&format!("moved {names} to shard {}", joined(&request.shards)), moved, context)
+    done(&format!("moved {names} to {}", shards_in_words(&request.shards)), moved, context)
 }
 
 /// Shows the progress of a move until it has ended.

@@ -1,0 +1,121 @@
+//! What a write means for a hashed table: which rows it needs, and whether all shards can make it without a look at theirs.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Alteration, Constraint, Definition, Effect, IdempotencyKey, Reason, ScriptStep, Table, Write};
+
+/// A change of the schema of a hashed table, which each of its shards makes when it adopts the catalog.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SchemaUpdate {
+    /// What they apply; nothing for a drop.
+    pub steps: Vec<Write>,
+    /// The idempotency key of the request, and its answer.
+    pub answer: Option<(IdempotencyKey, Effect)>,
+}
+
+/// The refusal of something that a hashed table cannot have or do.
+pub fn not_for_hashed(table: &str, what: &str) -> Reason {
+    Reason::NotForHashed { table: table.into(), what: what.into() }
+}
+
+impl Table {
+    /// Refuses a table whose rules concern several rows, which may be in different shards.
+    ///
+    /// # Errors
+    /// `cross_shard`.
+    pub fn check_hashable(&self) -> Result<(), Reason> {
+        let what = match () {
+            () if self.foreign_keys().next().is_some() => "foreign keys",
+            () if self.auto_column().is_some() => "auto columns",
+            () if self.indexes.iter().any(|index| index.unique) => "unique columns and indexes",
+            () => return Ok(()),
+        };
+        Err(not_for_hashed(&self.name, what))
+    }
+}
+
+/// Why an alteration needs more than one shard's rows, or would not be the same in all.
+fn obstacle(change: &Alteration) -> Option<&'static str> {
+    use Constraint::*;
+    Some(match change {
+        Alteration::Add(column) if column.unique => "unique columns and indexes",
+        Alteration::Add(column) if column.not_null && column.default.is_none() => "changes that check existing rows",
+        Alteration::Constrain(AddIndex(index)) if index.unique => "unique columns and indexes",
+        Alteration::Constrain(FillIndex { unique: true, .. } | PrimaryKey(_)) => "unique columns and indexes",
+        Alteration::Constrain(Auto(_)) => "auto columns",
+        Alteration::Constrain(AddForeignKey(_)) => "foreign keys",
+        Alteration::Constrain(AddStamped(..)) => "new columns whose default is the current time",
+        Alteration::Retype { .. } | Alteration::Constrain(AddCheck(_) | SetNotNull(_, true)) => {
+            "changes that check existing rows"
+        }
+        _ => return None,
+    })
+}
+
+impl Write {
+    /// Refuses a change of the schema that the hashed table cannot take.
+    ///
+    /// # Errors
+    /// `cross_shard`.
+    pub fn check_for_hashed(&self, table: &str) -> Result<(), Reason> {
+        let what = match self {
+            Write::AlterTable { changes, .. } | Write::Define(Definition::AlterTable { changes, .. }) => {
+                changes.iter().find_map(obstacle)
+            }
+            Write::CreateIndex { index, .. } => index.unique.then_some("unique columns and indexes"),
+            Write::DropIndex { .. } | Write::DropTable { .. } | Write::Step(ScriptStep::SetKeyMode(_)) => None,
+            Write::Define(Definition::RenameTable { .. }) => Some("renames"),
+            _ => Some("such changes"),
+        };
+        what.map_or(Ok(()), |what| Err(not_for_hashed(table, what)))
+    }
+
+    /// Calls `each` with the table and the id of every row that it names. Ids that apply generates are not among them.
+    pub fn each_row<'w>(&'w self, each: &mut dyn FnMut(&'w str, &'w str)) {
+        match self {
+            Write::Put { table, row_id, .. }
+            | Write::Delete { table, row_id, .. }
+            | Write::InsertNew { table, row_id, .. } => {
+                each(table, row_id);
+            }
+            Write::Step(ScriptStep::MoveRow { table, row_id, new_id, .. }) => {
+                [row_id, new_id].into_iter().for_each(|id| each(table, id))
+            }
+            Write::ChangeRows { table, row_ids, .. } | Write::TakeRows { table, row_ids, .. } => {
+                row_ids.iter().for_each(|id| each(table, id));
+            }
+            Write::PutRows { table, rows, .. } | Write::AppendRows { table, rows, .. } => {
+                let generated = if let Write::AppendRows { text_ids, .. } = self { &text_ids[..] } else { &[] };
+                let given = rows.iter().map(|row| &row.row_id).filter(|id| !id.is_empty());
+                given.chain(generated).for_each(|id| each(table, id));
+            }
+            Write::Transaction { checks, operations } | Write::Revert { checks, operations, .. } => {
+                checks.iter().for_each(|check| each(&check.table, &check.row_id));
+                operations.iter().map(super::Operation::place).for_each(|(table, id)| each(table, id));
+            }
+            Write::Continue { write, .. } => write.each_row(each),
+            _ => self.script().into_iter().flat_map(|script| script.writes()).for_each(|step| step.each_row(each)),
+        }
+    }
+
+    /// The name of the table that it creates, if it does.
+    pub fn created_table(&self) -> Option<&str> {
+        match self {
+            Write::CreateTable { name, .. }
+            | Write::CreateKeyless { name, .. }
+            | Write::CreateExpiring { name, .. }
+            | Write::Define(Definition::CreateTable { name, .. }) => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Its script, if it is one of SQL.
+    pub fn script(&self) -> Option<&super::Script> {
+        match self {
+            Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
+                Some(script)
+            }
+            _ => None,
+        }
+    }
+}

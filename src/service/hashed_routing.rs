@@ -1,0 +1,104 @@
+//! Which shards a request needs if it concerns a hashed table.
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::routing::{Needed, Target};
+use super::session::Session;
+use crate::model::{Code, Distribution, Failure, Filter, Op, Reason, Refusal, ShardId, not_for_hashed};
+use crate::mutants::{Mutant, on};
+use crate::store::LocalShard;
+use crate::world::random_u64;
+
+/// What a request does with one table.
+pub(crate) enum TableUse {
+    /// It reads the rows that pass these filters.
+    Read(Vec<Filter>),
+    /// It changes them.
+    Change(Vec<Filter>),
+    /// It takes the first of them.
+    Take(Vec<Filter>),
+    /// It adds a row with a generated id.
+    NewRow,
+    /// It needs the schema, and sends its writes to the shards that they concern.
+    Schema,
+    /// It does what a hashed table cannot.
+    Unsupported(&'static str),
+}
+
+/// The shard of all rows that pass these filters, if one fixes the shard key.
+fn fixed_shard(distribution: Distribution, filters: &[Filter]) -> Option<ShardId> {
+    // Other spellings of a number are filters for the same integer id.
+    let is_exact =
+        |text: &str| text.trim().parse::<f64>().is_err() || text.parse::<i64>().is_ok_and(|id| id.to_string() == text);
+    let mut of_ids = filters.iter().filter(|filter| ["id", "row_id"].contains(&filter.column.as_str()));
+    let key = of_ids.find_map(|filter| match filter.op {
+        Op::Eq if is_exact(&filter.text) => Some(filter.text.as_str()),
+        Op::Prefix => distribution.key_of_prefix(&filter.text),
+        _ => None,
+    });
+    key.map(|key| distribution.shard_of(key))
+}
+
+fn refuse(reason: Reason) -> Needed {
+    Needed::Refused(Refusal::from(reason).into())
+}
+
+impl Session {
+    /// What a request needs whose tables include the hashed `table`. `key` is its idempotency key.
+    pub(super) fn needed_for_hashed(
+        &self,
+        target: &Target,
+        local: &LocalShard,
+        table: &str,
+        key: Option<&str>,
+    ) -> Needed {
+        let (map, distribution) = (&local.map, local.map.distribution(table));
+        let near = if distribution.contains(local.id) { local.id } else { distribution.first() };
+        // A retry has to reach the shard that has stored the answer.
+        let by_key =
+            key.filter(|_| !on(Mutant::NewIdRoutedAtRandom)).map(|key| distribution.pick(xxh3_64(key.as_bytes())));
+        let any = || by_key.unwrap_or_else(|| if near == local.id { near } else { distribution.pick(random_u64()) });
+        let only = self.shard_filter.map(|shard| if distribution.contains(shard) { shard } else { near });
+        let is_together = self.tables.iter().all(|name| map.distribution(name) == distribution);
+        Needed::one(match target {
+            Target::Sql(own) if own.is_query() && !(is_together && only.is_some()) => return Needed::Scatter,
+            Target::Sql(own) if own.is_query() => only.unwrap_or(near),
+            Target::Create(..) => near,
+            _ if !is_together => return Needed::Refused(super::routing::split(map, &self.tables)),
+            Target::Sql(own) if own.defines && own.statements > 1 => {
+                let failure = Failure::new(
+                    Code::CrossShard,
+                    format!("the schema of the hashed table \"{table}\" is changed among other statements"),
+                );
+                return Needed::Refused(failure.hint("send that statement alone"));
+            }
+            Target::Sql(own) if own.defines => near,
+            Target::Sql(_) => {
+                self.redirect.or(self.caller.and(Some(local.id).filter(|id| *id == near))).unwrap_or_else(any)
+            }
+            Target::Rows(rows) => {
+                let mut keys = rows.iter().map(|(_, id)| distribution.shard_key(id));
+                let first = keys.next().unwrap_or_default();
+                if keys.any(|key| key != first) {
+                    return refuse(Reason::SeveralShardKeys { table: table.into() });
+                }
+                distribution.shard_of(first)
+            }
+            Target::Table(_, TableUse::Read(filters) | TableUse::Change(filters) | TableUse::Take(filters))
+                if let Some(shard) = only.or(fixed_shard(distribution, filters)) =>
+            {
+                shard
+            }
+            Target::Table(_, TableUse::Read(_)) => return Needed::Scatter,
+            Target::Table(_, TableUse::Change(_)) => {
+                return Needed::Each(distribution, map.placement(table).history_start);
+            }
+            Target::Table(_, TableUse::Take(_)) => return refuse(not_for_hashed(table, "queues without --shard")),
+            Target::Table(_, TableUse::NewRow) if self.caller.is_some() && on(Mutant::NewIdRoutedAtRandom) => near,
+            Target::Table(_, TableUse::NewRow) => any(),
+            Target::Table(_, TableUse::Schema) | Target::Drop(_) | Target::Tables(_) => near,
+            Target::Table(_, TableUse::Unsupported(what)) => return refuse(not_for_hashed(table, what)),
+            _ => return refuse(not_for_hashed(table, "such requests")),
+        })
+    }
+}

@@ -1,0 +1,74 @@
+//! Merges the rows of several shards by their order. It holds one chunk of each.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::try_join_all;
+
+use super::part_rows::{RowChunk, SentRow};
+use crate::model::{Failure, Row, RowKey, SortPosition, Table};
+use crate::shards::ChunkReader;
+
+struct Input {
+    rows: VecDeque<SentRow>,
+    /// `None` after the last chunk.
+    reader: Option<ChunkReader>,
+}
+
+/// A row, and its place in the order of a search.
+pub(super) type Placed = (RowKey, Row, Option<SortPosition>);
+
+pub(super) struct MergedRows {
+    pub(super) table: Arc<Table>,
+    inputs: Vec<Input>,
+    /// How many rows the shards have looked at so far, and how many they have only counted.
+    pub(super) examined: u64,
+    pub(super) counted: u64,
+}
+
+impl MergedRows {
+    /// Takes the first chunk of each shard.
+    pub(super) fn new(table: Arc<Table>, parts: Vec<(ChunkReader, Bytes)>) -> Result<MergedRows, Failure> {
+        let mut merged = MergedRows { table, inputs: Vec::new(), examined: 0, counted: 0 };
+        for (input, (reader, chunk)) in parts.into_iter().enumerate() {
+            merged.inputs.push(Input { rows: VecDeque::new(), reader: Some(reader) });
+            merged.add(input, &chunk)?;
+        }
+        Ok(merged)
+    }
+
+    fn add(&mut self, input: usize, chunk: &[u8]) -> Result<(), Failure> {
+        let chunk: RowChunk = postcard::from_bytes(chunk)
+            .map_err(|error| Failure::internal(format!("a shard sent invalid rows: {error}")))?;
+        metrics::counter!("ddb_shard_rows_received_total").increment(chunk.rows.len() as u64);
+        (self.examined, self.counted) = (self.examined + chunk.examined, self.counted + chunk.counted);
+        self.inputs[input].rows = chunk.rows.into();
+        self.inputs[input].reader.take_if(|_| chunk.is_last);
+        Ok(())
+    }
+
+    /// Whether `fill` has to come before `pop`.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.inputs.iter().any(|input| input.rows.is_empty() && input.reader.is_some())
+    }
+
+    /// Fetches the next chunk of each shard whose rows are used up. That may have no rows either.
+    pub(super) async fn fill(&mut self) -> Result<(), Failure> {
+        let empty = self.inputs.iter_mut().enumerate().filter(|(_, input)| input.rows.is_empty());
+        let reads = empty.filter_map(|(at, input)| {
+            input.reader.as_mut().map(|reader| async move { Ok::<_, Failure>((at, reader.next().await?)) })
+        });
+        let reads: Vec<_> = reads.collect();
+        try_join_all(reads).await?.into_iter().try_for_each(|(input, chunk)| self.add(input, &chunk))
+    }
+
+    /// The next row; `None` at the end.
+    pub(super) fn pop(&mut self) -> Option<Placed> {
+        let queues = self.inputs.iter_mut().map(|input| &mut input.rows).filter(|rows| !rows.is_empty());
+        let first = queues.min_by(|a, b| (&a[0].position, &a[0].key).cmp(&(&b[0].position, &b[0].key)))?;
+        let SentRow { position, key, revision, values } = first.pop_front()?;
+        let row = Row { id: key.id(&self.table), values, revision };
+        Some((key, row, position))
+    }
+}

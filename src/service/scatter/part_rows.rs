@@ -1,0 +1,196 @@
+//! The rows that one shard has for a search or a query, read from the view of a snapshot in chunks.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use crate::model::{Actor, Condition, Failure, Filter, Order, Requester, RowKey, SortPosition, Value};
+use crate::protocol::RowShape;
+use crate::service::blocking::{blocking, store_failure};
+use crate::service::search::Search;
+use crate::service::search::scan::Rows;
+use crate::service::session::Session;
+use crate::service::time_slice::TimeSlice;
+use crate::shards::calls;
+use crate::sql::Fetch;
+use crate::store::{Examined, View, encode_schema};
+
+/// The most rows in the first chunk, which may be all that a query with a limit needs. It doubles from chunk to chunk.
+const FIRST_ROWS: usize = 128;
+const CHUNK_BYTES: usize = 128 << 10;
+
+calls! {
+    /// Begins a search in a snapshot.
+    SearchRows = "search-rows" { source: Source, query: PartSearch } -> Found;
+    /// Begins to read the rows for a cursor of SQL; the reply is the first chunk.
+    FetchRows = "fetch-rows" { source: Source, request: Fetch } -> Bytes;
+}
+
+/// Who reads which table from which view, and the stream for the rest of the rows.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Source {
+    pub(super) token: u64,
+    pub(super) stream: u64,
+    pub(super) actor: Actor,
+    pub(super) table: String,
+}
+
+/// A `Search`, of which a shard finds up to one row more than the limit.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PartSearch {
+    pub(super) filters: Vec<Filter>,
+    pub(super) columns: Option<String>,
+    pub(super) order: Option<String>,
+    pub(super) limit: Option<u64>,
+    pub(super) cursor: Option<String>,
+    pub(super) count: bool,
+}
+
+/// The beginning of a search in one shard.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Found {
+    pub(super) schema: Bytes,
+    pub(super) cursor_id: u32,
+    /// The positions of the requested columns.
+    pub(super) columns: Option<Vec<usize>>,
+    /// How the rows are found, and whether they were sorted.
+    pub(super) access: String,
+    pub(super) is_sorted: bool,
+    pub(super) chunk: Bytes,
+}
+
+/// A row whose unneeded values are null.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SentRow {
+    /// Its place in the order of a search.
+    pub(super) position: Option<SortPosition>,
+    pub(super) key: RowKey,
+    pub(super) revision: u64,
+    pub(super) values: Vec<Value>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct RowChunk {
+    pub(super) rows: Vec<SentRow>,
+    /// How many rows were looked at, and how many were found but only counted.
+    pub(super) examined: u64,
+    pub(super) counted: u64,
+    pub(super) is_last: bool,
+}
+
+struct PartRows {
+    rows: Rows,
+    conditions: Vec<Condition>,
+    order: Option<Order>,
+    columns: Option<Vec<usize>>,
+    /// How many rows may still be sent; `None` if they are only counted.
+    left: Option<u64>,
+    /// If the rows were sorted: how many were examined for that and not reported yet.
+    examined: Option<u64>,
+    chunk_rows: usize,
+}
+
+impl PartRows {
+    /// The next chunk, and whether it is the last.
+    fn chunk(&mut self) -> Result<(Vec<u8>, bool), Failure> {
+        let (slice, mut bytes) = (TimeSlice::new(), 0);
+        let mut chunk = RowChunk { examined: self.examined.as_mut().map_or(0, std::mem::take), ..RowChunk::default() };
+        for results in 1.. {
+            let next = if self.left == Some(0) { None } else { self.rows.next() };
+            let Some(Examined { rows, found }) = next.transpose().map_err(store_failure)? else {
+                chunk.is_last = true;
+                break;
+            };
+            chunk.examined += if self.examined.is_none() { rows } else { 0 };
+            match (found.filter(|(_, row)| Condition::all_pass(&self.conditions, row)), &mut self.left) {
+                (None, _) => {}
+                (Some(_), None) => chunk.counted += 1,
+                (Some((key, mut row)), Some(left)) => {
+                    *left -= 1;
+                    let position = self.order.as_ref().map(|order| order.standing(&key, &row));
+                    let is_unneeded = |place: &usize| self.columns.as_ref().is_some_and(|all| !all.contains(place));
+                    (0..row.values.len()).filter(is_unneeded).for_each(|place| row.values[place] = Value::Null);
+                    bytes += key.0.len() + row.values.iter().map(Value::size).sum::<usize>();
+                    chunk.rows.push(SentRow { position, key, revision: row.revision, values: row.values });
+                }
+            }
+            if chunk.rows.len() >= self.chunk_rows || bytes >= CHUNK_BYTES || slice.is_over(results) {
+                break;
+            }
+        }
+        self.chunk_rows = self.chunk_rows.saturating_mul(2);
+        Ok((postcard::to_stdvec(&chunk).map_err(|error| Failure::internal(error.to_string()))?, chunk.is_last))
+    }
+}
+
+impl Session {
+    /// The view of a snapshot, as a client of another node may see it.
+    pub(super) fn kept_view(&self, token: u64, actor: Actor) -> Result<View, Failure> {
+        self.service.shards.kept_view(token)?.seen_by(&Requester { actor, trial: None })
+    }
+
+    /// Returns the first chunk, and keeps the rest.
+    async fn send_rows(&self, source: &Source, mut rows: PartRows) -> Result<Bytes, Failure> {
+        let ((first, is_last), mut rows) = blocking(move || Ok((rows.chunk()?, rows))).await?;
+        if !is_last {
+            let chunks = std::iter::repeat_with(move || Ok(rows.chunk()?.0));
+            self.service.shards.keep_stream(source.token, source.stream, Box::new(chunks))?;
+        }
+        Ok(first.into())
+    }
+
+    pub(in crate::service) async fn search_part(
+        &self,
+        SearchRows { source, query }: SearchRows,
+        deadline: Instant,
+    ) -> Result<Found, Failure> {
+        let PartSearch { filters, columns, order, limit, cursor, count } = query;
+        let (columns, order, cursor) = (columns.as_deref(), order.as_deref(), cursor.as_deref());
+        let search = Search {
+            table: &source.table,
+            filters,
+            columns,
+            order,
+            limit,
+            cursor,
+            explain: true,
+            count,
+            shape: RowShape::Page,
+        };
+        let view = self.kept_view(source.token, source.actor.clone())?;
+        let (plan, rows, examined) = self.open_scan(&view, &search, deadline).await?.into_rows();
+        let rows = PartRows {
+            rows,
+            conditions: plan.conditions,
+            order: plan.order,
+            columns: if count { Some(Vec::new()) } else { plan.columns.clone() },
+            left: limit.map(|limit| limit.saturating_add(1)).or((!count).then_some(u64::MAX)),
+            examined,
+            chunk_rows: limit
+                .map_or(FIRST_ROWS, |limit| usize::try_from(limit).unwrap_or(usize::MAX).saturating_add(2)),
+        };
+        Ok(Found {
+            schema: encode_schema(&plan.table).map_err(store_failure)?,
+            cursor_id: plan.cursor_id,
+            columns: plan.columns,
+            access: plan.explain.unwrap_or_default(),
+            is_sorted: examined.is_some(),
+            chunk: self.send_rows(&source, rows).await?,
+        })
+    }
+
+    pub(in crate::service) async fn fetch_part(
+        &self,
+        FetchRows { source, request }: FetchRows,
+    ) -> Result<Bytes, Failure> {
+        let view = self.kept_view(source.token, source.actor.clone())?;
+        let (table, columns) = (view.table(&source.table)?, Some(request.columns.clone()));
+        let rows = Box::new(blocking(move || request.read(&view, &table).map_err(store_failure)).await?);
+        let (conditions, left) = (Vec::new(), Some(u64::MAX));
+        self.send_rows(
+            &source,
+            PartRows { rows, conditions, order: None, columns, left, examined: None, chunk_rows: FIRST_ROWS },
+        )
+        .await
+    }
+}

@@ -1,0 +1,80 @@
+//! The tables of a query over several shards. The query runs on a thread of this node, which waits for their rows.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use tokio::runtime::Handle;
+use tokio::time::Instant;
+
+use super::merged_rows::MergedRows;
+use super::part_rows::{FetchRows, Source};
+use crate::model::{Failure, RowIdPlan, Table};
+use crate::service::blocking::store_failure;
+use crate::service::request_options::RequestOptions;
+use crate::service::session::Session;
+use crate::shards::{ChunkReader, Snapshot};
+use crate::sql::{Fetch, RemoteRows, RemoteTables};
+use crate::store::View;
+use crate::world::random_u64;
+
+/// The timeout for the first rows of a cursor. The query has a deadline of its own.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
+
+struct ScatteredTables {
+    session: Session,
+    snapshot: Arc<Snapshot>,
+    runtime: Handle,
+    /// Other queries may read the same snapshot.
+    first_stream: u64,
+}
+
+impl RemoteTables for ScatteredTables {
+    fn fetch(&self, table: &Table, request: Fetch, stream: u64) -> Result<RemoteRows, Failure> {
+        let (snapshot, stream) = (&self.snapshot, self.first_stream.wrapping_add(stream));
+        let mut parts = self.session.parts_of(snapshot, &table.name);
+        if let RowIdPlan::Point(keys) = &request.rows {
+            let distribution = snapshot.local.map.distribution(&table.name);
+            parts.retain(|part| {
+                keys.iter().any(|key| distribution.shard_of(&key.text(table)) == snapshot.parts[*part].shard)
+            });
+        }
+        let open = async |part| {
+            let (actor, table) = (self.session.requester.actor.clone(), table.name.clone());
+            let call =
+                FetchRows { source: Source { token: snapshot.token, stream, actor, table }, request: request.clone() };
+            Ok::<_, Failure>((
+                ChunkReader::new(snapshot, part, stream),
+                snapshot.call(part, &call, Instant::now() + FETCH_TIMEOUT).await?,
+            ))
+        };
+        let parts = self.runtime.block_on(try_join_all(parts.into_iter().map(open)))?;
+        let (mut rows, runtime) = (MergedRows::new(Arc::new(table.clone()), parts)?, self.runtime.clone());
+        Ok(Box::new(std::iter::from_fn(move || {
+            while rows.is_waiting() {
+                if let Err(failure) = runtime.block_on(rows.fill()) {
+                    return Some(Err(failure));
+                }
+            }
+            rows.pop().map(|(key, row, _)| Ok((key, row)))
+        })))
+    }
+}
+
+impl Session {
+    /// A view with the schemas of the operation's tables, the source of their rows, and its revision.
+    pub(in crate::service) async fn remote_tables(
+        &self,
+        options: &RequestOptions<'_>,
+    ) -> Result<(View, Arc<dyn RemoteTables>, u64), Failure> {
+        // This shard has the views.
+        let own = self.read_unfiltered(self.consistency, options.deadline).await?;
+        let snapshot = self.snapshot_of_tables(options).await?;
+        let tables =
+            self.tables_in(&snapshot, options.deadline).await?.into_iter().map(|(table, info)| (table, info.rows));
+        let (view, revision) = (own.with_remote_tables(tables.collect()).map_err(store_failure)?, snapshot.revision);
+        let remote =
+            ScatteredTables { session: self.clone(), snapshot, runtime: Handle::current(), first_stream: random_u64() };
+        Ok((view, Arc::new(remote), revision))
+    }
+}

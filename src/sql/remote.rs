@@ -1,0 +1,198 @@
+//! Tables in other shards. A cursor sends the part of the table that its plan needs, with its tests and the columns that
+//! the query uses, and gets the rows. A small table that is read again and again, as in a join, is fetched once.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use super::memory::{Budget, Reservation};
+use super::pushdown::Test;
+use super::rows_to_read::RowsToRead;
+use crate::model::{Failure, KeyRange, Refusal, Row, RowIdPlan, RowKey, Table, Value};
+use crate::store::{Examined, RowCursor, StoreError, View};
+
+/// A table is fetched whole once it was asked for this often, and once more for each this many of its rows.
+const LOOKUPS_BEFORE_COPY: u64 = 2;
+const ROWS_PER_LOOKUP: u64 = 100;
+
+/// The most memory for the copy of a table.
+const MAX_COPY_BYTES: usize = 32 << 20;
+
+/// The memory for a row besides its values.
+const BYTES_PER_ROW: usize = 160;
+
+type Found = Arc<(RowKey, Row)>;
+
+/// Rows as they arrive; in the order of their keys unless an index finds them.
+pub type RemoteRows = Box<dyn Iterator<Item = Result<(RowKey, Row), Failure>> + Send>;
+
+pub(super) type FoundRows = Box<dyn Iterator<Item = Result<Found, Failure>> + Send>;
+
+/// The shards that have the tables of a query. Its methods block.
+pub trait RemoteTables: Send + Sync {
+    /// Begins to read rows. That ends the earlier read of the same `stream`.
+    ///
+    /// # Errors
+    /// A shard does not answer.
+    fn fetch(&self, table: &Table, request: Fetch, stream: u64) -> Result<RemoteRows, Failure>;
+}
+
+/// A request for the rows of a table that a cursor may need.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Fetch {
+    /// The rows by id.
+    pub rows: RowIdPlan,
+    /// Instead of that: the id of an index, and ranges of it.
+    index: Option<(u32, Vec<KeyRange>)>,
+    tests: Vec<Test>,
+    /// The positions of the columns that are needed.
+    pub columns: Vec<usize>,
+}
+
+impl Fetch {
+    /// The rows in this shard.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn read(
+        self,
+        view: &View,
+        table: &Arc<Table>,
+    ) -> Result<impl Iterator<Item = Result<Examined, StoreError>> + use<>, StoreError> {
+        let mut rows = view.cursor(table);
+        let place = |id: u32| table.indexes.iter().position(|index| index.id == id);
+        let by_index = self.index.and_then(|(id, ranges)| Some(RowsToRead::Index(place(id)?, ranges)));
+        by_index.unwrap_or(RowsToRead::Rows(self.rows)).open(&mut rows, view, table)?;
+        let next = move |rows: &mut RowCursor| {
+            if !rows.advance()? {
+                return Ok(None);
+            }
+            let found = if Test::any_fails(&self.tests, rows)? { None } else { Some(rows.row()?) };
+            Ok(Some(Examined { rows: 1, found }))
+        };
+        Ok(std::iter::from_fn(move || next(&mut rows).transpose()))
+    }
+}
+
+/// The sorted entries of an index, each with its row.
+type Entries = Arc<Vec<(Vec<u8>, Found)>>;
+
+/// All rows of a table, in the order of their keys, and the indexes that were needed so far.
+struct Copy {
+    rows: Arc<Vec<Found>>,
+    indexes: HashMap<usize, Entries>,
+    memory: Reservation,
+}
+
+#[derive(Default)]
+struct Usage {
+    lookups: u64,
+    copy: Option<Copy>,
+    is_too_large: bool,
+}
+
+/// The remote tables of one query.
+pub(super) struct Remote {
+    tables: Arc<dyn RemoteTables>,
+    usage: Mutex<HashMap<u32, Usage>>,
+}
+
+/// The items of a sorted list that are in a range.
+fn within<T>(all: &[T], range: &KeyRange, key: impl Fn(&T) -> &[u8]) -> std::ops::Range<usize> {
+    let end = range.to.as_ref().map_or(all.len(), |to| all.partition_point(|own| key(own) < &to[..]));
+    all.partition_point(|own| key(own) < &range.from[..])..end
+}
+
+impl Copy {
+    fn read(&mut self, table: &Table, reach: RowsToRead) -> Result<FoundRows, Failure> {
+        let rows = self.rows.clone();
+        let places = match reach {
+            RowsToRead::Rows(RowIdPlan::Scan) => 0..rows.len(),
+            RowsToRead::Rows(RowIdPlan::Range(range)) => within(&rows, &range, |row| &row.0.0),
+            RowsToRead::Rows(RowIdPlan::Point(keys)) => {
+                let find =
+                    move |key: RowKey| Some(Ok(rows[rows.binary_search_by(|row| row.0.cmp(&key)).ok()?].clone()));
+                return Ok(Box::new(keys.into_iter().filter_map(find)));
+            }
+            RowsToRead::Index(place, ranges) => {
+                let (entries, all) = self.index(table, place).map(|entries| (entries.clone(), entries))?;
+                let places = ranges.into_iter().flat_map(move |range| within(&all, &range, |(key, _)| key));
+                return Ok(Box::new(places.map(move |at| Ok(entries[at].1.clone()))));
+            }
+        };
+        Ok(Box::new(places.map(move |at| Ok(rows[at].clone()))))
+    }
+
+    fn index(&mut self, table: &Table, place: usize) -> Result<Entries, Failure> {
+        if let Some(entries) = self.indexes.get(&place) {
+            return Ok(entries.clone());
+        }
+        let entry = |row: &Found| {
+            Ok(table.indexes[place].entry(table, &row.0, &row.1.values)?.map(|own| (own.key, row.clone())))
+        };
+        let mut entries =
+            self.rows.iter().filter_map(|row| entry(row).transpose()).collect::<Result<Vec<_>, Refusal>>()?;
+        entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+        Ok(self.indexes.entry(place).or_insert(Arc::new(entries)).clone())
+    }
+}
+
+impl Remote {
+    pub(super) fn new(tables: Arc<dyn RemoteTables>) -> Remote {
+        Remote { tables, usage: Mutex::default() }
+    }
+
+    /// The rows that a cursor may need, of a table that has `count`. Other columns than those of `request` may be null.
+    pub(super) fn read(
+        &self,
+        (table, count): (&Table, u64),
+        reach: RowsToRead,
+        (tests, columns): (&[Test], &[usize]),
+        stream: u64,
+        budget: &Budget,
+    ) -> Result<FoundRows, Failure> {
+        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        let usage = usage.entry(table.id).or_default();
+        // A scan costs as much as a copy.
+        usage.lookups += if reach == RowsToRead::Rows(RowIdPlan::Scan) { 1 + count / ROWS_PER_LOOKUP } else { 1 };
+        if usage.copy.is_none() && !usage.is_too_large && usage.lookups > LOOKUPS_BEFORE_COPY + count / ROWS_PER_LOOKUP
+        {
+            usage.copy = self.copy((table, count), stream, budget)?;
+            usage.is_too_large = usage.copy.is_none();
+        }
+        if let Some(copy) = &mut usage.copy {
+            return copy.read(table, reach);
+        }
+        let (rows, index) = match reach {
+            RowsToRead::Rows(rows) => (rows, None),
+            RowsToRead::Index(place, ranges) => (RowIdPlan::Scan, Some((table.indexes[place].id, ranges))),
+        };
+        let request = Fetch { rows, index, tests: tests.into(), columns: columns.into() };
+        Ok(Box::new(self.tables.fetch(table, request, stream)?.map(|row| row.map(Arc::new))))
+    }
+
+    /// `None` if the table is too large.
+    fn copy(&self, (table, count): (&Table, u64), stream: u64, budget: &Budget) -> Result<Option<Copy>, Failure> {
+        let row_bytes = (1 + table.indexes.len()) * BYTES_PER_ROW + table.columns.len() * size_of::<Value>();
+        let (mut copy, mut bytes) = (Copy { rows: Arc::default(), indexes: HashMap::new(), memory: budget.empty() }, 0);
+        if count.saturating_mul(row_bytes as u64) > MAX_COPY_BYTES as u64 {
+            return Ok(None);
+        }
+        let all = Fetch {
+            rows: RowIdPlan::Scan,
+            index: None,
+            tests: Vec::new(),
+            columns: (0..table.columns.len()).collect(),
+        };
+        for row in self.tables.fetch(table, all, stream)? {
+            let row = row?;
+            bytes += row_bytes + row.1.values.iter().map(Value::size).sum::<usize>();
+            if bytes > MAX_COPY_BYTES || copy.memory.grow_to(bytes).is_err() {
+                return Ok(None);
+            }
+            Arc::make_mut(&mut copy.rows).push(Arc::new(row));
+        }
+        Ok(Some(copy))
+    }
+}

@@ -1,0 +1,98 @@
+//! Checks that SQL which writes keeps to one shard key of its hashed tables. It runs in any of their shards; if the key of its
+//! first row belongs to another one, nothing that it has found counts, and it is sent there.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::rows_to_read::RowsToRead;
+use crate::model::{Distribution, Failure, KeyRange, Reason, Refusal, RowIdPlan, RowKey, ShardId, Table};
+use crate::store::LocalShard;
+
+#[derive(Default)]
+struct Used {
+    /// The first shard key, and its shard.
+    first: Option<(String, ShardId)>,
+    /// A table in which other keys were needed too.
+    strayed_in: Option<String>,
+    /// The ids that were generated, which fit any key.
+    generated: BTreeSet<String>,
+}
+
+/// The shard keys of a transaction.
+pub(super) struct ShardKeys {
+    local: Arc<LocalShard>,
+    used: Mutex<Used>,
+}
+
+/// The shard key of all ids in a range, if they have the same.
+fn key_of_range(distribution: Distribution, KeyRange { from, to }: &KeyRange) -> Option<String> {
+    let key = distribution.key_of_prefix(&String::from_utf8_lossy(from))?.to_string();
+    let end = [key.as_bytes(), &[distribution.separator()? as u8 + 1]].concat();
+    to.as_ref().is_some_and(|to| *to <= end).then_some(key)
+}
+
+impl ShardKeys {
+    pub(super) fn new(local: Arc<LocalShard>) -> ShardKeys {
+        ShardKeys { local, used: Mutex::default() }
+    }
+
+    fn used(&self) -> MutexGuard<'_, Used> {
+        self.used.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn hashed(&self, table: &Table) -> Option<Distribution> {
+        Some(self.local.map.distribution(&table.name)).filter(|own| own.is_hashed())
+    }
+
+    /// Records a key; `None` stands for any.
+    fn note_key(&self, table: &Table, distribution: Distribution, key: Option<&str>) {
+        let mut used = self.used();
+        let is_same = key.is_some_and(|key| {
+            used.generated.contains(key)
+                || used.first.get_or_insert_with(|| (key.into(), distribution.shard_of(key))).0 == key
+        });
+        if !is_same {
+            used.strayed_in.get_or_insert_with(|| table.name.clone());
+        }
+    }
+
+    pub(super) fn note_id(&self, table: &Table, id: &str) {
+        if let Some(distribution) = self.hashed(table) {
+            self.note_key(table, distribution, Some(distribution.shard_key(id)));
+        }
+    }
+
+    pub(super) fn note_row(&self, table: &Table, key: &RowKey) {
+        if self.hashed(table).is_some() {
+            self.note_id(table, &key.text(table));
+        }
+    }
+
+    pub(super) fn note_rows(&self, table: &Table, reach: &RowsToRead) {
+        let Some(distribution) = self.hashed(table) else { return };
+        match reach {
+            RowsToRead::Rows(RowIdPlan::Point(keys)) => keys.iter().for_each(|key| self.note_row(table, key)),
+            RowsToRead::Rows(RowIdPlan::Range(range)) if table.ids() == crate::model::Ids::Text => {
+                self.note_key(table, distribution, key_of_range(distribution, range).as_deref());
+            }
+            _ => self.note_key(table, distribution, None),
+        }
+    }
+
+    pub(super) fn note_generated(&self, table: &Table, id: &str) {
+        self.used().generated.extend(self.hashed(table).map(|_| id.into()));
+    }
+
+    /// # Errors
+    /// `table_moved` with the shard that has to run the statements; `cross_shard`.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        let reason = match &*self.used() {
+            Used { first: Some((_, shard)), .. } if *shard != self.local.id => {
+                Reason::OtherShard { shard: (*shard).into() }
+            }
+            Used { strayed_in: Some(table), .. } => Reason::SeveralShardKeys { table: table.clone() },
+            _ => return Ok(()),
+        };
+        Err(Refusal::from(reason).into())
+    }
+}

@@ -1,0 +1,88 @@
+//! This shard's part of a hashed table. All parts have the same table id and the same columns, so that their records can be
+//! merged in a backup, and copied unchanged from one to another.
+
+use std::sync::Arc;
+
+use super::apply::{ApplyError, WriteExecutor};
+use super::catalog::Catalog;
+use super::idempotency;
+use super::local_shard::LocalShard;
+use super::records::decode;
+use crate::model::{Applied, MAIN, Placement, Reason, SchemaUpdate, Table, hidden_parts, move_job, placement_key};
+use crate::store::error::StoreError;
+
+impl Catalog {
+    /// The placement of a table, if it is hashed.
+    pub(super) fn hashed(&self, table: &str) -> Option<&Placement> {
+        Some(self.shard.as_ref()?.map.placement(table)).filter(|own| own.distribution.is_hashed())
+    }
+
+    /// The id that a new table must have because it is, or is to become, a part of a hashed one.
+    pub(super) fn shared_id(&self, name: &str) -> Option<u32> {
+        let Some((restore, name)) = hidden_parts(name) else {
+            return self.hashed(name)?.update.as_ref().map(|(_, id)| *id);
+        };
+        let map = &self.shard.as_ref()?.map;
+        let own = map.moves.get(&move_job(restore)?)?;
+        let is_hashed = if own.kind.is_restore() { map.distribution(name) } else { own.target }.is_hashed();
+        let position = own.names.keys().position(|key| *key == placement_key(name))?;
+        is_hashed.then_some(own.first_table_id + position as u32)
+    }
+}
+
+impl WriteExecutor<'_, '_> {
+    /// Dates the new columns of a part from the commit of their change, which all its shards know.
+    pub(super) fn date_new_columns(&self, mut table: Table) -> Table {
+        if let Some(placement) = self.catalog.hashed(&table.name) {
+            table
+                .columns
+                .iter_mut()
+                .filter(|own| own.since == self.revision)
+                .for_each(|own| own.since = placement.epoch);
+        }
+        table
+    }
+
+    /// The first generated id from `least` on that belongs to this shard.
+    pub(super) fn own_id(&self, table: &Table, least: i64) -> Result<i64, Reason> {
+        let Some((placement, local)) = self.catalog.hashed(&table.name).zip(self.catalog.shard.as_ref()) else {
+            return Ok(least);
+        };
+        placement
+            .distribution
+            .int_id_in(local.id, least)
+            .ok_or_else(|| Reason::OutOfRowIds { table: table.name.clone() })
+    }
+
+    /// As `next_id`, but at least `least`.
+    pub(super) fn next_id_from(&mut self, table: &Arc<Table>, least: i64) -> Result<i64, ApplyError> {
+        let next = self.next_id(table)?;
+        Ok(self.own_id(table, next.max(least))?)
+    }
+
+    /// Makes the changes of schemas that the new map has and the one before had not, and stores their answers. No shard skips
+    /// one, as the next cannot be committed until it has closed the table.
+    pub(super) fn update_parts(&mut self, before: &LocalShard, local: &LocalShard) -> Result<(), StoreError> {
+        for (key, placement) in &local.map.placements {
+            let known = before.map.placement(key);
+            let Some((update, _)) = placement.update.as_ref().filter(|_| placement.epoch > known.epoch) else {
+                continue;
+            };
+            let SchemaUpdate { steps, answer } = decode(self.batch.file(), update)?;
+            // They were tried on the same schema, and do not depend on rows.
+            if local.owns(key)
+                && let Err(ApplyError::Fatal(error)) =
+                    self.all_or_nothing(|step| steps.iter().try_for_each(|write| step.execute(write).map(drop)))
+            {
+                return Err(error);
+            }
+            if let Some((request, effect)) = answer.filter(|_| local.id == MAIN || local.owns(key))
+                && idempotency::recall(self.catalog, self.batch, &request)?.is_none()
+            {
+                let applied = Ok(Applied { revision: placement.epoch, effect });
+                drop(idempotency::remember(self.catalog, self.batch, &request, applied, &[(key.clone(), true)])?);
+            }
+        }
+        Ok(())
+    }
+}
