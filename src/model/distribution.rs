@@ -135,7 +135,8 @@ impl Distribution {
 impl fmt::Display for Distribution {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shards: Vec<String> = self.shards().map(|shard| shard.to_string()).collect();
-        write!(out, "{} {}", if self.is_hashed() { "shards" } else { "shard" }, shards.join(","))
+        write!(out, "{} {}", if self.is_hashed() { "shards" } else { "shard" }, shards.join(","))?;
+        self.separator().map_or(Ok(()), |separator| write!(out, " with separator \"{separator}\""))
     }
 }
 

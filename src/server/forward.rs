@@ -78,8 +78,7 @@ pub(super) async fn to_each(
         };
         head.caller.split_at = Some(moved_at);
         let deadline = Instant::now() + request.params.timeout;
-        let (mut failure, rows) = match session.forward(shard, head, Body::Whole(request.body.clone()), deadline).await
-        {
+        let (failure, rows) = match session.forward(shard, head, Body::Whole(request.body.clone()), deadline).await {
             Ok(Exchange { body: Body::Whole(body), .. }) => match serde_json::from_slice::<Changed>(&body) {
                 Ok(Changed { rows, transactions, revision, .. }) => {
                     (all.rows, all.transactions, all.revision) =
@@ -98,8 +97,9 @@ pub(super) async fn to_each(
         if all.rows == 0 || request.params.flag("dry_run")? {
             return reply::bulk_error(BulkError { failure, rows });
         }
-        failure.message.push_str(&format!("; {} rows were changed in the shards before shard {shard}", all.rows));
-        return reply::bulk_error(BulkError { failure: failure.unknown(), rows: Some(all.rows + rows.unwrap_or(0)) });
+        let rows = all.rows + rows.unwrap_or(0);
+        let failure = failure.with_consequence(&format!("{rows} rows were changed before it stopped in shard {shard}"));
+        return reply::bulk_error(BulkError { failure: failure.unknown(), rows: Some(rows) });
     }
     let mut response = reply::at_revision(reply::encoded(200, &all)?, all.revision);
     response.extensions_mut().insert(Forwarded);

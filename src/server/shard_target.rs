@@ -5,8 +5,9 @@ use super::request::RequestContext;
 use super::routes::Endpoint;
 use crate::model::{Distribution, Failure, Need, Write};
 use crate::protocol::{
-    parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert, parse_leader_request,
-    parse_members_request, parse_row_body, parse_sql, parse_table_shards, parse_transaction, parse_update,
+    Moment, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
+    parse_leader_request, parse_members_request, parse_row_body, parse_sql, parse_table_shards, parse_transaction,
+    parse_update,
 };
 use crate::service::{TableUse, Target};
 
@@ -91,6 +92,10 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
         RemoveNode => Target::Members(request.table.parse().into_iter().collect()),
         Lead => {
             parse_leader_request(body).map(|own| Target::Members(own.id.into_iter().chain(own.prefer).collect()))?
+        }
+        // Only the shard that wrote a revision knows its time.
+        History if let Some(Ok(Moment::Revision(revision))) = request.params.get("at").map(Moment::parse) => {
+            Target::Revision(revision)
         }
         History | LimitHistory | Restore | Login | Logout | ListUsers | GetUser | PutUser | PatchUser | DropUser
         | ListTokens | CreateToken | RevokeToken | GetAuth | SetAuth | AddShard | BeginMove | CancelMove => {

@@ -93,7 +93,9 @@ impl Session {
             Target::Table(_, TableUse::Change(_)) => {
                 return Needed::Each(distribution, map.placement(table).history_start);
             }
-            Target::Table(_, TableUse::Take(_)) => return refuse(not_for_hashed(table, "queues without --shard")),
+            Target::Table(_, TableUse::Take(_)) => {
+                return refuse(not_for_hashed(table, "queues and limited changes without --shard"));
+            }
             Target::Table(_, TableUse::NewRow) if self.caller.is_some() && on(Mutant::NewIdRoutedAtRandom) => near,
             Target::Table(_, TableUse::NewRow) => any(),
             Target::Table(_, TableUse::Schema) | Target::Drop(_) | Target::Tables(_) => near,

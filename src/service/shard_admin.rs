@@ -7,7 +7,8 @@ use tokio::time::Instant;
 
 use super::session::Session;
 use crate::model::{
-    Code, Distribution, Failure, MAIN, MAX_SHARD, MapChange, MoveKind, Reason, Refusal, ShardId, placement_key,
+    Code, Distribution, Failure, MAIN, MAX_SHARD, MapChange, MoveKind, Reason, Refusal, ShardId, ShardMap,
+    placement_key,
 };
 use crate::shards::{check_active, no_shard};
 
@@ -23,6 +24,19 @@ enum MoveState {
 
 fn unconfirmed(message: String) -> Failure {
     Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true")
+}
+
+/// The target of a move, with the separator that its tables have unless it names one.
+fn keep_separator(map: &ShardMap, tables: &[String], target: Distribution) -> Result<Distribution, Failure> {
+    let mut separators: BTreeSet<char> = tables.iter().filter_map(|name| map.distribution(name).separator()).collect();
+    match separators.pop_first().filter(|_| target.is_hashed() && target.separator().is_none()) {
+        Some(_) if !separators.is_empty() => {
+            Err(Failure::new(Code::BadRequest, "the tables have different separators")
+                .hint("name one with --separator"))
+        }
+        Some(own) => Distribution::new(&target.shards().map(u64::from).collect::<Vec<_>>(), Some(&own.to_string())),
+        None => Ok(target),
+    }
 }
 
 impl Session {
@@ -99,6 +113,7 @@ impl Session {
         let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
         let local = view.shard().cloned().unwrap_or_default();
         check_active(&local.map, target)?;
+        let target = keep_separator(&local.map, &tables, target)?;
         let (stay, names): (Vec<String>, _) =
             tables.into_iter().partition(|name| local.map.distribution(name) == target);
         let keys: BTreeSet<String> = names.iter().map(|name| placement_key(name)).collect();

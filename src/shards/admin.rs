@@ -175,6 +175,8 @@ impl Shards {
 
     /// Refuses shards without a quorum, as names stay closed until all have answered.
     pub(super) async fn check_serving(&self, shards: Distribution, deadline: Instant) -> Result<(), Failure> {
+        // The caller has to learn which shard is silent before its own time is over.
+        let deadline = deadline - deadline.saturating_duration_since(Instant::now()) / 8;
         try_join_all(shards.shards().map(|shard| self.call(shard, &Raise { to: 0 }, deadline))).await.map(drop)
     }
 

@@ -1,6 +1,8 @@
 //! A hashed table and a whole one get the same generated requests, and must give the same answers, while the hashed one
 //! keeps moving between three shards of one node.
 
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};

@@ -94,6 +94,7 @@ fn a_transaction_in_hashed_tables_keeps_to_one_shard_key() {
     run(r#"
         ddb table create customers id n:int:not-null --shards 0,1,2 --separator /
         ddb table create orders id total:int:not-null --shards 0,1,2 --separator /
+        ddb table move orders customers --shards 1,2 --yes
         for id in 1 2 3 4 5 6; do
             ddb insert customers $id n=$id
             ddb sql --write "UPDATE customers SET n = n + 10 WHERE id = '$id';
@@ -139,5 +140,36 @@ fn a_hashed_table_changes_in_all_shards_and_comes_back_from_a_backup() {
         test $(ddb sql --write 'INSERT INTO t (v) VALUES (7) RETURNING id' -o raw) -gt $highest
         ddb table drop copy --yes
         ddb verify
+    "#);
+}
+
+#[test]
+fn a_watcher_resumes_after_a_change_in_any_shard() {
+    run(r#"
+        for shards in 1 0,1,2; do
+            ddb table create t id:int v --shards $shards
+            ddb watch t --initial --no-follow --cursor $shards.cursor
+            for id in 1 2 3 4; do
+                ddb insert t $id v=1
+                test $(ddb watch t --no-follow --cursor $shards.cursor -o jsonl | grep -c '"insert"') = 1
+            done
+            ddb table drop t --yes
+        done
+    "#);
+}
+
+#[test]
+fn a_command_that_stops_in_one_shard_tells_that_others_were_written() {
+    run(r#"
+        ddb table create t id:int v:int --shards 0,1,2
+        printf 'id,v\n1,1\n2,bad\n3,3\n4,4\n5,5\n6,6\n' > rows.csv
+        ddb import t rows.csv 2> said && exit 1
+        grep 'lines from 2 on were imported' said
+        ddb import t rows.csv --resume --max-errors 1
+        is '1 3 4 5 6' ddb search t --columns id
+        revision=$(ddb insert t 2 v=9223372036854775807 -o json | sed -n 's/.*"revision": *\([0-9]*\).*/\1/p')
+        ddb update t --all v+=100 --yes 2> said && exit 1
+        grep 'rows were changed before it stopped in shard 1$' said | grep -v 'nothing was written'
+        fails 8 ddb undo $revision --dry-run
     "#);
 }

@@ -208,14 +208,22 @@ impl Importer<'_> {
         // New rows fit any shard.
         let (distribution, for_new) = (self.distribution, self.distribution.pick(self.batches));
         let shard_of = |row: &PutRow| if row.row_id.is_empty() { for_new } else { distribution.shard_of(&row.row_id) };
+        let rows_before = self.counts.rows();
         for shard in distribution.shards() {
             let rows: Vec<PutRow> = rows.iter().filter(|row| shard_of(row) == shard).cloned().collect();
             self.writer.part = Some((moved_at, shard));
             if !rows.is_empty() {
                 let part =
                     Write::PutRows { table: table.clone(), columns: columns.clone(), rows, on_conflict: *on_conflict };
-                // Other shards may lack earlier lines.
-                self.apply_part(part).await.inspect_err(|_| self.continued_at = None)?;
+                if let Err(failure) = self.apply_part(part).await {
+                    // Other shards may lack earlier lines, and have later ones.
+                    self.continued_at = None;
+                    return Err(if self.counts.rows() > rows_before && !self.dry_run {
+                        failure.unknown()
+                    } else {
+                        failure
+                    });
+                }
             }
         }
         Ok(())

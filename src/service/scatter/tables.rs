@@ -7,7 +7,9 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
-use crate::model::{Actor, Code, Failure, IndexState, Level, Refusal, ShardMap, Table, placement_key};
+use crate::model::{
+    Actor, Code, Failure, IndexState, Level, Need, Refusal, ShardMap, Table, TableRight, placement_key,
+};
 use crate::protocol::TableInfo;
 use crate::service::blocking::store_failure;
 use crate::service::output::Revisioned;
@@ -40,6 +42,9 @@ impl Session {
     /// A snapshot of the shards that have the operation's tables.
     pub(super) async fn snapshot_of_tables(&self, options: &RequestOptions<'_>) -> Result<Arc<Snapshot>, Failure> {
         if options.as_of.is_some() {
+            for name in &self.tables {
+                self.check_right(Need::Table(TableRight::Read, name)).await?;
+            }
             let failure = Failure::new(Code::CrossShard, "the past of several shards cannot be read at once");
             return Err(failure.hint("read one shard at a time, with --shard"));
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::precheck::{UndoError, UndoScope};
-use crate::model::{Code, Failure, MAX_OPERATIONS, Table, TableRight, Thresholds};
+use crate::model::{Code, Failure, MAX_OPERATIONS, Refusal, Table, TableRight, Thresholds, not_for_hashed};
 use crate::store::changes::Records;
 use crate::store::past_schemas::Schemas;
 use crate::store::tables::change_record::{Head, Logged, LoggedRow};
@@ -113,6 +113,9 @@ impl Survey {
                     if let Entry::Vacant(new) = survey.tables.entry(row.table) {
                         view.check_not_moved(&table.name, revision)?;
                         new.insert(current_table(view, &table, revision)?);
+                        if view.distribution(&table.name).is_hashed() {
+                            return Err(Failure::from(Refusal::from(not_for_hashed(&table.name, "undos"))).into());
+                        }
                     }
                     survey.extend_segments(revision, &mut segment_rows);
                     if was_written_after(view, &row, revisions.start, with_deletions.contains(&row.table))? {
