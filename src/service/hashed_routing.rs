@@ -2,28 +2,12 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::routing::{Needed, Target};
+use super::routing::{Needed, TableUse, Target};
 use super::session::Session;
 use crate::model::{Code, Distribution, Failure, Filter, Op, Reason, Refusal, ShardId, not_for_hashed};
 use crate::mutants::{Mutant, on};
 use crate::store::LocalShard;
 use crate::world::random_u64;
-
-/// What a request does with one table.
-pub(crate) enum TableUse {
-    /// It reads the rows that pass these filters.
-    Read(Vec<Filter>),
-    /// It changes them.
-    Change(Vec<Filter>),
-    /// It takes the first of them.
-    Take(Vec<Filter>),
-    /// It adds a row with a generated id.
-    NewRow,
-    /// It needs the schema, and sends its writes to the shards that they concern.
-    Schema,
-    /// It does what a hashed table cannot.
-    Unsupported(&'static str),
-}
 
 /// The shard of all rows that pass these filters, if one fixes the shard key.
 fn fixed_shard(distribution: Distribution, filters: &[Filter]) -> Option<ShardId> {

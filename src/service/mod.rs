@@ -70,13 +70,12 @@ pub(crate) use bulk::{
     BulkError, Disconnected, Import, ImportFormat, RestoreOptions, UndoOutcome, Upload, UploadLimits,
 };
 pub use commit::Committed;
-pub(crate) use hashed_routing::TableUse;
 pub(crate) use history::PageRequest;
 pub use operation::{Access, Operation};
 pub(crate) use output::{ByteStream, Payload, Revisioned};
 pub use request_options::RequestOptions;
 pub(crate) use revocation::RevocationCheck;
-pub(crate) use routing::{Route, Target};
+pub(crate) use routing::{Route, TableUse, Target};
 pub(crate) use search::{ExportFormat, Search, Take};
 pub use session::{Outcome, Session};
 pub(crate) use slow_log::SlowLog;

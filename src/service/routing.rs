@@ -10,10 +10,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::blocking::read_error;
-use super::hashed_routing::TableUse;
 use super::session::Session;
 use crate::model::{
-    AuthMode, Code, Detail, Distribution, Failure, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap,
+    AuthMode, Code, Detail, Distribution, Failure, Filter, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap,
     TableRight, WriteOutcome, not_for_hashed,
 };
 use crate::shards::{Body, Caller, Exchange, Freshness, Head, calls, no_shard};
@@ -29,6 +28,22 @@ const REROUTE_PAUSE: Duration = Duration::from_millis(10);
 calls! {
     /// Asks whether a shard has the answer to a successful write under an idempotency key.
     HasAnswer = "has-answer" { key: String, actor: crate::model::Actor } -> bool;
+}
+
+/// What a request does with one table.
+pub(crate) enum TableUse {
+    /// It reads the rows that pass these filters.
+    Read(Vec<Filter>),
+    /// It changes them.
+    Change(Vec<Filter>),
+    /// It takes the first of them.
+    Take(Vec<Filter>),
+    /// It adds a row with a generated id.
+    NewRow,
+    /// It needs the schema, and sends its writes to the shards that they concern.
+    Schema,
+    /// It does what a hashed table cannot.
+    Unsupported(&'static str),
 }
 
 /// What a request needs.

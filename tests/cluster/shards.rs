@@ -173,3 +173,13 @@ fn a_command_that_stops_in_one_shard_tells_that_others_were_written() {
         fails 8 ddb undo $revision --dry-run
     "#);
 }
+
+#[test]
+fn bench_hashes_its_table() {
+    run(r#"
+        ddb bench insert --shards 1,2 --count 200 --connections 4 --spread sequential --keep
+        ddb table show ddb_bench | grep 'in shards 1,2'
+        is 200 ddb sql 'SELECT count(*) FROM ddb_bench'
+        fails 4 ddb bench get --shards 7 --table other
+    "#);
+}

@@ -73,6 +73,9 @@ pub(crate) struct Args {
     /// The table; it is created for the run and dropped afterwards
     #[arg(long, value_name = "NAME", default_value = "ddb_bench")]
     table: String,
+    /// The shards of the table, over which it is hashed; all their nodes get the requests
+    #[arg(long, value_name = "N,…", value_delimiter = ',', conflicts_with = "to")]
+    shards: Vec<u64>,
     /// Keep the table and its rows
     #[arg(long)]
     keep: bool,
@@ -108,7 +111,7 @@ async fn bench(args: &Args, context: &Context) -> Result<(), CliError> {
     let (progress, began) = (Arc::new(Progress::default()), Instant::now());
     // From now on a signal ends the load, and a second one the program.
     let ran = tokio::select! {
-        ran = load(&target, &plan, (&client, &status, &access), &progress, context) => ran,
+        ran = load(&target, &plan, (&client, &status, &access), &args.shards, &progress, context) => ran,
         code = signals.next() => {
             let requests = plural(progress.requests.load(Ordering::Relaxed), "request");
             let failed = progress.failed.load(Ordering::Relaxed);
@@ -132,7 +135,7 @@ async fn bench(args: &Args, context: &Context) -> Result<(), CliError> {
 /// Checks the cluster and creates the table.
 async fn begin(args: &Args, context: &Context) -> Result<Run, CliError> {
     let client = context.lasting_client()?.until(context.timeout.unwrap_or(CALL_TIME));
-    let status = client.status().await?;
+    let status = with_nodes_of(&args.shards, client.status().await?);
     let access = access(&status, args.streams > 1, context)?;
     let nodes = Nodes::of(&status, args.to, &args.table, context.level).map_err(|why| no_nodes(&why))?;
     let nodes = nodes.with_streams(usize::from(args.streams)).with_access(access.clone());
@@ -171,6 +174,7 @@ async fn load(
     target: &Arc<Nodes>,
     plan: &Plan,
     (client, status, access): (&Client, &ClusterStatus, &Access),
+    shards: &[u64],
     progress: &Arc<Progress>,
     context: &Context,
 ) -> Result<(Outcome, Option<f64>), CliError> {
@@ -180,7 +184,7 @@ async fn load(
     let ran = tokio::select! {
         ran = bench::run(target, plan, progress) => ran,
         () = watch(progress, context) => Err("the watch has ended".into()),
-        () = follow_members(client, target) => Err("the members are no longer followed".into()),
+        () = follow_members(client, target, shards) => Err("the members are no longer followed".into()),
     };
     let after = processes(status, access).await;
     let spent = before.iter().zip(&after).map(|(before, after)| after.as_ref()?.spent_since(before.as_ref()?)).sum();
@@ -188,15 +192,26 @@ async fn load(
 }
 
 /// Keeps the nodes up to date; never completes.
-async fn follow_members(client: &Client, target: &Nodes) {
+async fn follow_members(client: &Client, target: &Nodes, shards: &[u64]) {
     let mut ticks = interval(MEMBERS_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         if let Ok(status) = client.until(MEMBERS_INTERVAL).status().await {
-            target.learn(&status);
+            target.learn(&with_nodes_of(shards, status));
         }
     }
+}
+
+/// The status with the nodes of these shards in place of its own. A missing shard is left for the cluster to refuse.
+fn with_nodes_of(shards: &[u64], mut status: ClusterStatus) -> ClusterStatus {
+    let wanted = status.shards.iter().filter(|shard| shards.contains(&shard.id.into()));
+    let ids: Vec<u64> = wanted.flat_map(|shard| shard.nodes.iter().copied()).collect();
+    if !ids.is_empty() {
+        status.nodes.append(&mut status.other_nodes);
+        status.nodes.retain(|node| ids.contains(&node.id));
+    }
+    status
 }
 
 fn no_nodes(why: &str) -> CliError {
@@ -220,7 +235,7 @@ fn plan(args: &Args, context: &Context) -> Plan {
 async fn make_table(client: &Client, args: &Args) -> Result<(), CliError> {
     let columns = Nodes::COLUMNS.map(ColumnSpec::parse).into_iter().collect::<Result<Vec<_>, _>>();
     let columns = columns.map_err(|failure| usage(failure.message, "that is a mistake of this program"))?;
-    match client.create_table(&args.table, &columns).await {
+    match client.create_table_in(&args.table, &columns, None, (&args.shards, None)).await {
         Err(error) if error.failure().is_some_and(|failure| failure.code == Code::TableExists) => Err(usage(
             format!("table \"{}\" already exists; nothing was done", args.table),
             format!("name another with --table, or: ddb table drop {} --yes", args.table),

@@ -27,6 +27,11 @@ mod shrink;
 use super::*;
 use crate::model::RowKey;
 
+/// An empty store, some of whose reads would block.
+pub(crate) fn on_simulated_disk() -> Store {
+    common::on(&crate::disk::SimDisk::new())
+}
+
 #[test]
 fn handles_and_iterators_can_be_sent_to_other_threads() {
     fn sent<T: Send + 'static>() {}
