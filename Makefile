@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: verify verify-long workload shards upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-move bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
+.PHONY: verify verify-long workload shards many-shards upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
 
 verify: fmt lint test doc
 
@@ -14,6 +14,7 @@ verify: fmt lint test doc
 verify-long:
 	$(MAKE) workload SEEDS=200
 	$(MAKE) shards SEEDS=100
+	$(MAKE) many-shards
 	$(MAKE) sql-differential SEEDS=400
 	$(MAKE) sim SEEDS=500
 	$(MAKE) mutants
@@ -52,6 +53,10 @@ workload:
 shards:
 	SEED=$(or $(SEED),1) SEEDS=$(or $(SEEDS),1) \
 		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact shards::seeds --nocapture
+
+# Sixteen simulated shards of three nodes; prints their messages.
+many-shards:
+	$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --nocapture many_shards::
 
 # The features that are not in releases. All targets that need one use all of them, so that they are compiled once.
 TRIAL = failpoints,mutants,next-edition
@@ -259,3 +264,13 @@ bench-large-table:
 bench-move:
 	$(CARGO) build --release --locked
 	contrib/bench/move "$(BINARY)"
+
+# Measures inserts and gets over one to five shards, with a share of a core for each node; needs root, for cgroups, and jq.
+bench-shards:
+	$(CARGO) build --release --locked
+	contrib/bench/shards "$(BINARY)"
+
+# Reshards ten million rows under load while leaders are killed, and compares all rows afterwards; needs wrk.
+bench-reshard:
+	$(CARGO) build --release --locked
+	contrib/bench/reshard "$(BINARY)"

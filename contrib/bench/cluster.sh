@@ -7,7 +7,7 @@ export LC_ALL=C
 unset "${!DDB_@}"
 
 dir=$(mktemp -d)
-ports=() urls=() pids=()
+ports=() urls=() pids=() configs=()
 trap clean_up EXIT
 
 clean_up() {
@@ -57,7 +57,7 @@ choose_port() {
 ddb() { (cd "$dir" && "$binary" -e "${urls[1]}" -q "$@"); }
 
 start_node() {
-    (cd "$dir" && exec "$binary" serve --id "$1") >> "$dir/node$1.log" 2>&1 &
+    (cd "$dir" && DDB_CONFIG=${configs[$1]:-config.json} exec "$binary" serve --id "$1") >> "$dir/node$1.log" 2>&1 &
     pids[$1]=$!
 }
 
@@ -85,6 +85,36 @@ start_cluster() {
     ddb wait --for leader --for nodes=3 --timeout 60s > /dev/null || fail_with_logs "the cluster did not start"
 }
 
+# start_group SHARD NODE...
+# Starts the nodes of a shard, of which the first is the preferred leader.
+start_group() {
+    local node nodes=
+    for node in "${@:2}"; do
+        choose_port
+        urls[node]=http://127.0.0.1:$port configs[node]=group$2.json
+        nodes+="${nodes:+, }{\"id\": $node, \"address\": \"${urls[node]}\"}"
+    done
+    echo "{\"shard\": $1, \"data_dir\": \"data\", \"nodes\": [$nodes]}" > "$dir/group$2.json"
+    for node in "${@:2}"; do start_node "$node"; done
+}
+
+# Starts a shard of three nodes with this number, and adds it to the cluster.
+add_shard() {
+    start_group "$1" "${1}01" "${1}02" "${1}03"
+    for _ in {1..50}; do ddb shard add "$1" "${urls[${1}01]}" 2> "$dir/add.log" && return; done
+    fail_with_logs "$(< "$dir/add.log")"
+}
+
+# Prints the seconds that a command takes.
+timed() {
+    local began=$EPOCHREALTIME
+    "$@" > /dev/null || exit
+    awk -v from="$began" -v to="$EPOCHREALTIME" 'BEGIN { print to - from }'
+}
+
+# The most memory that a node has had, in MiB.
+peak() { awk '/^VmHWM:/ { printf "%.0f", $2 / 1024 }' "/proc/${pids[$1]}/status"; }
+
 # The clock ticks that all nodes have spent, in user and in kernel mode.
 cpu_ticks() {
     local node stat fields ticks=0
@@ -97,7 +127,7 @@ cpu_ticks() {
 }
 
 # run_wrk CONNECTIONS SECONDS METHOD PATH BODY MOST
-# Sends requests to node 1. In each, a random number from 1 to MOST replaces {id} in PATH and BODY, and another number
+# Sends requests to node 1, or to $wrk_node. In each, a random number from 1 to MOST replaces {id} in PATH and BODY, and another number
 # replaces {any}. Prints: good answers a second, CPU seconds of all nodes per 10,000 of them, failed requests, and the
 # mean, p99 and longest latency in ms.
 run_wrk() {
@@ -127,7 +157,7 @@ function done(summary, latency)
 end
 LUA
     before=$(cpu_ticks) || exit
-    wrk -t 1 -c "$1" -d "$2s" --timeout 60s -s "$dir/load.lua" "${urls[1]}" -- "$3" "$4" "$5" "$6" "$RANDOM$RANDOM" \
+    wrk -t 1 -c "$1" -d "$2s" --timeout 60s -s "$dir/load.lua" "${urls[${wrk_node:-1}]}" -- "$3" "$4" "$5" "$6" "$RANDOM$RANDOM" \
         > "$dir/wrk.log" || fail_with_logs "wrk failed"
     after=$(cpu_ticks) || exit
     awk -v ticks=$((after - before)) -v hertz="$(getconf CLK_TCK)" '

@@ -74,7 +74,7 @@ impl JsonColumns {
         if format != Format::Csv {
             return Ok(JsonColumns(Vec::new()));
         }
-        let known = client.table_then(table).await?.columns;
+        let known = client.schema_then(table).await?.columns;
         let is_json = |name: &String| known.iter().any(|own| own.name == *name && own.kind == ColumnType::Json);
         let places = shape.columns().iter().enumerate().filter(|(_, name)| is_json(name));
         Ok(JsonColumns(places.map(|(place, _)| place).collect()))

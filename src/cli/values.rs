@@ -36,7 +36,7 @@ pub(crate) async fn with_binary_files(words: &[String], table: &str, client: &Cl
         return Ok(words.to_vec());
     }
     let mut binary = Vec::new();
-    match client.table(table).await {
+    match client.schema(table).await {
         Ok(table) => binary.extend(
             table.columns.into_iter().filter(|column| column.kind == ColumnType::Bytes).map(|column| column.name),
         ),

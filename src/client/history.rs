@@ -158,9 +158,18 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn table_then(&self, name: &str) -> Result<TableInfo, ClientError> {
-        match self.ask(&self.past(self.get(&table_path(name)?))).await {
+        self.describe_then(self.get(&table_path(name)?)).await
+    }
+
+    /// As `table_then`, for its schema.
+    pub(crate) async fn schema_then(&self, name: &str) -> Result<TableInfo, ClientError> {
+        self.describe_then(self.schema_request(name)?).await
+    }
+
+    async fn describe_then(&self, request: Request) -> Result<TableInfo, ClientError> {
+        match self.ask(&self.past(request.clone())).await {
             Err(error) if error.failure().is_some_and(|failure| failure.code == Code::BadRequest) => {
-                self.table(name).await
+                self.ask(&request).await
             }
             table => table,
         }

@@ -225,6 +225,15 @@ impl Client {
         self.ask(&self.get(&table_path(name)?)).await
     }
 
+    /// As `table`, for its schema. Of a hashed table it asks one shard only, and does not know the number of rows.
+    pub(crate) async fn schema(&self, name: &str) -> Result<TableInfo, ClientError> {
+        self.ask(&self.schema_request(name)?).await
+    }
+
+    pub(super) fn schema_request(&self, name: &str) -> Result<Request, ClientError> {
+        Ok(self.get(&table_path(name)?).header("prefer", "return=minimal".to_string()))
+    }
+
     /// Changes the columns of a table, all or none.
     ///
     /// # Errors

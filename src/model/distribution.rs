@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Code, Failure, MAIN, MAX_SHARD, ShardId};
+use super::{Code, Failure, Filter, MAIN, MAX_SHARD, Op, ShardId};
 
 /// The shards of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -112,6 +112,24 @@ impl Distribution {
     /// The shard of a row. Stored rows depend on this function, so it is frozen.
     pub fn shard_of(self, row_id: &str) -> ShardId {
         if self.is_hashed() { self.pick(xxh3_64(self.shard_key(row_id).as_bytes())) } else { self.first() }
+    }
+
+    /// Those of its shards that may have rows which pass these filters.
+    #[must_use]
+    pub fn narrowed_by(self, filters: &[Filter]) -> Distribution {
+        // Other spellings of a number are filters for the same integer id.
+        let is_exact = |text: &str| {
+            text.trim().parse::<f64>().is_err() || text.parse::<i64>().is_ok_and(|id| id.to_string() == text)
+        };
+        let bit = |key: &str| 1 << self.shard_of(key);
+        let mut of_ids = filters.iter().filter(|filter| ["id", "row_id"].contains(&filter.column.as_str()));
+        let shards = of_ids.find_map(|Filter { op, text, .. }| match op {
+            Op::Eq if is_exact(text) => Some(bit(text)),
+            Op::In if text.split(',').all(is_exact) => text.split(',').map(bit).reduce(|all, own| all | own),
+            Op::Prefix => self.key_of_prefix(text).map(bit),
+            _ => None,
+        });
+        shards.map_or(self, |shards| Distribution { shards, separator: None })
     }
 
     /// One of its shards, by any number.

@@ -44,7 +44,6 @@ fn obstacle(change: &Alteration) -> Option<&'static str> {
         Alteration::Constrain(FillIndex { unique: true, .. } | PrimaryKey(_)) => "unique columns and indexes",
         Alteration::Constrain(Auto(_)) => "auto columns",
         Alteration::Constrain(AddForeignKey(_)) => "foreign keys",
-        Alteration::Constrain(AddStamped(..)) => "new columns whose default is the current time",
         Alteration::Retype { .. } | Alteration::Constrain(AddCheck(_) | SetNotNull(_, true)) => {
             "changes that check existing rows"
         }
@@ -64,10 +63,25 @@ impl Write {
             }
             Write::CreateIndex { index, .. } => index.unique.then_some("unique columns and indexes"),
             Write::DropIndex { .. } | Write::DropTable { .. } | Write::Step(ScriptStep::SetKeyMode(_)) => None,
-            Write::Define(Definition::RenameTable { .. }) => Some("renames"),
+            Write::Define(Definition::RenameTable { .. }) => None,
             _ => Some("such changes"),
         };
         what.map_or(Ok(()), |what| Err(not_for_hashed(table, what)))
+    }
+
+    /// Gives the existing rows of its new columns whose default is the current time this one, whenever it is applied.
+    pub fn fix_time(&mut self, now_ms: u64) {
+        let Write::Define(Definition::AlterTable { changes, .. }) = self else { return };
+        for change in changes {
+            if let Alteration::Constrain(Constraint::AddStamped(spec, form)) = change {
+                spec.default = spec.default.take().or_else(|| form.value(spec.kind, now_ms));
+            }
+        }
+    }
+
+    /// The old and the new name of the table that it renames, if it does.
+    pub fn renamed_table(&self) -> Option<(&str, &str)> {
+        if let Write::Define(Definition::RenameTable { name, to }) = self { Some((name, to)) } else { None }
     }
 
     /// Calls `each` with the table and the id of every row that it names. Ids that apply generates are not among them.

@@ -148,6 +148,8 @@ pub enum MoveKind {
         /// Whether it has all tables, so that the history and the idempotency keys of all shards begin anew.
         is_whole: bool,
     },
+    /// The new name of a hashed table, whose old one goes back to main.
+    Rename,
 }
 
 impl MoveKind {
@@ -192,12 +194,19 @@ pub fn move_job(restore: &str) -> Option<u64> {
 impl ShardMap {
     /// Where a name is.
     pub fn placement(&self, table: &str) -> &Placement {
-        self.placements.get(&placement_key(table)).unwrap_or(&IN_MAIN)
+        // Most names are their own key, which saves a copy.
+        let is_key = !table.bytes().any(|byte| byte.is_ascii_uppercase());
+        if is_key { self.placements.get(table) } else { self.placements.get(&placement_key(table)) }.unwrap_or(&IN_MAIN)
     }
 
     /// The shards that have a name.
     pub fn distribution(&self, table: &str) -> Distribution {
         self.placement(table).distribution
+    }
+
+    /// The first of these tables that is hashed, and its shards.
+    pub fn first_hashed<'t>(&self, tables: &'t [String]) -> Option<(&'t str, Distribution)> {
+        tables.iter().map(|name| (name.as_str(), self.distribution(name))).find(|(_, own)| own.is_hashed())
     }
 
     /// Whether the table with this name is lost, so that the name can only be dropped or restored.

@@ -49,8 +49,20 @@ impl ShardMap {
                     DefineAction::Create(target) => (MoveKind::Names, *target),
                     DefineAction::Alter => (MoveKind::Alter, self.distribution(name)),
                     DefineAction::Drop => (MoveKind::Drop, Distribution::default()),
+                    DefineAction::Rename(to) if self.distribution(to) != Distribution::default() => {
+                        return Err(Reason::TableExists { table: to.clone() });
+                    }
+                    DefineAction::Rename(_) => (MoveKind::Rename, self.distribution(name)),
                 };
-                self.begin(kind, std::slice::from_ref(name), target, Some(update.clone()), revision)
+                let mut names = vec![name.clone()];
+                names.extend(if let DefineAction::Rename(to) = action { Some(to.clone()) } else { None });
+                self.begin(kind, &names, target, Some(update.clone()), revision)
+            }
+            MapChange::Restart(job) => {
+                let own = self.moves.remove(job).ok_or(Reason::CatalogChanged {})?;
+                let names: Vec<String> = own.names.values().cloned().collect();
+                self.begin(own.kind, &names, own.target, None, revision)
+                    .inspect_err(|_| _ = self.moves.insert(*job, own))
             }
             MapChange::Advance { job, attempt, step } => self.advance(*job, *attempt, *step, revision),
             MapChange::Cancel(job) => self.moves.remove(job).map(drop).ok_or(Reason::CatalogChanged {}),
@@ -183,13 +195,13 @@ impl ShardMap {
         let is_hashed =
             target.is_hashed() || kind.is_restore() && names.iter().any(|name| self.distribution(name).is_hashed());
         let (first_table_id, shared_ids) = (SHARED_TABLE_IDS + self.shared_ids, self.shared_ids + names.len() as u32);
-        if is_hashed && kind != MoveKind::Alter {
+        if is_hashed && !matches!(kind, MoveKind::Alter | MoveKind::Rename) {
             self.shared_ids =
                 Some(shared_ids).filter(|count| *count < MAX_SHARED_IDS).ok_or(Reason::OutOfTableIds {})?;
         }
         let names = names.iter().map(|name| (placement_key(name), name.clone())).collect();
         // Without rows there is nothing to copy first.
-        let is_closed = matches!(kind, MoveKind::Names | MoveKind::Alter | MoveKind::Drop);
+        let is_closed = matches!(kind, MoveKind::Names | MoveKind::Alter | MoveKind::Drop | MoveKind::Rename);
         self.moves.insert(
             revision,
             Move { kind, names, target, first_table_id, update, attempt: is_closed.into(), is_closed },
@@ -211,6 +223,10 @@ impl ShardMap {
 
     fn commit(&mut self, job: u64, own: &Move, revision: u64) {
         for name in own.names.values() {
+            if own.kind == MoveKind::Rename && self.distribution(name) == own.target {
+                self.place(name, Distribution::default(), job, revision).dropped = revision;
+                continue;
+            }
             let target = if own.kind.is_restore() { self.distribution(name) } else { own.target };
             let placement = self.place(name, target, job, revision);
             placement.update = own.update.clone().map(|update| (update, own.first_table_id));

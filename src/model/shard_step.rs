@@ -114,10 +114,12 @@ pub enum MapChange {
         /// The `SchemaUpdate`, encoded.
         update: Bytes,
     },
+    /// Begins a move of tables again, as a new job.
+    Restart(u64),
 }
 
 /// What is done to a hashed table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DefineAction {
     /// It is created in these shards.
     Create(Distribution),
@@ -125,6 +127,8 @@ pub enum DefineAction {
     Alter,
     /// It is dropped.
     Drop,
+    /// It gets this name, which no table has.
+    Rename(String),
 }
 
 /// A step of a move.

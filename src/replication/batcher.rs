@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::peer::wire::Refusal;
 use super::timer::Timer;
 use super::types::{Answers, Batch};
-use crate::model::{Code, Failure};
+use crate::model::{Answer, Code, Failure};
 
 /// The maximum size of a batch in bytes.
 const BATCH_BYTES: usize = 1 << 20;
@@ -45,19 +45,19 @@ const QUEUE: usize = 8192;
 /// The permit of one of the `IN_FLIGHT` batches. Its delivery releases it.
 pub(crate) type InFlightPermit = OwnedSemaphorePermit;
 
-type Reply = oneshot::Sender<Result<Answers, Refusal>>;
+type Reply<A> = oneshot::Sender<Result<Answers<A>, Refusal>>;
 
 /// The encoded items of one submitter.
-struct Submission {
+struct Submission<A> {
     items: Bytes,
     count: usize,
-    reply: Reply,
+    reply: Reply<A>,
 }
 
 /// The queue of items for one way of delivery.
 #[derive(Clone)]
-pub(crate) struct Batcher {
-    queue: mpsc::Sender<Submission>,
+pub(crate) struct Batcher<A = Answer> {
+    queue: mpsc::Sender<Submission<A>>,
     state: Arc<State>,
 }
 
@@ -68,13 +68,13 @@ struct State {
     has_prepared_writes: AtomicBool,
 }
 
-impl Batcher {
+impl<A: Send + 'static> Batcher<A> {
     /// Starts collecting; `deliver` delivers a batch. If they are `paced`, batches wait for clients that are expected
     /// to write again.
-    pub(crate) fn start<D, F>(paced: bool, deliver: D) -> Batcher
+    pub(crate) fn start<D, F>(paced: bool, deliver: D) -> Batcher<A>
     where
         D: Fn(Batch, usize, InFlightPermit) -> F + Send + Sync + 'static,
-        F: Future<Output = Result<Answers, Refusal>> + Send + 'static,
+        F: Future<Output = Result<Answers<A>, Refusal>> + Send + 'static,
     {
         let (queue, waiting) = mpsc::channel(QUEUE);
         let places = Arc::new(Semaphore::new(IN_FLIGHT));
@@ -92,7 +92,7 @@ impl Batcher {
     }
 
     /// Submits items and waits for their answers.
-    pub(crate) async fn submit(&self, items: Bytes, count: usize) -> Result<Answers, Refusal> {
+    pub(crate) async fn submit(&self, items: Bytes, count: usize) -> Result<Answers<A>, Refusal> {
         let (reply, answers) = oneshot::channel();
         if let Err(e) = self.queue.try_send(Submission { items, count, reply }) {
             let full = matches!(e, mpsc::error::TrySendError::Full(_));
@@ -114,18 +114,18 @@ pub(super) async fn yield_to_ready_tasks() {
     }
 }
 
-async fn gather<D, F>(
-    mut waiting: mpsc::Receiver<Submission>,
+async fn gather<A: Send + 'static, D, F>(
+    mut waiting: mpsc::Receiver<Submission<A>>,
     state: Arc<State>,
     mut pacing: Option<Pacing>,
     deliver: D,
 ) where
     D: Fn(Batch, usize, InFlightPermit) -> F + Send + Sync + 'static,
-    F: Future<Output = Result<Answers, Refusal>> + Send + 'static,
+    F: Future<Output = Result<Answers<A>, Refusal>> + Send + 'static,
 {
     let mut timer = Timer::new();
     let mut before: Option<JoinHandle<Instant>> = None;
-    let mut held: Option<Submission> = None;
+    let mut held: Option<Submission<A>> = None;
     loop {
         let first = match held.take() {
             Some(first) => first,
@@ -175,19 +175,19 @@ async fn gather<D, F>(
 }
 
 /// The submissions of one batch.
-struct Gathered {
-    submissions: Vec<Submission>,
+struct Gathered<A> {
+    submissions: Vec<Submission<A>>,
     bytes: usize,
     count: usize,
 }
 
-impl Gathered {
-    fn new(first: Submission) -> Gathered {
+impl<A> Gathered<A> {
+    fn new(first: Submission<A>) -> Gathered<A> {
         Gathered { bytes: first.items.len(), count: first.count, submissions: vec![first] }
     }
 
     /// Adds a submission, or returns it if the batch would be too large.
-    fn add(&mut self, next: Submission) -> Option<Submission> {
+    fn add(&mut self, next: Submission<A>) -> Option<Submission<A>> {
         let (bytes, count) = (self.bytes + next.items.len(), self.count + next.count);
         if bytes > BATCH_BYTES || count > BATCH_ITEMS {
             return Some(next);
@@ -198,7 +198,7 @@ impl Gathered {
     }
 
     /// The batch, and whom to answer. The bytes of a single submission are not copied.
-    fn finish(self) -> (Batch, Vec<(usize, Reply)>) {
+    fn finish(self) -> (Batch, Vec<(usize, Reply<A>)>) {
         let batch = match &self.submissions[..] {
             [lone] => lone.items.clone(),
             all => {
@@ -234,7 +234,7 @@ impl Pacing {
 }
 
 /// Gives each submitter its part of the answers, or the common error.
-fn answer(outcome: Result<Answers, Refusal>, count: usize, replies: Vec<(usize, Reply)>) {
+fn answer<A>(outcome: Result<Answers<A>, Refusal>, count: usize, replies: Vec<(usize, Reply<A>)>) {
     let outcome = match outcome {
         Ok(answers) if answers.0.len() != count => {
             Err(Refusal::Unknown(format!("{} answers came for {count} writes", answers.0.len())))
@@ -388,7 +388,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_batch_that_gave_its_place_back_holds_up_none() {
         let (began, mut batches) = mpsc::unbounded_channel();
-        let batcher = Batcher::start(true, move |_, count, place| {
+        let batcher = Batcher::<Answer>::start(true, move |_, count, place| {
             drop(place);
             began.send(count).unwrap();
             std::future::pending()

@@ -54,14 +54,17 @@ mod upgrade;
 mod write_gate;
 
 pub use ask_nodes::Responder;
+pub(crate) use batcher::Batcher;
 pub use directory::{DirectoryError, Inspected, inspect};
 pub use disk_space::least_free;
 pub use group::{Check, Group, ReadWant};
 pub use members::request::{ChangeOrder, Led};
 pub use peer::dial::Greeted;
+pub(crate) use peer::wire::{DetailedFailure, Refusal as BatchRefusal};
 pub use recovery::Recovery;
 pub use replay::Replay;
 pub use scratch::Scratch;
 pub use start::StartError;
+pub(crate) use types::{Answers, Batch};
 pub(crate) use upgrade::upgrade_obstacle;
 pub use write_gate::HoldScope;

@@ -52,7 +52,7 @@ pub(crate) struct Batch {
 
 /// The answers to a batch, one per item. A digest is answered like a write that changed nothing.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Answers(pub(crate) Vec<Answer>);
+pub(crate) struct Answers<A = Answer>(pub(crate) Vec<A>);
 
 impl Item {
     /// A write of `actor`, in a cluster that uses `edition`.

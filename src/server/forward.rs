@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use warp::reply::Response;
 
 use super::reply;
-use super::request::{DDB_COMMAND, IDEMPOTENCY_KEY, RequestContext};
+use super::request::{DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext};
 use crate::model::{Code, Distribution, Failure, ShardId, WriteOutcome};
 use crate::protocol::{Changed, decode_failure};
 use crate::service::{Body, BulkError, Exchange, Head, Session, Upload};
@@ -27,7 +27,7 @@ pub(super) struct Forwarded;
 
 /// The head with which a request is forwarded. Other headers concern only the client's connection.
 pub(super) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap) -> Head {
-    let kept = [ACCEPT, AUTHORIZATION, CONTENT_TYPE, DDB_COMMAND, IDEMPOTENCY_KEY, IF_MATCH, IF_NONE_MATCH];
+    let kept = [ACCEPT, AUTHORIZATION, CONTENT_TYPE, DDB_COMMAND, IDEMPOTENCY_KEY, IF_MATCH, IF_NONE_MATCH, PREFER];
     let headers = headers.iter().filter(|(name, _)| kept.contains(name));
     Head {
         // The server leaves the body out.
@@ -71,18 +71,24 @@ pub(super) async fn to_each(
     request: &RequestContext,
 ) -> Result<Response, Failure> {
     let mut all = Changed { table: request.table.clone(), rows: 0, transactions: 0, revision: 0 };
+    // The command that the shards continue, and its highest revision.
+    let (mut command, mut written) = (None, None);
     for shard in shards.shards() {
         let mut head = Head {
             path: format!("{}{}shard={shard}", head.path, if head.path.contains('?') { '&' } else { '?' }),
             ..head.clone()
         };
         head.caller.split_at = Some(moved_at);
+        head.headers.extend(command.clone().map(|command| (DDB_COMMAND, command)));
         let deadline = Instant::now() + request.params.timeout;
         let (failure, rows) = match session.forward(shard, head, Body::Whole(request.body.clone()), deadline).await {
-            Ok(Exchange { body: Body::Whole(body), .. }) => match serde_json::from_slice::<Changed>(&body) {
+            Ok(Exchange { headers, body: Body::Whole(body), .. }) => match serde_json::from_slice::<Changed>(&body) {
                 Ok(Changed { rows, transactions, revision, .. }) => {
                     (all.rows, all.transactions, all.revision) =
                         (all.rows + rows, all.transactions + transactions, all.revision.max(revision));
+                    if let Some(own) = headers.get(DDB_COMMAND) {
+                        (command, written) = (Some(own.clone()), written.max(Some(revision)));
+                    }
                     continue;
                 }
                 Err(error) => {
@@ -101,6 +107,7 @@ pub(super) async fn to_each(
         let failure = failure.with_consequence(&format!("{rows} rows were changed before it stopped in shard {shard}"));
         return reply::bulk_error(BulkError { failure: failure.unknown(), rows: Some(rows) });
     }
+    all.revision = written.unwrap_or(all.revision);
     let mut response = reply::at_revision(reply::encoded(200, &all)?, all.revision);
     response.extensions_mut().insert(Forwarded);
     Ok(response)

@@ -21,6 +21,9 @@ pub(super) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempote
 /// The header with the first revision of the command that a write continues.
 pub(super) const DDB_COMMAND: HeaderName = HeaderName::from_static("ddb-command");
 
+/// With `return=minimal`, the description of a hashed table has no sizes, and needs one shard only.
+pub(super) const PREFER: HeaderName = HeaderName::from_static("prefer");
+
 /// The content types for files, including those of clients that do not set one.
 const LINE_TYPES: [&[u8]; 7] = [
     b"application/x-ndjson",

@@ -3,13 +3,36 @@
 use warp::reply::Response;
 
 use super::app::App;
-use super::request::RequestContext;
-use super::routes::Route;
+use super::request::{DDB_COMMAND, RequestContext};
+use super::routes::{Endpoint, Route};
 use super::shard_target::target;
 use super::{forward, reply};
-use crate::model::Failure;
+use crate::model::{Code, Failure, WriteOutcome};
 use crate::protocol::Written;
 use crate::service::{Head, Route as Destination, Session, Target, Upload};
+
+/// The most bytes of a write that is sent to its shard in a batch.
+const MAX_PLAIN_BYTES: usize = 64 << 10;
+
+/// Whether it is a request for one row, which this node can answer by a call to its shard.
+fn is_plain(endpoint: Endpoint, request: &RequestContext) -> bool {
+    use Endpoint::{DeleteRow, DeleteV0, GetRow, InsertNew, InsertV0, PatchRow, PutRow, UpdateV0};
+    matches!(endpoint, GetRow | PutRow | PatchRow | DeleteRow | InsertNew | InsertV0 | UpdateV0 | DeleteV0)
+        && request.body.len() <= MAX_PLAIN_BYTES
+        && request.params.get("at").is_none()
+        && !request.headers.contains_key(DDB_COMMAND)
+}
+
+/// Whether the shard has to get the whole request after such a call, to wait for a catalog or to find its leader.
+fn needs_forwarding(failure: &Failure, is_write: bool) -> bool {
+    use Code::{Forbidden, NoLeader, ShuttingDown, TableMoved, TableNotFound, Unauthenticated};
+    match failure.fate {
+        WriteOutcome::Unknown => !is_write && failure.code == NoLeader,
+        WriteOutcome::NotApplied => {
+            matches!(failure.code, TableMoved | TableNotFound | Forbidden | Unauthenticated | ShuttingDown)
+        }
+    }
+}
 
 impl App {
     /// Answers a request whose body has been read.
@@ -32,6 +55,13 @@ impl App {
             let answer = match session.route(&target, key, request.deadline).await {
                 Ok(Destination::Here) => self.route(route.endpoint, session, request.attempt()).await,
                 Ok(Destination::Forward(shard)) => {
+                    if is_plain(route.endpoint, &request) {
+                        session.relay = Some(shard);
+                        match self.route(route.endpoint, session, request.attempt()).await {
+                            Err(failure) if needs_forwarding(&failure, is_write) => session.relay = None,
+                            answer => return answer,
+                        }
+                    }
                     return forward::whole(session, shard, head, &request, is_write).await.or_else(refuse);
                 }
                 Ok(Destination::Each(shards, moved_at)) => {

@@ -1,13 +1,13 @@
 //! What each request needs in a cluster with shards.
 
 use super::handlers::write::given_id;
-use super::request::RequestContext;
+use super::request::{PREFER, RequestContext};
 use super::routes::Endpoint;
 use crate::model::{Distribution, Failure, Need, Write};
 use crate::protocol::{
-    Moment, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
-    parse_leader_request, parse_members_request, parse_row_body, parse_sql, parse_table_shards, parse_transaction,
-    parse_update,
+    Moment, Undo, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
+    parse_leader_request, parse_members_request, parse_row_body, parse_sql, parse_sql_params, parse_table_shards,
+    parse_transaction, parse_update,
 };
 use crate::service::{TableUse, Target};
 
@@ -29,6 +29,18 @@ fn tables(write: &Write) -> Vec<String> {
     names
 }
 
+fn undo(body: &[u8]) -> Result<Target, Failure> {
+    Ok(match Undo::parse(body)? {
+        Undo { table: Some(table), revision, .. } => Target::Table(table, TableUse::Undo(revision)),
+        Undo { revision: Some(revision), .. } => Target::Revision(revision),
+        _ => Target::AllTables("name one with --table"),
+    })
+}
+
+fn wants_schema_only(request: &RequestContext) -> bool {
+    request.headers.get(PREFER).is_some_and(|value| value == "return=minimal")
+}
+
 fn rows(write: &Write) -> Target {
     let mut rows = Vec::new();
     write.each_row(&mut |table, id| rows.push((table.into(), id.into())));
@@ -43,8 +55,14 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
     use Endpoint::*;
     let (body, table) = (&request.body, |used| Target::Table(request.table.clone(), used));
     let target = match endpoint {
-        Sql => return parse_sql(body).and_then(|(query, may_write)| Ok((Target::sql(&query.text)?, may_write))),
-        QuerySql => Target::sql(request.params.get("query").unwrap_or_default())?,
+        Sql => {
+            return parse_sql(body)
+                .and_then(|(query, may_write)| Ok((Target::sql(&query.text, Some(&query.params))?, may_write)));
+        }
+        QuerySql => {
+            let params = request.params.get("params").and_then(|text| parse_sql_params(text).ok());
+            Target::sql(request.params.get("query").unwrap_or_default(), params.as_ref())?
+        }
         GetRow | PutRow | PatchRow | DeleteRow | RowHistory => {
             Target::Rows(vec![(request.table.clone(), request.row_id.clone())])
         }
@@ -57,11 +75,13 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
             table(TableUse::Take(request.params.filters()?))
         }
         UpdateRows | DeleteRows => table(TableUse::Change(request.params.filters()?)),
-        DescribeTable if request.params.get("at").is_none() => table(TableUse::Read(Vec::new())),
+        DescribeTable if request.params.get("at").is_none() && !wants_schema_only(request) => {
+            table(TableUse::Read(Vec::new()))
+        }
         Import if request.params.get("replacement").is_none() => table(TableUse::Schema),
         DescribeTable | CreateIndex | DropIndex => table(TableUse::Schema),
         Import | BeginReplacement | EndReplacement | DropReplacement => table(TableUse::Unsupported("replacements")),
-        TableHistory => table(TableUse::Unsupported("lists of commands")),
+        TableHistory => table(TableUse::Read(Vec::new())),
         #[cfg(feature = "next-edition")]
         Truncate => table(TableUse::Schema),
         DropTable => Target::Drop(request.table.clone()),
@@ -79,11 +99,7 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
             shards => Target::Create(tables(&parse_create_table(body)?), shards.map(Distribution::first)),
         },
         CreateTableV0 => Target::Create(tables(&parse_create_table_v0(body)?), None),
-        Undo => match crate::protocol::Undo::parse(body)? {
-            crate::protocol::Undo { table: Some(table), .. } => Target::Table(table, TableUse::Unsupported("undos")),
-            crate::protocol::Undo { revision: Some(revision), .. } => Target::Revision(revision),
-            _ => Target::AllTables("name one with --table"),
-        },
+        Undo => undo(body)?,
         ChangeNodes => {
             let own = parse_members_request(body)?;
             let ids = own.add.iter().map(|node| node.id).chain(own.replace.iter().map(|node| node.id));

@@ -4,23 +4,14 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::routing::{Needed, TableUse, Target};
 use super::session::Session;
-use crate::model::{Code, Distribution, Failure, Filter, Op, Reason, Refusal, ShardId, not_for_hashed};
+use crate::model::{Code, Distribution, Failure, Filter, Reason, Refusal, ShardId, not_for_hashed};
 use crate::mutants::{Mutant, on};
 use crate::store::LocalShard;
 use crate::world::random_u64;
 
-/// The shard of all rows that pass these filters, if one fixes the shard key.
+/// The shard of all rows that pass these filters, if there is one.
 fn fixed_shard(distribution: Distribution, filters: &[Filter]) -> Option<ShardId> {
-    // Other spellings of a number are filters for the same integer id.
-    let is_exact =
-        |text: &str| text.trim().parse::<f64>().is_err() || text.parse::<i64>().is_ok_and(|id| id.to_string() == text);
-    let mut of_ids = filters.iter().filter(|filter| ["id", "row_id"].contains(&filter.column.as_str()));
-    let key = of_ids.find_map(|filter| match filter.op {
-        Op::Eq if is_exact(&filter.text) => Some(filter.text.as_str()),
-        Op::Prefix => distribution.key_of_prefix(&filter.text),
-        _ => None,
-    });
-    key.map(|key| distribution.shard_of(key))
+    Some(distribution.narrowed_by(filters)).filter(|own| !own.is_hashed()).map(Distribution::first)
 }
 
 fn refuse(reason: Reason) -> Needed {
@@ -28,6 +19,15 @@ fn refuse(reason: Reason) -> Needed {
 }
 
 impl Session {
+    /// Whether SQL takes the columns of these filters for the row id of a table. They might be aliases.
+    fn is_id(&self, table: &str, filters: &[Filter]) -> bool {
+        let [table] = &self.group().local().named_ignoring_case(table)[..] else { return false };
+        let id = if table.id_column().is_some() { "id" } else { "row_id" };
+        let is_namesake = |name: &String| name != id && name.eq_ignore_ascii_case(id);
+        filters.iter().all(|filter| filter.column == id)
+            && !table.columns.iter().any(|column| is_namesake(&column.name))
+    }
+
     /// What a request needs whose tables include the hashed `table`. `key` is its idempotency key.
     pub(super) fn needed_for_hashed(
         &self,
@@ -45,19 +45,26 @@ impl Session {
         let only = self.shard_filter.map(|shard| if distribution.contains(shard) { shard } else { near });
         let is_together = self.tables.iter().all(|name| map.distribution(name) == distribution);
         Needed::one(match target {
-            Target::Sql(own) if own.is_query() && !(is_together && only.is_some()) => return Needed::Scatter,
-            Target::Sql(own) if own.is_query() => only.unwrap_or(near),
+            Target::Sql(own, filters)
+                if let Some(shard) = fixed_shard(distribution, filters).filter(|_| only.is_none())
+                    && own.tables.iter().eq(&self.tables)
+                    && (shard != local.id || self.is_id(table, filters)) =>
+            {
+                shard
+            }
+            Target::Sql(own, _) if own.is_query() && !(is_together && only.is_some()) => return Needed::Scatter,
+            Target::Sql(own, _) if own.is_query() => only.unwrap_or(near),
             Target::Create(..) => near,
             _ if !is_together => return Needed::Refused(super::routing::split(map, &self.tables)),
-            Target::Sql(own) if own.defines && own.statements > 1 => {
+            Target::Sql(own, _) if own.defines && own.statements > 1 => {
                 let failure = Failure::new(
                     Code::CrossShard,
                     format!("the schema of the hashed table \"{table}\" is changed among other statements"),
                 );
                 return Needed::Refused(failure.hint("send that statement alone"));
             }
-            Target::Sql(own) if own.defines => near,
-            Target::Sql(_) => {
+            Target::Sql(own, _) if own.defines => near,
+            Target::Sql(..) => {
                 self.redirect.or(self.caller.and(Some(local.id).filter(|id| *id == near))).unwrap_or_else(any)
             }
             Target::Rows(rows) => {
@@ -83,6 +90,10 @@ impl Session {
             Target::Table(_, TableUse::NewRow) if self.caller.is_some() && on(Mutant::NewIdRoutedAtRandom) => near,
             Target::Table(_, TableUse::NewRow) => any(),
             Target::Table(_, TableUse::Schema) | Target::Drop(_) | Target::Tables(_) => near,
+            // Only the shard that wrote a revision knows its command.
+            Target::Table(_, TableUse::Undo(revision)) => {
+                revision.map(|own| map.shard_of_revision(own)).filter(|own| distribution.contains(*own)).unwrap_or(near)
+            }
             Target::Table(_, TableUse::Unsupported(what)) => return refuse(not_for_hashed(table, what)),
             _ => return refuse(not_for_hashed(table, "such requests")),
         })

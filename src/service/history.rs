@@ -33,25 +33,40 @@ impl Session {
     pub(crate) async fn table_history(
         &self,
         table: &str,
-        PageRequest { since, limit, cursor }: PageRequest<'_, u64>,
-        deadline: Instant,
+        page: PageRequest<'_, u64>,
+        options: &RequestOptions<'_>,
     ) -> Result<CommandList, Failure> {
-        self.require_history(deadline).await?;
-        let view = self.read(self.consistency, deadline).await?;
-        let revision = view.revision();
-        view.table(table)?;
+        self.require_history(options.deadline).await?;
+        let mut list = if self.is_scattered {
+            Box::pin(self.list_scattered_commands(table, &page, options)).await?
+        } else {
+            let view = self.read(self.consistency, options.deadline).await?;
+            view.table(table)?;
+            let since = page.since.map(|since| self.revision_of(&view, since)).transpose()?;
+            self.list_commands(view, table, since, (page.limit, page.cursor)).await?
+        };
+        let has_more = list.commands.len() as u64 > page.limit;
+        list.commands.truncate(page.limit as usize);
+        list.cursor = list.commands.last().filter(|_| has_more).map(|last| last.revision.to_string());
+        Ok(list)
+    }
+
+    /// The commands of a page in one view, and one more if there is any.
+    pub(super) async fn list_commands(
+        &self,
+        view: View,
+        table: &str,
+        since: Option<u64>,
+        (limit, cursor): (u64, Option<u64>),
+    ) -> Result<CommandList, Failure> {
         let hidden = view.unreadable_through(0, |name| name == table).map_err(read_error(self.group()))?;
         // The table that a revision restored has replaced the one that it dropped.
         let oldest = hidden.map_or(view.oldest(), |dropped| dropped - 1).max(view.moved_at(table));
-        let since = since.map(|since| self.revision_of(&view, since)).transpose()?;
-        let (group, name) = (self.group().clone(), table.to_string());
+        let (group, name, revision) = (self.group().clone(), table.to_string(), view.revision());
         let (from, before) = (since.unwrap_or(oldest).max(oldest), cursor.unwrap_or(u64::MAX));
         let find = move || last_commands(&view, &name, (oldest, from), before, limit + 1).map_err(read_error(&group));
-        let (mut commands, is_exhausted) = blocking(find).await?;
-        let has_more = commands.len() as u64 > limit;
-        commands.truncate(limit as usize);
-        let cursor = commands.last().filter(|_| has_more).map(|last| last.revision.to_string());
-        Ok(CommandList { commands, cursor, complete: is_exhausted && oldest == 0, revision })
+        let (commands, is_exhausted) = blocking(find).await?;
+        Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision })
     }
 
     /// The versions of a row, as JSON.
@@ -158,7 +173,7 @@ fn last_commands(
     before: u64,
     limit: u64,
 ) -> Result<(Vec<Command>, bool), StoreError> {
-    let mut search_bytes = FIRST_SEARCH_BYTES;
+    let (mut search_bytes, is_first_shard) = (FIRST_SEARCH_BYTES, view.distribution(table).first() == view.shard_id());
     loop {
         let start = view.revision_before_last(search_bytes)?.unwrap_or(from).max(from);
         let mut found: BTreeMap<(u64, Option<String>), Command> = BTreeMap::new();
@@ -167,7 +182,10 @@ fn last_commands(
             let revision = revision?;
             // A command that began earlier may have changed rows there, unless that is no longer in the history.
             let is_earlier = revision.command <= start && start > oldest;
-            if revision.changes.is_empty() || revision.command >= before || is_earlier {
+            // Each shard of a hashed table has changed its schema, and the first one tells that.
+            let is_told =
+                !is_first_shard && revision.changes.iter().all(|change| matches!(change, Changed::Schema(..)));
+            if revision.changes.is_empty() || revision.command >= before || is_earlier || is_told {
                 continue;
             }
             let by = Some(revision.by).filter(|by| !by.is_empty());
@@ -176,13 +194,7 @@ fn last_commands(
                 || Command { revision: revision.command, time: utc_ms(revision.at_ms), by, op: String::new(), rows: 0 };
             let command = found.entry(key).or_insert_with(new);
             for change in &revision.changes {
-                let op = operation(change);
-                if command.op.is_empty() || op == "replace" {
-                    command.op = op.into();
-                } else if command.op != op && command.op != "replace" {
-                    command.op = "change".into();
-                }
-                command.rows += u64::from(matches!(change, Changed::Row(_)));
+                add_changes(command, operation(change), u64::from(matches!(change, Changed::Row(_))));
             }
         }
         if found.len() as u64 >= limit || start == from {
@@ -190,6 +202,16 @@ fn last_commands(
         }
         search_bytes *= 4;
     }
+}
+
+/// Counts further changes of a command.
+pub(super) fn add_changes(command: &mut Command, op: &str, rows: u64) {
+    if command.op.is_empty() || op == "replace" {
+        command.op = op.into();
+    } else if command.op != op && command.op != "replace" {
+        command.op = "change".into();
+    }
+    command.rows += rows;
 }
 
 fn operation(change: &Changed) -> &'static str {

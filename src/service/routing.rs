@@ -13,7 +13,7 @@ use super::blocking::read_error;
 use super::session::Session;
 use crate::model::{
     AuthMode, Code, Detail, Distribution, Failure, Filter, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap,
-    TableRight, WriteOutcome, not_for_hashed,
+    SqlParams, TableRight, WriteOutcome, not_for_hashed,
 };
 use crate::shards::{Body, Caller, Exchange, Freshness, Head, calls, no_shard};
 use crate::sql::TableReferences;
@@ -42,6 +42,8 @@ pub(crate) enum TableUse {
     NewRow,
     /// It needs the schema, and sends its writes to the shards that they concern.
     Schema,
+    /// It reverts changes: those of the command of this revision, or a range.
+    Undo(Option<u64>),
     /// It does what a hashed table cannot.
     Unsupported(&'static str),
 }
@@ -68,8 +70,8 @@ pub(crate) enum Target {
     Drop(String),
     /// The shard for a new table, which is the first of these; the others are its parents.
     Create(Vec<String>, Option<ShardId>),
-    /// The shard that has all tables of some SQL.
-    Sql(Arc<TableReferences>),
+    /// The shard that has all tables of some SQL; with the filters for its id, if it is a query of one table.
+    Sql(Arc<TableReferences>, Vec<Filter>),
     /// The shard that wrote a revision.
     Revision(u64),
     /// All tables, which must be in one shard; with what to do otherwise.
@@ -78,8 +80,10 @@ pub(crate) enum Target {
 
 impl Target {
     /// That of SQL.
-    pub(crate) fn sql(text: &str) -> Result<Target, Failure> {
-        TableReferences::of(text).map(Target::Sql)
+    pub(crate) fn sql(text: &str, params: Option<&SqlParams>) -> Result<Target, Failure> {
+        let references = TableReferences::of(text)?;
+        let filters = references.id_filters(params);
+        Ok(Target::Sql(references, filters))
     }
 }
 
@@ -197,6 +201,7 @@ impl Session {
             let (local, view) = (shards.required()?, self.group().local());
             (self.catalog_version, self.routed_at, self.is_scattered) = (local.map.version, local.map.revision, false);
             self.tables = self.tables_of(target, &view, is_placed, deadline).await?;
+            self.hashed_over = local.map.first_hashed(&self.tables).map(|(_, shards)| shards);
             let is_lost = self.tables.iter().any(|name| local.map.is_lost(name));
             let may_pass = !is_lost && local.map.version >= sender_version;
             let (needed, refused) = match self.needed(target, &local, key)? {
@@ -239,11 +244,11 @@ impl Session {
     }
 
     fn needed(&self, target: &Target, local: &LocalShard, key: Option<&str>) -> Result<Needed, Failure> {
-        if let Some(table) = self.tables.iter().find(|name| local.map.distribution(name).is_hashed()) {
+        if let Some((table, _)) = local.map.first_hashed(&self.tables) {
             return Ok(self.needed_for_hashed(target, local, table, key));
         }
         let shards = needed_shards(target, &local.map, &self.tables)?;
-        let is_query = matches!(target, Target::Sql(own) if own.is_query());
+        let is_query = matches!(target, Target::Sql(own, _) if own.is_query());
         Ok(if is_query && shards.len() > 1 { Needed::Scatter } else { Needed::Shards(shards) })
     }
 
@@ -311,8 +316,8 @@ impl Session {
                 let mut seen = BTreeSet::new();
                 rows.iter().map(|(table, _)| table).filter(|table| seen.insert(*table)).cloned().collect()
             }
-            Target::Sql(references) if references.dropped_indexes.is_empty() => expand_views(view, references)?,
-            Target::Sql(references) => {
+            Target::Sql(references, _) if references.dropped_indexes.is_empty() => expand_views(view, references)?,
+            Target::Sql(references, _) => {
                 let is_dropped =
                     |index: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(index));
                 let all = Box::pin(self.list_all_tables(false, deadline)).await?.tables.into_iter();
@@ -341,7 +346,7 @@ impl Session {
         let is_missing = |name: &&String| {
             map.distribution(name) == Distribution::default() && view.named_ignoring_case(name).is_empty()
         };
-        let creates = matches!(target, Target::Create(..)) || matches!(target, Target::Sql(own) if own.creates);
+        let creates = matches!(target, Target::Create(..)) || matches!(target, Target::Sql(own, _) if own.creates);
         if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !creates) {
             view.table(name)?;
         }
@@ -415,9 +420,8 @@ impl Session {
         deadline: Instant,
     ) -> Result<Exchange, Failure> {
         let shards = &self.service.shards;
-        let is_stale = self.consistency.level == crate::model::Level::Stale && self.consistency.min_revision.is_none();
         let connection =
-            shards.connect(shard, if is_stale { Freshness::Any } else { Freshness::Current }, deadline).await?;
+            shards.connect(shard, if self.is_stale() { Freshness::Any } else { Freshness::Current }, deadline).await?;
         head.caller = Caller { version: self.catalog_version, origin: self.origin, ..head.caller };
         shards.links.send(connection, head, body).await
     }
@@ -446,8 +450,10 @@ fn needed_shards(target: &Target, map: &ShardMap, tables: &[String]) -> Result<B
             shards => Ok(shards),
         },
         Target::AllTables(hint) => all(hint),
-        Target::Sql(own) if own.checks_all_keys => all("name a table: PRAGMA foreign_key_check(TABLE)"),
-        Target::Sql(own) if own.removes_table && own.statements > 1 && of_tables.iter().any(|shard| *shard != MAIN) => {
+        Target::Sql(own, _) if own.checks_all_keys => all("name a table: PRAGMA foreign_key_check(TABLE)"),
+        Target::Sql(own, _)
+            if own.removes_table && own.statements > 1 && of_tables.iter().any(|shard| *shard != MAIN) =>
+        {
             Err(cross_shard(
                 "a table outside shard 0 is dropped or renamed among other statements",
                 "send that statement alone",

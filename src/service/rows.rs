@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::blocking::{blocking, read_error};
@@ -9,30 +11,114 @@ use super::output::Revisioned;
 use super::request_options::RequestOptions;
 use super::session::Session;
 use super::time_travel::Scope;
+use super::trace::Wait;
 use super::warnings::history_lost;
 use crate::model::{
-    Answer, Applied, Cell, Code, Effect, Failure, Operation, Principal, Row, RowKey, SECOND_EDITION, Table, Value,
-    Write,
+    Actor, Answer, Applied, Cell, Code, Effect, Failure, Level, Operation, Principal, Requester, Row, RowKey,
+    SECOND_EDITION, ShardId, Table, Value, Write,
 };
-use crate::protocol::Transacted;
-use crate::store::{View, try_nonblocking};
+use crate::protocol::{Transacted, write_row};
+use crate::replication::ReadWant;
+use crate::shards::{Freshness, calls};
+use crate::store::{StoreError, View, try_nonblocking};
+
+/// Larger rows are not sent in a batch, whose memory no limit counts.
+const MAX_RELAYED_BYTES: usize = 16 << 10;
+
+calls! {
+    /// Asks for a row, in a batch of such calls. Without a reply, the whole request has to be forwarded.
+    GetRow = "get-row" { actor: Actor, table: String, row_id: String, is_stale: bool } -> Option<(EncodedRow, u64)>;
+}
+
+/// A row as JSON.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct EncodedRow {
+    pub(crate) json: Bytes,
+    pub(crate) revision: u64,
+    /// That of its table's schema.
+    pub(crate) schema_revision: u64,
+}
+
+impl EncodedRow {
+    fn new(
+        table: &Table,
+        row: &Row,
+        hold: impl FnOnce(Vec<u8>) -> Result<Bytes, Failure>,
+    ) -> Result<EncodedRow, Failure> {
+        let mut json = Vec::with_capacity(256);
+        write_row(&mut json, table, row, None);
+        Ok(EncodedRow { json: hold(json)?, revision: row.revision, schema_revision: table.revision })
+    }
+}
+
+fn no_row(table: &Table, row_id: &str) -> Failure {
+    Failure::new(Code::RowNotFound, format!("table \"{}\" has no row \"{}\"", table.name, row_id.escape_debug()))
+}
+
+type RelayedRow = Result<Option<(EncodedRow, u64)>, Failure>;
+
+/// The reply to a call for a row.
+fn find_row(view: &View, GetRow { actor, table, row_id, .. }: &GetRow) -> Result<RelayedRow, StoreError> {
+    let find = || {
+        view.check_served(std::slice::from_ref(table), u64::MAX).ok()?;
+        (view.distribution(table).shard_of(row_id) == view.shard_id()).then_some(())?;
+        let table = view.clone().seen_by(&Requester { actor: actor.clone(), trial: None }).ok()?.table(table).ok()?;
+        Some((RowKey::new(&table, row_id).ok()?, table))
+    };
+    let Some((key, table)) = find() else { return Ok(Ok(None)) };
+    Ok(match view.row(&table, &key)? {
+        None => Err(no_row(&table, row_id)),
+        Some(row) if row.values.iter().map(Value::size).sum::<usize>() > MAX_RELAYED_BYTES => Ok(None),
+        Some(row) => EncodedRow::new(&table, &row, |json| Ok(json.into())).map(|row| Some((row, view.revision()))),
+    })
+}
 
 impl Session {
-    /// A row and its table.
     pub(crate) async fn get_row(
         &self,
         table: &str,
         row_id: &str,
         options: &RequestOptions<'_>,
-    ) -> Result<Revisioned<(Arc<Table>, Row)>, Failure> {
+    ) -> Result<Revisioned<EncodedRow>, Failure> {
+        if let Some(shard) = self.relay {
+            return Box::pin(self.get_elsewhere(shard, (table, row_id), options.deadline)).await;
+        }
         let view = self.snapshot(Scope::Row(table, row_id), options).await?;
         let table = view.table(table)?;
         let key = RowKey::new(&table, row_id)?;
-        let Some(row) = self.read_row(&view, &table, key).await? else {
-            let message = format!("table \"{}\" has no row \"{}\"", table.name, row_id.escape_debug());
-            return Err(Failure::new(Code::RowNotFound, message));
-        };
-        Ok(Revisioned { value: (table, row), revision: view.revision() })
+        let row = self.read_row(&view, &table, key).await?.ok_or_else(|| no_row(&table, row_id))?;
+        Ok(Revisioned { value: EncodedRow::new(&table, &row, |json| self.hold(json))?, revision: view.revision() })
+    }
+
+    async fn get_elsewhere(
+        &self,
+        shard: ShardId,
+        (table, row_id): (&str, &str),
+        deadline: Instant,
+    ) -> Result<Revisioned<EncodedRow>, Failure> {
+        let (actor, is_stale) = (self.requester.actor.clone(), self.is_stale());
+        let call = GetRow { actor, table: table.into(), row_id: row_id.into(), is_stale };
+        let freshness = if is_stale { Freshness::Any } else { Freshness::Current };
+        let reply = self.service.shards.call_batched((shard, freshness), &call, deadline);
+        let reply = self.trace.measure(Wait::Quorum, reply).await?;
+        let (value, revision) = reply.ok_or_else(|| Failure::new(Code::TableMoved, "the row is in another shard"))?;
+        Ok(Revisioned { value, revision })
+    }
+
+    /// Answers the calls of another shard from one view.
+    pub(super) async fn get_for_others(
+        &self,
+        calls: Vec<(GetRow, Instant)>,
+        deadline: Instant,
+    ) -> Result<Vec<RelayedRow>, Failure> {
+        let level = if calls.iter().all(|(call, _)| call.is_stale) { Level::Stale } else { Level::Linearizable };
+        let want = ReadWant { level, ..ReadWant::default() };
+        let view = self.service.read(&Requester::trusted(), want, deadline).await?;
+        let find_all = move || calls.iter().map(|(call, _)| find_row(&view, call)).collect();
+        match try_nonblocking(&find_all) {
+            Some(rows) => Result::map_err(rows, read_error(self.group())),
+            None => self.group().read_blocking(find_all).await,
+        }
     }
 
     /// The current revision of a row, if it exists.
@@ -93,7 +179,9 @@ impl Session {
         let key =
             options.key_for(&Write::InsertNew { table: table.into(), row_id: String::new(), cells: cells.clone() })?;
         let (view, now_ms) = (self.group().local(), self.group().now_ms());
-        let row_id = view.distribution(table).text_id_in(view.shard_id(), || crate::world::time_uuid(now_ms));
+        let row_id = view
+            .distribution(table)
+            .text_id_in(self.relay.unwrap_or(view.shard_id()), || crate::world::time_uuid(now_ms));
         drop(view);
         let write = Write::InsertNew { table: table.into(), row_id, cells };
         match self.propose(write, key, options.deadline).await? {

@@ -11,10 +11,12 @@ use super::blocking::store_failure;
 use super::operation::Operation;
 use super::state::Service;
 use super::trace::{Trace, Wait};
-use crate::model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Requester, ShardId, Token, Write};
+use crate::model::{
+    Actor, Answer, AuthMode, Code, Detail, Distribution, Failure, IdempotencyKey, Requester, ShardId, Token, Write,
+};
 use crate::replication::{Group, ReadWant};
 use crate::secrets::digest_of;
-use crate::shards::{Caller, Propose};
+use crate::shards::{Caller, Freshness, Propose};
 use crate::store::View;
 use crate::world::Origin;
 
@@ -47,6 +49,10 @@ pub struct Session {
     pub(super) is_scattered: bool,
     /// The shard that its SQL was found to need.
     pub(super) redirect: Option<ShardId>,
+    /// The shards of its first hashed table when it was routed.
+    pub(super) hashed_over: Option<Distribution>,
+    /// The shard that has its row, if that is another one and this node answers nevertheless.
+    pub(crate) relay: Option<ShardId>,
 }
 
 /// How an operation has ended.
@@ -81,6 +87,8 @@ impl Session {
             routed_at: 0,
             is_scattered: false,
             redirect: None,
+            hashed_over: None,
+            relay: None,
         }
     }
 
@@ -158,6 +166,18 @@ impl Session {
         self.service.answers.hold(answer)
     }
 
+    /// The session of a client of another node, which has routed its operation.
+    pub(super) fn on_behalf_of(&self, actor: Actor) -> Session {
+        let trial = (self.group().auth_mode() == AuthMode::Trial).then(Default::default);
+        let catalog_version = self.service.shards.version().max(1);
+        Session { requester: Requester { actor, trial }, catalog_version, ..self.clone() }
+    }
+
+    /// Whether its reads need no quorum.
+    pub(super) fn is_stale(&self) -> bool {
+        self.consistency.level == crate::model::Level::Stale && self.consistency.min_revision.is_none()
+    }
+
     pub(super) fn group(&self) -> &Group {
         &self.service.group
     }
@@ -191,7 +211,14 @@ impl Session {
                 Failure::new(Code::TableMoved, "the cluster has got shards meanwhile").hint("send the request again")
             );
         }
-        view.check_served(if self.is_scattered { &[] } else { &self.tables }, self.routed_at)
+        if self.is_scattered {
+            return Ok(());
+        }
+        let hashed_over = view.shard().and_then(|local| local.map.first_hashed(&self.tables));
+        if self.relay.is_some() || hashed_over.is_some_and(|(_, shards)| Some(shards) != self.hashed_over) {
+            return Err(Failure::new(Code::TableMoved, "the rows are in another shard").hint("send the request again"));
+        }
+        view.check_served(&self.tables, self.routed_at)
     }
 
     /// An operation that a move stops after its first write has taken effect in part.
@@ -206,6 +233,9 @@ impl Session {
 
     /// Replicates a write of the client.
     pub(super) async fn propose(&self, write: Write, key: Option<IdempotencyKey>, deadline: Instant) -> Answer {
+        if let Some(shard) = self.relay {
+            return Box::pin(self.propose_elsewhere(shard, write, key, deadline)).await;
+        }
         let has_effect = !write.changes_nothing();
         let answer = self.trace.measure(Wait::Write, self.service.propose(&self.requester, write, key, deadline)).await;
         if has_effect && answer.is_ok() {
@@ -222,12 +252,31 @@ impl Session {
         key: IdempotencyKey,
         deadline: Instant,
     ) -> Answer {
-        let shards = &self.service.shards;
-        if shard == shards.id() {
-            return self.propose(write, Some(key), deadline).await;
+        match shard == self.service.shards.id() {
+            true => self.propose(write, Some(key), deadline).await,
+            false => self.propose_elsewhere(shard, write, Some(key), deadline).await,
         }
-        let call = Propose { actor: self.requester.actor.clone(), write, key: Some(key) };
-        let answer = self.trace.measure(Wait::Write, shards.call(shard, &call, deadline)).await;
+    }
+
+    async fn propose_elsewhere(
+        &self,
+        shard: ShardId,
+        write: Write,
+        key: Option<IdempotencyKey>,
+        deadline: Instant,
+    ) -> Answer {
+        // A trial records what would be refused.
+        if self.requester.trial.is_some() {
+            self.service.auth.check_write(&self.requester, &write).await?;
+        }
+        let call = Propose { actor: self.requester.actor.clone(), write, key };
+        let shards = &self.service.shards;
+        let answer = match self.relay {
+            Some(_) => {
+                self.trace.measure(Wait::Write, shards.call_batched((shard, Freshness::Current), &call, deadline)).await
+            }
+            None => self.trace.measure(Wait::Write, Box::pin(shards.call(shard, &call, deadline))).await,
+        };
         answer.inspect(|_| self.trace.record_write()).map_err(|failure| self.after_writes(failure))
     }
 

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::session::Session;
 use crate::model::{
-    Code, Distribution, Failure, MAIN, MAX_SHARD, MapChange, MoveKind, Reason, Refusal, ShardId, ShardMap,
+    Code, Distribution, Failure, MAIN, MAX_SHARD, MapChange, Move, MoveKind, Reason, Refusal, ShardId, ShardMap,
     placement_key,
 };
 use crate::shards::{check_active, no_shard};
@@ -28,13 +28,13 @@ fn unconfirmed(message: String) -> Failure {
 
 /// The target of a move, with the separator that its tables have unless it names one.
 fn keep_separator(map: &ShardMap, tables: &[String], target: Distribution) -> Result<Distribution, Failure> {
-    let mut separators: BTreeSet<char> = tables.iter().filter_map(|name| map.distribution(name).separator()).collect();
-    match separators.pop_first().filter(|_| target.is_hashed() && target.separator().is_none()) {
-        Some(_) if !separators.is_empty() => {
+    let mut sources = tables.iter().map(|name| map.distribution(name)).filter(|own| own.separator().is_some());
+    match sources.next().filter(|_| target.is_hashed() && target.separator().is_none()) {
+        Some(first) if sources.any(|own| own.separator() != first.separator()) => {
             Err(Failure::new(Code::BadRequest, "the tables have different separators")
                 .hint("name one with --separator"))
         }
-        Some(own) => Distribution::new(&target.shards().map(u64::from).collect::<Vec<_>>(), Some(&own.to_string())),
+        Some(first) => Ok(target.with_separator_of(first)),
         None => Ok(target),
     }
 }
@@ -86,7 +86,12 @@ impl Session {
             let version = shards.version();
             match self.begin_move(tables.clone(), target, is_confirmed, deadline).await {
                 Ok(MoveState::Running(job, name)) => {
-                    return shards.await_move(job, &name, deadline - ANSWER_MARGIN).await;
+                    let ended = shards.await_move(job, &name, deadline - ANSWER_MARGIN).await;
+                    let local = shards.required()?;
+                    let has_restarted = |(_, own): (u64, &Move)| own.target.shards().eq(target.shards());
+                    if ended.is_ok() || !local.map.move_of(&name).is_some_and(has_restarted) {
+                        return ended;
+                    }
                 }
                 Ok(MoveState::Done(revision)) => return Ok(Some(revision)),
                 // The same request, sent to another node as well, may have begun or even finished it meanwhile.
@@ -149,7 +154,7 @@ impl Session {
                 }
                 if !is_confirmed {
                     let refused = match target.is_hashed() {
-                        true => "transactions over several shard keys, unique columns, foreign keys and undo",
+                        true => "transactions over several shard keys, unique columns and foreign keys",
                         false => "transactions and foreign keys with tables of other shards",
                     };
                     return Err(unconfirmed(format!(

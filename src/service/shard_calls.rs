@@ -2,13 +2,15 @@
 
 use tokio::time::Instant;
 
+use super::bulk::UndoPart;
 use super::routing::HasAnswer;
-use super::scatter::{DescribeParts, FetchRows, SearchRows};
+use super::rows::GetRow;
+use super::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, SearchRows};
 use super::session::Session;
 use super::shard_backup::OpenTables;
 use super::shard_reports::ListTables;
-use crate::model::{Code, Failure, Level, Requester};
-use crate::shards::{Call, serve};
+use crate::model::{Code, Failure, Level};
+use crate::shards::{Call, is_batch_of, serve, serve_batch};
 
 impl Session {
     /// Admits a request if it comes from another shard; it is then that of the client who has sent it there. `has_key`
@@ -48,7 +50,11 @@ impl Session {
         let shards = &self.service.shards;
         shards.check_recovered(name)?;
         match name {
+            _ if is_batch_of::<GetRow>(name) => serve_batch(body, |calls| self.get_for_others(calls, deadline)).await,
             HasAnswer::NAME => serve(body, |call| self.has_answer(call, deadline)).await,
+            UndoPart::NAME => serve(body, |call| self.undo_part(call, deadline)).await,
+            ListCommands::NAME => serve(body, |call| self.list_part_commands(call)).await,
+            AggregateRows::NAME => serve(body, |call| self.aggregate_part(call, deadline)).await,
             SearchRows::NAME => serve(body, |call| self.search_part(call, deadline)).await,
             FetchRows::NAME => serve(body, |call| self.fetch_part(call)).await,
             DescribeParts::NAME => serve(body, |call| self.describe_parts(call)).await,
@@ -62,10 +68,8 @@ impl Session {
     }
 
     async fn list_own_tables(&self, call: ListTables, deadline: Instant) -> Result<(u64, String), Failure> {
-        let mut session = self.clone();
-        session.requester = Requester { actor: call.actor, trial: None };
+        let mut session = self.on_behalf_of(call.actor);
         session.consistency.level = if call.is_stale { Level::Stale } else { Level::Linearizable };
-        session.catalog_version = self.service.shards.version().max(1);
         let view = session.read(session.consistency, deadline).await?;
         let layout = view.shard().map_or(0, |local| local.map.layout);
         let list = session.list_tables_in(view, call.with_sizes, deadline).await?;

@@ -20,7 +20,7 @@ use super::trace::Trace;
 use crate::model::{Code, Failure, SqlColumn, SqlQuery, Value};
 use crate::replication::Group;
 use crate::sql::{
-    Answered, QueryCancellation, RemoteTables, Sink, SqlError, Statements, late, run, run_with, thread_cpu_time,
+    Answered, QueryCancellation, RemoteTables, Sink, SqlError, Statements, late, run, run_remote, thread_cpu_time,
 };
 use crate::store::View;
 
@@ -52,7 +52,7 @@ pub(crate) trait RowEncoder: Copy + Send + 'static {
 pub(super) struct CancelOnDrop(pub(super) Arc<QueryCancellation>);
 
 impl CancelOnDrop {
-    fn until(deadline: Instant) -> CancelOnDrop {
+    pub(super) fn until(deadline: Instant) -> CancelOnDrop {
         CancelOnDrop(Arc::new(QueryCancellation::new(deadline.saturating_duration_since(Instant::now()))))
     }
 }
@@ -281,7 +281,10 @@ impl<E: RowEncoder> ChunkSink<E> {
         service: &Service,
     ) {
         let (cancellation, group, began) = (self.cancellation.clone(), &service.group, thread_cpu_time());
-        let result = run_with((&view, remote.as_ref()), &query, &cancellation, group.now_ms(), &mut self);
+        let result = match &remote {
+            Some(remote) => run_remote((&view, remote), &query, &cancellation, group.now_ms(), &mut self),
+            None => run(&view, &query, &cancellation, group.now_ms(), &mut self),
+        };
         if let Some(text) = text {
             let is_whole = result.is_ok() && !self.has_sent;
             service.behaviors.set(

@@ -47,6 +47,8 @@ pub struct Service {
     pub(super) sort_permits: Semaphore,
     /// Limits concurrent SQL queries.
     pub(super) query_permits: Arc<Semaphore>,
+    /// Limits concurrent partial queries for other nodes, whose own queries wait for them.
+    pub(super) partial_query_permits: Arc<Semaphore>,
     /// Limits concurrent SQL that writes.
     pub(super) transaction_permits: Arc<Semaphore>,
     /// Limits concurrent SQL with a large text.
@@ -79,6 +81,7 @@ impl Service {
             answers: AnswerLimits::new(answer_bytes),
             sort_permits: Semaphore::new(MAX_SORTS),
             query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
+            partial_query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
             transaction_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
             large_sql_permits: Arc::new(Semaphore::new(MAX_LARGE_SQL_THREADS)),
             behaviors: Behaviors::default(),

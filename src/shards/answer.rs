@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use tokio::time::Instant;
 
+use super::batched_calls::{is_batch_of, serve_batch};
 use super::call::{
     Adopt, AskNodes, Call, Confirm, CountRestored, Define, Describe, Described, DryRun, Fetch, FinishUpgrade,
     FollowMain, GetProgress, GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Propose, Pull,
-    Raise, ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, serve,
+    Raise, ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, encode_reply, serve,
 };
 use super::link::{PING, Pong, lock};
 use super::node::Shards;
@@ -44,7 +46,7 @@ impl Shards {
         match name {
             PING => {
                 let pong: Pong = (!group.is_ending()).then(|| (group.id(), group.known_leader()));
-                postcard::to_stdvec(&Ok::<_, Failure>(pong)).map_err(|error| Failure::internal(error.to_string()))
+                encode_reply(Ok(pong))
             }
             Introduce::NAME => serve(body, |Introduce {}| self.introduce()).await,
             Poll::NAME => serve(body, |poll| self.report(poll, deadline)).await,
@@ -57,9 +59,10 @@ impl Shards {
                     .await
             }
             Raise::NAME => serve(body, |Raise { to }| self.raise(to, deadline)).await,
-            Propose::NAME => {
-                serve(body, async |Propose { actor, write, key }| group.propose(&actor, write, key, deadline).await)
-                    .await
+            Propose::NAME => serve(body, |call| self.propose_for(call, deadline)).await,
+            _ if is_batch_of::<Propose>(name) => {
+                let propose = |(call, deadline)| self.propose_for(call, deadline);
+                serve_batch::<Propose, _>(body, async |calls| Ok(join_all(calls.into_iter().map(propose)).await)).await
             }
             DryRun::NAME => serve(body, |DryRun { actor, write }| self.dry_run(actor, write, deadline)).await,
             Define::NAME => serve(body, |call| self.commit_definition(call, deadline)).await,

@@ -11,6 +11,7 @@ use crate::model::{
     Actor, Applied, Code, CopyPosition, DefineAction, Distribution, Failure, IdempotencyKey, MoveStatus, Piece,
     RecoveredShard, ShardCatalog, ShardId, ShardNodes, Write,
 };
+use crate::replication::DetailedFailure;
 
 /// A request to a shard.
 pub(crate) trait Call: Serialize + DeserializeOwned + Send + Sync {
@@ -50,7 +51,7 @@ calls! {
     Propose = "propose" { actor: Actor, write: Write, key: Option<IdempotencyKey> } -> Applied;
     /// Asks what a write would do.
     DryRun = "dry-run" { actor: Actor, write: Write } -> Applied;
-    /// Asks main to create, alter or drop a hashed table; it replies with the revision.
+    /// Asks main to create, alter, rename or drop a hashed table; it replies with the revision.
     Define = "define" { name: String, action: DefineAction, epoch: u64, update: Bytes } -> u64;
     /// Asks for the tables that have these names in any case. With `alone`, keys to other tables are an error.
     Describe = "describe" { names: BTreeSet<String>, alone: bool } -> Vec<Described>;
@@ -153,7 +154,18 @@ pub(crate) async fn serve<C: Call, F: Future<Output = Result<C::Reply, Failure>>
     body: &[u8],
     answer: impl FnOnce(C) -> F,
 ) -> Result<Vec<u8>, Failure> {
-    let invalid = |error| Failure::new(Code::BadRequest, format!("the call \"{}\" is invalid: {error}", C::NAME));
-    let reply = answer(postcard::from_bytes(body).map_err(invalid)?).await;
-    postcard::to_stdvec(&reply).map_err(|error| Failure::internal(error.to_string()))
+    encode_reply(answer(postcard::from_bytes(body).map_err(invalid_call::<C>)?).await)
+}
+
+pub(super) fn invalid_call<C: Call>(error: postcard::Error) -> Failure {
+    Failure::new(Code::BadRequest, format!("the call \"{}\" is invalid: {error}", C::NAME))
+}
+
+pub(super) fn encode_reply<R: Serialize>(reply: Result<R, Failure>) -> Result<Vec<u8>, Failure> {
+    postcard::to_stdvec(&reply.map_err(DetailedFailure::from)).map_err(|error| Failure::internal(error.to_string()))
+}
+
+pub(super) fn decode_reply<R: DeserializeOwned>(bytes: &[u8]) -> Result<R, Failure> {
+    let invalid = |error| Failure::internal(format!("a shard has sent an invalid reply: {error}"));
+    postcard::from_bytes::<Result<R, DetailedFailure>>(bytes).map_err(invalid)?.map_err(Failure::from)
 }

@@ -1,4 +1,4 @@
-//! Creates, alters and drops hashed tables, in all their shards or in none.
+//! Creates, alters, renames and drops hashed tables, in all their shards or in none.
 //!
 //! The node that has the request tries the change on its own copy of the schema. Main then closes the table in all shards,
 //! and commits the change in the catalog, from which each shard applies it.
@@ -83,7 +83,7 @@ impl Shards {
             return Err(Refusal::from(Reason::WrongShard { table: name.into() }).into());
         }
         let epoch = view.shard().map_or(0, |local| local.map.placement(name).epoch);
-        let steps: Vec<Write> = write.script().map_or_else(|| vec![write.clone()], |script| script.steps.clone());
+        let mut steps: Vec<Write> = write.script().map_or_else(|| vec![write.clone()], |script| script.steps.clone());
         let is_new = |step: &Write| target.is_some() || step.created_table().is_some();
         steps
             .iter()
@@ -92,6 +92,8 @@ impl Shards {
             .map_err(Refusal::from)?;
         let (tried, now_ms) = (write.clone(), self.group.leaders_time_ms());
         let effect = self.group.read_blocking(move || view.dry_run_write(&tried, now_ms)).await??.effect;
+        steps.iter_mut().for_each(|step| step.fix_time(now_ms));
+        let new_name = steps.iter().find_map(Write::renamed_table).map(|(_, to)| to.to_string());
         let (action, steps) = match target {
             Some(target) => (DefineAction::Create(target), steps),
             None if steps.iter().any(|step| matches!(step, Write::DropTable { .. })) => {
@@ -100,7 +102,10 @@ impl Shards {
             None if steps.iter().any(is_new) => {
                 return Err(Refusal::from(Reason::WrongShard { table: name.into() }).into());
             }
-            None => (DefineAction::Alter, steps),
+            None => match new_name.filter(|to| !to.eq_ignore_ascii_case(name)) {
+                Some(to) => (DefineAction::Rename(to), steps),
+                None => (DefineAction::Alter, steps),
+            },
         };
         match &effect {
             Effect::Created(table) | Effect::Altered(table) => table.check_hashable(),
@@ -126,6 +131,10 @@ impl Shards {
             check_active(map, target)?;
             self.check_vacant(map, std::slice::from_ref(&name), deadline).await?;
             shards = target;
+        }
+        if let DefineAction::Rename(to) = &action {
+            self.check_vacant(map, std::slice::from_ref(to), deadline).await?;
+            self.move_names(vec![to.clone()], Distribution::default(), deadline).await?;
         }
         self.check_serving(shards, deadline).await?;
         let job = self

@@ -18,6 +18,7 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::call::decode_reply;
 use crate::model::{Code, Failure, ShardId, ShardNodes, io_message, without_scheme};
 use crate::mutants::{Mutant, on};
 use crate::world::{Network, Origin};
@@ -49,7 +50,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 type Sender = SendRequest<UnsyncBoxBody<Bytes, io::Error>>;
 
 /// Which node of a shard may answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Freshness {
     /// One that has a leader.
     Current,
@@ -224,7 +225,7 @@ impl Links {
         let response = self.request(&mut connection, Head::call(PING, self.patience), Body::Whole(Bytes::new())).await;
         let body = response.ok()?.into_body().collect().await.ok()?.to_bytes();
         self.keep(connection);
-        postcard::from_bytes::<Result<Pong, Failure>>(&body).ok()?.ok()
+        decode_reply(&body).ok()
     }
 
     /// Completes once a node does not answer any more.

@@ -1,6 +1,6 @@
 //! Shards: several Raft groups that share one catalog. A node is in one group, and reaches the others over HTTP.
 //!
-//! `link` has the connections, `call` the requests between shards, and `node` what a node knows and answers. Main's leader
+//! `link` has the connections, `call` the requests between shards, `batched_calls` the frequent ones, and `node` what a node knows and answers. Main's leader
 //! runs `coordinator`: it gives each shard the catalog (`catalog`), and drives moves (`move_tables`). `admin` adds and
 //! removes shards, `define` changes hashed tables, `recovery` brings a recovered one back, and `snapshot` reads several at one instant.
 //!
@@ -11,6 +11,7 @@
 
 mod admin;
 mod answer;
+mod batched_calls;
 mod call;
 mod catalog;
 mod coordinator;
@@ -24,6 +25,7 @@ mod shared_snapshot;
 mod snapshot;
 
 pub(crate) use admin::check_active;
+pub(crate) use batched_calls::{is_batch_of, serve_batch};
 pub(crate) use call::{
     AskNodes, Call, DryRun, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, calls, serve,
 };

@@ -78,10 +78,14 @@ impl Shards {
         while let Some(own) = self.current_move(job) {
             let result = match own.kind {
                 MoveKind::Restore { .. } => self.watch_restore(job, &own).await,
-                MoveKind::Names | MoveKind::Alter | MoveKind::Drop if began.elapsed() > NAMES_TIMEOUT => {
+                MoveKind::Names | MoveKind::Alter | MoveKind::Drop | MoveKind::Rename
+                    if began.elapsed() > NAMES_TIMEOUT =>
+                {
                     self.cancel(job).await
                 }
-                MoveKind::Alter | MoveKind::Drop => self.commit_closed(job, began + NAMES_TIMEOUT).await,
+                MoveKind::Alter | MoveKind::Drop | MoveKind::Rename => {
+                    self.commit_closed(job, began + NAMES_TIMEOUT).await
+                }
                 MoveKind::Names => self.switch(job, &own, began + NAMES_TIMEOUT).await,
                 MoveKind::Tables if own.is_closed => {
                     let result = self.switch_or_reopen(job, &own).await;
@@ -91,7 +95,13 @@ impl Shards {
                 MoveKind::Tables => self.copy_or_close(job, &own, may_close).await,
             };
             let Err(failure) = result else { continue };
-            let is_final = matches!(failure.code, Code::CrossShard | Code::TableExists | Code::Compacted);
+            if failure.code == Code::Compacted {
+                tracing::warn!("move {job}: {}", failure.message);
+                if self.change_and_tell(job, MapChange::Restart(job)).await.is_ok() {
+                    continue;
+                }
+            }
+            let is_final = matches!(failure.code, Code::CrossShard | Code::TableExists);
             if failure.code != Code::Conflict {
                 self.update_progress(job, |progress| progress.problem = Some(failure));
             }
@@ -112,6 +122,7 @@ impl Shards {
             MapChange::Advance { step: MoveStep::Close, .. } => "closed",
             MapChange::Advance { step: MoveStep::Reopen, .. } => "opened again, as the switch took too long",
             MapChange::Advance { step: MoveStep::Commit(_), .. } => "committed",
+            MapChange::Restart(_) => "begins again",
             _ => "cancelled",
         };
         let tables = self.current_move(job).filter(|own| own.kind == MoveKind::Tables);

@@ -5,10 +5,13 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use super::call::Call;
+use super::batched_calls::CallBatchers;
+use super::call::{Call, decode_reply, invalid_call};
 use super::link::{Body, Caller, Connection, Exchange, Freshness, HEADER, Head, Links, Node};
 use super::shared_snapshot::SharedSnapshots;
 use super::snapshot::KeptViews;
@@ -45,6 +48,7 @@ pub(crate) struct Shards {
     pub(super) versions: Mutex<BTreeMap<String, u64>>,
     /// The latest moves that this node has driven.
     pub(super) progress: Mutex<BTreeMap<u64, Progress>>,
+    pub(super) batchers: CallBatchers,
     pub(super) views: KeptViews,
     pub(super) shared: SharedSnapshots,
     /// Whether this node has asked main for the catalog since it started.
@@ -60,6 +64,10 @@ pub(crate) fn no_shard(shard: impl Into<u64>) -> Failure {
     Refusal::from(Reason::NoSuchShard { shard: shard.into() }).into()
 }
 
+pub(super) fn late(shard: ShardId) -> Failure {
+    Failure::new(Code::Timeout, format!("shard {shard} did not answer in time")).unknown()
+}
+
 impl Shards {
     /// Starts the tasks of this node.
     pub(crate) fn start(group: Group) -> Arc<Shards> {
@@ -72,6 +80,7 @@ impl Shards {
             fetching: Default::default(),
             versions: Mutex::default(),
             progress: Mutex::default(),
+            batchers: CallBatchers::default(),
             views: KeptViews::default(),
             shared: SharedSnapshots::default(),
             has_fetched: AtomicBool::new(false),
@@ -250,16 +259,24 @@ impl Shards {
         call: &C,
         deadline: Instant,
     ) -> Result<C::Reply, Failure> {
-        let shard = connection.node.shard;
-        let invalid =
-            |error: postcard::Error| Failure::internal(format!("a call to shard {shard} is invalid: {error}"));
-        let head = Head::call(C::NAME, deadline.saturating_duration_since(Instant::now()));
-        let sent = self.links.send(connection, head, Body::Whole(postcard::to_stdvec(call).map_err(invalid)?.into()));
-        let late = |_| Failure::new(Code::Timeout, format!("shard {shard} did not answer in time")).unknown();
-        match timeout_at(deadline, sent).await.map_err(late)?? {
-            Exchange { status, body: Body::Whole(body), .. } if status.is_success() => {
-                postcard::from_bytes(&body).map_err(invalid)?
-            }
+        let body = postcard::to_stdvec(call).map_err(invalid_call::<C>)?;
+        self.send_call(connection, C::NAME, body.into(), deadline).await
+    }
+
+    pub(super) async fn send_call<R: DeserializeOwned>(
+        &self,
+        connection: Connection,
+        name: &str,
+        body: Bytes,
+        deadline: Instant,
+    ) -> Result<R, Failure> {
+        let (shard, head) =
+            (connection.node.shard, Head::call(name, deadline.saturating_duration_since(Instant::now())));
+        match timeout_at(deadline, self.links.send(connection, head, Body::Whole(body)))
+            .await
+            .map_err(|_| late(shard))??
+        {
+            Exchange { status, body: Body::Whole(body), .. } if status.is_success() => decode_reply(&body),
             Exchange { body: Body::Whole(body), .. } if let Some(failure) = decode_failure(&body) => Err(failure),
             Exchange { status, .. } => Err(Failure::internal(format!("shard {shard} answered with status {status}"))),
         }

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::call::{Propose, Raise};
 use super::node::Shards;
 use crate::model::{
-    AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, TableRight, Write,
-    WriteOutcome,
+    AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, Requester,
+    TableRight, Write, WriteOutcome,
 };
 use crate::mutants::{Mutant, on};
+use crate::replication::blocking::read_error;
 
 /// How long a write waits for a step that would follow later anyway.
 const FOLLOW_UP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,6 +40,38 @@ fn changes_views(write: &Write) -> bool {
 }
 
 impl Shards {
+    /// Replicates a write of rows that another shard has sent.
+    pub(super) async fn propose_for(&self, Propose { actor, write, key }: Propose, deadline: Instant) -> Answer {
+        self.follow_command(&write, deadline).await?;
+        self.group.propose(&actor, write, key, deadline).await
+    }
+
+    /// Skips to the beginning of a command that another shard has begun, as a write can only continue an earlier one.
+    async fn follow_command(&self, write: &Write, deadline: Instant) -> Result<(), Failure> {
+        let Write::Continue { command, .. } = *write else { return Ok(()) };
+        let map = &self.required()?.map;
+        let writer = map.shard_of_revision(command);
+        if self.group.local().revision() >= command || !map.is_active(writer) {
+            return Ok(());
+        }
+        let follow = async {
+            // A client may name any number.
+            let is_written = self.call(writer, &Raise { to: 0 }, deadline).await? >= command;
+            if is_written { self.raise(command, deadline).await.map(drop) } else { Ok(()) }
+        };
+        Box::pin(follow).await.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure })
+    }
+
+    async fn has_answered(
+        &self,
+        actor: &Actor,
+        key: Option<&IdempotencyKey>,
+        deadline: Instant,
+    ) -> Result<bool, Failure> {
+        let view = self.read(deadline).await?.seen_by(&Requester { actor: actor.clone(), trial: None })?;
+        Ok(!view.stored_answers(key.map(|key| key.key.clone())).map_err(read_error(&self.group))?.is_empty())
+    }
+
     /// Replicates a write in this shard.
     pub(crate) async fn write(
         &self,
@@ -54,6 +88,8 @@ impl Shards {
             }
             Ok(())
         });
+        let renamed = parts(&write).into_iter().find_map(Write::renamed_table);
+        defined.retain(|name| renamed.is_none_or(|(from, to)| name != to || name == from));
         if let Some(name) = defined.iter().find(|name| local.map.distribution(name).is_hashed()) {
             return Box::pin(self.define(actor, (name, None), write, key, deadline)).await;
         }
@@ -61,12 +97,15 @@ impl Shards {
         for part in parts(&write) {
             is_shared |= changes_views(part);
             if let Write::Define(Definition::RenameTable { to, .. }) = part {
-                new_names.extend(Some(to.clone()).filter(|to| !local.owns(to)));
+                new_names
+                    .extend(Some(to.clone()).filter(|to| !local.owns(to) || local.map.distribution(to).is_hashed()));
             }
         }
-        if !new_names.is_empty() {
+        // A retry comes to main with the old name, and finds the new one taken.
+        if !new_names.is_empty() && !self.has_answered(actor, key.as_ref(), deadline).await? {
             self.move_names(new_names, Distribution::whole(local.id), deadline).await?;
         }
+        self.follow_command(&write, deadline).await?;
         let revokes = revokes(&write) && !on(Mutant::RevokedInMainOnly);
         let answer = self.group.propose(actor, write, key, deadline).await;
         let soon = deadline.min(Instant::now() + FOLLOW_UP_TIMEOUT);

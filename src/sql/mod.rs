@@ -14,6 +14,8 @@
 //!   `choose_index` picks the access path of a `read_plan`, `rows_to_read` is the part that is read, `pushdown` skips
 //!   rows before SQLite sees them, and `grouped` returns them in the order of GROUP BY. `scans` records what was read,
 //!   for the log.
+//! - **Shards.** `table_references` and `simple_select` tell which ones a query needs. `remote` fetches their rows, and
+//!   `remote_aggregates` their groups, by the queries of `split_aggregates`.
 //! - **Conversions.** `value` and `error` convert values and errors, `moment` timestamps and dates. `type_probe` finds
 //!   the types that a copy would lose.
 //! - **Limits.** `authorizer` limits what a query may do, `memory` what it may hold, and `cancellation` ends it. The
@@ -60,6 +62,7 @@ mod read_ranges;
 mod read_set;
 mod read_sqlite_file;
 mod remote;
+mod remote_aggregates;
 mod rows_to_read;
 mod run;
 mod scans;
@@ -67,6 +70,8 @@ mod script;
 mod session;
 mod shard_keys;
 mod shortcut;
+mod simple_select;
+mod split_aggregates;
 mod table_references;
 mod text_cache;
 mod type_probe;
@@ -93,8 +98,9 @@ pub use error::{SqlError, late};
 pub use lexer::{Unterminated, find_semicolon, unquoted_tokens};
 pub use memory::Reservation;
 pub use read_sqlite_file::SqliteFile;
-pub use remote::{Fetch, RemoteRows, RemoteTables};
-pub use run::{Answered, Sink, run, run_with};
+pub use remote::{Fetch, Groups, RemoteRows, RemoteTables};
+pub use remote_aggregates::run_remote;
+pub use run::{Answered, Sink, run};
 pub use scans::Scan;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use script::fuzz;

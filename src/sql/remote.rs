@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::memory::{Budget, Reservation};
 use super::pushdown::Test;
 use super::rows_to_read::RowsToRead;
-use crate::model::{Failure, KeyRange, Refusal, Row, RowIdPlan, RowKey, Table, Value};
+use crate::model::{Failure, KeyRange, Refusal, Row, RowIdPlan, RowKey, SqlQuery, Table, Value};
 use crate::store::{Examined, RowCursor, StoreError, View};
 
 /// A table is fetched whole once it was asked for this often, and once more for each this many of its rows.
@@ -36,6 +36,25 @@ pub trait RemoteTables: Send + Sync {
     /// # Errors
     /// A shard does not answer.
     fn fetch(&self, table: &Table, request: Fetch, stream: u64) -> Result<RemoteRows, Failure>;
+
+    /// Has each shard of a table run a partial query; `None` if one cannot.
+    ///
+    /// # Errors
+    /// A shard does not answer.
+    fn aggregate(&self, _table: &str, _query: &SqlQuery, _now_ms: u64) -> Result<Option<Groups>, Failure> {
+        Ok(None)
+    }
+}
+
+/// The result of a partial query, with its values as SQLite has them.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Groups {
+    /// One for each group of each shard.
+    pub rows: Vec<Vec<Value>>,
+    /// The warnings of the shards.
+    pub warnings: Vec<String>,
+    /// The memory for the rows.
+    pub bytes: usize,
 }
 
 /// A request for the rows of a table that a cursor may need.

@@ -28,6 +28,10 @@ pub trait Sink {
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool;
     /// The next row, with a value per column.
     fn row(&mut self, row: &[Value]) -> bool;
+    /// Whether it takes values as SQLite has them, and not as clients get them.
+    fn is_verbatim(&self) -> bool {
+        false
+    }
 }
 
 /// The end of an answer.
@@ -83,7 +87,7 @@ pub fn run(
 ///
 /// # Errors
 /// As `run`; a shard does not answer.
-pub fn run_with(
+pub(super) fn run_with(
     (view, remote): (&View, Option<&Arc<dyn RemoteTables>>),
     query: &SqlQuery,
     gate: &Arc<QueryCancellation>,
@@ -190,6 +194,7 @@ fn answer(
         return if sink.row(&row) { Ok(Answered { rows: 1, warnings: Vec::new() }) } else { Err(ended(gate).into()) };
     }
     let (mut values, mut number, mut widest_row) = (Vec::new(), 0, notes.budget.empty());
+    let is_verbatim = sink.sink.is_verbatim();
     statement.for_each(|row, columns| {
         values.clear();
         let mut bytes = 0;
@@ -197,7 +202,7 @@ fn answer(
             let own = row.get_ref(at).map_err(|error| session.map_error(&error))?;
             bytes += value::answer_bytes(own);
             widest_row.grow_to(bytes)?;
-            values.push(value::told(column.kind, own));
+            values.push(if is_verbatim { value::verbatim(own) } else { value::told(column.kind, own) });
         }
         number += 1;
         if sink.row(&values) { Ok(()) } else { Err(ended(gate).into()) }

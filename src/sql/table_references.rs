@@ -8,8 +8,9 @@ use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::lexer::{Tokens, with_normalized_names};
 use super::memory::Budget;
+use super::simple_select::{IdCondition, SimpleSelect};
 use super::text_cache::TextCache;
-use crate::model::{Failure, placement_key};
+use crate::model::{Failure, Filter, SqlParams, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
 const MAX_DEPTH: usize = 2_000;
@@ -38,6 +39,7 @@ pub struct TableReferences {
     pub checks_all_keys: bool,
     /// The number of statements, without those that begin and end a transaction.
     pub statements: usize,
+    id_condition: Option<IdCondition>,
 }
 
 /// The state within a pair of parentheses, or outside of all.
@@ -71,7 +73,13 @@ impl TableReferences {
         for end in tokens.indexes().filter(|at| tokens.kind(*at) == TK_SEMI).chain([tokens.len()]) {
             found.add_statement(&tokens, std::mem::replace(&mut start, end + 1), end);
         }
+        found.id_condition = SimpleSelect::parse(&tokens).and_then(|select| select.id_condition(&tokens));
         Ok(CACHE.insert(text, found))
+    }
+
+    /// For a query of one table: the filter for `id` or `row_id` that all its rows pass, if there is one.
+    pub fn id_filters(&self, params: Option<&SqlParams>) -> Vec<Filter> {
+        self.id_condition.iter().filter_map(|condition| condition.to_filter(params)).collect()
     }
 
     /// Whether it is a single statement that only reads.

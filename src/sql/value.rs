@@ -122,6 +122,15 @@ pub(super) fn told(kind: ColumnType, value: ValueRef<'_>) -> Value {
     }
 }
 
+/// Converts a value so that `given` makes the same of it.
+pub(super) fn verbatim(value: ValueRef<'_>) -> Value {
+    match value {
+        ValueRef::Real(number) => Value::Float(number),
+        ValueRef::Blob(bytes) => Value::Bytes(bytes.into()),
+        value => answered(value),
+    }
+}
+
 /// Converts a value in an answer. JSON has no infinity and no bytes, so these become text.
 pub(super) fn answered(value: ValueRef<'_>) -> Value {
     match value {

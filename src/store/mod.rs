@@ -62,6 +62,6 @@ pub use transfer::export::Export;
 pub use transfer::merge::{FrameMerger, Merged};
 pub use transfer::receive::{Received, Receiver};
 pub use transfer::stream::LONGEST_FRAME;
-pub use undo::{Reverts, UndoError, UndoPlan, UndoScope};
+pub use undo::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope};
 pub use versions::{Version, VersionCursor, Versions};
 pub use view::{Build, Digest, IndexScan, Scan, TableSize, View};

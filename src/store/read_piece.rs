@@ -75,13 +75,8 @@ impl View {
                 |table: &Arc<Table>| own.target.is_hashed() || local.map.distribution(&table.name).is_hashed();
             if piece.from.is_some() && tables.iter().any(is_hashed) {
                 // The hidden tables have the rows of other sources too.
-                let message = format!(
-                    "the history of shard {} has lost changes that the move needs; nothing was changed",
-                    local.id
-                );
-                return Ok(Err(
-                    Failure::new(Code::Compacted, message).hint("keep more of it, and move again: ddb history")
-                ));
+                let message = format!("the history of shard {} has lost changes that the move needs", local.id);
+                return Ok(Err(Failure::new(Code::Compacted, message)));
             }
             piece.to =
                 CopyPosition { revision: self.revision(), next_answer: piece.to.next_answer, ..Default::default() };

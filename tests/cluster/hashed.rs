@@ -16,7 +16,9 @@ const IDS: i64 = 600;
 const FILTERS: [&str; 9] =
     ["g=1", "g.ge=2", "n.lt=40", "s=b", "s.prefix=a", "n.null=true", "id.gt=300", "id=17", "id.in=3,4,5,250"];
 const ORDERS: [&str; 6] = ["g", "-g,n", "s,-id", "-id", "-n", "s"];
-const QUERIES: [&str; 12] = [
+const QUERIES: [&str; 14] = [
+    "SELECT * FROM TABLE WHERE id = 17",
+    "SELECT count(*), max(s) FROM TABLE t WHERE g < 3 AND t.id = '250'",
     "SELECT * FROM TABLE ORDER BY id",
     "SELECT count(*), min(id), max(id), min(n), max(s) FROM TABLE",
     "SELECT count(*) FROM TABLE",
@@ -52,11 +54,22 @@ fn comparable(value: Value) -> Value {
 }
 
 impl Pair {
+    async fn start(seed: u64) -> Pair {
+        let mut shards = Vec::new();
+        for shard in 0..3 {
+            shards.push(Cluster::start_with(1, json!({"shard": shard})).await);
+        }
+        for shard in 1..3 {
+            shards[0].type_in(&format!("shard add {shard} {}", shards[shard].nodes[0].address), 0);
+        }
+        Pair { shards, rng: StdRng::seed_from_u64(seed) }
+    }
+
     /// Sends a request to any node.
     async fn send(&mut self, method: &str, path: &str, body: &str) -> (u16, String) {
         let shard = self.shards.choose(&mut self.rng).unwrap();
         let request = shard.http.request(method.parse().unwrap(), format!("{}{path}", shard.nodes[0].address));
-        let kind = if path.contains("/import") { "text/csv" } else { "application/json" };
+        let kind = if path.contains("format=csv") { "text/csv" } else { "application/json" };
         let request =
             if body.is_empty() { request } else { request.header("content-type", kind).body(body.to_string()) };
         let response = request.send().await.unwrap();
@@ -179,13 +192,7 @@ impl Pair {
 #[tokio::test]
 async fn a_hashed_table_gives_the_answers_of_a_whole_one() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
-    let mut pair = Pair { shards: Vec::new(), rng: StdRng::seed_from_u64(seed) };
-    for shard in 0..3 {
-        pair.shards.push(Cluster::start_with(1, json!({"shard": shard})).await);
-    }
-    for shard in 1..3 {
-        pair.shards[0].type_in(&format!("shard add {shard} {}", pair.shards[shard].nodes[0].address), 0);
-    }
+    let mut pair = Pair::start(seed).await;
     for command in [
         "table create whole id:int g:int n:int s:text",
         "table create hashed id:int g:int n:int s:text --shards 0,1,2",
@@ -217,5 +224,82 @@ async fn a_hashed_table_gives_the_answers_of_a_whole_one() {
     for path in ["/v1/tables/hashed/rows", "/v1/tables/hashed/export", "/v1/sql?query=SELECT+count(*)+FROM+hashed"] {
         let answer = pair.shards[0].get(1, path).await;
         assert!(answer.status == 503 && answer.text.contains("shard 2"), "{path}: {}", answer.text);
+    }
+    // Rows 1 and 7 are in shard 0.
+    let elsewhere = (1..)
+        .find(|id| ddb::model::Distribution::new(&[0, 1, 2], None).unwrap().shard_of(&id.to_string()) == 1)
+        .unwrap();
+    for shard in &pair.shards[..2] {
+        shard.type_in(&format!("insert hashed {elsewhere} g=1 --upsert"), 0);
+        shard.type_in(&format!("get hashed {elsewhere} -o csv"), 0);
+        shard.type_in(&format!("search hashed id.in=1,7,{elsewhere} -o csv"), 0);
+        let query = "SELECT g FROM Hashed WHERE id = :id AND g > 0";
+        shard.ddb(&["sql", query, "--param", &format!("id={elsewhere}"), "-o", "raw"]).assert().stdout("1\n");
+    }
+}
+
+/// Queries for which the shards send groups.
+const AGGREGATES: [&str; 14] = [
+    "SELECT g, count(*), count(n), sum(n), avg(n), total(n), min(n), max(n) FROM TABLE GROUP BY g",
+    "SELECT count(*), sum(n), avg(n), min(s) FROM TABLE WHERE g > 9",
+    "SELECT g, count(*) FROM TABLE WHERE g > 9 GROUP BY g",
+    "SELECT min(id), max(id), sum(price), min(price), max(at), min(doc), max(loose), min(raw), max(flag), min(day) FROM TABLE",
+    "SELECT at, flag, count(*) FROM TABLE GROUP BY at, flag HAVING at > '2024-01-01T01:00:00+02:00'",
+    "SELECT g FROM TABLE GROUP BY g HAVING max(at) >= '2024-01-02T01:00:00+01:00' AND min(day) < '2024-02-01'",
+    "SELECT price, raw, sum(n * price), max(day) FROM TABLE GROUP BY 1, raw ORDER BY 3 DESC, 1, 2",
+    "SELECT doc, count(*) FROM TABLE GROUP BY doc",
+    "SELECT loose, sum(loose), max(loose) FROM TABLE GROUP BY loose ORDER BY loose DESC",
+    "SELECT t.s AS label, count(*) AS n FROM TABLE t WHERE t.n > ?1 GROUP BY label HAVING sum(t.n + ?2) > ?1 ORDER BY n DESC, 1 LIMIT ?2",
+    "SELECT DISTINCT count(*) > ?, upper(s) FROM TABLE WHERE g < ? GROUP BY s ORDER BY 2, 1",
+    "SELECT s, round(100.0 * sum(CASE WHEN flag THEN 1 END) / count(*), 2) FROM TABLE GROUP BY s ORDER BY avg(n)",
+    "SELECT g, max(n) - min(n), sum(1e308 * n) FROM TABLE GROUP BY g HAVING g IN (1, 2);",
+    "SELECT Flag, COUNT( * ) FROM TABLE WHERE loose > 1 GROUP BY \"flag\"",
+];
+
+/// Queries that look like those, and need the rows.
+const NO_AGGREGATES: [&str; 8] = [
+    "SELECT g, id, max(id) FROM TABLE GROUP BY g",
+    "SELECT g, count(DISTINCT s) FROM TABLE GROUP BY g",
+    "SELECT g, length(group_concat(g)) FROM TABLE GROUP BY g",
+    "SELECT g, count(*) FILTER (WHERE n > 50) FROM TABLE GROUP BY g",
+    "SELECT g, count(*) AS n, min(id) FROM TABLE GROUP BY g HAVING n > 50",
+    "SELECT g % 2 AS parity, count(*) FROM TABLE GROUP BY parity",
+    "SELECT g AS own, count(*) FROM TABLE WHERE own > 1 GROUP BY g",
+    "SELECT *, min(id) FROM TABLE GROUP BY g",
+];
+
+#[tokio::test]
+async fn shards_send_groups_with_the_values_of_a_whole_table() {
+    let mut pair = Pair::start(1).await;
+    let columns =
+        "id:int g:int n:int s:text price:decimal(8,2) at:timestamp day:date flag:bool doc:json loose raw:bytes";
+    pair.shards[0].type_in(&format!("table create whole {columns}"), 0);
+    pair.shards[0].type_in(&format!("table create hashed {columns} --shards 0,1,2"), 0);
+    let mut lines = String::new();
+    for id in 0..900 {
+        let (g, n, s) = pair.cells();
+        let mut row = json!({"id": id, "g": g, "n": n, "s": s});
+        for (column, values) in [
+            ("price", json!([0.1, 19.99, -0.07])),
+            ("at", json!(["2024-01-01T00:00:00Z", "2024-01-02T00:00:00.5Z", "2023-12-31T22:00:00Z"])),
+            ("day", json!(["2024-01-31", "2024-03-01", null])),
+            ("flag", json!([true, false, null])),
+            ("doc", json!(["a", 5, {"b": [1]}])),
+            ("loose", json!([2, "10", 2.5])),
+            ("raw", json!(["AA==", "/w==", null])),
+        ] {
+            row[column] = values[pair.rng.random_range(0..3)].clone();
+        }
+        lines += &format!("{row}\n");
+    }
+    pair.compare("POST", "/v1/tables/TABLE/import?format=jsonl", &lines).await;
+    // The other shards must not run the queries.
+    let _others = pair.shards.split_off(1);
+    for query in AGGREGATES.into_iter().chain(NO_AGGREGATES) {
+        let (before, params) =
+            (pair.shards[0].rows_received().await, if query.contains('?') { json!([30, 3]) } else { json!([]) });
+        pair.compare("POST", "/v1/sql?timeout=30s", &json!({"query": query, "params": params}).to_string()).await;
+        let received = pair.shards[0].rows_received().await - before;
+        assert_eq!(received < 30, AGGREGATES.contains(&query), "{received} rows for {query}");
     }
 }

@@ -122,7 +122,7 @@ fn a_hashed_table_changes_in_all_shards_and_comes_back_from_a_backup() {
         for v in 4 5 6; do ddb sql --write "INSERT INTO t (v) VALUES ($v)"; done
         ddb sql --write 'ALTER TABLE t ADD COLUMN w INT DEFAULT 7'
         ddb sql --write 'CREATE INDEX by_w ON t (w)'
-        for change in 'CREATE UNIQUE INDEX one ON t (v)' 'ALTER TABLE t RENAME TO u' 'DROP INDEX by_w; SELECT 1' \
+        for change in 'CREATE UNIQUE INDEX one ON t (v)' 'DROP INDEX by_w; SELECT 1' \
             'CREATE TABLE child (t INT REFERENCES t)'; do fails 8 ddb sql --write "$change"; done
         fails 8 ddb table alter t type v text
         ddb backup all.ddb
@@ -170,7 +170,65 @@ fn a_command_that_stops_in_one_shard_tells_that_others_were_written() {
         revision=$(ddb insert t 2 v=9223372036854775807 -o json | sed -n 's/.*"revision": *\([0-9]*\).*/\1/p')
         ddb update t --all v+=100 --yes 2> said && exit 1
         grep 'rows were changed before it stopped in shard 1$' said | grep -v 'nothing was written'
-        fails 8 ddb undo $revision --dry-run
+        ddb undo $revision --yes
+        is 0 ddb sql 'SELECT count(*) FROM t WHERE id = 2'
+    "#);
+}
+
+#[test]
+fn an_undo_reverts_a_command_in_all_shards_or_in_none() {
+    run(r#"
+        last() { ddb history t -o csv | sed -n 2p | cut -d , -f 2; }
+        ddb table create t id:int v:int --shards 0,1,2
+        seq 3000 | sed 's/.*/&,1/; 1i id,v' > rows.csv
+        ddb import t rows.csv
+        imported=$(last)
+        ddb update t --all v+=1 --yes
+        updated=$(last)
+        ddb history t -o csv | sed 1d | cut -d , -f 3- | xargs | grep -x 'update,3000 insert,3000 create,0'
+        for id in 1 2 3 4 5 6; do
+            single=$(ddb update t $id v=0 | sed 's/.*revision \([0-9]*\).*/\1/')
+            fails 5 ddb undo $updated --yes
+            is 5998 ddb sql 'SELECT sum(v) FROM t'
+            ddb undo $single --yes
+        done
+        ddb history t --limit 2 -o csv | grep -c ',update,1$' | grep -x 2
+        ddb undo $updated --dry-run | grep 'would revert 3000 rows'
+        ddb undo $updated --yes | grep 'reverted 3000 rows'
+        fails 5 ddb undo $updated --yes
+        ddb undo $(last) --table t --yes
+        is 6000 ddb sql 'SELECT sum(v) FROM t'
+        ddb delete t --where id.le=10 --yes
+        ddb undo $(last) --yes
+        is 3000 ddb sql 'SELECT count(*) FROM t'
+        ddb undo $imported..$((imported + 100000)) --table t --yes
+        is 0 ddb sql 'SELECT count(*) FROM t'
+    "#);
+}
+
+#[test]
+fn a_hashed_table_is_renamed_in_all_its_shards() {
+    run(r#"
+        ddb table create whole id:int --shards 1
+        for shards in 1,2 0,1,2; do
+            ddb table create t id:int v:int --shards $shards
+            for id in 1 2 3 4 5 6; do ddb insert t $id v=$id; done
+            ddb table index t add v
+            ddb watch --all --no-follow --cursor $shards.cursor
+            fails 5 ddb table rename t whole
+            fails 5 ddb table rename whole t
+            ddb table rename t u
+            fails 4 ddb search t
+            ddb watch --all --report-replaced --no-follow --cursor $shards.cursor -o jsonl | grep '"drop"'
+            ddb sql --write 'ALTER TABLE u RENAME TO t'
+            ddb table rename t T
+            ddb table show T | grep "in shards $shards"
+            ddb sql --write 'ALTER TABLE T ADD COLUMN made TIMESTAMP DEFAULT CURRENT_TIMESTAMP'
+            is '21,1' ddb sql 'SELECT sum(v), count(DISTINCT made) FROM T WHERE v > 0'
+            ddb table move T --shards 0,1 --yes
+            ddb table drop T --yes
+        done
+        ddb verify
     "#);
 }
 

@@ -87,15 +87,15 @@ fn cpu(cluster: &Cluster) -> f64 {
     cluster.ids().into_iter().map(|id| ticks(cluster.pid(id))).sum::<f64>() / 100.0
 }
 
-/// Imports every file, exports it, and compares.
-fn round_trip(cluster: &Cluster, from: &Path) {
+/// Imports every file into a table with these options, exports it, and compares.
+fn round_trip(cluster: &Cluster, from: &Path, options: &[&str]) {
     for (table, id, columns) in TABLES {
         let generated = id == "--generate-ids";
         let (input, wanted) = normalised(&read(from.join(format!("{table}.csv"))), columns, generated);
         let file = cluster.path().join(format!("{table}.csv"));
         std::fs::write(&file, &input).expect("a file");
         let create: Vec<&str> = ["table", "create", table].into_iter().chain(columns.split_whitespace()).collect();
-        cluster.ddb(&create).assert().success();
+        cluster.ddb(&create).args(options).assert().success();
         let (began, before) = (Instant::now(), cpu(cluster));
         let done = cluster.ddb(&["import", table, file.to_str().expect("a path"), id, "-o", "json"]).assert().success();
         let done: Value = serde_json::from_slice(&done.get_output().stdout).expect("an object");
@@ -176,11 +176,11 @@ async fn searches(cluster: &Cluster, answers: &str, indexed: bool) {
 
 /// Compares the rows of each query with `answers`.
 async fn queries(cluster: &Cluster, answers: &str) {
-    let queries = lines("queries.sql");
+    let (queries, node) = (lines("queries.sql"), cluster.ids().len().min(2) as u64);
     assert_eq!((queries.len(), answers.lines().count()), (10, 10));
     for (query, wanted) in queries.iter().zip(answers.lines()) {
         let began = Instant::now();
-        let got = cluster.post(2, "/v1/sql?timeout=60s", json!({"query": query})).await.expect(200).json;
+        let got = cluster.post(node, "/v1/sql?timeout=60s", json!({"query": query})).await.expect(200).json;
         let wanted: Value = serde_json::from_str(wanted).expect("JSON");
         assert_eq!(as_numbers(&got["rows"]), as_numbers(&wanted), "{query}");
         println!("{:.2} s: {query}", began.elapsed().as_secs_f64());
@@ -207,13 +207,32 @@ fn oracle(what: &str, from: &Path, asked: &str) -> String {
 /// Runs all tests against the results of SQLite.
 async fn try_all(from: &Path, found: &str, answers: &str) {
     let mut cluster = Cluster::start(3).await;
-    round_trip(&cluster, from);
+    round_trip(&cluster, from, &[]);
     searches(&cluster, found, false).await;
     add_indexes(&cluster);
     searches(&cluster, found, true).await;
     queries(&cluster, answers).await;
     updates::run(&mut cluster).await;
     cluster.verify().await;
+    drop(cluster);
+    try_hashed(from, found, answers).await;
+}
+
+/// The same searches and queries with all tables hashed over three shards of one node.
+async fn try_hashed(from: &Path, found: &str, answers: &str) {
+    let [main, first, second] = [0, 1, 2].map(|shard| Cluster::start_with(1, json!({"shard": shard})));
+    let (main, others) = (main.await, [first.await, second.await]);
+    for (shard, other) in (1..).zip(&others) {
+        main.type_in(&format!("shard add {shard} {}", other.nodes[0].address), 0);
+    }
+    println!("hashed over three shards:");
+    round_trip(&main, from, &["--shards", "0,1,2"]);
+    add_indexes(&main);
+    searches(&main, found, true).await;
+    queries(&main, answers).await;
+    let (before, query) = (main.rows_received().await, "SELECT origin, avg(dep_delay) FROM flights GROUP BY origin");
+    main.post(1, "/v1/sql?timeout=60s", json!({"query": query})).await.expect(200);
+    assert_eq!(main.rows_received().await - before, 3 * 3, "each shard sends a row for each airport");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -317,6 +317,13 @@ impl Cluster {
         self.request(id, "GET", path, None).await
     }
 
+    /// How many rows node 1 has fetched from shards.
+    pub async fn rows_received(&self) -> u64 {
+        let metrics = self.get(1, "/metrics").await.text;
+        let line = metrics.lines().find(|line| line.starts_with("ddb_shard_rows_received_total"));
+        line.and_then(|line| line.rsplit(' ').next()?.parse().ok()).unwrap_or(0)
+    }
+
     pub async fn post(&self, id: u64, path: &str, body: Value) -> Answer {
         self.request(id, "POST", path, Some(body)).await
     }

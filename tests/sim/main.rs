@@ -34,6 +34,7 @@ mod http;
 mod judge;
 mod left_out;
 mod log;
+mod many_shards;
 mod members;
 mod mistakes;
 mod mixed;

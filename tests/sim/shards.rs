@@ -123,8 +123,9 @@ pub(crate) fn run(seed: u64) {
     });
 }
 
-/// The mixed workload through all nodes, under faults, on tables that move between its steps.
-fn run_mixed(seed: u64) {
+/// The mixed workload through all nodes, under faults, on tables that move between its steps. On hashed tables it runs
+/// until each kind of operation that they take has taken effect.
+fn run_mixed(seed: u64, is_hashed: bool) {
     crate::mixed::thresholds(seed).install();
     play_seed(seed, NODES, |scene| {
         begin(scene);
@@ -132,11 +133,14 @@ fn run_mixed(seed: u64) {
         let running = is_running.clone();
         start(scene, "workload", async move {
             let _running = running;
-            let mut workload = Workload::new(CLUSTER, Options::shared(seed, "mixed", Release::Current));
-            for step in 0..MIXED_STEPS {
+            let mut workload =
+                Workload::new(CLUSTER, Options { is_hashed, ..Options::shared(seed, "mixed", Release::Current) });
+            let (places, period): ([&[u64]; 3], _) =
+                if is_hashed { ([&[0, 1, 2], &[1, 2], &[0, 2]], 23) } else { ([&[0], &[1], &[2]], 7) };
+            while workload.steps < MIXED_STEPS || is_hashed && !workload.is_complete()? {
                 workload.step().await?;
-                if step % 7 == 0 {
-                    workload.move_table((step / 7 + 1) % 3).await?;
+                if workload.steps % period == 1 {
+                    workload.move_table(places[(workload.steps / period + 1) as usize % 3]).await?;
                 }
             }
             workload.check_nodes().await
@@ -150,7 +154,12 @@ fn run_mixed(seed: u64) {
 
 #[test]
 fn the_mixed_workload_holds_in_any_shard() {
-    run_mixed(2);
+    run_mixed(2, false);
+}
+
+#[test]
+fn the_mixed_workload_holds_on_hashed_tables() {
+    run_mixed(1, true);
 }
 
 #[test]
@@ -161,7 +170,7 @@ fn tables_keep_their_rows_and_changes_while_they_move() {
 #[test]
 #[ignore = "make shards runs it"]
 fn seeds() {
-    in_parallel(&chosen_seeds(), |seed| (run_mixed(seed), run(seed)));
+    in_parallel(&chosen_seeds(), |seed| (run_mixed(seed, false), run_mixed(seed, true), run(seed)));
 }
 
 #[test]
@@ -191,6 +200,36 @@ pub(crate) fn a_revocation_waits_for_all_shards() {
         scene.pass(Duration::from_secs(1));
         assert_eq!([status(scene, &admin, 1, revoke), status(scene, &reader, 4, read)], [404, 401]);
         log_out();
+    });
+}
+
+#[test]
+fn a_move_begins_again_if_the_history_has_lost_its_position() {
+    Thresholds { batch_rows: 2, ..Thresholds::NONE }.install();
+    play_seed(1, NODES, |scene| {
+        begin(scene);
+        succeed(scene, 1, "PUT", "/v1/history", json!({"max_mb": 1}));
+        succeed(scene, 1, "POST", "/v1/tables", json!({"name": "large", "columns": ["id:int", "text"]}));
+        let rows = "WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i + 1 FROM n WHERE i < 60) INSERT INTO a SELECT i, i FROM n";
+        succeed(scene, 1, "POST", "/v1/sql", json!({"query": rows, "write": true}));
+        succeed(scene, 1, "POST", "/v1/move?yes=true&timeout=400ms", json!({"tables": ["a"], "shards": [1, 2]}));
+        let links: Vec<(u64, u64)> = nodes_of(0).flat_map(|a| nodes_of(2).map(move |b| (a, b))).collect();
+        links.iter().for_each(|(a, b)| scene.sim.hold(name(*a), name(*b)));
+        succeed(scene, 1, "DELETE", "/v1/tables/a/rows/1", json!({}));
+        // The second change is larger than the whole history may be.
+        for letter in ["x", "y"] {
+            succeed(scene, 1, "PUT", "/v1/tables/large/rows/1", json!({"data": {"text": letter.repeat(700_000)}}));
+        }
+        links.iter().for_each(|(a, b)| scene.sim.release(name(*a), name(*b)));
+        let table = scene.ask("the move", async {
+            while let shards = CLUSTER.get(1, "/v1/shards".into()).await.unwrap()
+                && !shards.json["move"].is_null()
+            {
+                tokio::time::sleep(Duration::from_millis(200)).await;
+            }
+            CLUSTER.get(1, "/v1/tables/a".into()).await.unwrap().json
+        });
+        assert_eq!((&table["shards"], &table["rows"]), (&json!([1, 2]), &json!(59)));
     });
 }
 

@@ -3,8 +3,20 @@
 
 use serde_json::{Value, json};
 
+use super::Request;
 use super::generator::{Generator, Operation, sql};
 use super::table::{list, text};
+
+/// The shapes of `create_table` for three shards, in which `k` cannot be unique.
+pub(super) fn hashed_table(name: &str, shape: usize) -> Value {
+    let columns = ["k:int", "g:int", "n:int:not-null:default=0", "s:text", "until:timestamp", "x0:int"];
+    let columns: Vec<&str> = ["id:int", "id:text"].get(shape).into_iter().chain(&columns).copied().collect();
+    let mut body = json!({"name": name, "columns": columns, "shards": [0, 1, 2]});
+    if shape == 1 {
+        body["ttl"] = json!("until");
+    }
+    body
+}
 
 impl Generator<'_> {
     /// Drops the table's constraint in the list `kind` of its schema, if it has one.
@@ -70,6 +82,14 @@ impl Generator<'_> {
     /// Writes rows before the table is renamed, and while it has another name.
     pub(super) fn rename_table(&mut self) -> Operation {
         let (table, before) = (&self.table.name, self.by_scan());
+        // A hashed table takes such statements only one by one.
+        if list(&self.table.schema["shards"]).len() > 1 {
+            let away = format!("{table}_{}", self.serial);
+            let mut operation = sql(format!("ALTER TABLE {table} RENAME TO {away}"));
+            let back = Request::new("PATCH", format!("/v1/tables/{away}"));
+            operation.requests.push(back.body("application/json", ddb::protocol::encode_rename_table(table)));
+            return Operation { sql: String::new(), ..operation };
+        }
         sql(format!(
             "PRAGMA defer_foreign_keys = ON; {before}; ALTER TABLE {table} RENAME TO \"{table} away\"; DELETE FROM \"{table} away\" WHERE n = 2; \
              ALTER TABLE \"{table} away\" RENAME TO {table}"

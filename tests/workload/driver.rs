@@ -19,6 +19,27 @@ const SHOWN_REQUESTS: usize = 8;
 /// After this many steps, every kind of operation must have taken effect.
 const MAX_STEPS: u64 = 3_000;
 
+/// The kinds that a hashed table refuses, as they need several shard keys or the rows of all shards.
+const NOT_FOR_HASHED: [&str; 15] = [
+    "transaction",
+    "take rows",
+    "replace table",
+    "change type",
+    "SQL by index",
+    "SQL by scan",
+    "SQL transaction",
+    "SQL queue",
+    "SQL migration",
+    "SQL table rebuild",
+    "change type and expiry",
+    "foreign key",
+    "check",
+    "column of edition 3",
+    "view",
+];
+/// Those of which it refuses unique indexes, and limits.
+const PARTLY_FOR_HASHED: [&str; 2] = ["create index", "increment"];
+
 #[derive(Clone, Copy)]
 pub(crate) struct Options {
     pub(crate) seed: u64,
@@ -28,12 +49,14 @@ pub(crate) struct Options {
     /// Whether it has the cluster to itself, with faults only between steps. Then it also restores all tables and trims
     /// the history, and nothing else may shorten that.
     pub(crate) is_exclusive: bool,
+    /// Whether its tables are hashed over shards 0 to 2.
+    pub(crate) is_hashed: bool,
 }
 
 impl Options {
     /// Beside other clients and faults.
     pub(crate) fn shared(seed: u64, prefix: &'static str, release: Release) -> Options {
-        Options { seed, prefix, release, is_exclusive: false }
+        Options { seed, prefix, release, is_exclusive: false, is_hashed: false }
     }
 }
 
@@ -101,10 +124,10 @@ impl<T: Transport> Workload<T> {
         Ok(())
     }
 
-    /// Moves the table of the last step to a shard. It has to arrive as it was, and its history begins there.
-    pub(crate) async fn move_table(&mut self, shard: u64) -> Checked {
+    /// Moves the table of the last step to these shards. It has to arrive as it was, and its history begins there.
+    pub(crate) async fn move_table(&mut self, shards: &[u64]) -> Checked {
         let Some(before) = self.slot().states.last().cloned() else { return Ok(()) };
-        let body = serde_json::json!({"tables": [self.slot().name], "shards": [shard]});
+        let body = serde_json::json!({"tables": [self.slot().name], "shards": shards});
         let (node, request) = (self.node(), Request::new("POST", "/v1/move?yes=true&timeout=700ms").json(body));
         while let response = self.transport.retry(node, &request).await?
             && response.status != 200
@@ -130,6 +153,7 @@ impl<T: Transport> Workload<T> {
 
     fn missing_kind(&self) -> Option<&'static str> {
         let mut names: Vec<&str> = self.kinds().map(|(name, ..)| name).collect();
+        names.retain(|name| !(self.options.is_hashed && NOT_FOR_HASHED.contains(name)));
         names.extend(["refusal", "repetition", "concurrent writes", "index check"]);
         if self.options.release > Release::V0_1 {
             names.extend(["undo", "restore", "read of the past", "feed"]);
@@ -148,7 +172,7 @@ impl<T: Transport> Workload<T> {
 
     async fn act(&mut self) -> Checked {
         let Some(before) = self.slot().states.last().cloned() else {
-            let operation = create_table(&self.slots[self.current].name, self.current, self.options.release);
+            let operation = create_table(&self.slots[self.current].name, self.current, self.options);
             return self.write("create table", Scope::Table, operation).await;
         };
         let Options { release, is_exclusive, .. } = self.options;
@@ -169,7 +193,9 @@ impl<T: Transport> Workload<T> {
             32..35 if is_due("trimmed history") => self.trim_history().await,
             _ => {
                 // Those that have not taken effect yet are three times as likely.
-                let missing = || self.kinds().filter(|(name, ..)| !self.counts.contains_key(name));
+                let is_refused = |name| self.options.is_hashed && NOT_FOR_HASHED.contains(&name);
+                let missing =
+                    || self.kinds().filter(|(name, ..)| !self.counts.contains_key(name) && !is_refused(*name));
                 let kinds: Vec<Kind> = self.kinds().chain(missing()).chain(missing()).collect();
                 let kind = *kinds.choose(&mut self.rng).unwrap();
                 let operation = self.generate(kind, &before);
@@ -252,6 +278,12 @@ impl<T: Transport> Workload<T> {
         for request in operation.requests {
             let Some(response) = self.send(request).await? else { return Ok(()) };
             if !response.is_ok() {
+                if response.code() == "cross_shard"
+                    && !NOT_FOR_HASHED.contains(&kind)
+                    && !PARTLY_FOR_HASHED.contains(&kind)
+                {
+                    return Err(format!("a hashed table must take \"{kind}\": {response}"));
+                }
                 self.count("refusal");
                 let after = self.observe(0).await?;
                 // These say so if they stopped between two batches.

@@ -9,9 +9,10 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use serde_json::{Value, json};
 
-use super::Request;
+use super::constraints::hashed_table;
 use super::oracle::{into_values, literal, replace_row};
 use super::table::{Cells, EXPIRED, TableState, identity, text};
+use super::{Options, Request};
 
 /// The oldest release that a node may run meanwhile. Only what it does correctly is generated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,12 +106,13 @@ fn assignments(cells: &Cells) -> String {
 }
 
 /// Creates and fills a table: with integer ids, with text ids and expiry, or with a primary key that is not the id.
-pub(super) fn create_table(name: &str, shape: usize, release: Release) -> Operation {
+pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operation {
     let columns = |id: &str| {
         json!([id, "k:int:unique", "g:int", "n:int:not-null:default=0", "s:text", "until:timestamp", "x0:int"])
     };
     let create = |body| operation(Request::new("POST", "/v1/tables").json(body), String::new());
-    let (mut operation, id) = match (shape, release) {
+    let (mut operation, id) = match (shape, options.release) {
+        _ if options.is_hashed => (create(hashed_table(name, shape)), ["id", "id", "row_id"][shape]),
         (0, _) => (create(json!({"name": name, "columns": columns("id:int")})), "id"),
         (_, Release::V0_1) => (create(json!({"name": name, "columns": columns("id:text")})), "id"),
         (1, _) => (create(json!({"name": name, "columns": columns("id:text"), "ttl": "until"})), "id"),

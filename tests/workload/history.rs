@@ -126,6 +126,9 @@ impl<T: Transport> Workload<T> {
         let (node, recent) = (self.node(), self.slots[self.current].states.iter().rev().take(6));
         let Some(then) = recent.choose(&mut self.rng).cloned() else { return Ok(()) };
         let reads_past = self.rng.random_bool(0.5);
+        if reads_past && self.options.is_hashed {
+            return self.check_past_of_shards(node, &then).await;
+        }
         let query = if reads_past { "rows?limit=1000&at" } else { "changes?follow=false&since" };
         let path = format!("/v1/tables/{}/{query}={}", now.name, then.revision);
         let (law, response) = (format!("L5, {path}"), self.transport.get(node, path).await?);
@@ -144,10 +147,26 @@ impl<T: Transport> Workload<T> {
             return Ok(());
         }
         self.count("feed");
-        if self.options.release == Release::Current {
+        // The feed of a hashed table has each `alter` once for each shard.
+        if self.options.release == Release::Current && !self.options.is_hashed {
             return require_equal(&law, &now.rows, &copy(&then, &lines, now.revision)?);
         }
         require_equal(&law, &now.project(&now.rows), &now.project(&follow(&then, &lines, now)?))
+    }
+
+    /// Reads a state of a hashed table again, shard by shard.
+    async fn check_past_of_shards(&mut self, node: u64, then: &TableState) -> Checked {
+        let mut rows = Rows::new();
+        for shard in list(&then.schema["shards"]) {
+            let path = format!("/v1/tables/{}/rows?limit=1000&shard={shard}&at={}", then.name, then.revision);
+            let response = self.transport.get(node, path).await?;
+            if !response.is_ok() {
+                return Err(format!("L5, shard {shard} at {}: {response}", then.revision));
+            }
+            rows.extend(rows_of(&response.json));
+        }
+        self.count("read of the past");
+        require_equal(&format!("L5, at {}", then.revision), &then.rows, &rows)
     }
 
     /// Undoes one of the last `depth` commands.

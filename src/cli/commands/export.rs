@@ -99,7 +99,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 /// Writes the rows in a format that nodes do not provide.
 async fn printed(table: &str, filters: &[String], context: &Context) -> Result<(), CliError> {
     let client = context.client()?;
-    let columns = columns(&client.table(table).await?);
+    let columns = columns(&client.schema(table).await?);
     let names: Vec<String> = columns.into_iter().map(|(name, _)| name).collect();
     let mut printer = Printer::new(context.format, context.style, names.clone());
     output::result(&printer.head())?;

@@ -51,7 +51,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     // After `--` it is an id, whatever it looks like; it is also one if the table has such a row.
     if context.literal <= args.values.len()
         && let Some(column) = values::column(row_id)
-        && let Err(error) = check_meant(&client.table(&args.table).await?, column, row_id, &args.values)
+        && let Err(error) = check_meant(&client.schema(&args.table).await?, column, row_id, &args.values)
         && client.row(&args.table, row_id).await.is_err()
     {
         return Err(error);

@@ -218,7 +218,7 @@ impl<'a> Listing<'a> {
             let shape = match self.shape.take() {
                 Some(shape) => shape,
                 None => {
-                    Shape::table(client.table_then(&search.table).await?.columns.into_iter().map(|column| column.name))
+                    Shape::table(client.schema_then(&search.table).await?.columns.into_iter().map(|column| column.name))
                 }
             };
             head = self.begin(&shape);

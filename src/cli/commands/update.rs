@@ -97,7 +97,7 @@ async fn hint_at_operators(table: &str, cells: &[(String, Cell)], context: &Cont
     for (name, word) in doubtful.filter(|_| !context.quiet && !context.format.is_json()) {
         // Errors are reported by the update itself.
         let Ok(client) = context.client() else { return };
-        let Ok(info) = client.table(table).await else { return };
+        let Ok(info) = client.schema(table).await else { return };
         let kind = info.columns.iter().find(|column| column.name == *name).map(|column| column.kind);
         match (word.strip_prefix('+'), kind) {
             (None, Some(ColumnType::Text | ColumnType::Any)) => {

@@ -80,14 +80,14 @@ impl ClusterNames for Cluster {
         if table.is_empty() {
             return Vec::new();
         }
-        let table = self.ask(async |client| client.table(table).await);
+        let table = self.ask(async |client| client.schema(table).await);
         table
             .map(|table| table.columns.into_iter().map(|column| (column.name, column.kind)).collect())
             .unwrap_or_default()
     }
 
     fn indexes(&self, table: &str) -> Vec<String> {
-        let table = self.ask(async |client| client.table(table).await);
+        let table = self.ask(async |client| client.schema(table).await);
         table.map(|table| table.indexes.into_iter().map(|index| index.name).collect()).unwrap_or_default()
     }
 
@@ -101,7 +101,7 @@ impl ClusterNames for Cluster {
 
     fn row_ids(&self, table: &str, prefix: &str) -> Vec<String> {
         let page = self.ask(async |client| {
-            let columns = client.table(table).await?.columns;
+            let columns = client.schema(table).await?.columns;
             let id = columns.iter().find(|column| column.name == "id");
             // Integers have no prefix, but the first ones that begin with these digits are next to them.
             let op = if id.is_some_and(|id| id.kind == ColumnType::Int) { Op::Ge } else { Op::Prefix };

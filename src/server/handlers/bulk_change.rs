@@ -5,7 +5,7 @@ use warp::reply::Response;
 use crate::model::{Change, Failure, MAX_OPERATIONS, PutMode};
 use crate::protocol::{encode_taken, parse_cells};
 use crate::server::reply::{at_revision, bulk_error, encoded, json, with_warnings};
-use crate::server::request::{RequestContext, bad};
+use crate::server::request::{DDB_COMMAND, RequestContext, bad};
 use crate::service::{Revisioned, Session, Take};
 
 /// `PATCH /v1/tables/{table}/rows?filter=&all=&order=&limit=&dry_run=`.
@@ -33,8 +33,14 @@ async fn change_rows(session: &Session, request: &RequestContext, change: Change
         (false, true) => return Err(bad("parameters \"filter\" and \"all\" cannot be used together")),
         _ => {}
     }
-    match session.change_by_filter(&request.table, &filters, change, &request.keyed_options()?).await {
-        Ok(changed) => Ok(at_revision(encoded(200, &changed)?, changed.revision)),
+    // The part of a hashed table continues the command of the one before.
+    let options = if session.shard_filter().is_some() { request.write_options()? } else { request.keyed_options()? };
+    match session.change_by_filter(&request.table, &filters, change, &options).await {
+        Ok((changed, command)) => {
+            let mut response = at_revision(encoded(200, &changed)?, changed.revision);
+            response.headers_mut().extend(command.map(|command| (DDB_COMMAND, command.into())));
+            Ok(response)
+        }
         Err(error) => bulk_error(error),
     }
 }

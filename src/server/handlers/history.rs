@@ -20,7 +20,7 @@ fn limit(request: &RequestContext) -> Result<u64, Failure> {
 pub(in crate::server) async fn commands(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let params = &request.params;
     let page = PageRequest { since: params.get("since"), limit: limit(&request)?, cursor: params.number("cursor")? };
-    let commands = session.table_history(&request.table, page, request.deadline).await?;
+    let commands = session.table_history(&request.table, page, &request.read_options()).await?;
     Ok(request.read_at(encoded(200, &commands)?, commands.revision))
 }
 

@@ -4,7 +4,6 @@ use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
 use crate::model::{Code, Failure};
-use crate::protocol::write_row;
 use crate::server::etags::EntityTags;
 use crate::server::reply::{encoded, json, tagged};
 use crate::server::request::RequestContext;
@@ -12,7 +11,7 @@ use crate::service::{Revisioned, Session};
 
 /// `GET /v1/tables/{table}/rows/{id}`.
 pub(in crate::server) async fn row(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let Revisioned { value: (table, row), revision } =
+    let Revisioned { value: row, revision } =
         session.get_row(&request.table, &request.row_id, &request.read_options()).await?;
     if EntityTags::read(&request.headers, &IF_MATCH)?.is_some_and(|tags| !tags.name(row.revision, false)) {
         let what = format!("the row is at revision {}, which If-Match does not name", row.revision);
@@ -20,18 +19,14 @@ pub(in crate::server) async fn row(session: &Session, request: RequestContext) -
     }
     let known = match EntityTags::read(&request.headers, &IF_NONE_MATCH) {
         // The columns may have been renamed since the row was written.
-        Ok(Some(tags @ EntityTags::These { .. })) => table.revision <= row.revision && tags.name(row.revision, true),
+        Ok(Some(tags @ EntityTags::These { .. })) => {
+            row.schema_revision <= row.revision && tags.name(row.revision, true)
+        }
         Ok(Some(EntityTags::Any)) => true,
         // An invalid tag matches nothing.
         Ok(None) | Err(_) => false,
     };
-    let answer = if known {
-        json(304, "")
-    } else {
-        let mut body = Vec::with_capacity(256);
-        write_row(&mut body, &table, &row, None);
-        json(200, session.hold(body)?)
-    };
+    let answer = if known { json(304, "") } else { json(200, row.json) };
     Ok(request.read_at(tagged(answer, row.revision), revision))
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Answer, Code, Failure, IdempotencyKey, MAX_SHARD, SECOND_EDITION, ShardId, Write};
+use crate::model::{Answer, Code, Effect, Failure, IdempotencyKey, MAX_SHARD, SECOND_EDITION, ShardId, Write};
 use crate::mutants::{Mutant, on};
 use crate::service::blocking::store_failure;
 use crate::service::request_options::RequestOptions;
@@ -37,12 +37,14 @@ impl BulkError {
 pub(super) struct BatchWriter {
     pub(super) session: Session,
     /// The timeout of each batch.
-    timeout: Duration,
+    pub(super) timeout: Duration,
     /// The idempotency key of the command.
     pub(super) key: String,
     /// The revision of its first batch; `None` before that, and in an edition without commands.
     pub(super) command: Option<u64>,
     has_commands: bool,
+    /// The highest revision of its batches.
+    pub(super) last_revision: Option<u64>,
     /// For a hashed table: the revision of its last move, and the shard of the next batch.
     pub(super) part: Option<(u64, ShardId)>,
 }
@@ -56,6 +58,7 @@ impl BatchWriter {
             key: options.key_or_new(),
             command: None,
             has_commands: edition >= SECOND_EDITION,
+            last_revision: None,
             part: None,
         }
     }
@@ -92,21 +95,26 @@ impl BatchWriter {
 
     /// Proposes a batch; `digest` tells it from another write under the same key.
     pub(super) async fn write(&mut self, batch: impl Display, digest: u128, write: Write) -> Answer {
-        if let Some((moved_at, shard)) = self.part {
-            // A move gives every target the answers of all sources.
-            let key = IdempotencyKey {
-                key: format!("{}@{shard}#{batch}", self.key),
-                digest: digest << 64 | u128::from(moved_at),
-            };
-            return self.session.propose_in(shard, write, key, self.deadline()).await;
-        }
-        let key = IdempotencyKey { key: self.key_of(batch), digest };
         let write = match self.command {
             Some(command) => Write::Continue { command, write: Box::new(write) },
             None => write,
         };
-        let applied = self.session.propose(write, Some(key), self.deadline()).await?;
-        self.command = self.command.or(Some(applied.revision).filter(|_| self.has_commands));
+        let applied = match self.part {
+            Some((moved_at, shard)) => {
+                // A move gives every target the answers of all sources.
+                let (key, digest) = (format!("{}@{shard}#{batch}", self.key), digest << 64 | u128::from(moved_at));
+                self.session.propose_in(shard, write, IdempotencyKey { key, digest }, self.deadline()).await?
+            }
+            None => {
+                let key = IdempotencyKey { key: self.key_of(batch), digest };
+                self.session.propose(write, Some(key), self.deadline()).await?
+            }
+        };
+        // A change of no rows is answered with the revision of another write.
+        if !matches!(applied.effect, Effect::Changed { rows: 0, through: None, .. }) {
+            self.command = self.command.or(Some(applied.revision).filter(|_| self.has_commands));
+            self.last_revision = self.last_revision.max(Some(applied.revision));
+        }
         Ok(applied)
     }
 }

@@ -21,14 +21,15 @@ use crate::service::time_slice::{TimeSlice, run_slice};
 use crate::store::{Examined, View};
 
 impl Session {
-    /// Changes all rows of a table that pass the filters.
+    /// Changes all rows of a table that pass the filters. In a part of a hashed table, it also returns the command that the
+    /// next part continues, if it has written.
     pub(crate) async fn change_by_filter(
         &self,
         name: &str,
         filters: &[Filter],
         change: Change,
         options: &RequestOptions<'_>,
-    ) -> Result<Changed, BulkError> {
+    ) -> Result<(Changed, Option<u64>), BulkError> {
         let template = Write::ChangeRows {
             table: name.into(),
             row_ids: Vec::new(),
@@ -41,6 +42,7 @@ impl Session {
         let digest = idempotency_key(writer.key.as_bytes(), &template)?.digest;
         let table = view.table_to(TableRight::Write, name)?;
         writer.write_to(&view, name)?;
+        writer.command = self.continued_command(options)?.filter(|_| writer.part.is_some());
         let conditions = bind_filters(filters, &table, self.group().leaders_time_ms())?;
         let path = AccessPath::choose(&self.service, &view, &table, &conditions, None).await?;
         self.trace.record_search(&table, filters, path.name(&table));
@@ -48,7 +50,10 @@ impl Session {
         let (dry_run, has_key) = (options.dry_run, options.key.is_some());
         let mut bulk =
             BulkChange { writer, view, path, table, conditions, template, digest, dry_run, has_key, changed };
-        let Err(mut failure) = bulk.run().await else { return Ok(bulk.changed) };
+        let Err(mut failure) = bulk.run().await else {
+            let BatchWriter { command, part, last_revision, .. } = bulk.writer;
+            return Ok((bulk.changed, part.and(last_revision).and(command)));
+        };
         let rows = if dry_run { 0 } else { bulk.changed.rows };
         if rows > 0 {
             failure.message.push_str(&format!("; before it {rows} rows were changed"));

@@ -4,6 +4,7 @@
 //! proposed, and then reading pauses. If the same stream is sent again with the same idempotency key, each batch takes
 //! effect once.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 
 use futures::future::{Either, select};
@@ -16,7 +17,8 @@ use super::replace_table::hidden_copy;
 use super::upload::{Upload, UploadLimits};
 use crate::ingest::{Options, Reader, Target};
 use crate::model::{
-    Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, Table, Write, WriteOutcome,
+    Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, Table, Write,
+    WriteOutcome,
 };
 use crate::protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, idempotency_key};
 use crate::service::request_options::RequestOptions;
@@ -67,7 +69,7 @@ impl Session {
         let mut writer = BatchWriter::new(self, options, view.edition());
         writer.write_to(&view, import.table)?;
         let distribution = view.distribution(import.table);
-        writer.command = self.continued_command(options)?.filter(|_| !distribution.is_hashed());
+        writer.command = self.continued_command(options)?;
         let mut importer = Importer {
             import,
             writer,
@@ -201,29 +203,28 @@ impl Importer<'_> {
     /// Applies a batch, without its bad lines if some may be left out. It takes several writes if it replaces large rows.
     async fn apply(&mut self, write: Write) -> Result<(), Failure> {
         self.batches += 1;
-        let (Some((moved_at, _)), Write::PutRows { table, columns, rows, on_conflict }) = (self.writer.part, &write)
-        else {
-            return self.apply_part(write).await;
+        let (moved_at, table, columns, rows, on_conflict) = match (self.writer.part, write) {
+            (Some((moved_at, _)), Write::PutRows { table, columns, rows, on_conflict }) => {
+                (moved_at, table, columns, rows, on_conflict)
+            }
+            (_, write) => return self.apply_part(write).await,
         };
         // New rows fit any shard.
         let (distribution, for_new) = (self.distribution, self.distribution.pick(self.batches));
         let shard_of = |row: &PutRow| if row.row_id.is_empty() { for_new } else { distribution.shard_of(&row.row_id) };
-        let rows_before = self.counts.rows();
-        for shard in distribution.shards() {
-            let rows: Vec<PutRow> = rows.iter().filter(|row| shard_of(row) == shard).cloned().collect();
+        let (rows_before, mut parts) = (self.counts.rows(), BTreeMap::<ShardId, Vec<PutRow>>::new());
+        rows.into_iter().for_each(|row| parts.entry(shard_of(&row)).or_default().push(row));
+        for (shard, rows) in parts {
             self.writer.part = Some((moved_at, shard));
-            if !rows.is_empty() {
-                let part =
-                    Write::PutRows { table: table.clone(), columns: columns.clone(), rows, on_conflict: *on_conflict };
-                if let Err(failure) = self.apply_part(part).await {
-                    // Other shards may lack earlier lines, and have later ones.
-                    self.continued_at = None;
-                    return Err(if self.counts.rows() > rows_before && !self.dry_run {
-                        failure.unknown()
-                    } else {
-                        failure
-                    });
-                }
+            let part = Write::PutRows { table: table.clone(), columns: columns.clone(), rows, on_conflict };
+            if let Err(failure) = self.apply_part(part).await {
+                // Other shards may lack earlier lines, and have later ones.
+                self.continued_at = None;
+                return Err(if self.counts.rows() > rows_before && !self.dry_run {
+                    failure.unknown()
+                } else {
+                    failure
+                });
             }
         }
         Ok(())
@@ -237,8 +238,7 @@ impl Importer<'_> {
             let (written, bad_line) = match self.write(write, attempt).await {
                 Ok(Applied { revision, effect: Effect::Imported(counts) }) => {
                     if !self.dry_run {
-                        self.revision =
-                            if self.distribution.is_hashed() { revision.max(self.revision) } else { revision };
+                        self.revision = self.writer.last_revision.unwrap_or(revision);
                     }
                     self.counts.add(counts);
                     (counts.rows() as usize, None)

@@ -14,10 +14,12 @@ mod restore;
 mod restore_in_shards;
 mod restore_options;
 mod undo;
+mod undo_in_shards;
 mod upload;
 
 pub(crate) use batch_writer::BulkError;
 pub(crate) use import::{Import, ImportFormat};
 pub(crate) use restore_options::RestoreOptions;
 pub(crate) use undo::UndoOutcome;
+pub(super) use undo_in_shards::UndoPart;
 pub(crate) use upload::{Disconnected, Upload, UploadLimits};

@@ -3,23 +3,26 @@
 //! Each transaction has an idempotency key of its own. A repeated request counts those that took effect, and plans the
 //! rest anew, as does one whose tables change meanwhile.
 
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::batch_writer::BatchWriter;
-use crate::model::{Applied, Code, Effect, Failure, Reason, Refusal, SECOND_EDITION, Write};
+use crate::model::{Applied, Code, Effect, Failure, Reason, Refusal, SECOND_EDITION, ShardId, Write};
 use crate::protocol::{Undo, UndoProgress, Undone, idempotency_key};
 use crate::service::blocking::{blocking, store_failure};
 use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
 use crate::service::warnings::already_expired;
-use crate::store::{Reverts, UndoError, UndoPlan, UndoScope, View};
+use crate::store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, View};
 
 /// How often a request plans at most.
 const MAX_PLANS: u32 = 5;
 
 /// The name of the last transaction in its key, which shows that none is left. The others have numbers.
-const LAST: &str = "last";
+pub(super) const LAST: &str = "last";
 
 /// The end of an undo: what it has done, and its warnings or the reason why it stopped.
 pub(crate) type UndoOutcome = (Undone, Result<Vec<String>, Failure>);
@@ -32,63 +35,107 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<(impl Future<Output = UndoOutcome> + use<>, watch::Receiver<UndoProgress>), Failure> {
         self.require_history(options.deadline).await?;
-        let (progress, reported) = watch::channel(UndoProgress::default());
-        let task = UndoTask {
-            writer: BatchWriter::new(self, options, SECOND_EDITION),
-            request_hash: xxh3_64(&serde_json::to_vec(&undo).unwrap_or_default()),
-            undo,
-            done: Undone { rows: 0, transactions: 0, revision: 0 },
-            progress,
-        };
+        if self.is_sharded() {
+            // It may be one of another shard.
+            self.service.shards.catch_up(undo.revision.or(undo.from).unwrap_or(0), options.deadline).await?;
+        }
+        let task = UndoTask::new(BatchWriter::new(self, options, SECOND_EDITION), undo);
+        let reported = task.progress.subscribe();
         Ok((task.run(), reported))
     }
 }
 
+/// What a plan has found besides the rows to revert.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Findings {
+    pub(super) expired: Option<(u64, String)>,
+    pub(super) conflicts: u64,
+    pub(super) cut: Option<String>,
+    pub(super) refusal: Option<Failure>,
+    pub(super) shards: BTreeSet<ShardId>,
+    /// The number of rows that were left to revert.
+    pub(super) rows: u64,
+}
+
+impl Findings {
+    fn warnings(self) -> Vec<String> {
+        let warning = |(rows, table): (u64, String)| {
+            already_expired(rows, &format!("to keep them, undo after: ddb table alter {table} no-ttl"))
+        };
+        let skipped = match self.conflicts {
+            0 => None,
+            1 => Some("1 row has a conflict, and is left as it is".to_string()),
+            rows => Some(format!("{rows} rows have a conflict, and are left as they are")),
+        };
+        [self.cut, skipped, self.expired.map(warning)].into_iter().flatten().collect()
+    }
+}
+
 /// An undo in progress.
-struct UndoTask {
-    writer: BatchWriter,
-    undo: Undo,
+pub(super) struct UndoTask {
+    pub(super) writer: BatchWriter,
+    pub(super) undo: Undo,
+    /// Set if it is the part of one shard.
+    pub(super) part: Option<SelectedCommand>,
+    /// Whether it ends after its plan.
+    pub(super) only_plans: bool,
     request_hash: u64,
-    done: Undone,
-    progress: watch::Sender<UndoProgress>,
+    pub(super) done: Undone,
+    pub(super) progress: watch::Sender<UndoProgress>,
 }
 
 impl UndoTask {
+    pub(super) fn new(writer: BatchWriter, undo: Undo) -> UndoTask {
+        let (request_hash, progress) = (xxh3_64(&serde_json::to_vec(&undo).unwrap_or_default()), Default::default());
+        let done = Undone { rows: 0, transactions: 0, revision: 0 };
+        UndoTask { writer, undo, part: None, only_plans: false, request_hash, done, progress }
+    }
+
     async fn run(mut self) -> UndoOutcome {
-        let mut result = self.attempt().await;
-        for _ in 1..MAX_PLANS {
-            match result {
-                Err(Stop::Outdated(_)) => result = self.attempt().await,
-                _ => break,
-            }
-        }
-        let result = result.map_err(|(Stop::Outdated(mut failure) | Stop::Failed(mut failure))| {
-            if self.done.rows > 0 {
+        let result = self.revert().await.map_err(|mut failure| {
+            if self.done.rows > 0 && !self.undo.dry_run {
                 failure = failure.with_consequence(&format!("{} rows were reverted before", self.done.rows)).unknown();
                 failure.hint.get_or_insert("run it again to continue".into());
             }
             failure
         });
-        (self.done, result)
+        (self.done, result.map(Findings::warnings))
     }
 
-    /// Plans what is left, and writes it. Returns the warnings.
-    async fn attempt(&mut self) -> Result<Vec<String>, Stop> {
+    pub(super) async fn revert(&mut self) -> Result<Findings, Failure> {
+        let mut plans = 1;
+        loop {
+            match self.attempt().await {
+                Ok(findings) => return Ok(findings),
+                Err(Stop::Outdated(_)) if plans < MAX_PLANS => plans += 1,
+                Err(Stop::Outdated(failure) | Stop::Failed(failure)) => return Err(self.after_move(failure)?),
+                Err(Stop::Spread(command, shards)) => return self.revert_in_shards(command, shards).await,
+            }
+        }
+    }
+
+    /// Plans what is left, and writes it.
+    async fn attempt(&mut self) -> Result<Findings, Stop> {
         let view = self.writer.session.read_latest(self.writer.deadline()).await?;
         if !self.undo.dry_run && self.recall(&view)? {
-            return Ok(Vec::new());
+            return Ok(Findings::default());
         }
         let Undo { revision, from, to, table, by, on_conflict, dry_run } = self.undo.clone();
-        let skips_conflicts = on_conflict.as_deref() == Some("skip");
-        let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts };
+        let (skips_conflicts, part) = (on_conflict.as_deref() == Some("skip"), self.part.clone());
+        let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts, part };
         let (now_ms, mut done) =
             (self.writer.session.group().leaders_time_ms(), Undone { revision: view.revision(), ..self.done });
-        let plan = move || match view.plan_undo(&scope, now_ms) {
-            Err(UndoError::Refused(failure)) => Err(failure),
-            Err(UndoError::Store(error)) => Err(store_failure(error)),
-            Ok(plan) => Ok(plan),
-        };
-        let UndoPlan { rows, expired, conflicts, cut, reverts } = blocking(plan).await?;
+        let plan = blocking(move || Ok(view.plan_undo(&scope, now_ms))).await?;
+        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts } =
+            plan.map_err(|error| match error {
+                UndoError::Refused(failure) => Stop::Failed(failure),
+                UndoError::Spread(command, shards) => Stop::Spread(command, shards),
+                UndoError::Store(error) => Stop::Failed(store_failure(error)),
+            })?;
+        let findings = Findings { expired, conflicts, cut, refusal, shards, rows };
+        if self.only_plans {
+            return Ok(findings);
+        }
         let total = done.rows + rows;
         self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
         let mut next = next_write(reverts).await?;
@@ -106,15 +153,7 @@ impl UndoTask {
             next = read?;
         }
         self.done = done;
-        let warning = |(rows, table): (u64, String)| {
-            already_expired(rows, &format!("to keep them, undo after: ddb table alter {table} no-ttl"))
-        };
-        let skipped = match conflicts {
-            0 => None,
-            1 => Some("1 row has a conflict, and is left as it is".to_string()),
-            rows => Some(format!("{rows} rows have a conflict, and are left as they are")),
-        };
-        Ok([cut, skipped, expired.map(warning)].into_iter().flatten().collect())
+        Ok(findings)
     }
 
     /// Counts the transactions that took effect under the request's key. Returns whether those were all.
@@ -161,6 +200,8 @@ enum Stop {
     /// A schema has changed, or the same request is running elsewhere: a new plan may succeed.
     Outdated(Failure),
     Failed(Failure),
+    /// These shards have to revert the command together.
+    Spread(SelectedCommand, BTreeSet<ShardId>),
 }
 
 impl From<Failure> for Stop {

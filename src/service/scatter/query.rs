@@ -9,17 +9,28 @@ use tokio::time::Instant;
 
 use super::merged_rows::MergedRows;
 use super::part_rows::{FetchRows, Source};
-use crate::model::{Failure, RowIdPlan, Table};
-use crate::service::blocking::store_failure;
+use crate::model::{Actor, Failure, RowIdPlan, SqlParams, SqlQuery, Table, Value};
+use crate::service::blocking::{blocking, store_failure};
 use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
-use crate::shards::{ChunkReader, Snapshot};
-use crate::sql::{Fetch, RemoteRows, RemoteTables};
+use crate::service::sql::{CancelOnDrop, sql_failure};
+use crate::shards::{ChunkReader, Snapshot, calls};
+use crate::sql::{Fetch, Groups, RemoteRows, RemoteTables};
 use crate::store::View;
 use crate::world::random_u64;
 
 /// The timeout for the first rows of a cursor. The query has a deadline of its own.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The most memory for the groups of all shards.
+const MAX_GROUP_BYTES: usize = 32 << 20;
+
+calls! {
+    /// Runs a partial query in a snapshot. Without a reply, the rows have to be fetched.
+    AggregateRows = "aggregate" {
+        token: u64, actor: Actor, text: String, params: Vec<Value>, now_ms: u64, max_bytes: usize
+    } -> Option<Groups>;
+}
 
 struct ScatteredTables {
     session: Session,
@@ -27,6 +38,8 @@ struct ScatteredTables {
     runtime: Handle,
     /// Other queries may read the same snapshot.
     first_stream: u64,
+    /// That of its first rows.
+    deadline: Instant,
 }
 
 impl RemoteTables for ScatteredTables {
@@ -59,9 +72,48 @@ impl RemoteTables for ScatteredTables {
             rows.pop().map(|(key, row, _)| Ok((key, row)))
         })))
     }
+
+    fn aggregate(&self, table: &str, query: &SqlQuery, now_ms: u64) -> Result<Option<Groups>, Failure> {
+        let (snapshot, parts) = (&self.snapshot, self.session.parts_of(&self.snapshot, table));
+        let call = AggregateRows {
+            token: snapshot.token,
+            actor: self.session.requester.actor.clone(),
+            text: query.text.clone(),
+            params: query.params.values().cloned().collect(),
+            now_ms,
+            max_bytes: MAX_GROUP_BYTES / parts.len().max(1),
+        };
+        let calls = parts.into_iter().map(|part| snapshot.call(part, &call, self.deadline));
+        let mut all = Groups::default();
+        for groups in self.runtime.block_on(try_join_all(calls))? {
+            let Some(Groups { rows, warnings, bytes }) = groups else { return Ok(None) };
+            metrics::counter!("ddb_shard_rows_received_total").increment(rows.len() as u64);
+            all.rows.extend(rows);
+            all.warnings.extend(warnings);
+            all.bytes += bytes;
+        }
+        Ok(Some(all))
+    }
 }
 
 impl Session {
+    pub(in crate::service) async fn aggregate_part(
+        &self,
+        call: AggregateRows,
+        deadline: Instant,
+    ) -> Result<Option<Groups>, Failure> {
+        let AggregateRows { token, actor, text, params, now_ms, max_bytes } = call;
+        let (view, query) = (self.kept_view(token, actor)?, SqlQuery { text, params: SqlParams::Listed(params) });
+        let permit = self.service.partial_query_permits.clone().acquire_owned().await;
+        let (cancellation, group) = (CancelOnDrop::until(deadline), self.group().clone());
+        let gate = cancellation.0.clone();
+        blocking(move || {
+            let _permit = permit;
+            Groups::collect(&view, (&query, now_ms), &gate, max_bytes).map_err(|error| sql_failure(error, &group))
+        })
+        .await
+    }
+
     /// A view with the schemas of the operation's tables, the source of their rows, and its revision.
     pub(in crate::service) async fn remote_tables(
         &self,
@@ -69,12 +121,17 @@ impl Session {
     ) -> Result<(View, Arc<dyn RemoteTables>, u64), Failure> {
         // This shard has the views.
         let own = self.read_unfiltered(self.consistency, options.deadline).await?;
-        let snapshot = self.snapshot_of_tables(options).await?;
+        let snapshot = self.snapshot_of_tables(&[], options).await?;
         let tables =
             self.tables_in(&snapshot, options.deadline).await?.into_iter().map(|(table, info)| (table, info.rows));
         let (view, revision) = (own.with_remote_tables(tables.collect()).map_err(store_failure)?, snapshot.revision);
-        let remote =
-            ScatteredTables { session: self.clone(), snapshot, runtime: Handle::current(), first_stream: random_u64() };
+        let remote = ScatteredTables {
+            session: self.clone(),
+            snapshot,
+            runtime: Handle::current(),
+            first_stream: random_u64(),
+            deadline: options.deadline,
+        };
         Ok((view, Arc::new(remote), revision))
     }
 }

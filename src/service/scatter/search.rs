@@ -103,7 +103,7 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<(MergedRows, Found, u64), Failure> {
         self.service.answers.check()?;
-        let (snapshot, stream) = (self.snapshot_of_tables(options).await?, random_u64());
+        let (snapshot, stream) = (self.snapshot_of_tables(&query().filters, options).await?, random_u64());
         let open = async |part| {
             let source =
                 Source { token: snapshot.token, stream, actor: self.requester.actor.clone(), table: table.into() };

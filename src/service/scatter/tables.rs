@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 use tokio::time::Instant;
 
 use crate::model::{
-    Actor, Code, Failure, IndexState, Level, Need, Refusal, ShardMap, Table, TableRight, placement_key,
+    Actor, Code, Failure, Filter, IndexState, Need, Refusal, ShardMap, Table, TableRight, placement_key,
 };
 use crate::protocol::TableInfo;
 use crate::service::blocking::store_failure;
@@ -39,8 +39,12 @@ pub(in crate::service) fn merge_parts(all: &mut TableInfo, part: TableInfo) {
 }
 
 impl Session {
-    /// A snapshot of the shards that have the operation's tables.
-    pub(super) async fn snapshot_of_tables(&self, options: &RequestOptions<'_>) -> Result<Arc<Snapshot>, Failure> {
+    /// A snapshot of the shards that may have rows of the operation's tables which pass `filters`.
+    pub(super) async fn snapshot_of_tables(
+        &self,
+        filters: &[Filter],
+        options: &RequestOptions<'_>,
+    ) -> Result<Arc<Snapshot>, Failure> {
         if options.as_of.is_some() {
             for name in &self.tables {
                 self.check_right(Need::Table(TableRight::Read, name)).await?;
@@ -50,10 +54,9 @@ impl Session {
         }
         let select = |map: &ShardMap| {
             self.tables.iter().try_for_each(|name| map.check_not_lost(name)).map_err(Refusal::from)?;
-            Ok(self.tables.iter().flat_map(|name| map.distribution(name).shards()).collect())
+            Ok(self.tables.iter().flat_map(|name| map.distribution(name).narrowed_by(filters).shards()).collect())
         };
-        let is_stale = self.consistency.level == Level::Stale && self.consistency.min_revision.is_none();
-        self.service.shards.shared_snapshot(select, is_stale, options.deadline).await
+        self.service.shards.shared_snapshot(select, self.is_stale(), options.deadline).await
     }
 
     /// The places in a snapshot of the shards that have rows of a table, and that the operation is not limited to leave out.
@@ -115,7 +118,7 @@ impl Session {
         name: &str,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<TableInfo>, Failure> {
-        let snapshot = self.snapshot_of_tables(options).await?;
+        let snapshot = self.snapshot_of_tables(&[], options).await?;
         match self.tables_in(&snapshot, options.deadline).await?.into_iter().find(|(table, _)| table.name == name) {
             Some((_, value)) => Ok(Revisioned { value, revision: snapshot.revision }),
             None => {

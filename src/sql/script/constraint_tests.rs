@@ -84,7 +84,7 @@ fn undo_leaves_the_rows_that_keys_hold() {
         .unwrap();
     let from = tables.store.view().revision();
     tables.write("INSERT INTO g VALUES (1, 4); DELETE FROM p WHERE id = 2").unwrap();
-    let scope = |skips_conflicts| UndoScope { from, to: None, table: None, by: None, skips_conflicts };
+    let scope = |skips_conflicts| UndoScope { part: None, from, to: None, table: None, by: None, skips_conflicts };
     let refused = tables.store.view().plan_undo(&scope(false), 0);
     assert!(matches!(refused, Err(UndoError::Refused(failure)) if failure.code == Code::ForeignKeyViolation));
     let mut plan = tables.store.view().plan_undo(&scope(true), 0).unwrap();

@@ -8,7 +8,9 @@ use super::catalog::Catalog;
 use super::idempotency;
 use super::local_shard::LocalShard;
 use super::records::decode;
-use crate::model::{Applied, MAIN, Placement, Reason, SchemaUpdate, Table, hidden_parts, move_job, placement_key};
+use crate::model::{
+    Applied, Failure, MAIN, Placement, Reason, SchemaUpdate, Table, hidden_parts, move_job, placement_key,
+};
 use crate::store::error::StoreError;
 
 impl Catalog {
@@ -61,20 +63,30 @@ impl WriteExecutor<'_, '_> {
     }
 
     /// Makes the changes of schemas that the new map has and the one before had not, and stores their answers. No shard skips
-    /// one, as the next cannot be committed until it has closed the table.
-    pub(super) fn update_parts(&mut self, before: &LocalShard, local: &LocalShard) -> Result<(), StoreError> {
+    /// one, as the next cannot be committed until it has closed the table. It makes either the renames, or all others.
+    pub(super) fn update_parts(
+        &mut self,
+        before: &LocalShard,
+        local: &LocalShard,
+        renames: bool,
+    ) -> Result<(), StoreError> {
         for (key, placement) in &local.map.placements {
             let known = before.map.placement(key);
             let Some((update, _)) = placement.update.as_ref().filter(|_| placement.epoch > known.epoch) else {
                 continue;
             };
             let SchemaUpdate { steps, answer } = decode(self.batch.file(), update)?;
-            // They were tried on the same schema, and do not depend on rows.
-            if local.owns(key)
-                && let Err(ApplyError::Fatal(error)) =
-                    self.all_or_nothing(|step| steps.iter().try_for_each(|write| step.execute(write).map(drop)))
-            {
-                return Err(error);
+            if steps.iter().any(|step| step.renamed_table().is_some()) != renames {
+                continue;
+            }
+            let steps = steps.iter().filter(|_| local.owns(key));
+            match self.all_or_nothing(|step| steps.clone().try_for_each(|write| step.execute(write).map(drop))) {
+                Err(ApplyError::Fatal(error)) => return Err(error),
+                // They were tried on the same schema, and do not depend on rows.
+                Err(ApplyError::Rejected(refusal)) => {
+                    tracing::error!("table \"{key}\" was not changed in this shard: {}", Failure::from(refusal));
+                }
+                Ok(()) => {}
             }
             if let Some((request, effect)) = answer.filter(|_| local.id == MAIN || local.owns(key))
                 && idempotency::recall(self.catalog, self.batch, &request)?.is_none()

@@ -75,11 +75,7 @@ impl LocalShard {
         let placements = || names.iter().map(|(name, _)| (name.as_str(), self.map.placement(name)));
         let read_at = write.script().map_or(u64::MAX, |script| script.revision);
         let mut wrong = placements().find(|(_, own)| own.history_start > read_at).map(|(name, _)| name);
-        if let Some((name, _)) = placements().find(|(_, own)| own.distribution.is_hashed()) {
-            let inner = if let Write::Continue { write, .. } = write { write } else { write };
-            if matches!(inner, Write::Revert { .. }) {
-                return Err(not_for_hashed(name, "undos"));
-            }
+        if placements().any(|(_, own)| own.distribution.is_hashed()) {
             write.each_row(&mut |table, id| {
                 wrong = wrong.or((self.map.distribution(table).shard_of(id) != self.id).then_some(table));
             });

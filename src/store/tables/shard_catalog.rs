@@ -152,6 +152,8 @@ impl WriteExecutor<'_, '_> {
             closed.into_iter().map(|key| (key, *local.closed_at.get(&key).unwrap_or(&self.revision))).collect();
         local.copies.retain(|(job, _), _| moves.contains_key(job));
         let before = self.catalog.shard.clone().unwrap_or_default();
+        // Or the table would go with its old name.
+        self.update_parts(&before, &local, true)?;
         // The files of a shard that was removed stay as they are.
         if local.map.is_active(local.id) {
             let tables: Vec<Arc<Table>> = self.catalog.tables.values().map(|entry| entry.table.clone()).collect();
@@ -172,7 +174,7 @@ impl WriteExecutor<'_, '_> {
         let ids: BTreeSet<u32> = self.catalog.tables.values().map(|entry| entry.table.id).collect();
         local.first_ids.retain(|id, _| ids.contains(id));
         store(self.catalog, self.batch, local.clone())?;
-        Ok(self.update_parts(&before, &local)?)
+        Ok(self.update_parts(&before, &local, false)?)
     }
 
     /// Removes a table that has moved away. Watchers see no change, and can still read its earlier ones.

@@ -304,7 +304,7 @@ fn a_view_of_the_past_holds_only_what_is_read_and_accounts_for_it() {
 
 #[test]
 fn an_undo_writes_nothing_into_a_table_that_changed_after_its_plan() {
-    let scope = UndoScope { from: 3, to: None, table: None, by: None, skips_conflicts: false };
+    let scope = UndoScope { from: 3, to: None, table: None, by: None, skips_conflicts: false, part: None };
     let store = written_at(&[0, 0]);
     apply(&store, [delete("t", 1)]);
     let (write, _) = store.view().plan_undo(&scope, 0).unwrap().reverts.next_write().unwrap().unwrap();

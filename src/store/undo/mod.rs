@@ -15,5 +15,5 @@ mod select_changes;
 mod transactions;
 mod unique_order;
 
-pub use precheck::{UndoError, UndoPlan, UndoScope};
+pub use precheck::{SelectedCommand, UndoError, UndoPlan, UndoScope};
 pub use transactions::Reverts;

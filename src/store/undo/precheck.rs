@@ -7,7 +7,7 @@ use super::key_conflicts::{KeyConflict, find_key_conflicts};
 use super::select_changes::Survey;
 use super::transactions::Reverts;
 use super::unique_order::{Claim, Ordered, UniqueValues, taken};
-use crate::model::{Code, Failure, MAX_TRANSACTION_BYTES};
+use crate::model::{Code, Failure, MAX_TRANSACTION_BYTES, ShardId};
 use crate::store::{StoreError, View};
 
 /// What to revert.
@@ -23,6 +23,17 @@ pub struct UndoScope {
     pub by: Option<String>,
     /// Whether rows with a conflict are left as they are, instead of refusing the undo.
     pub skips_conflicts: bool,
+    /// What the first shard has found, if this is one of several that have the rows.
+    pub part: Option<SelectedCommand>,
+}
+
+/// The command of a revision, as the shard that wrote that knows it.
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct SelectedCommand {
+    /// Its first revision.
+    pub first: u64,
+    /// Its user.
+    pub by: Option<String>,
 }
 
 /// Why there is no plan.
@@ -31,6 +42,9 @@ pub enum UndoError {
     /// The changes cannot be reverted.
     #[error(transparent)]
     Refused(#[from] Failure),
+    /// These shards may have changes of it, and each has to plan its part.
+    #[error("the changes are in several shards")]
+    Spread(SelectedCommand, BTreeSet<ShardId>),
     /// The store's file cannot be read, or is damaged.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -46,6 +60,10 @@ pub struct UndoPlan {
     pub conflicts: u64,
     /// If the range has only a part of some command: advice on one that has them whole.
     pub cut: Option<String>,
+    /// In one of several shards: the error if no other has rows to revert either.
+    pub refusal: Option<Failure>,
+    /// The shards of its tables.
+    pub shards: BTreeSet<ShardId>,
     /// The transactions.
     pub reverts: Reverts,
 }
@@ -82,6 +100,8 @@ impl View {
         let cut = survey
             .whole_range
             .map(|(from, to)| format!("the range has only a part of a command; {from}..{to} has all of it"));
+        let shards = survey.tables.values().flat_map(|table| self.distribution(&table.name).shards()).collect();
+        let is_empty = !survey.has_changes && scope.to.is_none() && scope.by.is_none();
         let (mut judge, mut left_out) = (Judge::new(self.clone(), survey)?, 0);
         let mut conflict = |failure: Failure| {
             left_out += 1;
@@ -127,16 +147,24 @@ impl View {
         for revert in groups.iter().flatten() {
             tally.add(tally.is_expired(revert).then(|| revert.table.name.clone()));
         }
-        reverted_before.filter(|_| tally.rows == 0 && !scope.skips_conflicts).map_or(Ok(()), Err)?;
+        let refusal = reverted_before.filter(|_| tally.rows == 0 && !scope.skips_conflicts);
+        let refusal = refusal.or(is_empty.then(|| nothing_to_revert(scope.from)));
+        refusal.clone().filter(|_| scope.part.is_none()).map_or(Ok(()), Err)?;
         skipped.extend(conflicts.iter().chain(groups.iter().flatten()).map(Revert::hash));
         Ok(UndoPlan {
             rows: tally.rows,
             expired: tally.expired,
             conflicts: left_out,
             cut,
+            refusal,
+            shards,
             reverts: Reverts::new(judge, skipped, groups)?,
         })
     }
+}
+
+fn nothing_to_revert(revision: u64) -> Failure {
+    Failure::new(Code::BadRequest, format!("revision {revision} changed no rows, so there is nothing to revert"))
 }
 
 fn held_by((link, is_parent): &KeyConflict, revert: &Revert) -> Failure {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use super::precheck::{UndoError, UndoScope};
-use crate::model::{Code, Failure, MAX_OPERATIONS, Refusal, Table, TableRight, Thresholds, not_for_hashed};
+use super::precheck::{SelectedCommand, UndoError, UndoScope};
+use crate::model::{Code, Distribution, Failure, MAX_OPERATIONS, ShardId, Table, TableRight, Thresholds};
 use crate::store::changes::Records;
 use crate::store::past_schemas::Schemas;
 use crate::store::tables::change_record::{Head, Logged, LoggedRow};
@@ -27,15 +27,14 @@ pub(super) fn row_hash(table: u32, key: &[u8]) -> RowHash {
 pub(super) struct Selector {
     /// They lie after `start`, up to `end`.
     revisions: Range<u64>,
-    command: Option<u64>,
-    /// The users that a record must have, all of them.
-    users: Vec<String>,
+    command: Option<SelectedCommand>,
+    by: Option<String>,
 }
 
 impl Selector {
     fn new(view: &View, scope: &UndoScope) -> Result<Selector, UndoError> {
         let (first, oldest) = (scope.from, view.oldest());
-        if first > view.revision() {
+        if first > view.revision() && scope.part.is_none() {
             let message = format!("revision {first} does not exist yet: the last one is {}", view.revision());
             return Err(Failure::new(Code::BadRequest, message).into());
         }
@@ -43,24 +42,45 @@ impl Selector {
             let message = format!("revision {first} is not in the history, which begins at revision {}", oldest + 1);
             return Err(Failure::new(Code::Compacted, message).into());
         }
-        let mut users: Vec<String> = scope.by.iter().cloned().collect();
+        let (by, before) = (scope.by.clone(), |revision: u64| (revision - 1).min(view.revision()));
         if let Some(to) = scope.to {
-            return Ok(Selector { revisions: first - 1..to, command: None, users });
+            return Ok(Selector { revisions: before(first)..to, command: None, by });
         }
-        let mut records = Records::new(view.snapshot(), first - 1)?;
-        // The first write of a command has no record if it changed nothing.
-        let head = records.next()?.map(|record| record.head).filter(|head| head.revision == first);
-        let command = head.map_or(first, |head| head.command);
-        // Clients name the command that they continue, and may not add to that of another user.
-        users.extend(head.map(|head| head.by.to_string()));
-        if command <= oldest {
+        let command = match scope.part.clone() {
+            Some(command) => command,
+            None => {
+                let mut records = Records::new(view.snapshot(), first - 1)?;
+                // The first write of a command has no record if it changed nothing.
+                let head = records.next()?.map(|record| record.head).filter(|head| head.revision == first);
+                SelectedCommand { first: head.map_or(first, |head| head.command), by: head.map(|head| head.by.into()) }
+            }
+        };
+        if command.first <= oldest {
             return Err(Failure::new(Code::Compacted, "the history no longer has all changes of that command").into());
         }
-        Ok(Selector { revisions: command - 1..view.revision(), command: Some(command), users })
+        Ok(Selector { revisions: before(command.first)..view.revision(), command: Some(command), by })
+    }
+
+    /// Refuses to go on alone if other shards have rows of these tables.
+    fn check_whole<'t>(
+        &self,
+        view: &View,
+        scope: &UndoScope,
+        tables: impl IntoIterator<Item = &'t str>,
+    ) -> Result<(), UndoError> {
+        let distributions = tables.into_iter().map(|table| view.distribution(table)).filter(|own| own.is_hashed());
+        let shards: BTreeSet<ShardId> = distributions.flat_map(Distribution::shards).collect();
+        match shards.is_empty() || scope.part.is_some() {
+            true => Ok(()),
+            false => Err(UndoError::Spread(self.command.clone().unwrap_or_default(), shards)),
+        }
     }
 
     pub(super) fn selects(&self, head: Head<'_>) -> bool {
-        self.command.is_none_or(|command| command == head.command) && self.users.iter().all(|user| user == head.by)
+        let is_by = |user: &Option<String>| user.as_ref().is_none_or(|user| user == head.by);
+        // Clients name the command that they continue, and may not add to that of another user.
+        self.command.as_ref().is_none_or(|command| command.first == head.command && is_by(&command.by))
+            && is_by(&self.by)
     }
 }
 
@@ -75,6 +95,8 @@ pub(super) struct Survey {
     pub(super) rewritten: BTreeSet<RowHash>,
     /// If a range has only a part of some command: the first and the last revision of one that has them whole.
     pub(super) whole_range: Option<(u64, u64)>,
+    /// Whether any change is selected, of whatever table.
+    pub(super) has_changes: bool,
 }
 
 impl Survey {
@@ -82,6 +104,7 @@ impl Survey {
         scope.table.iter().try_for_each(|table| view.table(table).map(drop))?;
         let selector = Selector::new(view, scope)?;
         scope.table.iter().try_for_each(|table| view.check_not_moved(table, selector.revisions.start))?;
+        selector.check_whole(view, scope, scope.table.as_deref())?;
         let (snapshot, revisions) = (view.snapshot(), selector.revisions.clone());
         let mut survey = Survey {
             selector,
@@ -89,14 +112,15 @@ impl Survey {
             segments: Vec::new(),
             rewritten: BTreeSet::new(),
             whole_range: None,
+            has_changes: false,
         };
         let (mut records, mut schemas) = (Records::new(snapshot, revisions.start)?, Schemas::new(snapshot));
         let wanted = |table: &Table| scope.table.as_ref().is_none_or(|name| *name == table.name);
-        let (mut with_deletions, mut segment_rows, mut has_changes) = (BTreeSet::new(), 0, false);
+        let (mut with_deletions, mut segment_rows) = (BTreeSet::new(), 0);
         while let Some(record) = records.next()?.filter(|record| record.head.revision <= revisions.end) {
             let (revision, is_selected) = (record.head.revision, survey.selector.selects(record.head));
             for change in record.changes(snapshot.file())? {
-                has_changes |= is_selected;
+                survey.has_changes |= is_selected;
                 let row = match change {
                     Logged::Row(row) => row,
                     Logged::Table { table, change, schema } => match schemas.change(table, revision, change, schema)? {
@@ -113,9 +137,7 @@ impl Survey {
                     if let Entry::Vacant(new) = survey.tables.entry(row.table) {
                         view.check_not_moved(&table.name, revision)?;
                         new.insert(current_table(view, &table, revision)?);
-                        if view.distribution(&table.name).is_hashed() {
-                            return Err(Failure::from(Refusal::from(not_for_hashed(&table.name, "undos"))).into());
-                        }
+                        survey.selector.check_whole(view, scope, [table.name.as_str()])?;
                     }
                     survey.extend_segments(revision, &mut segment_rows);
                     if was_written_after(view, &row, revisions.start, with_deletions.contains(&row.table))? {
@@ -128,9 +150,8 @@ impl Survey {
         if scope.to.is_some() {
             survey.whole_range = survey.whole_range(view)?;
         }
-        if !has_changes && scope.to.is_none() && scope.by.is_none() {
-            let message = format!("revision {} changed no rows, so there is nothing to revert", scope.from);
-            return Err(Failure::new(Code::BadRequest, message).into());
+        if !survey.has_changes && scope.table.is_none() {
+            survey.selector.check_whole(view, scope, view.shown().map(|table| table.name.as_str()))?;
         }
         Ok(survey)
     }

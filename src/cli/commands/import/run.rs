@@ -78,7 +78,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         replacement: None,
     };
     let mut sender = Sender::new(client.clone(), import, args, context);
-    let columns = match client.table(table).await {
+    let columns = match client.schema(table).await {
         Ok(info) => {
             sender.import.replacement = replace::begin(args, &info, files, &client, context).await?;
             sender.import.id = args.id.as_deref().map(|name| id_column(name, &info.columns));

@@ -22,7 +22,7 @@ pub(crate) async fn check_returning(client: &Client, table: &str, wanted: &[Stri
     if wanted.is_empty() {
         return Ok(());
     }
-    let columns = client.table(table).await?.columns;
+    let columns = client.schema(table).await?.columns;
     Ok(check_columns(table, wanted, &columns.iter().map(|column| column.name.as_str()).collect::<Vec<_>>())?)
 }
 

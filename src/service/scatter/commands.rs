@@ -1,0 +1,62 @@
+//! The commands that changed a hashed table. Each shard lists its own, and a command may have rows in several.
+
+use std::collections::BTreeMap;
+
+use futures::future::try_join_all;
+
+use crate::model::{Actor, Code, Failure};
+use crate::protocol::{Command, CommandList, Moment};
+use crate::service::history::{PageRequest, add_changes};
+use crate::service::request_options::RequestOptions;
+use crate::service::session::Session;
+use crate::shards::calls;
+
+calls! {
+    /// Asks for the commands of a page in a snapshot, as JSON.
+    ListCommands = "commands" { token: u64, actor: Actor, table: String, since: Option<String>, limit: u64, cursor: Option<u64> } -> String;
+}
+
+impl Session {
+    pub(in crate::service) async fn list_part_commands(&self, call: ListCommands) -> Result<String, Failure> {
+        let view = self.kept_view(call.token, call.actor)?;
+        view.table(&call.table)?;
+        let since = call.since.map(|since| match Moment::parse(&since)? {
+            // It may be one of another shard.
+            Moment::Revision(revision) => Ok(revision.min(view.revision())),
+            _ => self.revision_of(&view, &since),
+        });
+        let list = self.list_commands(view, &call.table, since.transpose()?, (call.limit, call.cursor)).await?;
+        serde_json::to_string(&list).map_err(|error| Failure::internal(error.to_string()))
+    }
+
+    /// As `list_commands`.
+    pub(in crate::service) async fn list_scattered_commands(
+        &self,
+        table: &str,
+        &PageRequest { since, limit, cursor }: &PageRequest<'_, u64>,
+        options: &RequestOptions<'_>,
+    ) -> Result<CommandList, Failure> {
+        let snapshot = self.snapshot_of_tables(&[], options).await?;
+        let (token, revision, actor) = (snapshot.token, snapshot.revision, self.requester.actor.clone());
+        if matches!(since.map(Moment::parse).transpose()?, Some(Moment::Revision(since)) if since > revision) {
+            let message = format!("the last revision is {revision}: this one does not exist yet");
+            return Err(Failure::new(Code::BadRequest, message));
+        }
+        let call = ListCommands { token, actor, table: table.into(), since: since.map(String::from), limit, cursor };
+        let parts =
+            self.parts_of(&snapshot, table).into_iter().map(|part| snapshot.call(part, &call, options.deadline));
+        let (mut all, mut complete) = (BTreeMap::<(u64, Option<String>), Command>::new(), true);
+        for json in try_join_all(parts).await? {
+            let list: CommandList =
+                serde_json::from_str(&json).map_err(|error| Failure::internal(error.to_string()))?;
+            complete &= list.complete;
+            for own in list.commands {
+                let command = all.entry((own.revision, own.by.clone()));
+                let command = command.or_insert_with(|| Command { op: String::new(), rows: 0, ..own.clone() });
+                add_changes(command, &own.op, own.rows);
+                command.time = own.time.min(command.time.clone());
+            }
+        }
+        Ok(CommandList { commands: all.into_values().rev().collect(), cursor: None, complete, revision })
+    }
+}
