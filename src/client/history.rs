@@ -5,7 +5,7 @@ use reqwest::Method;
 use super::Client;
 use super::error::ClientError;
 use super::request::Request;
-use crate::model::{Code, Failure};
+use crate::model::{Code, Failure, WriteOutcome};
 use crate::protocol::{
     CommandList, HistoryInfo, TableInfo, Undo, UndoProgress, Undone, VersionList, decode, decode_failure,
     decode_versions, row_path, table_path,
@@ -118,8 +118,14 @@ impl Client {
         let request = undo_request(undo).header("accept", "application/x-ndjson".into());
         // The most rows that were reverted, and how many attempts have not come further.
         let (mut reverted, mut fruitless) = (0, 0);
+        // An error of a later attempt says nothing about this one.
+        let mut unknown: Option<Failure> = None;
         loop {
-            let mut stream = self.until(self.timeout).stream(&request, "the undo").await?;
+            let stream = self.until(self.timeout).stream(&request, "the undo").await;
+            let mut stream = stream.map_err(|error| match &unknown {
+                Some(earlier) => unfinished(error.failure().unwrap_or(earlier).clone(), reverted),
+                None => error,
+            })?;
             let mut last = Vec::new();
             let failure = loop {
                 match stream.next().await {
@@ -148,8 +154,12 @@ impl Client {
             };
             fruitless += 1;
             if !failure.retryable || fruitless > MAX_FRUITLESS_ATTEMPTS {
-                return Err(ClientError::Failed { failure, write: true, tried: Vec::new() });
+                return Err(match unknown.filter(|_| failure.fate == WriteOutcome::NotApplied) {
+                    Some(_) => unfinished(failure, reverted),
+                    None => ClientError::Failed { failure, write: true, tried: Vec::new() },
+                });
             }
+            unknown = Some(failure).filter(|own| own.fate == WriteOutcome::Unknown && !undo.dry_run).or(unknown);
         }
     }
 
@@ -174,6 +184,13 @@ impl Client {
             table => table,
         }
     }
+}
+
+/// The error of an undo of which an attempt has, or may have, reverted rows.
+fn unfinished(failure: Failure, reverted: u64) -> ClientError {
+    let mut failure = failure.with_consequence(&format!("at least {reverted} rows were reverted before")).unknown();
+    failure.hint.get_or_insert("run it again to continue".into());
+    ClientError::Failed { failure, write: true, tried: Vec::new() }
 }
 
 fn undo_request(undo: &Undo) -> Request {

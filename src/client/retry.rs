@@ -192,6 +192,14 @@ impl AttemptHistory {
                 self.note(endpoint, "its release does not know this request".into());
                 self.unknown_path = Some(failure);
             }
+            // The attempt that met the move has told how far it came.
+            AttemptResult::Refused(failure) if !failure.retryable && failure.code == Code::TableMoved => {
+                return Some(Err(self
+                    .unknown
+                    .take()
+                    .filter(|first| first.code == Code::TableMoved)
+                    .unwrap_or(failure)));
+            }
             AttemptResult::Refused(failure) if !failure.retryable => return Some(Err(failure)),
             AttemptResult::Refused(failure) => {
                 self.note(endpoint, failure.message.clone());

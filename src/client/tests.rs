@@ -205,3 +205,20 @@ async fn a_search_asks_page_after_page_up_to_its_limit() {
     assert!(heads[0].starts_with("GET /v1/tables/t/rows?columns=a&limit=5&timeout="), "{}", heads[0]);
     assert!(heads[2].starts_with("GET /v1/tables/t/rows?columns=a&limit=1&cursor=c%2F1&timeout="), "{}", heads[2]);
 }
+
+#[tokio::test]
+async fn an_undo_that_has_reverted_rows_never_ends_as_not_applied() {
+    const PARTIAL: &str = concat!(
+        "{\"reverted\":5,\"total\":9}\n",
+        r#"{"error":{"code":"no_leader","message":"no leader","outcome":"unknown","retryable":true}}"#
+    );
+    const REFUSED: &[Step] = &[Step::Answer(200, PARTIAL), Step::Answer(503, NO_LEADER)];
+    const REFUSED_IN_STREAM: &[Step] = &[Step::Answer(200, PARTIAL), Step::Answer(200, EXISTS)];
+    for steps in [REFUSED, REFUSED_IN_STREAM] {
+        let undo = crate::protocol::Undo { revision: Some(1), ..Default::default() };
+        let error = client(&[node(steps).await.0], 500).undo_reporting(&undo, drop).await.unwrap_err();
+        let failure = error.failure().unwrap();
+        assert_eq!(failure.fate, WriteOutcome::Unknown);
+        assert!(failure.message.ends_with("at least 5 rows were reverted before"), "{failure}");
+    }
+}

@@ -99,7 +99,7 @@ impl Decimal {
     }
 
     /// The same number without zeros at the end.
-    fn normalized(self) -> Decimal {
+    pub fn normalized(self) -> Decimal {
         let (mut coefficient, mut scale) = self.parts();
         while coefficient != 0 && coefficient % 10 == 0 {
             (coefficient, scale) = (coefficient / 10, scale.saturating_sub(1));

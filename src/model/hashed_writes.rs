@@ -11,6 +11,8 @@ pub struct SchemaUpdate {
     pub steps: Vec<Write>,
     /// The idempotency key of the request, and its answer.
     pub answer: Option<(IdempotencyKey, Effect)>,
+    /// The user, for the history.
+    pub by: Option<String>,
 }
 
 /// The refusal of something that a hashed table cannot have or do.

@@ -223,6 +223,8 @@ pub struct CopyPosition {
     pub is_complete: bool,
     /// The attempt for which the source had closed by then, if it is complete.
     pub final_attempt: Option<u32>,
+    /// Whether the changes in the last piece have a batch of a command that may go on.
+    pub has_batches: bool,
 }
 
 /// A piece of a move, read from one view of a source. Records are those of the store.

@@ -132,7 +132,7 @@ impl App {
         admit(route, request.connection)?;
         admit_sender(route, request, session)?;
         if !route.is_vital() && !matches!(route.endpoint, Endpoint::Status | Endpoint::Nodes) && session.is_sharded() {
-            Box::pin(session.await_catalog()).await?;
+            session.await_catalog().await?;
         }
         session.authenticate(credentials(&request.headers)).await?;
         let [table, row_id] = names?;
@@ -168,9 +168,8 @@ impl App {
             transport: request.connection.transport,
             upgrade,
         };
-        let head = session
-            .is_sharded()
-            .then(|| forward::head(&request.method, request.path.as_str(), &request.query, &context.headers));
+        let (method, path, query) = (&request.method, request.path.as_str(), &request.query);
+        let head = session.is_sharded().then_some(|headers: &HeaderMap| forward::head(method, path, query, headers));
         if !matches!(route.body, BodyKind::Lines | BodyKind::Backup) {
             return match head {
                 Some(head) => Box::pin(self.route_in_shards(route, session, context, head)).await,
@@ -187,7 +186,8 @@ impl App {
                 }))
             });
         if let Some(head) = head
-            && let Some(answer) = Box::pin(forward_upload(route, session, &context, head, &mut upload)).await?
+            && let Some(answer) =
+                Box::pin(forward_upload(route, session, &context, head(&context.headers), &mut upload)).await?
         {
             return Ok(answer);
         }

@@ -1,5 +1,6 @@
 //! Processing a request in a cluster with shards: it is answered here or forwarded, and routed again if its table moves.
 
+use hyper::HeaderMap;
 use warp::reply::Response;
 
 use super::app::App;
@@ -41,7 +42,7 @@ impl App {
         route: &Route,
         session: &mut Session,
         request: RequestContext,
-        head: Head,
+        head: impl Fn(&HeaderMap) -> Head,
     ) -> Result<Response, Failure> {
         let (target, sql_may_write) = target(route.endpoint, &request)?;
         if matches!(target, Target::Node) {
@@ -55,17 +56,19 @@ impl App {
             let answer = match session.route(&target, key, request.deadline).await {
                 Ok(Destination::Here) => self.route(route.endpoint, session, request.attempt()).await,
                 Ok(Destination::Forward(shard)) => {
-                    if is_plain(route.endpoint, &request) {
+                    // In a trial, the shard records what it would refuse.
+                    if is_plain(route.endpoint, &request) && !session.is_on_trial() {
                         session.relay = Some(shard);
                         match self.route(route.endpoint, session, request.attempt()).await {
                             Err(failure) if needs_forwarding(&failure, is_write) => session.relay = None,
                             answer => return answer,
                         }
                     }
-                    return forward::whole(session, shard, head, &request, is_write).await.or_else(refuse);
+                    let answer = Box::pin(forward::whole(session, shard, head(&request.headers), &request, is_write));
+                    return answer.await.or_else(refuse);
                 }
                 Ok(Destination::Each(shards, moved_at)) => {
-                    forward::to_each(session, (shards, moved_at), &head, &request).await
+                    Box::pin(forward::to_each(session, (shards, moved_at), &head(&request.headers), &request)).await
                 }
                 Ok(Destination::Dropped(revision)) => {
                     let body = Written::encode(&request.table, None, revision);
@@ -80,7 +83,7 @@ impl App {
             match failure {
                 Some(failure)
                     if session.is_redirected(&failure, request.deadline)
-                        || session.is_outdated(&failure, request.deadline).await => {}
+                        || Box::pin(session.is_outdated(&failure, request.deadline)).await => {}
                 _ => return answer,
             }
         }

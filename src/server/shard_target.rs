@@ -114,11 +114,9 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
             Target::Revision(revision)
         }
         History | LimitHistory | Restore | Login | Logout | ListUsers | GetUser | PutUser | PatchUser | DropUser
-        | ListTokens | CreateToken | RevokeToken | GetAuth | SetAuth | AddShard | BeginMove | CancelMove => {
-            Target::Main
-        }
+        | ListTokens | CreateToken | RevokeToken | SetAuth | AddShard | BeginMove | CancelMove => Target::Main,
         RemoveShard => Target::Removal,
-        ListTables | TableChanges | Changes | Backup | Dump | ListShards => Target::Cluster,
+        ListTables | TableChanges | Changes | Backup | Dump | ListShards | GetAuth => Target::Cluster,
         Status | Nodes | Verify | Upgrade | FinishUpgrade | Slow | Load | Logs | Reload | Livez | Readyz | Version
         | Metrics | OpenApi | Root | Asset | Peer | Whoami | PreviewImport | ShardCall => Target::Node,
     };

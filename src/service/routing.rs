@@ -174,6 +174,7 @@ impl Session {
     }
 
     /// Finds where a request goes. If that is here, its reads check from now on that its tables are still served.
+    /// What it rarely waits for is boxed, as it would make the future of every request larger.
     ///
     /// # Errors
     /// `cross_shard`, `shard_lost`, `shard_not_found`; `no_leader` while a shard or a switch has none.
@@ -194,9 +195,10 @@ impl Session {
             return Ok(Route::Here);
         }
         if shards.local().is_none() && sender_version > 0 {
-            shards.await_newer(0, until).await;
+            Box::pin(shards.await_newer(0, until)).await;
         }
-        let is_placed = self.place_new_table(target, deadline).await?;
+        let is_placed =
+            !matches!(target, Target::Create(..)) || Box::pin(self.place_new_table(target, deadline)).await?;
         loop {
             let (local, view) = (shards.required()?, self.group().local());
             (self.catalog_version, self.routed_at, self.is_scattered) = (local.map.version, local.map.revision, false);
@@ -204,6 +206,9 @@ impl Session {
             self.hashed_over = local.map.first_hashed(&self.tables).map(|(_, shards)| shards);
             let is_lost = self.tables.iter().any(|name| local.map.is_lost(name));
             let may_pass = !is_lost && local.map.version >= sender_version;
+            if local.map.version >= sender_version {
+                self.check_split(&local.map)?;
+            }
             let (needed, refused) = match self.needed(target, &local, key)? {
                 Needed::Shards(needed) => (needed, None),
                 Needed::Scatter if may_pass => {
@@ -219,7 +224,7 @@ impl Session {
             if is_here && self.tables.iter().all(|name| local.serves(name)) {
                 return self.check_split(&local.map).map(|()| Route::Here);
             } else if is_here || local.map.version < sender_version {
-                if !shards.await_newer(local.map.version, until).await {
+                if !Box::pin(shards.await_newer(local.map.version, until)).await {
                     let message = format!("shard {} waits for shard 0 to finish a move", local.id);
                     return Err(Failure::new(Code::NoLeader, message).hint("ddb status says why"));
                 }
@@ -229,18 +234,21 @@ impl Session {
                 // Only main knows whether its names are those of tables.
                 return Ok(Route::Forward(MAIN));
             } else if !std::mem::replace(&mut is_current, true) {
-                let refreshed = shards.refresh(deadline).await;
+                let refreshed = Box::pin(shards.refresh(deadline)).await;
                 // Without main nothing moves, so this copy is as good as any.
                 refreshed.or_else(|failure| if local.id == MAIN { Err(failure) } else { Ok(()) })?;
             } else if let (Target::Drop(name), true) = (target, is_lost) {
-                self.check_right(Need::Table(TableRight::Schema, name)).await?;
-                let forget = MapChange::Forget(name.clone());
-                return shards.change_map(&crate::model::Actor::Trusted, forget, deadline).await.map(Route::Dropped);
+                return Box::pin(self.drop_lost_table(name, deadline)).await.map(Route::Dropped);
             } else {
                 let failure = refused.flatten().unwrap_or_else(|| split(&local.map, &self.tables));
-                return Err(self.refusal(&local.map, failure, target, key, deadline).await?);
+                return Err(Box::pin(self.refusal(&local.map, failure, target, key, deadline)).await?);
             }
         }
+    }
+
+    async fn drop_lost_table(&self, name: &str, deadline: Instant) -> Result<u64, Failure> {
+        self.check_right(Need::Table(TableRight::Schema, name)).await?;
+        self.service.shards.change_map(&crate::model::Actor::Trusted, MapChange::Forget(name.into()), deadline).await
     }
 
     fn needed(&self, target: &Target, local: &LocalShard, key: Option<&str>) -> Result<Needed, Failure> {
@@ -347,7 +355,7 @@ impl Session {
             map.distribution(name) == Distribution::default() && view.named_ignoring_case(name).is_empty()
         };
         let creates = matches!(target, Target::Create(..)) || matches!(target, Target::Sql(own, _) if own.creates);
-        if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !creates) {
+        if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !creates && view.shard_id() == MAIN) {
             view.table(name)?;
         }
         if let Some((key, first)) = key.zip(self.tables.first()) {
@@ -422,7 +430,8 @@ impl Session {
         let shards = &self.service.shards;
         let connection =
             shards.connect(shard, if self.is_stale() { Freshness::Any } else { Freshness::Current }, deadline).await?;
-        head.caller = Caller { version: self.catalog_version, origin: self.origin, ..head.caller };
+        let split_at = head.caller.split_at.or(self.caller.and_then(|caller| caller.split_at));
+        head.caller = Caller { version: self.catalog_version, origin: self.origin, split_at };
         shards.links.send(connection, head, body).await
     }
 }

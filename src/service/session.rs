@@ -173,6 +173,11 @@ impl Session {
         Session { requester: Requester { actor, trial }, catalog_version, ..self.clone() }
     }
 
+    /// Whether it is served whatever rights it lacks, which are recorded.
+    pub(crate) fn is_on_trial(&self) -> bool {
+        self.requester.trial.is_some()
+    }
+
     /// Whether its reads need no quorum.
     pub(super) fn is_stale(&self) -> bool {
         self.consistency.level == crate::model::Level::Stale && self.consistency.min_revision.is_none()
@@ -266,8 +271,8 @@ impl Session {
         deadline: Instant,
     ) -> Answer {
         // A trial records what would be refused.
-        if self.requester.trial.is_some() {
-            self.service.auth.check_write(&self.requester, &write).await?;
+        if self.is_on_trial() {
+            Box::pin(self.service.auth.check_write(&self.requester, &write)).await?;
         }
         let call = Propose { actor: self.requester.actor.clone(), write, key };
         let shards = &self.service.shards;
@@ -275,7 +280,7 @@ impl Session {
             Some(_) => {
                 self.trace.measure(Wait::Write, shards.call_batched((shard, Freshness::Current), &call, deadline)).await
             }
-            None => self.trace.measure(Wait::Write, Box::pin(shards.call(shard, &call, deadline))).await,
+            None => Box::pin(self.trace.measure(Wait::Write, shards.call(shard, &call, deadline))).await,
         };
         answer.inspect(|_| self.trace.record_write()).map_err(|failure| self.after_writes(failure))
     }

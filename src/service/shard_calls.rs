@@ -37,7 +37,7 @@ impl Session {
 
     /// Brings the catalog up to date if this node has just started.
     pub(crate) async fn await_catalog(&self) -> Result<(), Failure> {
-        self.service.shards.fetch_once().await
+        if self.service.shards.has_fetched() { Ok(()) } else { Box::pin(self.service.shards.fetch_once()).await }
     }
 
     /// Why this node's shard serves nothing after a recovery.

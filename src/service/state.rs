@@ -146,7 +146,8 @@ impl Service {
             // Boxed, because it would make the future of every write larger.
             Box::pin(self.auth.check_write(requester, &write)).await?;
         }
-        if self.is_sharded() {
+        let is_one_row = matches!(write, Write::Put { .. } | Write::Delete { .. } | Write::InsertNew { .. });
+        if !is_one_row && self.is_sharded() {
             return Box::pin(self.shards.write(&requester.actor, write, key, deadline)).await;
         }
         match self.group.propose(&requester.actor, write, key, deadline).await {

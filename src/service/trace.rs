@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use tokio::time::Instant;
 
 use super::audit_log::AuditNotes;
@@ -86,11 +87,10 @@ impl Trace {
     }
 
     /// Measures the duration of `wait`.
-    pub(super) async fn measure<T>(&self, what: Wait, wait: impl Future<Output = T>) -> T {
+    pub(super) fn measure<T>(&self, what: Wait, wait: impl Future<Output = T>) -> impl Future<Output = T> {
         let since = Instant::now();
-        let done = wait.await;
-        self.waited[what as usize].fetch_add(micros(since.elapsed()), Ordering::Relaxed);
-        done
+        // An async function would be twice as large as `wait`.
+        wait.inspect(move |_| _ = self.waited[what as usize].fetch_add(micros(since.elapsed()), Ordering::Relaxed))
     }
 
     /// Records the status of the answer.

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::batched_calls::{is_batch_of, serve_batch};
 use super::call::{
-    Adopt, AskNodes, Call, Confirm, CountRestored, Define, Describe, Described, DryRun, Fetch, FinishUpgrade,
+    Adopt, AskNodes, Borrow, Call, Confirm, CountRestored, Define, Describe, Described, DryRun, Fetch, FinishUpgrade,
     FollowMain, GetProgress, GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Propose, Pull,
     Raise, ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, encode_reply, serve,
 };
@@ -87,6 +87,7 @@ impl Shards {
                 serve::<CountRestored, _>(body, count).await
             }
             Hold::NAME => serve(body, |call| self.hold(call, deadline)).await,
+            Borrow::NAME => serve(body, |call| self.lend_snapshot(call, deadline)).await,
             Confirm::NAME => serve(body, |call| self.confirm(call, deadline)).await,
             NextChunk::NAME => {
                 serve(body, |NextChunk { token, stream, number }| self.views.next_chunk(token, stream, number)).await

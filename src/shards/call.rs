@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::link::Node;
 use crate::model::{
     Actor, Applied, Code, CopyPosition, DefineAction, Distribution, Failure, IdempotencyKey, MoveStatus, Piece,
     RecoveredShard, ShardCatalog, ShardId, ShardNodes, Write,
@@ -69,6 +70,8 @@ calls! {
     Hold = "hold" { token: u64, hold_ms: u64, is_stale: bool } -> Held;
     /// The second round: raises the revision to that of the snapshot; the reply is false if it has changed.
     Confirm = "confirm" { token: u64, revision: u64 } -> bool;
+    /// Asks for a shared snapshot of these shards, which the node keeps under the lease.
+    Borrow = "borrow" { shards: BTreeSet<ShardId>, lease: u64 } -> Loan;
     /// Asks for the next chunk of what is read from a snapshot.
     NextChunk = "chunk" { token: u64, stream: u64, number: u64 } -> Option<Bytes>;
     /// Keeps the view of a snapshot for longer, or gives it up.
@@ -134,6 +137,17 @@ pub(crate) struct Held {
     pub(crate) layout: u64,
     /// Whether names are closed in it, whose tables may be in use elsewhere already.
     pub(crate) has_closed: bool,
+}
+
+/// A snapshot that another node has taken.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Loan {
+    pub(crate) token: u64,
+    pub(crate) revision: u64,
+    /// That of its map.
+    pub(crate) layout: u64,
+    /// Those that keep its views.
+    pub(crate) nodes: Vec<Node>,
 }
 
 /// The status of a shard.

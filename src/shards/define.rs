@@ -12,7 +12,7 @@ use super::call::Define;
 use super::node::Shards;
 use crate::model::{
     Actor, Answer, Applied, Code, DefineAction, Distribution, Effect, Failure, IdempotencyKey, MAIN, MapChange,
-    MoveKind, Reason, Refusal, Requester, SchemaUpdate, Write,
+    MoveKind, Principal, Reason, Refusal, Requester, SchemaUpdate, Write,
 };
 use crate::replication::blocking::read_error;
 
@@ -90,6 +90,8 @@ impl Shards {
             .filter(|step| !is_new(step))
             .try_for_each(|step| step.check_for_hashed(name))
             .map_err(Refusal::from)?;
+        let principal = view.access().principal(actor).filter(|_| view.access().is_on());
+        let by = principal.as_ref().and_then(Principal::user).map(String::from);
         let (tried, now_ms) = (write.clone(), self.group.leaders_time_ms());
         let effect = self.group.read_blocking(move || view.dry_run_write(&tried, now_ms)).await??.effect;
         steps.iter_mut().for_each(|step| step.fix_time(now_ms));
@@ -113,7 +115,7 @@ impl Shards {
             _ => Ok(()),
         }
         .map_err(Refusal::from)?;
-        let update = SchemaUpdate { steps, answer: key.map(|key| (key.clone(), effect.clone())) };
+        let update = SchemaUpdate { steps, answer: key.map(|key| (key.clone(), effect.clone())), by };
         let update = postcard::to_stdvec(&update).map_err(|error| Failure::internal(error.to_string()))?.into();
         let revision = self.call(MAIN, &Define { name: name.into(), action, epoch, update }, deadline).await?;
         Ok(Applied { revision, effect })

@@ -115,7 +115,7 @@ pub(crate) struct Exchange {
 }
 
 /// A node of a shard.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Node {
     pub(super) shard: ShardId,
     /// The random id of its group.

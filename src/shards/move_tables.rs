@@ -24,6 +24,11 @@ use crate::mutants::{Mutant, on};
 const CLOSED_TIME: Duration = Duration::from_millis(700);
 const MAX_DOUBLINGS: u32 = 5;
 
+/// The switch would cut a command that writes in batches, and the history with which it could be finished or undone. So it
+/// waits until there has been no batch for a while, but not for ever.
+const COMMAND_PAUSE: Duration = Duration::from_secs(2);
+const COMMAND_PATIENCE: Duration = Duration::from_secs(300);
+
 /// From this attempt on, the status says that the switch takes too long.
 const REPORTED_ATTEMPT: u32 = 3;
 
@@ -74,7 +79,7 @@ impl Shards {
 
     /// Drives a move until it has ended.
     pub(super) async fn drive(self: Arc<Self>, job: u64) {
-        let (began, mut may_close) = (Instant::now(), Instant::now());
+        let (began, mut may_close, mut first_complete) = (Instant::now(), Instant::now(), None);
         while let Some(own) = self.current_move(job) {
             let result = match own.kind {
                 MoveKind::Restore { .. } => self.watch_restore(job, &own).await,
@@ -92,7 +97,7 @@ impl Shards {
                     may_close = Instant::now() + closed_time(own.attempt);
                     result
                 }
-                MoveKind::Tables => self.copy_or_close(job, &own, may_close).await,
+                MoveKind::Tables => self.copy_or_close(job, &own, &mut may_close, &mut first_complete).await,
             };
             let Err(failure) = result else { continue };
             if failure.code == Code::Compacted {
@@ -169,11 +174,23 @@ impl Shards {
         Ok(positions)
     }
 
-    async fn copy_or_close(self: &Arc<Self>, job: u64, own: &Move, may_close: Instant) -> Result<(), Failure> {
-        if !self.copy(job, own).await?.iter().all(|position| position.is_complete) {
+    async fn copy_or_close(
+        self: &Arc<Self>,
+        job: u64,
+        own: &Move,
+        may_close: &mut Instant,
+        first_complete: &mut Option<Instant>,
+    ) -> Result<(), Failure> {
+        let positions = self.copy(job, own).await?;
+        let is_patient = first_complete.is_none_or(|since| since.elapsed() < COMMAND_PATIENCE);
+        if is_patient && positions.iter().any(|position| position.has_batches) {
+            *may_close = (Instant::now() + COMMAND_PAUSE).max(*may_close);
+        }
+        if !positions.iter().all(|position| position.is_complete) {
             return Ok(());
         }
-        if Instant::now() < may_close {
+        first_complete.get_or_insert_with(Instant::now);
+        if Instant::now() < *may_close {
             sleep(RETRY_PAUSE).await;
             return Ok(());
         }

@@ -114,6 +114,11 @@ impl Shards {
         })
     }
 
+    /// Whether this node is in main, or has asked that for the catalog since it started.
+    pub(crate) fn has_fetched(&self) -> bool {
+        self.group.config().shard == MAIN || self.has_fetched.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// The number of this node's shard.
     pub(crate) fn id(&self) -> ShardId {
         self.local().map_or(self.group.config().shard, |local| local.id)

@@ -8,14 +8,17 @@ use tokio::time::Instant;
 use super::call::{Propose, Raise};
 use super::node::Shards;
 use crate::model::{
-    AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, Requester,
-    TableRight, Write, WriteOutcome,
+    AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, Reason, Refusal,
+    Requester, TableRight, Write, WriteOutcome,
 };
 use crate::mutants::{Mutant, on};
 use crate::replication::blocking::read_error;
 
 /// How long a write waits for a step that would follow later anyway.
 const FOLLOW_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a grant waits for other shards. It holds without them.
+const GRANT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The write itself, and the steps of a script.
 fn parts(write: &Write) -> Vec<&Write> {
@@ -107,6 +110,7 @@ impl Shards {
         }
         self.follow_command(&write, deadline).await?;
         let revokes = revokes(&write) && !on(Mutant::RevokedInMainOnly);
+        let grants = matches!(write, Write::Access(_));
         let answer = self.group.propose(actor, write, key, deadline).await;
         let soon = deadline.min(Instant::now() + FOLLOW_UP_TIMEOUT);
         match &answer {
@@ -117,6 +121,14 @@ impl Shards {
                 let message = format!("the change has not reached all shards: {}", failure.message);
                 Failure::new(Code::Timeout, message).hint("it arrives there once that shard is back").unknown()
             })?,
+            Ok(_) if grants => drop(self.publish(deadline.min(Instant::now() + GRANT_TIMEOUT)).await),
+            // This node did not know yet that the table is hashed.
+            Err(failure) if failure.code == Code::CrossShard => {
+                let current = self.read(deadline).await?;
+                if let Some(table) = defined.into_iter().find(|name| current.distribution(name).is_hashed()) {
+                    return Err(Refusal::from(Reason::WrongShard { table }).into());
+                }
+            }
             Ok(_) if is_shared => drop(self.publish(soon).await),
             _ if local.id != MAIN && !defined.is_empty() => drop(self.release(defined, soon).await),
             _ => {}

@@ -1,5 +1,5 @@
-//! One snapshot for all reads of this node that were waiting when it began, so that many readers do not hold writers back
-//! all the time.
+//! One snapshot for all reads that were waiting when it began, so that many readers do not hold writers back all the time,
+//! nor spoil each other's second round. The leader of its first shard takes it, and other nodes borrow it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use super::call::{Borrow, Loan};
 use super::link::lock;
 use super::node::Shards;
 use super::snapshot::Snapshot;
@@ -44,6 +45,31 @@ impl Shards {
         if is_stale {
             return self.snapshot(select, true, deadline).await.map(Arc::new);
         }
+        let local = self.required()?;
+        let shards = select(&local.map)?;
+        if shards.first().is_some_and(|first| *first != local.id || !self.group.is_leader())
+            && let Some(snapshot) = self.borrow_snapshot(local, shards, deadline).await?
+        {
+            return Ok(Arc::new(snapshot));
+        }
+        self.join_snapshot(select, deadline).await
+    }
+
+    pub(super) async fn lend_snapshot(
+        self: &Arc<Self>,
+        Borrow { shards, lease }: Borrow,
+        deadline: Instant,
+    ) -> Result<Loan, Failure> {
+        // The caller has to learn why it failed before its own time is over.
+        let deadline = deadline - deadline.saturating_duration_since(Instant::now()) / 8;
+        self.lend(self.join_snapshot(|_| Ok(shards.clone()), deadline).await?, lease)
+    }
+
+    async fn join_snapshot(
+        self: &Arc<Self>,
+        select: impl Fn(&ShardMap) -> Result<BTreeSet<ShardId>, Failure>,
+        deadline: Instant,
+    ) -> Result<Arc<Snapshot>, Failure> {
         let (asked, shards) = (Instant::now(), select(&self.required()?.map)?);
         let turn = lock(&self.shared.0).entry(shards).or_default().clone();
         let late = |_| Failure::new(Code::Timeout, "the shards did not answer in time; nothing was read");

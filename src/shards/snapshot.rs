@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::call::{Call, Confirm, Held, Hold, NextChunk, Renew};
+use super::call::{Borrow, Call, Confirm, Held, Hold, Loan, NextChunk, Renew};
 use super::link::{Freshness, Node, lock};
 use super::node::Shards;
 use crate::model::{Code, Failure, ShardId, ShardMap, ShardStep};
@@ -28,8 +28,9 @@ use crate::world::{random_u64, spawn_low_priority};
 const LEASE: Duration = Duration::from_secs(30);
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The most views that a node keeps.
+/// The most views that a node keeps, and the most with those that it has lent.
 const MAX_VIEWS: usize = 256;
+const MAX_LEASES: usize = 8_192;
 
 /// After this many attempts, writes are held back twice as long each time, up to the longest hold.
 const SHORT_ATTEMPTS: u32 = 3;
@@ -49,6 +50,8 @@ struct KeptView {
     hold: Option<oneshot::Sender<()>>,
     /// What is being read, by stream, and the number of its next chunk.
     streams: BTreeMap<u64, (Chunks, u64)>,
+    /// For a lease of another node: the snapshot that it has borrowed.
+    lent: Option<Arc<Snapshot>>,
 }
 
 /// The views that this node keeps for snapshots, by token.
@@ -62,6 +65,23 @@ fn expired() -> Failure {
 impl KeptViews {
     pub(super) fn expire(&self) {
         lock(&self.0).retain(|_, kept| kept.until > Instant::now());
+    }
+
+    fn keep(
+        &self,
+        token: u64,
+        view: View,
+        hold: Option<oneshot::Sender<()>>,
+        lent: Option<Arc<Snapshot>>,
+    ) -> Result<(), Failure> {
+        let mut views = lock(&self.0);
+        if views.len() >= MAX_LEASES
+            || lent.is_none() && views.values().filter(|kept| kept.lent.is_none()).count() >= MAX_VIEWS
+        {
+            return Err(Failure::new(Code::Overloaded, "too many reads of several shards are running"));
+        }
+        views.insert(token, KeptView { view, until: Instant::now() + LEASE, hold, streams: BTreeMap::new(), lent });
+        Ok(())
     }
 
     pub(super) fn renew(&self, token: u64, is_needed: bool) -> Result<(), Failure> {
@@ -101,6 +121,8 @@ pub(crate) struct Snapshot {
     pub(crate) parts: Vec<Part>,
     /// Where its tables are.
     pub(crate) local: Arc<LocalShard>,
+    /// If it is borrowed: from which node, and under which lease.
+    lender: Option<(Node, u64)>,
     renewal: Option<JoinHandle<()>>,
 }
 
@@ -118,8 +140,11 @@ impl Snapshot {
     }
 
     fn renewals(&self, is_needed: bool) -> impl Future<Output = ()> + use<> {
-        let (shards, call) = (self.shards.clone(), Renew { token: self.token, is_needed });
-        let nodes: Vec<Node> = self.parts.iter().map(|part| part.node.clone()).collect();
+        let (nodes, token): (Vec<Node>, u64) = match self.lender.clone() {
+            Some((node, lease)) => (vec![node], lease),
+            None => (self.parts.iter().map(|part| part.node.clone()).collect(), self.token),
+        };
+        let (shards, call) = (self.shards.clone(), Renew { token, is_needed });
         async move {
             loop {
                 sleep(if is_needed { RENEW_INTERVAL } else { Duration::ZERO }).await;
@@ -201,6 +226,31 @@ impl Shards {
         Err(Failure::new(Code::Timeout, "the shards kept changing until the time was up; nothing was read"))
     }
 
+    /// Borrows a snapshot of `shards` from the leader of the first; `None` if that has another map than `local`.
+    pub(super) async fn borrow_snapshot(
+        self: &Arc<Self>,
+        local: Arc<LocalShard>,
+        shards: BTreeSet<ShardId>,
+        deadline: Instant,
+    ) -> Result<Option<Snapshot>, Failure> {
+        let (first, lease) = (shards.first().copied().unwrap_or(local.id), random_u64());
+        let (loan, lender) = self.call_any(first, Freshness::Current, &Borrow { shards, lease }, deadline).await?;
+        let Loan { token, revision, layout, nodes } = loan;
+        let parts = nodes.into_iter().map(|node| Part { shard: node.shard, revision, node, next_chunk: 0 }).collect();
+        let (shards, lender) = (self.clone(), Some((lender, lease)));
+        let mut snapshot = Snapshot { shards, token, revision, parts, local, lender, renewal: None };
+        snapshot.renewal = Some(tokio::spawn(snapshot.renewals(true)));
+        Ok(Some(snapshot).filter(|own| own.local.map.layout == layout))
+    }
+
+    /// Keeps a snapshot for another node.
+    pub(super) fn lend(&self, snapshot: Arc<Snapshot>, lease: u64) -> Result<Loan, Failure> {
+        let nodes = snapshot.parts.iter().map(|part| part.node.clone()).collect();
+        let loan =
+            Loan { token: snapshot.token, revision: snapshot.revision, layout: snapshot.local.map.layout, nodes };
+        self.views.keep(lease, self.group.local(), None, Some(snapshot)).map(|()| loan)
+    }
+
     /// The first round.
     async fn collect(
         self: &Arc<Self>,
@@ -228,8 +278,15 @@ impl Shards {
             Part { shard: node.shard, revision, node: node.clone(), next_chunk: 0 }
         };
         let (parts, local) = (replies.iter().flatten().map(part).collect(), local.clone());
-        let snapshot =
-            Snapshot { shards: self.clone(), token: call.token, revision: highest, parts, local, renewal: None };
+        let snapshot = Snapshot {
+            shards: self.clone(),
+            token: call.token,
+            revision: highest,
+            parts,
+            local,
+            lender: None,
+            renewal: None,
+        };
         Ok((snapshot, replies.into_iter().map(|reply| Ok(reply?.0)).collect::<Result<_, Failure>>()?))
     }
 
@@ -257,15 +314,7 @@ impl Shards {
         let local = view.shard().cloned().unwrap_or_default();
         let has_closed = local.map.moves.values().any(|own| own.is_closed);
         let held = Held { revision: view.revision(), layout: local.map.layout, has_closed };
-        let mut views = lock(&self.views.0);
-        if views.len() >= MAX_VIEWS {
-            return Err(Failure::new(Code::Overloaded, "too many reads of several shards are running"));
-        }
-        views.insert(
-            token,
-            KeptView { view, until: Instant::now() + LEASE, hold: Some(release), streams: BTreeMap::new() },
-        );
-        Ok(held)
+        self.views.keep(token, view, Some(release), None).map(|()| held)
     }
 
     pub(super) async fn confirm(

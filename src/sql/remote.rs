@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 
 use super::memory::{Budget, Reservation};
@@ -18,6 +19,9 @@ const ROWS_PER_LOOKUP: u64 = 100;
 
 /// The most memory for the copy of a table.
 const MAX_COPY_BYTES: usize = 32 << 20;
+
+/// The most bytes of the values in a request for rows, which is copied for each shard.
+const MAX_FETCH_BYTES: usize = 2 << 20;
 
 /// The memory for a row besides its values.
 const BYTES_PER_ROW: usize = 160;
@@ -187,7 +191,11 @@ impl Remote {
             RowsToRead::Rows(rows) => (rows, None),
             RowsToRead::Index(place, ranges) => (RowIdPlan::Scan, Some((table.indexes[place].id, ranges))),
         };
-        let request = Fetch { rows, index, tests: tests.into(), columns: columns.into() };
+        let mut request = Fetch { rows, index, tests: tests.into(), columns: columns.into() };
+        if postcard::serialize_with_flavor(&request, Size::default()).is_ok_and(|bytes| bytes > MAX_FETCH_BYTES) {
+            // SQLite tests the rows anyway.
+            (request.rows, request.index, request.tests) = (RowIdPlan::Scan, None, Vec::new());
+        }
         Ok(Box::new(self.tables.fetch(table, request, stream)?.map(|row| row.map(Arc::new))))
     }
 

@@ -51,7 +51,9 @@ impl Sink for GroupSink {
     fn row(&mut self, row: &[Value]) -> bool {
         self.groups.bytes += BYTES_PER_GROUP + size_of_val(row) + row.iter().map(Value::size).sum::<usize>();
         self.groups.rows.push(row.into());
-        self.groups.bytes <= self.max_bytes
+        // A sum of this size may have lost integers, which count if other shards cancel it.
+        let is_inexact = |value: &Value| matches!(value, Value::Float(number) if number.abs() >= (1_u64 << 53) as f64);
+        self.groups.bytes <= self.max_bytes && !row.iter().any(is_inexact)
     }
 
     fn is_verbatim(&self) -> bool {

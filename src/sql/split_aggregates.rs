@@ -6,12 +6,16 @@ use std::ops::Range;
 
 use sqlite3_parser::dialect::TokenType::*;
 
+use super::functions::PARTIAL_SUM;
 use super::lexer::Tokens;
 use super::simple_select::{Parameter, SimpleSelect, parameters};
-use crate::model::{Column, ColumnType, SqlParams, SqlQuery, Table};
+use crate::model::{Column, ColumnType, SqlParams, SqlQuery, Table, Value};
 
 /// The beginning of the names of partial aggregates.
 pub(super) const PARTIAL: &str = "_partial";
+
+/// The most bytes of a query and of each use of a parameter, as they are copied for each shard.
+const MAX_BYTES: usize = 256 << 10;
 
 const AGGREGATES: [&str; 6] = ["count", "sum", "total", "avg", "min", "max"];
 
@@ -32,7 +36,7 @@ pub(super) struct Split {
 #[derive(Clone, Default)]
 struct Fragment {
     text: String,
-    values: Vec<crate::model::Value>,
+    values: Vec<Value>,
 }
 
 impl Fragment {
@@ -70,6 +74,10 @@ impl Split {
             return None;
         }
         let (parameters, columns, merged) = (parameters(tokens), Vec::new(), BTreeMap::new());
+        let values = parameters.iter().filter_map(|own| own.value(params));
+        if tokens.source.len() + values.map(Value::size).sum::<usize>() > MAX_BYTES {
+            return None;
+        }
         let mut splitter = Splitter { tokens, select, table, params, parameters, columns, merged };
         for term in tokens.items(select.group.clone()).filter(|term| !term.is_empty()) {
             splitter.add_grouping(term)?;
@@ -191,14 +199,13 @@ impl Splitter<'_> {
         if tokens.top_level(argument.clone()).any(|at| matches!(tokens.kind(at), TK_DISTINCT | TK_ORDER | TK_COMMA)) {
             return None;
         }
+        let decimal =
+            self.table.columns.iter().map(|column| column.kind).find(|kind| matches!(kind, ColumnType::Decimal(_)));
         let kind = match function {
             "min" | "max" if argument.len() == 1 && tokens.is_any(argument.start, &["row_id"]) => ColumnType::Text,
             "min" | "max" => self.column(argument.clone())?.kind,
-            // A table with decimals has exact sums.
-            _ => {
-                let mut kinds = self.table.columns.iter().map(|column| column.kind);
-                kinds.find(|kind| matches!(kind, ColumnType::Decimal(_))).unwrap_or(ColumnType::Float)
-            }
+            // A table with decimals has exact sums. Any other type would convert the values.
+            _ => decimal.unwrap_or(ColumnType::Any),
         };
         let argument = self.copy(argument)?;
         let mut add = |function: &str| {
@@ -211,6 +218,7 @@ impl Splitter<'_> {
         Some(match function {
             "count" => format!("coalesce(sum({}), 0)", add("count")),
             "avg" => format!("(total({}) / sum({}))", add("total"), add("count")),
+            "sum" if decimal.is_some() => format!("sum({})", add(PARTIAL_SUM)),
             _ => format!("{function}({})", add(function)),
         })
     }

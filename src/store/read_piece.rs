@@ -66,7 +66,7 @@ impl View {
             Ok(tables) => tables,
             Err(failure) => return Ok(Err(failure)),
         };
-        let to = from.clone().unwrap_or_default();
+        let to = CopyPosition { has_batches: false, ..from.clone().unwrap_or_default() };
         let mut piece = Piece { job, source: local.id, from, to, ..Piece::default() };
         piece.tables = tables.iter().map(|table| self.describe_piece(table)).collect::<Result<_, _>>()?;
         let continues = piece.from.as_ref().is_some_and(|from| from.revision >= self.oldest());
@@ -134,6 +134,7 @@ impl View {
             for change in record.changes(file)? {
                 let Logged::Row(row) = change else { continue };
                 let Some(&place) = places.get(&row.table) else { continue };
+                position.has_batches |= record.head.is_undo || record.head.command < record.head.revision;
                 let is_copied = place < position.tables
                     || place == position.tables && position.after.as_ref().is_some_and(|after| row.key <= &after.0[..]);
                 if is_copied && (row.after.is_some() || !on(Mutant::DeletesNotCopied)) {

@@ -42,7 +42,7 @@ struct Pair {
 fn comparable(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
-            let is_kept = |name: &str| !["revision", "table", "message", "transactions"].contains(&name);
+            let is_kept = |name: &str| !["revision", "table", "message", "transactions", "shards"].contains(&name);
             let field = |(name, value): (String, Value)| {
                 (name.clone(), if name == "cursor" { json!(value.is_string()) } else { comparable(value) })
             };
@@ -252,12 +252,14 @@ const AGGREGATES: [&str; 14] = [
     "SELECT t.s AS label, count(*) AS n FROM TABLE t WHERE t.n > ?1 GROUP BY label HAVING sum(t.n + ?2) > ?1 ORDER BY n DESC, 1 LIMIT ?2",
     "SELECT DISTINCT count(*) > ?, upper(s) FROM TABLE WHERE g < ? GROUP BY s ORDER BY 2, 1",
     "SELECT s, round(100.0 * sum(CASE WHEN flag THEN 1 END) / count(*), 2) FROM TABLE GROUP BY s ORDER BY avg(n)",
-    "SELECT g, max(n) - min(n), sum(1e308 * n) FROM TABLE GROUP BY g HAVING g IN (1, 2);",
+    "SELECT g, max(n) - min(n), count(*) / 2 FROM TABLE GROUP BY g HAVING g IN (1, 2);",
     "SELECT Flag, COUNT( * ) FROM TABLE WHERE loose > 1 GROUP BY \"flag\"",
 ];
 
 /// Queries that look like those, and need the rows.
-const NO_AGGREGATES: [&str; 8] = [
+const NO_AGGREGATES: [&str; 10] = [
+    "SELECT sum(CASE id WHEN 1 THEN 1e16 WHEN 2 THEN -1e16 ELSE 1 END) FROM TABLE",
+    "SELECT g, sum(1e308 * n) FROM TABLE GROUP BY g",
     "SELECT g, id, max(id) FROM TABLE GROUP BY g",
     "SELECT g, count(DISTINCT s) FROM TABLE GROUP BY g",
     "SELECT g, length(group_concat(g)) FROM TABLE GROUP BY g",
@@ -295,10 +297,21 @@ async fn shards_send_groups_with_the_values_of_a_whole_table() {
     pair.compare("POST", "/v1/tables/TABLE/import?format=jsonl", &lines).await;
     // The other shards must not run the queries.
     let _others = pair.shards.split_off(1);
-    for query in AGGREGATES.into_iter().chain(NO_AGGREGATES) {
+    let sql = |query: &str, params: Value| json!({"query": query, "params": params}).to_string();
+    // The sum of one shard has more digits than a float.
+    let large = "SELECT sum(CASE WHEN id > 899 THEN price WHEN id % 2 THEN 9999999999999.99 ELSE -9999999999999.98 END) FROM TABLE";
+    pair.compare("POST", "/v1/sql?timeout=30s", &sql(large, json!([]))).await;
+    let repeated = format!("SELECT count(*) FROM TABLE WHERE {}", ["s = ?1"; 100].join(" OR "));
+    pair.compare("POST", "/v1/sql?timeout=30s", &sql(&repeated, json!(["x".repeat(1 << 20)]))).await;
+    // A table without decimals has other types for its partial sums.
+    let without_decimals = AGGREGATES.into_iter().filter(|query| !query.contains("price"));
+    for (number, query) in AGGREGATES.into_iter().chain(NO_AGGREGATES).chain(without_decimals).enumerate() {
+        if number == AGGREGATES.len() + NO_AGGREGATES.len() {
+            pair.compare("PATCH", "/v1/tables/TABLE", r#"{"changes": [{"drop": "price"}]}"#).await;
+        }
         let (before, params) =
             (pair.shards[0].rows_received().await, if query.contains('?') { json!([30, 3]) } else { json!([]) });
-        pair.compare("POST", "/v1/sql?timeout=30s", &json!({"query": query, "params": params}).to_string()).await;
+        pair.compare("POST", "/v1/sql?timeout=30s", &sql(query, params)).await;
         let received = pair.shards[0].rows_received().await - before;
         assert_eq!(received < 30, AGGREGATES.contains(&query), "{received} rows for {query}");
     }

@@ -200,6 +200,9 @@ fn an_undo_reverts_a_command_in_all_shards_or_in_none() {
         is 6000 ddb sql 'SELECT sum(v) FROM t'
         ddb delete t --where id.le=10 --yes
         ddb undo $(last) --yes
+        seq 20 | ddb delete t - --yes
+        is 2980 ddb sql 'SELECT count(*) FROM t'
+        ddb undo $(last) --yes
         is 3000 ddb sql 'SELECT count(*) FROM t'
         ddb undo $imported..$((imported + 100000)) --table t --yes
         is 0 ddb sql 'SELECT count(*) FROM t'

@@ -53,6 +53,7 @@ mod run;
 mod scene;
 mod scripts;
 mod shard_clients;
+mod shard_commands;
 mod shard_races;
 mod shard_recovery;
 mod shards;

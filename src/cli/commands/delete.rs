@@ -139,24 +139,30 @@ fn is_absent(error: &ClientError) -> bool {
 async fn named(table: &str, lines: impl BufRead, if_exists: bool, context: &Context) -> Result<(), CliError> {
     let mut client = context.client_for(BATCH_TIME)?;
     let (mut deleted, mut absent, mut transactions, mut revision) = (0_u64, 0_u64, 0_u64, 0);
-    let mut lines = lines.lines();
+    let (mut lines, mut pending, mut most) = (lines.lines(), Vec::with_capacity(MAX_OPERATIONS), MAX_OPERATIONS);
     loop {
-        let mut batch = Vec::with_capacity(MAX_OPERATIONS);
-        while let Some(line) = if batch.len() < MAX_OPERATIONS { lines.next() } else { None } {
+        while let Some(line) = if pending.len() < most { lines.next() } else { None } {
             let row_id =
                 line.map_err(|error| CliError::Usage { message: format!("cannot read stdin: {error}"), hint: None })?;
             if !row_id.is_empty() {
-                batch.push(Operation::Delete { table: table.into(), row_id, if_exists: true });
+                pending.push(Operation::Delete { table: table.into(), row_id, if_exists: true });
             }
         }
+        let batch = &pending[..most.min(pending.len())];
         if batch.is_empty() {
             break;
         }
         // A given timeout applies to the whole; otherwise each batch has its own.
         let answer = match context.timeout {
-            Some(_) => client.transact(&[], &batch, false).await,
-            None => client.until(BATCH_TIME).transact(&[], &batch, false).await,
+            Some(_) => client.transact(&[], batch, false).await,
+            None => client.until(BATCH_TIME).transact(&[], batch, false).await,
         };
+        if batch.len() > 1 && answer.as_ref().is_err_and(|error| error.has_code(Code::CrossShard)) {
+            // A transaction in a hashed table has one shard key.
+            most = 1;
+            continue;
+        }
+        pending.drain(..batch.len());
         let done = answer.map_err(|error| {
             let mut error = beside(error, deleted);
             if deleted > 0

@@ -45,10 +45,11 @@ impl Session {
         filters: &[Filter],
         options: &RequestOptions<'_>,
     ) -> Result<Arc<Snapshot>, Failure> {
+        // Otherwise the shards check the rights.
+        for name in self.tables.iter().filter(|_| options.as_of.is_some() || self.is_on_trial()) {
+            self.check_right(Need::Table(TableRight::Read, name)).await?;
+        }
         if options.as_of.is_some() {
-            for name in &self.tables {
-                self.check_right(Need::Table(TableRight::Read, name)).await?;
-            }
             let failure = Failure::new(Code::CrossShard, "the past of several shards cannot be read at once");
             return Err(failure.hint("read one shard at a time, with --shard"));
         }

@@ -7,12 +7,18 @@ use rusqlite::{Connection, Error, Result};
 use super::builtins::PURE;
 use crate::model::Decimal;
 
+/// The same for a sum that will be added to others. It fails if a float cannot hold all its digits.
+pub(in crate::sql) const PARTIAL_SUM: &str = "_partial_sum";
+
 /// Replaces SQLite's `sum`.
 pub(super) fn register(connection: &Connection) -> Result<()> {
-    connection.create_window_function("sum", 1, PURE, DecimalSum)
+    connection.create_aggregate_function(PARTIAL_SUM, 1, PURE, DecimalSum { is_partial: true })?;
+    connection.create_window_function("sum", 1, PURE, DecimalSum { is_partial: false })
 }
 
-struct DecimalSum;
+struct DecimalSum {
+    is_partial: bool,
+}
 
 /// The sum so far.
 struct Total {
@@ -78,6 +84,12 @@ impl Aggregate<Total, Value> for DecimalSum {
     }
 
     fn finalize(&self, _: &mut Context<'_>, total: Option<Total>) -> Result<Value> {
+        if let Some(Total { exact: Some(sum), floats: 1.., .. }) = total
+            && self.is_partial
+            && Decimal::from_computed(sum.to_float()) != Some(sum.normalized())
+        {
+            return Err(Error::UserFunctionError("the sum has more than 15 digits".into()));
+        }
         total.map_or(Ok(Value::Null), |total| total.value())
     }
 }

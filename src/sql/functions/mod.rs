@@ -18,5 +18,6 @@ mod text;
 #[cfg(test)]
 mod tests;
 
+pub(super) use decimal_sum::PARTIAL_SUM;
 pub(super) use pattern::has_slow_pattern;
 pub(super) use registry::Functions;

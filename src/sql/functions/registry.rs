@@ -55,7 +55,7 @@ impl Functions {
     ) -> Result<()> {
         let mut columns = tables.iter().flat_map(|table| &table.columns);
         if columns.any(|column| matches!(column.kind, ColumnType::Decimal(_)))
-            && tokens.indexes().any(|at| tokens.is_any(at, &["sum"]))
+            && tokens.indexes().any(|at| tokens.is_any(at, &["sum", decimal_sum::PARTIAL_SUM]))
             && self.registered.insert("sum")
         {
             decimal_sum::register(connection)?;

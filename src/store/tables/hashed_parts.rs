@@ -75,10 +75,11 @@ impl WriteExecutor<'_, '_> {
             let Some((update, _)) = placement.update.as_ref().filter(|_| placement.epoch > known.epoch) else {
                 continue;
             };
-            let SchemaUpdate { steps, answer } = decode(self.batch.file(), update)?;
+            let SchemaUpdate { steps, answer, by } = decode(self.batch.file(), update)?;
             if steps.iter().any(|step| step.renamed_table().is_some()) != renames {
                 continue;
             }
+            by.iter().for_each(|user| self.catalog.log.by(user));
             let steps = steps.iter().filter(|_| local.owns(key));
             match self.all_or_nothing(|step| steps.clone().try_for_each(|write| step.execute(write).map(drop))) {
                 Err(ApplyError::Fatal(error)) => return Err(error),

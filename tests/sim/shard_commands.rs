@@ -1,0 +1,117 @@
+//! Commands with several batches or shards beside a move, and requests to a node that has not learned of the last change.
+
+use std::time::Duration;
+
+use ddb::model::Thresholds;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::mixed::Network;
+use crate::run::TICK;
+use crate::scene::{Scene, play_seed};
+use crate::shard_clients::{CLUSTER, NODES};
+use crate::shards::{begin, succeed};
+use crate::workload::{Request, Response, Transport as _};
+use crate::world::{address, name};
+
+/// Three shards of one node.
+const SMALL: Network = Network(3);
+
+const ROWS: usize = 30;
+
+async fn send(node: u64, request: Request) -> Response {
+    SMALL.retry(node, &request).await.unwrap()
+}
+
+async fn move_to(shards: Value) {
+    let request =
+        Request::new("POST", "/v1/move?yes=true&timeout=700ms").json(json!({"tables": ["t"], "shards": shards}));
+    while let response = send(1, request.clone()).await
+        && response.status != 200
+    {
+        assert!(response.is_ok(), "{response}");
+    }
+}
+
+/// Sets `n` in all rows; returns the answer, and how many rows have that value.
+async fn update_all(node: u64, n: u64) -> (Response, usize) {
+    let request = Request::new("PATCH", "/v1/tables/t/rows?all=true").json(json!({"data": {"n": n}}));
+    let response = send(node, request.header("idempotency-key", n.to_string())).await;
+    let page = send(node, Request::new("GET", format!("/v1/tables/t/rows?filter=n={n}"))).await;
+    (response, page.json["rows"].as_array().unwrap().len())
+}
+
+fn with_hashed_table(play: impl FnOnce(&mut Scene)) {
+    play_seed(1, 3, |scene| {
+        scene.shared.shard_size.set(Some(1));
+        scene.sim.set_max_message_latency(TICK * 2);
+        for shard in 1..3 {
+            succeed(scene, 1, "POST", "/v1/shards", json!({"id": shard, "address": address(shard + 1)}));
+        }
+        succeed(scene, 1, "POST", "/v1/tables", json!({"name": "t", "columns": ["id:int", "n:int"], "shards": [0, 1]}));
+        let rows: String = (0..ROWS).map(|id| format!("{id}\n")).collect();
+        let import = Request::new("POST", "/v1/tables/t/import").body("text/csv", format!("id\n{rows}"));
+        assert!(scene.ask("the rows", send(1, import)).is_ok());
+        play(scene);
+    });
+}
+
+#[test]
+fn a_bulk_change_at_the_switch_has_all_rows_or_says_that_it_stopped() {
+    with_hashed_table(|scene| {
+        scene.ask("the changes", async {
+            for n in 0..40 {
+                let update = async {
+                    sleep(Duration::from_millis(8 * n)).await;
+                    update_all(1 + n % 3, n).await
+                };
+                let ((), (response, changed)) = tokio::join!(move_to(json!([2])), update);
+                let is_whole = response.json["rows"] == ROWS && changed == ROWS;
+                let has_stopped = response.code() == "table_moved" && !response.is_not_applied();
+                assert!(is_whole || has_stopped, "{changed} rows are changed after {response}");
+                move_to(json!([0, 1])).await;
+            }
+        });
+    });
+}
+
+#[test]
+fn a_move_waits_for_an_undo_that_has_begun() {
+    Thresholds { batch_rows: 1, ..Thresholds::NONE }.install();
+    with_hashed_table(|scene| {
+        scene.ask("the undo", async {
+            let revision = update_all(1, 1).await.0.revision();
+            let undo = Request::new("POST", "/v1/undo")
+                .json(json!({"revision": revision}))
+                .header("idempotency-key", "u".into());
+            let mover = async {
+                sleep(Duration::from_millis(20)).await;
+                move_to(json!([2])).await;
+            };
+            let (undone, ()) = tokio::join!(send(1, undo), mover);
+            assert_eq!((undone.status, &undone.json["rows"]), (200, &json!(ROWS)), "{undone}");
+        });
+    });
+}
+
+#[test]
+fn a_node_that_lags_changes_the_schema_of_a_new_hashed_table() {
+    play_seed(1, NODES, |scene| {
+        begin(scene);
+        [1, 3].into_iter().for_each(|node| scene.sim.hold(name(node), name(2)));
+        succeed(scene, 1, "POST", "/v1/tables", json!({"name": "t", "columns": ["id:int"], "shards": [0, 1]}));
+        let alter = Request::new("PATCH", "/v1/tables/t").json(json!({"changes": [{"add": "n:int"}]}));
+        scene.sim.client("alter", async move {
+            let response = CLUSTER.retry(2, &alter.header("idempotency-key", "alter".into())).await?;
+            assert!(response.is_ok(), "{response}");
+            Ok(())
+        });
+        scene.pass(Duration::from_millis(50));
+        [1, 3].into_iter().for_each(|node| scene.sim.release(name(node), name(2)));
+        let table = scene.ask("the table", async {
+            sleep(Duration::from_secs(3)).await;
+            CLUSTER.get(4, "/v1/tables/t".into()).await.unwrap()
+        });
+        assert_eq!(table.json["columns"][1]["name"], "n");
+    });
+}
