@@ -278,7 +278,8 @@ impl<T: Transport> Workload<T> {
         for request in operation.requests {
             let Some(response) = self.send(request).await? else { return Ok(()) };
             if !response.is_ok() {
-                if response.code() == "cross_shard"
+                if self.options.is_hashed
+                    && response.code() == "cross_shard"
                     && !NOT_FOR_HASHED.contains(&kind)
                     && !PARTLY_FOR_HASHED.contains(&kind)
                 {
