@@ -10,8 +10,11 @@ INSTALL ?= install
 
 verify: fmt lint test doc
 
-# What does not fit into CI (.ci/run): many seeds, every mutant, and fuzzing by coverage.
+# What does not fit into CI (.ci/run): the release build, many seeds, every mutant, and fuzzing by coverage.
 verify-long:
+	$(CARGO) run --release --locked -- demo --once
+	$(MAKE) sql-limits
+	$(MAKE) flights
 	$(MAKE) workload SEEDS=200
 	$(MAKE) shards SEEDS=100
 	$(MAKE) many-shards
@@ -162,10 +165,11 @@ fuzz-coverage:
 	PROFILE=$(FUZZ_PROFILE) fuzz/run "$(if $(RUNS),-runs=$(RUNS) -seed=1,-max_total_time=$(or $(SECS),30))" $(TARGETS)
 
 # Tests the HTTP API of a real cluster with valid and invalid requests according to /openapi.json; needs pip.
+# DDB_BINARY=path tests another build.
 FUZZ_SECONDS ?= 120
 fuzz-api:
-	$(CARGO) build --release --locked
-	contrib/fuzz/run "$(abspath $(BINARY))" $(FUZZ_SECONDS)
+	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)
+	contrib/fuzz/run "$(abspath $(or $(DDB_BINARY),$(BINARY)))" $(FUZZ_SECONDS)
 
 # Tests the dashboard in Chromium with real nodes, and runs its linter and type checker; needs npm and chromium.
 # DDB_BINARY=path tests another build, TESTS="rows pages" selects tests.
