@@ -103,7 +103,10 @@ impl Client {
                     match history.take(&endpoints[index], end, write) {
                         Some(result) => {
                             self.first.store(index, Ordering::Relaxed);
-                            return result.map_err(|failure| history.failed(failure, write));
+                            return result.map_err(|failure| {
+                                let failure = history.final_failure(failure, write && !running.is_empty());
+                                history.failed(failure, write)
+                            });
                         }
                         // A node that was asked alone had all the time; another one would start over.
                         None if self.patience >= self.timeout && history.ended_with(Code::Timeout) => {
@@ -192,14 +195,6 @@ impl AttemptHistory {
                 self.note(endpoint, "its release does not know this request".into());
                 self.unknown_path = Some(failure);
             }
-            // The attempt that met the move has told how far it came.
-            AttemptResult::Refused(failure) if !failure.retryable && failure.code == Code::TableMoved => {
-                return Some(Err(self
-                    .unknown
-                    .take()
-                    .filter(|first| first.code == Code::TableMoved)
-                    .unwrap_or(failure)));
-            }
             AttemptResult::Refused(failure) if !failure.retryable => return Some(Err(failure)),
             AttemptResult::Refused(failure) => {
                 self.note(endpoint, failure.message.clone());
@@ -213,6 +208,23 @@ impl AttemptHistory {
             AttemptResult::Lost(reason) => self.lost(endpoint, reason, write),
         }
         None
+    }
+
+    /// The error after a final refusal; `is_pending` if another attempt of a write has no answer yet.
+    ///
+    /// Most refusals also settle the other attempts, because a node looks for the idempotency key first. These come before
+    /// that, or from a node that cannot find the key any more.
+    fn final_failure(&mut self, refusal: Failure, is_pending: bool) -> Failure {
+        use Code::{Forbidden, ShardLost, TableMoved, TooManyTries, Unauthenticated};
+        let is_unsettled = matches!(refusal.code, Unauthenticated | Forbidden | TooManyTries | TableMoved | ShardLost);
+        match self.unknown.take() {
+            // The attempt that met the move has told how far it came.
+            Some(first) if first.code == TableMoved && refusal.code == TableMoved => first,
+            first if is_unsettled && refusal.fate != WriteOutcome::Unknown && (first.is_some() || is_pending) => {
+                refusal.with_consequence("an earlier attempt may have been applied").unknown()
+            }
+            _ => refusal,
+        }
     }
 
     fn lost(&mut self, endpoint: &Endpoint, reason: String, write: bool) {

@@ -222,3 +222,18 @@ async fn an_undo_that_has_reverted_rows_never_ends_as_not_applied() {
         assert!(failure.message.ends_with("at least 5 rows were reverted before"), "{failure}");
     }
 }
+
+#[tokio::test]
+async fn a_right_that_is_lost_before_a_retry_leaves_the_outcome_unknown() {
+    const FORBIDDEN: &str =
+        r#"{"error":{"code":"forbidden","message":"no","outcome":"not_applied","retryable":false}}"#;
+    const LOST: &[Step] = &[Step::HangUp, Step::Answer(403, FORBIDDEN)];
+    const NOT_TAKEN: &[Step] = &[Step::Answer(503, NO_LEADER), Step::Answer(403, FORBIDDEN)];
+    const SETTLED: &[Step] = &[Step::HangUp, Step::Answer(409, EXISTS)];
+    for (steps, outcome) in
+        [(LOST, WriteOutcome::Unknown), (NOT_TAKEN, WriteOutcome::NotApplied), (SETTLED, WriteOutcome::NotApplied)]
+    {
+        let error = client(&[node(steps).await.0], 5_000).drop_table("t").await.unwrap_err();
+        assert_eq!(error.failure().unwrap().fate, outcome, "{error}");
+    }
+}
