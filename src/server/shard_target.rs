@@ -79,6 +79,7 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
             table(TableUse::Read(Vec::new()))
         }
         Import if request.params.get("replacement").is_none() => table(TableUse::Schema),
+        DescribeTable if request.params.get("at").is_none() => table(TableUse::Describe),
         DescribeTable | CreateIndex | DropIndex => table(TableUse::Schema),
         Import | BeginReplacement | EndReplacement | DropReplacement => table(TableUse::Unsupported("replacements")),
         TableHistory => table(TableUse::Read(Vec::new())),

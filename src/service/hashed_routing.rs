@@ -88,7 +88,8 @@ impl Session {
                 return refuse(not_for_hashed(table, "queues and limited changes without --shard"));
             }
             Target::Table(_, TableUse::NewRow) if self.caller.is_some() && on(Mutant::NewIdRoutedAtRandom) => near,
-            Target::Table(_, TableUse::NewRow) => any(),
+            // If that shard is down, a retry may find another.
+            Target::Table(_, TableUse::NewRow | TableUse::Describe) => any(),
             Target::Table(_, TableUse::Schema) | Target::Drop(_) | Target::Tables(_) => near,
             // Only the shard that wrote a revision knows its command.
             Target::Table(_, TableUse::Undo(revision)) => {

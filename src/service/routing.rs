@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::blocking::read_error;
 use super::session::Session;
 use crate::model::{
     AuthMode, Code, Detail, Distribution, Failure, Filter, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap,
@@ -40,6 +39,8 @@ pub(crate) enum TableUse {
     Take(Vec<Filter>),
     /// It adds a row with a generated id.
     NewRow,
+    /// It reads the schema, which each of its shards has.
+    Describe,
     /// It needs the schema, and sends its writes to the shards that they concern.
     Schema,
     /// It reverts changes: those of the command of this revision, or a range.
@@ -115,6 +116,14 @@ impl Needed {
 
 fn cross_shard(message: impl Into<String>, hint: impl Into<String>) -> Failure {
     Failure::new(Code::CrossShard, message).hint(hint)
+}
+
+fn unfinished_move(shard: ShardId) -> Failure {
+    let message = match shard {
+        MAIN => "shard 0 waits for the other shards of a move".into(),
+        _ => format!("shard {shard} waits for shard 0 to finish a move"),
+    };
+    Failure::new(Code::NoLeader, message).hint("ddb status says why")
 }
 
 /// The error for tables in several shards.
@@ -222,11 +231,11 @@ impl Session {
             let only = needed.first().copied().unwrap_or(local.id);
             let is_here = needed.len() <= 1 && only == local.id && !is_lost && refused.is_none();
             if is_here && self.tables.iter().all(|name| local.serves(name)) {
+                // An older catalog than the sender's may lack the move.
                 return self.check_split(&local.map).map(|()| Route::Here);
             } else if is_here || local.map.version < sender_version {
                 if !Box::pin(shards.await_newer(local.map.version, until)).await {
-                    let message = format!("shard {} waits for shard 0 to finish a move", local.id);
-                    return Err(Failure::new(Code::NoLeader, message).hint("ddb status says why"));
+                    return Err(unfinished_move(local.id));
                 }
             } else if needed.len() == 1 && !is_lost {
                 return Ok(Route::Forward(only));
@@ -373,9 +382,7 @@ impl Session {
         HasAnswer { key, actor }: HasAnswer,
         deadline: Instant,
     ) -> Result<bool, Failure> {
-        let view =
-            self.service.shards.read(deadline).await?.seen_by(&crate::model::Requester { actor, trial: None })?;
-        Ok(view.revision_under(&key).map_err(read_error(self.group()))?.is_some())
+        Ok(matches!(self.service.shards.stored_answer(&actor, Some(key), deadline).await?, Some((_, Ok(_)))))
     }
 
     /// Whether a request that has failed here has to be routed and run again, because its catalog was outdated.

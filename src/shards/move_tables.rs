@@ -45,6 +45,31 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// How many moves this node remembers.
 const REMEMBERED_MOVES: usize = 256;
 
+/// When the tables of a move may be switched.
+struct SwitchSchedule {
+    not_before: Instant,
+    /// When the copy was complete for the first time.
+    first_complete: Option<Instant>,
+}
+
+impl SwitchSchedule {
+    fn is_due(&self) -> bool {
+        Instant::now() >= self.not_before
+    }
+
+    fn postpone(&mut self, pause: Duration) {
+        self.not_before = self.not_before.max(Instant::now() + pause);
+    }
+
+    /// Postpones the switch if the last pieces had a batch of a command.
+    fn observe(&mut self, positions: &[CopyPosition]) {
+        let is_patient = self.first_complete.is_none_or(|since| since.elapsed() < COMMAND_PATIENCE);
+        if is_patient && positions.iter().any(|position| position.has_batches) {
+            self.postpone(COMMAND_PAUSE);
+        }
+    }
+}
+
 fn closed_time(attempt: u32) -> Duration {
     CLOSED_TIME * (1 << attempt.saturating_sub(1).min(MAX_DOUBLINGS))
 }
@@ -79,7 +104,8 @@ impl Shards {
 
     /// Drives a move until it has ended.
     pub(super) async fn drive(self: Arc<Self>, job: u64) {
-        let (began, mut may_close, mut first_complete) = (Instant::now(), Instant::now(), None);
+        let began = Instant::now();
+        let mut schedule = SwitchSchedule { not_before: began, first_complete: None };
         while let Some(own) = self.current_move(job) {
             let result = match own.kind {
                 MoveKind::Restore { .. } => self.watch_restore(job, &own).await,
@@ -91,13 +117,13 @@ impl Shards {
                 MoveKind::Alter | MoveKind::Drop | MoveKind::Rename => {
                     self.commit_closed(job, began + NAMES_TIMEOUT).await
                 }
-                MoveKind::Names => self.switch(job, &own, began + NAMES_TIMEOUT).await,
+                MoveKind::Names => self.switch(job, &own, began + NAMES_TIMEOUT, &mut schedule).await,
                 MoveKind::Tables if own.is_closed => {
-                    let result = self.switch_or_reopen(job, &own).await;
-                    may_close = Instant::now() + closed_time(own.attempt);
+                    let result = self.switch_or_reopen(job, &own, &mut schedule).await;
+                    schedule.postpone(closed_time(own.attempt));
                     result
                 }
-                MoveKind::Tables => self.copy_or_close(job, &own, &mut may_close, &mut first_complete).await,
+                MoveKind::Tables => self.copy_or_close(job, &own, &mut schedule).await,
             };
             let Err(failure) = result else { continue };
             if failure.code == Code::Compacted {
@@ -125,7 +151,9 @@ impl Shards {
         let (shards, deadline) = (self.participants(job), Instant::now() + STEP_TIMEOUT);
         let done = match change {
             MapChange::Advance { step: MoveStep::Close, .. } => "closed",
-            MapChange::Advance { step: MoveStep::Reopen, .. } => "opened again, as the switch took too long",
+            MapChange::Advance { step: MoveStep::Reopen, .. } => {
+                "opened again, as the switch took too long or a command has begun"
+            }
             MapChange::Advance { step: MoveStep::Commit(_), .. } => "committed",
             MapChange::Restart(_) => "begins again",
             _ => "cancelled",
@@ -178,30 +206,31 @@ impl Shards {
         self: &Arc<Self>,
         job: u64,
         own: &Move,
-        may_close: &mut Instant,
-        first_complete: &mut Option<Instant>,
+        schedule: &mut SwitchSchedule,
     ) -> Result<(), Failure> {
         let positions = self.copy(job, own).await?;
-        let is_patient = first_complete.is_none_or(|since| since.elapsed() < COMMAND_PATIENCE);
-        if is_patient && positions.iter().any(|position| position.has_batches) {
-            *may_close = (Instant::now() + COMMAND_PAUSE).max(*may_close);
-        }
+        schedule.observe(&positions);
         if !positions.iter().all(|position| position.is_complete) {
             return Ok(());
         }
-        first_complete.get_or_insert_with(Instant::now);
-        if Instant::now() < *may_close {
+        schedule.first_complete.get_or_insert_with(Instant::now);
+        if !schedule.is_due() {
             sleep(RETRY_PAUSE).await;
             return Ok(());
         }
         self.change_and_tell(job, MapChange::Advance { job, attempt: own.attempt, step: MoveStep::Close }).await
     }
 
-    async fn switch_or_reopen(self: &Arc<Self>, job: u64, own: &Move) -> Result<(), Failure> {
+    async fn switch_or_reopen(
+        self: &Arc<Self>,
+        job: u64,
+        own: &Move,
+        schedule: &mut SwitchSchedule,
+    ) -> Result<(), Failure> {
         let until = Instant::now() + closed_time(own.attempt);
         let mut result = Ok(());
-        while Instant::now() < until && self.current_move(job).as_ref() == Some(own) {
-            result = self.switch(job, own, until).await;
+        while Instant::now() < until && schedule.is_due() && self.current_move(job).as_ref() == Some(own) {
+            result = self.switch(job, own, until, schedule).await;
             if result.is_err() {
                 sleep(RETRY_PAUSE).await;
             }
@@ -213,11 +242,20 @@ impl Shards {
     }
 
     /// Copies the next pieces of closed tables, and commits if they were the last.
-    async fn switch(self: &Arc<Self>, job: u64, own: &Move, until: Instant) -> Result<(), Failure> {
+    async fn switch(
+        self: &Arc<Self>,
+        job: u64,
+        own: &Move,
+        until: Instant,
+        schedule: &mut SwitchSchedule,
+    ) -> Result<(), Failure> {
         let Ok(positions) = timeout_at(until, self.copy(job, own)).await else { return Ok(()) };
         let (positions, attempt) = (positions?, own.attempt);
         let is_final = |position: &CopyPosition| position.final_attempt == Some(attempt);
-        if !(positions.iter().all(is_final) || on(Mutant::OneSourceEnough) && positions.iter().any(is_final)) {
+        schedule.observe(&positions);
+        if !schedule.is_due()
+            || !(positions.iter().all(is_final) || on(Mutant::OneSourceEnough) && positions.iter().any(is_final))
+        {
             return Ok(());
         }
         let least = positions.iter().map(|position| position.revision).max().unwrap_or(0);

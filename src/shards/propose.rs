@@ -65,14 +65,15 @@ impl Shards {
         Box::pin(follow).await.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure })
     }
 
-    async fn has_answered(
+    /// What this shard has stored under an idempotency key: the digest of the request, and its answer.
+    pub(crate) async fn stored_answer(
         &self,
         actor: &Actor,
-        key: Option<&IdempotencyKey>,
+        key: Option<String>,
         deadline: Instant,
-    ) -> Result<bool, Failure> {
+    ) -> Result<Option<(u128, Answer)>, Failure> {
         let view = self.read(deadline).await?.seen_by(&Requester { actor: actor.clone(), trial: None })?;
-        Ok(!view.stored_answers(key.map(|key| key.key.clone())).map_err(read_error(&self.group))?.is_empty())
+        Ok(view.stored_answers(key).map_err(read_error(&self.group))?.pop())
     }
 
     /// Replicates a write in this shard.
@@ -105,7 +106,9 @@ impl Shards {
             }
         }
         // A retry comes to main with the old name, and finds the new one taken.
-        if !new_names.is_empty() && !self.has_answered(actor, key.as_ref(), deadline).await? {
+        if !new_names.is_empty()
+            && self.stored_answer(actor, key.as_ref().map(|key| key.key.clone()), deadline).await?.is_none()
+        {
             self.move_names(new_names, Distribution::whole(local.id), deadline).await?;
         }
         self.follow_command(&write, deadline).await?;

@@ -1,5 +1,6 @@
 //! Commands with several batches or shards beside a move, and requests to a node that has not learned of the last change.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ddb::model::Thresholds;
@@ -37,8 +38,12 @@ async fn move_to(shards: Value) {
 async fn update_all(node: u64, n: u64) -> (Response, usize) {
     let request = Request::new("PATCH", "/v1/tables/t/rows?all=true").json(json!({"data": {"n": n}}));
     let response = send(node, request.header("idempotency-key", n.to_string())).await;
+    (response, count(node, n).await)
+}
+
+async fn count(node: u64, n: u64) -> usize {
     let page = send(node, Request::new("GET", format!("/v1/tables/t/rows?filter=n={n}"))).await;
-    (response, page.json["rows"].as_array().unwrap().len())
+    page.json["rows"].as_array().unwrap().len()
 }
 
 fn with_hashed_table(play: impl FnOnce(&mut Scene)) {
@@ -76,20 +81,24 @@ fn a_bulk_change_at_the_switch_has_all_rows_or_says_that_it_stopped() {
 }
 
 #[test]
-fn a_move_waits_for_an_undo_that_has_begun() {
-    Thresholds { batch_rows: 1, ..Thresholds::NONE }.install();
+fn an_undo_beside_a_move_reverts_all_rows_or_none() {
+    Thresholds { batch_rows: 10, ..Thresholds::NONE }.install();
     with_hashed_table(|scene| {
-        scene.ask("the undo", async {
-            let revision = update_all(1, 1).await.0.revision();
-            let undo = Request::new("POST", "/v1/undo")
-                .json(json!({"revision": revision}))
-                .header("idempotency-key", "u".into());
-            let mover = async {
-                sleep(Duration::from_millis(20)).await;
-                move_to(json!([2])).await;
-            };
-            let (undone, ()) = tokio::join!(send(1, undo), mover);
-            assert_eq!((undone.status, &undone.json["rows"]), (200, &json!(ROWS)), "{undone}");
+        scene.ask("the undos", async {
+            let mut outcomes = BTreeSet::new();
+            for n in 0..24 {
+                let revision = update_all(1, n).await.0.revision();
+                let undo = async {
+                    sleep(Duration::from_millis(12 * n)).await;
+                    let request = Request::new("POST", "/v1/undo").json(json!({"revision": revision}));
+                    send(1, request.header("idempotency-key", format!("undo {n}"))).await
+                };
+                let ((), undone) = tokio::join!(move_to(if n % 2 == 0 { json!([1, 2]) } else { json!([0, 1]) }), undo);
+                let left = count(1, n).await;
+                assert_eq!(left, if undone.is_ok() { 0 } else { ROWS }, "after {n} steps: {undone}");
+                outcomes.insert(undone.is_ok());
+            }
+            assert_eq!(outcomes.len(), 2, "no undo began on each side of the switch");
         });
     });
 }
@@ -101,15 +110,16 @@ fn a_node_that_lags_changes_the_schema_of_a_new_hashed_table() {
         [1, 3].into_iter().for_each(|node| scene.sim.hold(name(node), name(2)));
         succeed(scene, 1, "POST", "/v1/tables", json!({"name": "t", "columns": ["id:int"], "shards": [0, 1]}));
         let alter = Request::new("PATCH", "/v1/tables/t").json(json!({"changes": [{"add": "n:int"}]}));
+        let (answered, answer) = tokio::sync::oneshot::channel();
         scene.sim.client("alter", async move {
-            let response = CLUSTER.retry(2, &alter.header("idempotency-key", "alter".into())).await?;
-            assert!(response.is_ok(), "{response}");
+            _ = answered.send(CLUSTER.retry(2, &alter.header("idempotency-key", "alter".into())).await?);
             Ok(())
         });
         scene.pass(Duration::from_millis(50));
         [1, 3].into_iter().for_each(|node| scene.sim.release(name(node), name(2)));
         let table = scene.ask("the table", async {
-            sleep(Duration::from_secs(3)).await;
+            let response = answer.await.unwrap();
+            assert!(response.is_ok(), "{response}");
             CLUSTER.get(4, "/v1/tables/t".into()).await.unwrap()
         });
         assert_eq!(table.json["columns"][1]["name"], "n");

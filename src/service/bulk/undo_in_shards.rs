@@ -58,11 +58,11 @@ impl Session {
 impl UndoTask {
     /// The error of an undo that has not begun, unless it did under the same key before its table moved.
     pub(super) fn after_move(&self, failure: Failure) -> Result<Failure, Failure> {
-        let (view, key) =
-            (self.writer.session.group().local().seen_by(&self.writer.session.requester)?, &self.writer.key);
-        if failure.code != Code::Compacted || view.shard().is_none() {
+        let BatchWriter { session, key, .. } = &self.writer;
+        if failure.code != Code::Compacted || !session.is_sharded() {
             return Ok(failure);
         }
+        let view = session.group().local().seen_by(&session.requester)?;
         for key in (0..=MAX_SHARD).flat_map(|shard| ["0", LAST].map(|batch| format!("{key}@{shard}#{batch}"))) {
             if !view.stored_answers([key]).map_err(store_failure)?.is_empty() {
                 let message = "an undo with this idempotency key began before its table was moved";

@@ -9,6 +9,7 @@ use crate::protocol::{Command, CommandList, Moment};
 use crate::service::history::{PageRequest, add_changes};
 use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
+use crate::service::shard_reports::parse;
 use crate::shards::calls;
 
 calls! {
@@ -47,8 +48,7 @@ impl Session {
             self.parts_of(&snapshot, table).into_iter().map(|part| snapshot.call(part, &call, options.deadline));
         let (mut all, mut complete) = (BTreeMap::<(u64, Option<String>), Command>::new(), true);
         for json in try_join_all(parts).await? {
-            let list: CommandList =
-                serde_json::from_str(&json).map_err(|error| Failure::internal(error.to_string()))?;
+            let list: CommandList = parse(&json)?;
             complete &= list.complete;
             for own in list.commands {
                 let command = all.entry((own.revision, own.by.clone()));
