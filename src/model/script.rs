@@ -91,7 +91,8 @@ pub enum ScriptStep {
         /// All values by column name.
         cells: Vec<(String, Cell)>,
     },
-    /// It is a `conflict` if the numbered column of a table has ever had this number, or a higher one.
+    /// It is a `conflict` if the numbered column of a table has ever had this number, or a higher one. In a table without
+    /// such a column, generated row ids follow it.
     ClaimNumber {
         /// The table's name.
         table: String,

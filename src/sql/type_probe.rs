@@ -83,6 +83,11 @@ pub(super) fn is_ambiguous(result: &Value) -> bool {
     matches!(result, Value::Int(0 | 1)) || matches!(result, Value::Text(text) if text.starts_with(['[', '{']))
 }
 
+/// Whether a result may be such a boolean that has passed through a JSON function, as in `json_set(doc, '$.a', 1)`.
+pub(super) fn is_ambiguous_json(result: &Value) -> bool {
+    matches!(result, Value::Text(text) if text == "0" || text == "1")
+}
+
 /// The value that `result` is a copy of, given the same result under both markings. `is_column` says that SQLite took
 /// it straight from a column.
 pub(super) fn original(result: &Value, equivalent: &Value, word: Option<&Value>, is_column: bool) -> Option<Value> {
@@ -90,6 +95,10 @@ pub(super) fn original(result: &Value, equivalent: &Value, word: Option<&Value>,
         (Value::Int(number @ (0 | 1)), Value::Float(marked)) if *marked == *number as f64 => {
             let truth = *number == 1;
             (is_column || word == Some(&Value::Text(truth.to_string()))).then_some(Value::Bool(truth))
+        }
+        (Value::Text(text), Value::Text(marked)) if is_ambiguous_json(result) && *marked == format!("{text}.0") => {
+            let truth = text == "1";
+            (word == Some(&Value::Text(truth.to_string()))).then_some(Value::Bool(truth))
         }
         (Value::Text(text), Value::Text(marked)) if marked.strip_suffix(JSON_MARK) == Some(text) => {
             Value::parse_json(text).ok().filter(|_| is_ambiguous(result))

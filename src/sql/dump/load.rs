@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use sqlite3_parser::dialect::TokenType::TK_ON;
 
+use super::conversions::Conversions;
 use super::stage::{StagedDump, TRIGGER, VIRTUAL_TABLE, bad};
 use crate::model::{
     Alteration, Code, ColumnType, Constraint, Failure, HistoryLimits, NEWEST_EDITION, OnConflict, Proposal, PutRow,
@@ -34,6 +35,7 @@ struct Loader<'a> {
     store: &'a Store,
     now_ms: u64,
     progress: &'a mut dyn FnMut(String),
+    conversions: Conversions,
 }
 
 impl StagedDump {
@@ -70,12 +72,21 @@ impl StagedDump {
             .collect())
     }
 
-    /// Fills an empty store. `progress` is told what is being done.
+    /// Fills an empty store. `progress` is told what is being done. Returns warnings about values that have changed.
     ///
     /// # Errors
     /// `foreign_key_violation` for a key that does not hold; `bad_line` for anything else that ddb refuses.
-    pub fn load(&mut self, store: &Store, now_ms: u64, progress: &mut dyn FnMut(String)) -> Result<(), SqlError> {
-        let (objects, mut loader) = (self.objects()?, Loader { store, now_ms, progress });
+    pub fn load(
+        &mut self,
+        store: &Store,
+        now_ms: u64,
+        progress: &mut dyn FnMut(String),
+    ) -> Result<Vec<String>, SqlError> {
+        let (mut objects, mut loader) =
+            (self.objects()?, Loader { store, now_ms, progress, conversions: Conversions::default() });
+        for table in objects.iter_mut().filter(|object| object.kind == "table") {
+            self.declare_integer_ids(&table.name, &mut table.sql)?;
+        }
         loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
         loader.apply(Write::LimitHistory(HistoryLimits { max_bytes: 0, ..HistoryLimits::default() }))?;
         for object in &objects {
@@ -100,7 +111,8 @@ impl StagedDump {
         let view = store.view();
         view.shown()
             .filter(|table| table.foreign_keys().next().is_some())
-            .try_for_each(|table| loader.enforce(&table.name))
+            .try_for_each(|table| loader.enforce(&table.name))?;
+        Ok(loader.conversions.warnings())
     }
 
     fn copy_rows(
@@ -128,6 +140,7 @@ impl StagedDump {
                         .map_err(|failure| failure.at_line(line))?;
                     convert_value::check_blob(kind, &value).map_err(|failure| failure.at_line(line))?;
                     bytes += value.size();
+                    loader.conversions.record(table, *place, &value);
                     match place {
                         Some(place) => put.cells.push((*place as u32, convert_value::constant(kind, value))),
                         None => put.row_id = row_id(table, value).unwrap_or_default(),

@@ -165,12 +165,12 @@ impl StagedDump {
     }
 }
 
-/// A database in a file without a name, which can reach no other file.
+/// A database in a file without a name, which can reach no other file. Checks wait for the store, which has decimals and instants.
 fn open_temporary() -> rusqlite::Result<Connection> {
     crate::sql::allocator::install();
     let connection = Connection::open("")?;
     connection.execute_batch(
-        "PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF;
+        "PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF; PRAGMA ignore_check_constraints = ON;
          CREATE TABLE numbered (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE numbered",
     )?;
     connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;

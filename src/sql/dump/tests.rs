@@ -3,7 +3,8 @@
 use super::{Dump, StagedDump};
 use crate::model::{Code, Failure};
 use crate::sql::SqlError;
-use crate::sql::script::tests::Tables;
+use crate::sql::script::tests::{Tables, shown};
+use crate::sql::tests::ask;
 use crate::store::{Store, View};
 
 const SCHEMA: &str = r#"
@@ -27,7 +28,7 @@ fn dump(view: &View) -> String {
 fn load(text: &str, skips_unsupported: bool) -> Result<View, Failure> {
     let store = Store::in_memory().unwrap();
     match StagedDump::run(&mut text.as_bytes(), skips_unsupported, &mut || ())?.load(&store, 0, &mut drop) {
-        Ok(()) => Ok(store.view()),
+        Ok(_) => Ok(store.view()),
         Err(SqlError::Refused(failure)) => Err(failure),
         Err(SqlError::Store(error)) => panic!("{error}"),
     }
@@ -74,4 +75,38 @@ fn what_ddb_cannot_keep_is_refused_or_skipped() {
 fn an_index_may_have_the_name_of_a_unique_column() {
     let view = load("CREATE TABLE t (name TEXT UNIQUE, n); CREATE INDEX name ON t (n);", false).unwrap();
     assert!(dump(&view).contains("CREATE INDEX name_index ON t (n);"));
+}
+
+#[test]
+fn exact_checks_and_high_ids_survive_a_dump() {
+    let tables = Tables::with(
+        "CREATE TABLE m (id INTEGER PRIMARY KEY, a DECIMAL(5,2) CHECK (a + 0.2 = 0.3), s TIMESTAMP, e TIMESTAMP CHECK (e > s));
+         INSERT INTO m VALUES (9223372036854775807, 0.1, '2024-01-01 10:00:00', '2024-01-01 10:00:00.5');
+         CREATE TABLE q (id INTEGER PRIMARY KEY); INSERT INTO q VALUES (1700000000000); DELETE FROM q",
+    );
+    let text = dump(&tables.store.view());
+    assert_eq!(dump(&load(&text, false).unwrap()), text);
+    assert_eq!(dump(&Tables::with(&text).store.view()), text);
+    rusqlite::Connection::open_in_memory().unwrap().execute_batch(&text).unwrap();
+    let broken = text.replace(",0.10,", ",0.11,");
+    assert_eq!(load(&broken, false).err().map(|failure| failure.code), Some(Code::BadLine));
+    assert_eq!(Tables::with("CREATE TABLE x (a)").write(&broken).unwrap_err().code, Code::CheckViolation);
+}
+
+#[test]
+fn integer_ids_without_a_type_stay_integers() {
+    let text = "CREATE TABLE p (name, \"ID\" PRIMARY KEY); CREATE TABLE c (p REFERENCES p);
+        INSERT INTO p VALUES ('a', 2), ('b', 10); INSERT INTO c VALUES (2), (10);";
+    let joined = ask(&load(text, false).unwrap(), "SELECT count(*), max(id) FROM p JOIN c ON id = c.p").unwrap();
+    assert_eq!(shown(&joined.rows), "2,10");
+}
+
+#[test]
+fn values_that_change_are_reported() {
+    let text = "CREATE TABLE t (id, a DECIMAL(5,2), b NUMERIC); INSERT INTO t VALUES (1, 0.004, 0.1), ('x', 19.994, 7), ('y', 0.1, 1);";
+    let mut staged = StagedDump::run(&mut text.as_bytes(), false, &mut || ()).unwrap();
+    let warnings = staged.load(&Store::in_memory().unwrap(), 0, &mut drop).ok().unwrap();
+    let [rounded, ids] = &warnings[..] else { panic!("{warnings:?}") };
+    assert!(rounded.contains("changes 2 of its values, such as 0.004 to 0.00"), "{rounded}");
+    assert!(ids.contains("1 to '1'"), "{ids}");
 }

@@ -75,6 +75,10 @@ impl Dump {
         for table in &views {
             tail.extend(table.view().map(|view| create_view(&table.name, view, &view.select) + ";\n"));
         }
+        if settled.iter().any(has_exact_check) {
+            head += "PRAGMA ignore_check_constraints = ON;\n";
+            tail += "PRAGMA ignore_check_constraints = OFF;\n";
+        }
         (head, tail + "COMMIT;\n")
     }
 }
@@ -96,6 +100,14 @@ impl Iterator for Dump {
         }
         (!piece.is_empty()).then_some(Ok(piece))
     }
+}
+
+/// Whether a check has values that SQLite takes for others, so that its shell might leave out valid rows.
+fn has_exact_check(table: &Table) -> bool {
+    let mut places = table.checks().flat_map(|check| check.expression.columns()).filter_map(|id| table.place_of(id));
+    places.any(|place| {
+        matches!(table.columns[place].kind, ColumnType::Decimal(_) | ColumnType::Timestamp | ColumnType::Json)
+    })
 }
 
 fn shows_row_id(table: &Table) -> bool {

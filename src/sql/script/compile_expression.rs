@@ -12,6 +12,7 @@ use crate::model::{
     Affinity, Collation, ColumnType, Comparison, Expression, Failure, Function, IndexExpression, IndexTerm, Node,
     Operator, Rule, Table, Value,
 };
+use crate::sql::moment::is_relative;
 
 /// The most levels of an expression.
 const MAX_DEPTH: usize = 500;
@@ -195,7 +196,7 @@ impl Unbound {
 
     /// The expression over the columns of `table`.
     pub(super) fn bind(&self, table: &Table) -> Result<Expression, Failure> {
-        // For each operand: its column's affinity and collation, if it is a column.
+        // For each operand: its column's affinity and collation, if it is a column or a choice of timestamps.
         let (mut nodes, mut operands): (Vec<Node>, Vec<Option<Rule>>) = Default::default();
         for item in &self.0 {
             let (node, rule) = match item {
@@ -206,15 +207,14 @@ impl Unbound {
                 },
                 Item::Node(Node::Apply(operator, count)) => {
                     let own = operands.split_off(operands.len().saturating_sub(usize::from(*count)));
-                    (Node::Apply(with_rules(*operator, &own)?, *count), None)
+                    (Node::Apply(with_rules(*operator, &own)?, *count), result_rule(*operator, &own))
                 }
                 Item::Node(node) => (node.clone(), None),
             };
             nodes.push(node);
             operands.push(rule);
         }
-        let is_now =
-            |node: &Node| matches!(node, Node::Constant(Value::Text(text)) if text.eq_ignore_ascii_case("now"));
+        let is_now = |node: &Node| matches!(node, Node::Constant(Value::Text(text)) if is_relative(text));
         let is_time = |id| {
             table
                 .place_of(id)
@@ -222,7 +222,7 @@ impl Unbound {
         };
         let expression = Expression(nodes);
         if expression.0.iter().any(is_now) && expression.columns().any(is_time) {
-            return Err(unsupported("'now'"));
+            return Err(unsupported("times such as 'now' and '-1d'"));
         }
         Ok(expression)
     }
@@ -266,6 +266,18 @@ fn rule_of(table: &Table, place: usize) -> Rule {
         _ => Collation::Binary,
     };
     Rule { affinity, collation }
+}
+
+/// The rule of a `coalesce` or `CASE` that may give a timestamp, which compares as an instant as it does in queries.
+fn result_rule(operator: Operator, operands: &[Option<Rule>]) -> Option<Rule> {
+    let arms = match operator {
+        Operator::Call(Function::Coalesce) => operands.chunks(1),
+        Operator::Case => operands.chunks(2),
+        Operator::CaseOf(_) => operands.get(1..)?.chunks(2),
+        _ => return None,
+    };
+    let rule = arms.filter_map(|arm| *arm.last()?).find(|rule| rule.collation == Collation::Instant)?;
+    Some(Rule { affinity: Affinity::None, ..rule })
 }
 
 /// The operator with the rules for these operands.

@@ -174,3 +174,50 @@ fn a_view_is_resolved_when_it_is_read() {
     tables.write("DROP TABLE c; CREATE TABLE c (id INT); INSERT INTO c VALUES (8)").unwrap();
     assert_eq!(tables.line("SELECT n FROM \"big ones\""), "8");
 }
+
+#[test]
+fn checks_compare_timestamps_as_queries_do() {
+    let tables = Tables::with(
+        "CREATE TABLE t (s TIMESTAMP, e TIMESTAMP, n TIMESTAMP);
+         INSERT INTO t VALUES ('2024-01-01 09:00:00.5', '2024-01-01 09:00:00', NULL)",
+    );
+    let times = [
+        "s",
+        "coalesce(n, s)",
+        "ifnull(n, ifnull(e, s))",
+        "CASE WHEN 1 THEN s END",
+        "CASE 1 WHEN 2 THEN NULL ELSE e END",
+    ];
+    for (left, right) in
+        times.iter().flat_map(|left| times.iter().chain(&["'2024-01-01 10:00'"]).map(move |right| (left, right)))
+    {
+        for check in [format!("{left} < {right}"), format!("{right} BETWEEN {left} AND '2025-01-01'")] {
+            let refusal = tables.run(&format!("ALTER TABLE t ADD CHECK ({check})")).err().map(|failure| failure.code);
+            let is_false = tables.line(&format!("SELECT {check} FROM t")) == "0";
+            assert_eq!(refusal, is_false.then_some(Code::CheckViolation), "{check}");
+        }
+    }
+    refuses(&tables, "ALTER TABLE t ADD CHECK (s > '-1d')", Code::BadSql);
+}
+
+#[test]
+fn an_update_sees_the_actions_of_its_earlier_rows() {
+    let tables = Tables::with(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, u INT UNIQUE, up INT REFERENCES t (u) ON UPDATE CASCADE ON DELETE CASCADE);
+         INSERT INTO t VALUES (1, 3, NULL), (2, 2, NULL), (3, 4, 3); UPDATE t SET u = u + 10, up = up",
+    );
+    assert_eq!(tables.line("SELECT up FROM t WHERE id = 3"), "13");
+    tables.write("UPDATE OR REPLACE t SET u = u + 1 WHERE id > 1").unwrap();
+    assert_eq!(tables.line("SELECT id, u FROM t"), "2,13");
+}
+
+#[test]
+fn a_json_boolean_survives_json_functions() {
+    let tables = Tables::with(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, v JSON); INSERT INTO t VALUES (1, 'true'), (2, '1'), (3, 'false');
+         UPDATE t SET v = json_set(json(v), '$.a', 1)",
+    );
+    let view = tables.store.view();
+    let rows: Vec<_> = view.scan(&view.table("t").unwrap(), None).map(|row| row.unwrap().1.values).collect();
+    assert_eq!(shown(&rows), "1,true 2,1 3,false");
+}

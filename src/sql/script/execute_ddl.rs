@@ -106,6 +106,10 @@ impl Executor<'_> {
                 table.name
             ));
         }
+        if table.columns.iter().any(|column| column.name == "id" && column.kind == crate::model::ColumnType::Any) {
+            let warning = "has no type, so it keeps numbers as text, which no number in another such column equals";
+            self.notes.warn(format!("column \"id\" of table \"{name}\" {warning}; declare it INTEGER or TEXT"));
+        }
         Ok(())
     }
 

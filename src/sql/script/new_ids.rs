@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use super::clauses::Insert;
 use super::executor::Executor;
-use super::unsupported::refused;
 use crate::model::{Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write};
 use crate::sql::error::SqlError;
 
@@ -108,19 +107,20 @@ impl Executor<'_> {
         for row in self.answer(&mut query, &[])? {
             let [Value::Text(name), Value::Int(last), ..] = &row[..] else { continue };
             let table = self.named(name)?;
+            let claim = Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last });
             if table.auto_column().is_some() {
                 if self.draft.view().last_number(&table)? < *last {
-                    self.step(
-                        &table.name,
-                        Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last }),
-                    )?;
+                    self.step(&table.name, claim)?;
                 }
-            } else if table.ids() == Ids::Int {
-                let count = last.saturating_sub(self.next_id(&table)?).saturating_add(1);
-                if count > 0 {
-                    let count = u32::try_from(count)
-                        .map_err(|_| refused(format!("the last id of table \"{name}\" is far too high"), "lower it"))?;
-                    self.write_all(&table, vec![Write::ReserveIds { table: table.name.clone(), count }])?;
+            } else if table.ids() == Ids::Int
+                // There is no next id after the highest.
+                && let Some(next) = self.draft.next_id(&table)?.ok().filter(|next| next <= last)
+            {
+                match u32::try_from(last.saturating_sub(next).saturating_add(1)) {
+                    Ok(count) => {
+                        self.write_all(&table, vec![Write::ReserveIds { table: table.name.clone(), count }])?
+                    }
+                    Err(_) => self.step(&table.name, claim)?,
                 }
             }
         }

@@ -12,7 +12,7 @@ use crate::model::{Cell, ColumnType, Failure, Table, Value};
 use crate::sql::error::SqlError;
 use crate::sql::memory::Reservation;
 use crate::sql::session::Query;
-use crate::sql::type_probe::{Marking, is_ambiguous, original};
+use crate::sql::type_probe::{Marking, is_ambiguous, is_ambiguous_json, original};
 
 /// Where a statement's values go.
 pub(super) struct Targets {
@@ -148,12 +148,13 @@ impl Executor<'_> {
         inputs: &[Input<'_>],
         rows: &mut [Vec<Value>],
     ) -> Result<(), SqlError> {
-        let is_candidate = |(place, index): &(&usize, &usize)| {
-            matches!(table.columns[**place].kind, ColumnType::Json | ColumnType::Any)
-                && rows.iter().any(|row| is_ambiguous(&row[**index]))
+        let may_be_copy = |kind: ColumnType, value: &Value| match kind {
+            ColumnType::Json => is_ambiguous(value) || is_ambiguous_json(value),
+            _ => kind == ColumnType::Any && is_ambiguous(value),
         };
-        let candidates: Vec<usize> =
-            source.targets.columns.iter().filter(is_candidate).map(|(_, index)| *index).collect();
+        let targets = source.targets.columns.iter().map(|(place, index)| (*index, table.columns[*place].kind));
+        let candidates: BTreeMap<usize, ColumnType> =
+            targets.filter(|(index, kind)| rows.iter().any(|row| may_be_copy(*kind, &row[*index]))).collect();
         if candidates.is_empty() {
             return Ok(());
         }
@@ -170,11 +171,13 @@ impl Executor<'_> {
             }
         };
         let Some((equivalents, _memory)) = marked(Marking::Equivalent)? else { return Ok(()) };
-        let words = if candidates.iter().all(is_column) { None } else { marked(Marking::Word)? };
+        let words = if candidates.keys().all(is_column) { None } else { marked(Marking::Word)? };
         for (position, (row, equivalent)) in rows.iter_mut().zip(&equivalents).enumerate() {
-            for index in &candidates {
+            for (index, kind) in &candidates {
                 let word = words.as_ref().map(|(words, _)| &words[position][*index]);
-                if let Some(value) = original(&row[*index], &equivalent[*index], word, is_column(index)) {
+                if may_be_copy(*kind, &row[*index])
+                    && let Some(value) = original(&row[*index], &equivalent[*index], word, is_column(index))
+                {
                     row[*index] = value;
                 }
             }

@@ -107,6 +107,8 @@ pub(super) fn declared(statement: &Stmt<'_>) -> Result<Statement, Failure> {
             return match own_name(name)?.to_ascii_lowercase().as_str() {
                 "foreign_keys" => is_on().map(Statement::ForeignKeys),
                 "defer_foreign_keys" => is_on().map(Statement::DeferForeignKeys),
+                // Dumps have it for SQLite. Checks hold nevertheless.
+                "ignore_check_constraints" => Ok(Statement::Statistics),
                 _ => Err(unknown(statement)),
             };
         }

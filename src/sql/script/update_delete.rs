@@ -13,13 +13,14 @@ use super::returning::has_rows;
 use super::validate::{Verdict, misused_aggregate};
 use super::write_set::check_count;
 use crate::model::{
-    Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, Reason, RowKey, ScriptStep, SqlColumn, SqlResult,
-    Table, TableRight, Value, Write,
+    Action, Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, Reason, RowKey, ScriptStep, SqlColumn,
+    SqlResult, Table, TableRight, Value, Write,
 };
 use crate::sql::error::{SqlError, bad};
 use crate::sql::lexer::lex;
 use crate::sql::read_sqlite_file::quoted;
 use crate::sql::session::{Query, Session};
+use crate::store::View;
 
 /// The columns of RETURNING, and for each row its id and its values in these columns.
 pub(super) type Deleted = (Vec<SqlColumn>, Vec<(String, Vec<Value>)>);
@@ -31,8 +32,14 @@ impl Executor<'_> {
         let mut source = self.update_query(&session, &table, own, &own.selection.text)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
         let (rows, _memory) = self.compute(&table, &mut source, &[])?;
+        let has_several = rows.len() > 1;
         let rows = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values)));
-        if own.dml.on_clash == OnClash::Refuse {
+        // The actions of one row may reach a later one.
+        let acts = |action: Action| !matches!(action, Action::NoAction | Action::Restrict);
+        let replaces = own.dml.on_clash == OnClash::Replace;
+        let has_actions = table.foreign_keys().any(|key| acts(key.on_update) || replaces && acts(key.on_delete));
+        let before = (has_actions && has_several && self.draft.is_referenced(&table)?).then(|| self.draft.view());
+        if own.dml.on_clash == OnClash::Refuse && before.is_none() {
             let mut ids = Vec::new();
             self.write_each(&table, rows, |run, (id, values)| {
                 let (id, write) = run.changing(&table, id, &source.targets, values)?;
@@ -44,8 +51,15 @@ impl Executor<'_> {
         }
         let mut replaced = HashSet::new();
         for (id, values) in rows {
+            let key = RowKey::new(&table, &id).map_err(Failure::from)?;
+            let row = |view: &View| view.row(&table, &key).map(|row| row.map(|row| row.values));
+            let is_changed = match &before {
+                Some(before) => row(before)? != row(&self.draft.view())?,
+                None => false,
+            };
             // An earlier row may have taken its place.
-            let values = if replaced.contains(&id) { self.again(&table, own, &id, values)? } else { Some(values) };
+            let values =
+                if is_changed || replaced.contains(&id) { self.again(&table, own, &id, values)? } else { Some(values) };
             let Some(values) = values else { continue };
             let (id, write) = self.changing(&table, id, &source.targets, values)?;
             let Some(others) = self.push(&table, write, own.dml.on_clash)? else { continue };
@@ -70,7 +84,7 @@ impl Executor<'_> {
         check_single_row(ids).map(|()| is_valid)
     }
 
-    /// The new values of a row that the same statement has replaced: as in SQLite, from its current ones. `None` if it
+    /// The new values of a row that the same statement has changed: as in SQLite, from its current ones. `None` if it
     /// is gone.
     fn again(&self, table: &Table, own: &Update, id: &str, values: Vec<Value>) -> Result<Option<Vec<Value>>, SqlError> {
         let key = RowKey::new(table, id).map_err(Failure::from)?;

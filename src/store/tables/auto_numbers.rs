@@ -3,7 +3,7 @@
 use super::apply::{ApplyError, WriteExecutor};
 use super::keys;
 use super::records::{decode, encode};
-use crate::model::{Effect, Reason, Table, Value};
+use crate::model::{Effect, Ids, Reason, Table, Value};
 use crate::store::error::StoreError;
 
 impl WriteExecutor<'_, '_> {
@@ -63,7 +63,10 @@ impl WriteExecutor<'_, '_> {
     /// Takes a number that a script has chosen, unless another write was first.
     pub(super) fn claim_number(&mut self, name: &str, number: i64) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
-        if self.last_number(&table)? >= number {
+        if table.auto_column().is_none() && table.ids() == Ids::Int {
+            self.begin_ids_after(&table, self.deleted_id(&table)?.map_or(number, |last| last.max(number)))?;
+            return Ok(Effect::Built);
+        } else if self.last_number(&table)? >= number {
             return Err(Reason::ReadChanged {}.into());
         }
         self.raise_number(&table, number)?;

@@ -80,7 +80,10 @@ fn load(staged: &mut StagedDump, context: &Context) -> Result<crate::store::View
     let loaded = staged.load(&store, now_ms, &mut |message| progress.show(message, 0));
     progress.end();
     match loaded {
-        Ok(()) => store.checkpoint().map(|_| store.view()).map_err(broken),
+        Ok(warnings) => {
+            warnings.iter().for_each(|warning| context.warn(warning));
+            store.checkpoint().map(|_| store.view()).map_err(broken)
+        }
         Err(SqlError::Refused(failure)) => Err(failure.into()),
         Err(SqlError::Store(error)) => Err(broken(error)),
     }

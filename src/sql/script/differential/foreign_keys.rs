@@ -97,6 +97,7 @@ impl Generator {
                 if text.contains("tree") || text.contains("CONFLICT") { text } else { text.replacen("INSERT", verb, 1) }
             }
             5 => format!("INSERT INTO tree (id, up) VALUES ({a}, {b}), ({b}, {a}) ON CONFLICT DO NOTHING"),
+            6 => format!("UPDATE tree SET id = id + {a} - 3, up = up WHERE +id >= {b} - 2"),
             _ => self.row_write().0,
         }
     }
