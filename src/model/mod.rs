@@ -114,8 +114,8 @@ pub use script::{
 };
 pub use search_index_plan::IndexPlan;
 pub use shard_map::{
-    MAIN, MAX_SHARD, Move, MoveKind, NODES_PER_SHARD, Placement, SHARED_TABLE_IDS, Shard, ShardId, ShardMap,
-    ShardNodes, ShardState, move_job, move_restore, next_revision, placement_key,
+    MAIN, MAX_SHARD, Move, MoveKind, NODES_PER_SHARD, Placement, SHARED_TABLE_IDS, SchemaLogEntry, Shard, ShardId,
+    ShardMap, ShardNodes, ShardState, move_job, move_restore, next_revision, placement_key,
 };
 pub use shard_status::{MoveStatus, ShardList, ShardStatus};
 pub use shard_step::{

@@ -111,12 +111,27 @@ pub struct Placement {
     pub moves: u32,
     /// The epoch of its last move with a table, where its history begins.
     pub history_start: u64,
-    /// Whether its shard was recovered without its table.
-    pub is_lost: bool,
+    /// The shard that was recovered without its table.
+    pub lost_in: Option<ShardId>,
     /// The last revision that dropped its hashed or lost table.
     pub dropped: u64,
     /// The `SchemaUpdate` of its epoch, encoded, and the id of the table if that creates one.
     pub update: Option<(Bytes, u32)>,
+    /// The latest changes of its hashed table's schema since the rows were placed, for a recovered shard that has missed them.
+    pub schema_log: Vec<SchemaLogEntry>,
+}
+
+/// A committed change of a hashed table's schema.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SchemaLogEntry {
+    /// The `placement_key` of the table before it.
+    pub base_key: String,
+    /// The epoch before it.
+    pub base_epoch: u64,
+    /// The revision of its commit.
+    pub epoch: u64,
+    /// Its `SchemaUpdate`, encoded.
+    pub update: Bytes,
 }
 
 /// The placement of a name that has never moved.
@@ -127,9 +142,10 @@ static IN_MAIN: Placement = Placement {
     job: 0,
     moves: 0,
     history_start: 0,
-    is_lost: false,
+    lost_in: None,
     dropped: 0,
     update: None,
+    schema_log: Vec::new(),
 };
 
 /// What a move carries.
@@ -211,8 +227,13 @@ impl ShardMap {
 
     /// Whether the table with this name is lost, so that the name can only be dropped or restored.
     pub fn is_lost(&self, table: &str) -> bool {
+        self.lost_in(table).is_some()
+    }
+
+    /// The shard with which a table was lost.
+    pub fn lost_in(&self, table: &str) -> Option<ShardId> {
         let placement = self.placement(table);
-        placement.is_lost || !placement.distribution.shards().all(|shard| self.is_active(shard))
+        placement.lost_in.or_else(|| placement.distribution.shards().find(|shard| !self.is_active(*shard)))
     }
 
     /// Refuses the name of a lost table.
@@ -220,10 +241,8 @@ impl ShardMap {
     /// # Errors
     /// `shard_lost`.
     pub fn check_not_lost(&self, table: &str) -> Result<(), Reason> {
-        let shards = self.distribution(table);
-        let shard = || shards.shards().find(|shard| !self.is_active(*shard)).unwrap_or(shards.first());
-        let lost = || Reason::ShardIsLost { table: table.into(), shard: shard().into() };
-        if self.is_lost(table) { Err(lost()) } else { Ok(()) }
+        self.lost_in(table)
+            .map_or(Ok(()), |shard| Err(Reason::ShardIsLost { table: table.into(), shard: shard.into() }))
     }
 
     /// The random id of a shard's group.

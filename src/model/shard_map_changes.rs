@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::{
     DefineAction, Distribution, MAIN, MapChange, Move, MoveKind, MoveStep, Placement, Reason, RecoveredShard,
-    SHARED_TABLE_IDS, Shard, ShardId, ShardMap, ShardNodes, ShardState, placement_key,
+    SHARED_TABLE_IDS, SchemaLogEntry, Shard, ShardId, ShardMap, ShardNodes, ShardState, placement_key,
 };
 
 /// The most names that are kept in the map although they are back in main, and have never moved with a table.
@@ -12,6 +12,9 @@ const MAX_RETURNED_NAMES: usize = 1_000;
 
 /// The most ids of hashed tables. Those above are for views of tables that are elsewhere.
 const MAX_SHARED_IDS: u32 = 1 << 30;
+
+/// The most bytes of updates in a table's `schema_log`.
+const MAX_SCHEMA_LOG_BYTES: usize = 4 << 10;
 
 impl ShardMap {
     /// Makes a change at this revision, or leaves the map as it is.
@@ -125,12 +128,15 @@ impl ShardMap {
         self.moves.retain(|job, _| !involved.contains(job));
         for (key, placement) in self.placements.iter_mut().filter(|(_, own)| own.distribution.contains(*id)) {
             // A part is useless without the split and the schema that the others have.
+            let missed = placement.schema_log.iter().find(|entry| entry.epoch > *known_revision);
+            let (base_key, base_epoch) =
+                missed.map_or((key, placement.epoch), |entry| (&entry.base_key, entry.base_epoch));
             let has_table = match placement.distribution.is_hashed() {
-                true => parts.contains(key) && placement.epoch <= *known_revision,
+                true => parts.contains(base_key) && base_epoch <= *known_revision,
                 false => tables.contains(key),
             };
             if !has_table && !copies.contains(&(key.clone(), placement.job)) {
-                (placement.is_lost, placement.epoch) = (true, revision);
+                (placement.lost_in, placement.epoch) = (placement.lost_in.or(Some(*id)), revision);
             }
         }
         self.layout = revision;
@@ -141,9 +147,10 @@ impl ShardMap {
     /// `is_used` says that main uses them by now.
     pub fn reclaim(&mut self, recovered: &RecoveredShard, is_used: impl Fn(&str) -> bool, revision: u64) {
         for key in &recovered.tables {
-            let Placement { name, distribution, history_start, is_lost, .. } = self.placement(key).clone();
-            let is_returned =
-                distribution == Distribution::default() && !is_lost && history_start <= recovered.known_revision;
+            let Placement { name, distribution, history_start, lost_in, .. } = self.placement(key).clone();
+            let is_returned = distribution == Distribution::default()
+                && lost_in.is_none()
+                && history_start <= recovered.known_revision;
             if is_returned && self.move_of(key).is_none() && !is_used(key) {
                 self.place(
                     if name.is_empty() { key } else { &name },
@@ -221,7 +228,21 @@ impl ShardMap {
         Ok(())
     }
 
+    /// The `schema_log` after a move that changes a hashed table's schema at this epoch.
+    fn extended_log(&self, own: &Move, epoch: u64) -> Option<Vec<SchemaLogEntry>> {
+        let update = own.update.clone().filter(|_| matches!(own.kind, MoveKind::Alter | MoveKind::Rename))?;
+        let base_key = own.names.keys().find(|key| self.distribution(key) == own.target)?.clone();
+        let base = self.placement(&base_key);
+        let mut log = base.schema_log.clone();
+        log.push(SchemaLogEntry { base_key, base_epoch: base.epoch, epoch, update });
+        while log.iter().map(|entry| entry.update.len()).sum::<usize>() > MAX_SCHEMA_LOG_BYTES {
+            log.remove(0);
+        }
+        Some(log)
+    }
+
     fn commit(&mut self, job: u64, own: &Move, revision: u64) {
+        let schema_log = self.extended_log(own, revision).unwrap_or_default();
         for name in own.names.values() {
             if own.kind == MoveKind::Rename && self.distribution(name) == own.target {
                 self.place(name, Distribution::default(), job, revision).dropped = revision;
@@ -230,6 +251,7 @@ impl ShardMap {
             let target = if own.kind.is_restore() { self.distribution(name) } else { own.target };
             let placement = self.place(name, target, job, revision);
             placement.update = own.update.clone().map(|update| (update, own.first_table_id));
+            placement.schema_log.clone_from(&schema_log);
             match own.kind {
                 MoveKind::Tables => placement.history_start = revision,
                 MoveKind::Drop => placement.dropped = revision,
@@ -240,7 +262,9 @@ impl ShardMap {
             self.restored = revision;
         }
         let is_returned = |placement: &Placement| {
-            placement.distribution == Distribution::default() && placement.history_start == 0 && !placement.is_lost
+            placement.distribution == Distribution::default()
+                && placement.history_start == 0
+                && placement.lost_in.is_none()
         };
         let mut epochs: Vec<u64> =
             self.placements.values().filter(|own| is_returned(own)).map(|own| own.epoch).collect();
@@ -265,9 +289,10 @@ impl ShardMap {
             job,
             moves,
             history_start,
-            is_lost: false,
+            lost_in: None,
             dropped,
             update: None,
+            schema_log: Vec::new(),
         };
         self.layout = revision;
         placement

@@ -74,7 +74,7 @@ impl AnswerLimits {
     ///
     /// # Errors
     /// `overloaded`.
-    fn reserve(self: &Arc<Self>, bytes: usize) -> Result<ReservedMemory, Failure> {
+    pub(super) fn reserve(self: &Arc<Self>, bytes: usize) -> Result<ReservedMemory, Failure> {
         self.check()?;
         let reserved = ReservedMemory { answers: self.clone(), bytes: AtomicUsize::new(0) };
         reserved.grow_to(bytes);
@@ -127,7 +127,7 @@ pub(super) struct ReservedMemory {
 }
 
 impl ReservedMemory {
-    fn grow_to(&self, bytes: usize) {
+    pub(super) fn grow_to(&self, bytes: usize) {
         let more = bytes.saturating_sub(self.bytes.fetch_max(bytes, Ordering::Relaxed));
         self.answers.reserved.fetch_add(more, Ordering::Relaxed);
     }

@@ -2,7 +2,7 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::routing::{Needed, TableUse, Target};
+use super::routing::{Needed, Route, TableUse, Target};
 use super::session::Session;
 use crate::model::{Code, Distribution, Failure, Filter, Reason, Refusal, ShardId, not_for_hashed};
 use crate::mutants::{Mutant, on};
@@ -26,6 +26,28 @@ impl Session {
         let is_namesake = |name: &String| name != id && name.eq_ignore_ascii_case(id);
         filters.iter().all(|filter| filter.column == id)
             && !table.columns.iter().any(|column| is_namesake(&column.name))
+    }
+
+    /// Where a read of a lost table goes if it asks for the rows of one shard that is left, so that those can be saved.
+    pub(super) fn route_to_remaining_part(&mut self, target: &Target, local: &LocalShard) -> Option<Route> {
+        let (Target::Table(_, TableUse::Read(_)), Some(shards)) = (target, self.hashed_over) else { return None };
+        let shard = self.shard_filter.filter(|shard| shards.contains(*shard) && local.map.is_active(*shard))?;
+        // No shard serves it, so that is not checked.
+        self.tables.clear();
+        Some(if shard == local.id { Route::Here } else { Route::Forward(shard) })
+    }
+
+    /// Refuses the answer to a query that has read a hashed table for which it was not routed, as after the change of a view.
+    /// It would have the rows of one shard.
+    pub(super) fn check_routed(&self, read: &[String]) -> Result<(), Failure> {
+        let is_unrouted = |table: &&String| {
+            self.catalog_version > 0
+                && self.group().local().distribution(table).is_hashed()
+                && !self.tables.iter().any(|routed| routed.eq_ignore_ascii_case(table))
+        };
+        read.iter()
+            .find(is_unrouted)
+            .map_or(Ok(()), |table| Err(Refusal::from(Reason::WrongShard { table: table.clone() }).into()))
     }
 
     /// What a request needs whose tables include the hashed `table`. `key` is its idempotency key.

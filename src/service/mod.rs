@@ -23,6 +23,7 @@ mod bulk;
 mod change_feed;
 mod cluster;
 mod commit;
+mod forwarding;
 mod hashed_routing;
 mod history;
 mod inline_sql;

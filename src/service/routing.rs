@@ -14,7 +14,7 @@ use crate::model::{
     AuthMode, Code, Detail, Distribution, Failure, Filter, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap,
     SqlParams, TableRight, WriteOutcome, not_for_hashed,
 };
-use crate::shards::{Body, Caller, Exchange, Freshness, Head, calls, no_shard};
+use crate::shards::{calls, no_shard};
 use crate::sql::TableReferences;
 use crate::store::{LocalShard, View};
 
@@ -214,6 +214,9 @@ impl Session {
             self.tables = self.tables_of(target, &view, is_placed, deadline).await?;
             self.hashed_over = local.map.first_hashed(&self.tables).map(|(_, shards)| shards);
             let is_lost = self.tables.iter().any(|name| local.map.is_lost(name));
+            if is_lost && let Some(route) = self.route_to_remaining_part(target, &local) {
+                return Ok(route);
+            }
             let may_pass = !is_lost && local.map.version >= sender_version;
             if local.map.version >= sender_version {
                 self.check_split(&local.map)?;
@@ -293,7 +296,10 @@ impl Session {
             self.check_right(Need::Admin).await?;
         }
         let target = Distribution::whole(shard);
-        if shards.required()?.map.distribution(name) == target {
+        if let map = &shards.required()?.map
+            && map.distribution(name) == target
+            && map.first_hashed(tables).is_none()
+        {
             return Ok(true);
         }
         for table in tables {
@@ -421,25 +427,6 @@ impl Session {
             _ => None,
         };
         self.redirect.is_some() && Instant::now() < deadline
-    }
-
-    /// Sends a request to the shard that has to answer it.
-    ///
-    /// # Errors
-    /// `no_leader`; its outcome is unknown once the request was sent.
-    pub(crate) async fn forward(
-        &self,
-        shard: ShardId,
-        mut head: Head,
-        body: Body,
-        deadline: Instant,
-    ) -> Result<Exchange, Failure> {
-        let shards = &self.service.shards;
-        let connection =
-            shards.connect(shard, if self.is_stale() { Freshness::Any } else { Freshness::Current }, deadline).await?;
-        let split_at = head.caller.split_at.or(self.caller.and_then(|caller| caller.split_at));
-        head.caller = Caller { version: self.catalog_version, origin: self.origin, split_at };
-        shards.links.send(connection, head, body).await
     }
 }
 

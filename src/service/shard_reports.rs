@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 
 use super::scatter::merge_parts;
@@ -12,7 +11,7 @@ use crate::model::{
     Actor, ClusterStatus, Code, Failure, Level, MAIN, ShardId, ShardList, ShardMap, ShardStatus, VerifyReport,
 };
 use crate::protocol::{TableInfo, TableList};
-use crate::shards::{AskNodes, Freshness, GetProgress, Summarize, Verify, calls};
+use crate::shards::{AskNodes, Freshness, GetProgress, Summarize, Verify, calls, check_catalog_size, parse};
 
 /// The timeout of a report that needs no quorum.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -23,10 +22,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 calls! {
     /// Asks for the tables of a shard that a user may see: the layout of its map, and the JSON of their list.
     ListTables = "tables" { actor: Actor, with_sizes: bool, is_stale: bool } -> (u64, String);
-}
-
-pub(super) fn parse<T: DeserializeOwned>(json: &str) -> Result<T, Failure> {
-    serde_json::from_str(json).map_err(|error| Failure::internal(format!("a shard sent an invalid report: {error}")))
 }
 
 fn shard_status(id: ShardId, map: Option<&ShardMap>, status: Option<&ClusterStatus>) -> ShardStatus {
@@ -142,13 +137,10 @@ impl Session {
             status.shards.push(shard);
         }
         status.problems.extend(self.service.shards.recovery_failure().map(|failure| failure.message));
+        let too_large = check_catalog_size(&self.group().local(), 0).err();
+        status.problems.extend(too_large.map(|failure| format!("the catalog is too large: {}", failure.message)));
         for id in local.map.shards.keys() {
-            let lost = local
-                .map
-                .placements
-                .values()
-                .filter(|own| own.distribution.first() == *id && local.map.is_lost(&own.name))
-                .count();
+            let lost = local.map.placements.values().filter(|own| local.map.lost_in(&own.name) == Some(*id)).count();
             status
                 .problems
                 .extend((lost > 0).then(|| format!("tables lost with shard {id}: {lost}; restore or drop them")));

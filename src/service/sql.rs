@@ -139,10 +139,12 @@ impl Session {
         behaviors.run_inline(text, |cancellation| {
             let mut sink = BufferSink { encoder, revision: view.revision(), out: Vec::with_capacity(512), rows: 0 };
             let Answered { rows, warnings } = run(view, query, cancellation, self.group().now_ms(), &mut sink).ok()?;
+            let tables = cancellation.tables();
+            self.check_routed(&tables).ok()?;
             encoder.end(&mut sink.out, rows, view.revision(), &warnings);
             self.trace.record_scans(&cancellation.scans());
             self.trace.add_rows(0, rows);
-            self.trace.audit.lock().tables = Some(cancellation.tables());
+            self.trace.audit.lock().tables = Some(tables);
             Some(sink.out.into())
         })
     }
@@ -187,6 +189,7 @@ impl Session {
             Ok(Some(Chunk::Last(whole))) => Payload::Complete(whole),
             Ok(Some(Chunk::More(first))) => Payload::Stream(running.into_stream(first)),
         };
+        self.check_routed(&tables)?;
         self.trace.audit.lock().tables = Some(tables);
         Ok(Revisioned { value, revision })
     }

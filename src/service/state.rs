@@ -30,6 +30,9 @@ use crate::watch::Feeds;
 /// The most concurrent searches that sort.
 const MAX_SORTS: usize = 8;
 
+/// The most first chunks that searches of several shards wait for.
+const MAX_FIRST_CHUNKS: usize = 64;
+
 /// The most concurrent SQL queries, and the most transactions whose statements run; each has a thread.
 pub(super) const MAX_SQL_THREADS: usize = 8;
 
@@ -45,6 +48,8 @@ pub struct Service {
     pub(super) answers: Arc<AnswerLimits>,
     /// Limits concurrent searches that sort, as each needs memory.
     pub(super) sort_permits: Semaphore,
+    /// Limits the chunks from other shards whose size is not known yet.
+    pub(super) first_chunk_permits: Semaphore,
     /// Limits concurrent SQL queries.
     pub(super) query_permits: Arc<Semaphore>,
     /// Limits concurrent partial queries for other nodes, whose own queries wait for them.
@@ -80,6 +85,7 @@ impl Service {
             shards,
             answers: AnswerLimits::new(answer_bytes),
             sort_permits: Semaphore::new(MAX_SORTS),
+            first_chunk_permits: Semaphore::new(MAX_FIRST_CHUNKS),
             query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
             partial_query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
             transaction_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),

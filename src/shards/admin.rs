@@ -8,6 +8,7 @@ use futures::future::try_join_all;
 use tokio::time::{Instant, sleep};
 
 use super::call::{Describe, Described, GetUpgrade, Introduce, Introduction, MoveNames, Raise};
+use super::catalog_limit::check_catalog_size;
 use super::link::{Node, lock};
 use super::node::{Shards, UNKNOWN_GROUP, no_shard};
 use crate::model::{
@@ -35,7 +36,7 @@ impl Shards {
         deadline: Instant,
     ) -> Result<u64, Failure> {
         self.group.await_edition(THIRD_EDITION, deadline).await?;
-        self.read(deadline).await?;
+        check_catalog_size(&self.read(deadline).await?, 0)?;
         let forming = || Failure::new(Code::NoLeader, "the cluster is still forming; nothing was changed");
         let main = self.group.shard_nodes().ok_or_else(forming)?;
         let node = Node { shard: id, group: UNKNOWN_GROUP.into(), address };

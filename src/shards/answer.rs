@@ -153,7 +153,8 @@ impl Shards {
         let view = self.group.local();
         let placed = view.shard().filter(|_| lists_vacant).into_iter().flat_map(|local| {
             let own = local.map.placements.values().filter(|own| own.distribution.first() == local.id);
-            own.filter(|own| !own.is_lost && local.map.move_of(&own.name).is_none()).map(|own| own.name.clone())
+            own.filter(|own| own.lost_in.is_none() && local.map.move_of(&own.name).is_none())
+                .map(|own| own.name.clone())
         });
         Ok(Report {
             version: view.shard().map_or(0, |local| local.map.version),

@@ -183,3 +183,8 @@ pub(super) fn decode_reply<R: DeserializeOwned>(bytes: &[u8]) -> Result<R, Failu
     let invalid = |error| Failure::internal(format!("a shard has sent an invalid reply: {error}"));
     postcard::from_bytes::<Result<R, DetailedFailure>>(bytes).map_err(invalid)?.map_err(Failure::from)
 }
+
+/// Decodes a reply that is JSON.
+pub(crate) fn parse<T: DeserializeOwned>(json: &str) -> Result<T, Failure> {
+    serde_json::from_str(json).map_err(|error| Failure::internal(format!("a shard sent an invalid report: {error}")))
+}

@@ -5,11 +5,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::call::{Adopt, Fetch, Raise};
 use super::link::lock;
-use super::node::{Shards, no_shard};
+use super::node::{Shards, late, no_shard};
 use crate::model::{Code, Failure, MAIN, ShardCatalog, ShardId, ShardStep};
 use crate::mutants::{Mutant, on};
 
@@ -47,17 +47,28 @@ impl Shards {
         Ok(())
     }
 
-    /// Makes a shard adopt this node's catalog, in main.
+    /// Makes a shard adopt this node's catalog, in main. Those who wait share one call.
     pub(super) async fn push_catalog(&self, shard: ShardId, deadline: Instant) -> Result<(), Failure> {
         let view = self.group.local();
         let known = view.shard().and_then(|local| Some((local.map.version, local.map.shards.get(&shard)?)));
         let (version, group) =
             known.map(|(version, own)| (version, own.nodes.cluster.clone())).ok_or(no_shard(shard))?;
-        if shard != MAIN && lock(&self.versions).get(&group).is_none_or(|own| *own < version) {
-            self.call(shard, &Adopt { shard, catalog: view.shard_catalog() }, deadline).await?;
+        let is_behind = || shard != MAIN && lock(&self.versions).get(&group).is_none_or(|own| *own < version);
+        if !is_behind() {
+            return Ok(());
+        }
+        let asked = Instant::now();
+        let mut failed = timeout_at(deadline, self.pushes[usize::from(shard)].lock()).await.map_err(|_| late(shard))?;
+        if let Some((_, failure)) = failed.as_ref().filter(|(at, own)| *at > asked && own.code == Code::NoLeader) {
+            return Err(failure.clone());
+        } else if is_behind() {
+            let call = Adopt { shard, catalog: self.group.local().shard_catalog() };
+            let adopted = self.call(shard, &call, deadline).await;
+            *failed = adopted.clone().err().map(|failure| (Instant::now(), failure));
+            adopted?;
             let mut versions = lock(&self.versions);
             let known = versions.entry(group).or_default();
-            *known = version.max(*known);
+            *known = call.catalog.map.version.max(*known);
         }
         Ok(())
     }

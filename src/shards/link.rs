@@ -24,7 +24,7 @@ use crate::mutants::{Mutant, on};
 use crate::world::{Network, Origin};
 
 /// The header of a request from another shard: the id of the receiver's group, the version of the sender's catalog, the
-/// origin of the client, the move by which it was split, and the cluster's name.
+/// origin of the client, the move by which it was split, the sender's fencing token, and the cluster's name.
 pub(crate) const HEADER: HeaderName = HeaderName::from_static("ddb-shard");
 
 /// The request for a node's `Pong`.
@@ -67,19 +67,21 @@ pub(crate) struct Caller {
     pub(crate) origin: Origin,
     /// If it is one of several for the shards of a hashed table: the revision of that table's last move.
     pub(crate) split_at: Option<u64>,
+    /// If the sender is in main: the hash of its group's id, which a recovery changes.
+    pub(crate) fencing_token: Option<u64>,
 }
 
 impl Caller {
     /// Parses the header; returns the id of the group and the name of the cluster that it is meant for, too.
     pub(super) fn parse(value: &[u8]) -> Option<(Caller, &str, &str)> {
-        let mut words = str::from_utf8(value).ok()?.splitn(5, ' ');
+        let mut words = str::from_utf8(value).ok()?.splitn(6, ' ');
         let (group, version) = (words.next()?, words.next()?.parse().ok()?);
         let origin = match words.next()? {
             "local" => Origin::LocalSocket,
             address => address.parse().map_or(Origin::Unknown, Origin::Address),
         };
-        let split_at = words.next()?.parse().ok();
-        Some((Caller { version, origin, split_at }, group, words.next()?))
+        let (split_at, fencing_token) = (words.next()?.parse().ok(), words.next()?.parse().ok());
+        Some((Caller { version, origin, split_at, fencing_token }, group, words.next()?))
     }
 }
 
@@ -194,13 +196,22 @@ impl Links {
         lock(&self.searches).remove(&shard);
     }
 
-    /// Asks all nodes of a shard for their leader, unless that was just done.
+    /// Asks all nodes of a shard for their leader, unless that was just done or the last one still leads.
     async fn search(self: &Arc<Self>, shard: ShardId, nodes: &ShardNodes) -> Found {
         let latest = lock(&self.searches).entry(shard).or_default().clone();
         let mut latest = latest.lock().await;
         if let Some((at, found)) = &*latest
             && at.elapsed() < if found.0.is_some() { LEADER_LIFETIME } else { SEARCH_PAUSE }
         {
+            return found.clone();
+        }
+        // A search costs a connection for each answer that it does not wait for.
+        if let Some((at, found)) = &mut *latest
+            && let Some(node) = found.0.as_ref().filter(|node| node.group == nodes.cluster)
+            && let Ok(Some(Some((id, leader)))) = timeout(self.patience / 4, self.ping(node)).await
+            && leader == Some(id)
+        {
+            *at = Instant::now();
             return found.clone();
         }
         let ping = async |address: &String| {
@@ -281,15 +292,17 @@ impl Links {
                 StreamBody::new(chunks.map_ok(Frame::data).map_err(io::Error::other)).boxed_unsync()
             }
         };
-        let split_at = caller.split_at.map_or("-".into(), |revision| revision.to_string());
-        let sender_info = format!("{} {} {} {split_at} {}", node.group, caller.version, caller.origin, self.cluster);
+        let [split_at, token] =
+            [caller.split_at, caller.fencing_token].map(|own| own.map_or("-".into(), |number| number.to_string()));
+        let sender_info =
+            format!("{} {} {} {split_at} {token} {}", node.group, caller.version, caller.origin, self.cluster);
         let request = http::Request::builder().method(method).uri(path).header(HEADER, sender_info);
         let mut request = request.header(HOST, without_scheme(&node.address)).body(body).map_err(|e| e.to_string())?;
         request.headers_mut().extend(headers);
         sender.send_request(request).await.map_err(|error| error.to_string())
     }
 
-    /// Sends a request, and waits for the answer as long as the node is there.
+    /// Sends a request, and waits for the answer as long as the node is there. One of more than `max_whole` bytes is a stream.
     ///
     /// # Errors
     /// `no_leader`, with an unknown outcome.
@@ -298,11 +311,12 @@ impl Links {
         mut connection: Connection,
         head: Head,
         body: Body,
+        max_whole: u64,
     ) -> Result<Exchange, Failure> {
         let node = connection.node.clone();
         let exchange = async {
             let (head, body) = self.request(&mut connection, head, body).await?.into_parts();
-            let body = if body.size_hint().exact().is_some() {
+            let body = if body.size_hint().exact().is_some_and(|bytes| bytes <= max_whole) {
                 let whole = body.collect().await.map_err(|error| error.to_string())?.to_bytes();
                 self.keep(connection);
                 Body::Whole(whole)

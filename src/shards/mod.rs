@@ -14,6 +14,7 @@ mod answer;
 mod batched_calls;
 mod call;
 mod catalog;
+mod catalog_limit;
 mod coordinator;
 mod define;
 mod link;
@@ -27,8 +28,10 @@ mod snapshot;
 pub(crate) use admin::check_active;
 pub(crate) use batched_calls::{is_batch_of, serve_batch};
 pub(crate) use call::{
-    AskNodes, Call, DryRun, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, calls, serve,
+    AskNodes, Call, DryRun, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, calls, parse,
+    serve,
 };
+pub(crate) use catalog_limit::check_catalog_size;
 pub(crate) use link::{Body, Caller, Exchange, Freshness, HEADER, Head};
 pub(crate) use node::{Shards, no_shard};
 pub(crate) use snapshot::{ChunkReader, Chunks, Snapshot};

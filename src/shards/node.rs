@@ -16,8 +16,8 @@ use super::link::{Body, Caller, Connection, Exchange, Freshness, HEADER, Head, L
 use super::shared_snapshot::SharedSnapshots;
 use super::snapshot::KeptViews;
 use crate::model::{
-    Actor, Answer, Code, Failure, MAIN, MapChange, Reason, Refusal, Requester, ShardId, ShardNodes, ShardState,
-    ShardStep, Write, WriteOutcome,
+    Actor, Answer, Code, Failure, MAIN, MAX_SHARD, MapChange, Reason, Refusal, Requester, ShardId, ShardNodes,
+    ShardState, ShardStep, Write, WriteOutcome,
 };
 use crate::protocol::decode_failure;
 use crate::replication::{Group, ReadWant};
@@ -46,6 +46,10 @@ pub(crate) struct Shards {
     pub(super) fetching: tokio::sync::Mutex<Option<(Instant, Result<(), Failure>)>>,
     /// The version of the catalog that each group is known to have, by its id.
     pub(super) versions: Mutex<BTreeMap<String, u64>>,
+    /// Locked while the catalog is sent to a shard; with the end of the last attempt if that failed.
+    pub(super) pushes: [tokio::sync::Mutex<Option<(Instant, Failure)>>; MAX_SHARD as usize + 1],
+    /// Locked while a write of this node makes the catalog larger.
+    pub(super) growing: tokio::sync::Mutex<()>,
     /// The latest moves that this node has driven.
     pub(super) progress: Mutex<BTreeMap<u64, Progress>>,
     pub(super) batchers: CallBatchers,
@@ -79,6 +83,8 @@ impl Shards {
             adopting: Default::default(),
             fetching: Default::default(),
             versions: Mutex::default(),
+            pushes: Default::default(),
+            growing: Default::default(),
             progress: Mutex::default(),
             batchers: CallBatchers::default(),
             views: KeptViews::default(),
@@ -184,7 +190,7 @@ impl Shards {
         } else if !is_known {
             refuse(format!("this node is in shard {}, or in another cluster", self.id()))
         } else {
-            Ok(Some(caller))
+            self.check_fencing_token(&caller).map(|()| Some(caller))
         }
     }
 
@@ -275,9 +281,10 @@ impl Shards {
         body: Bytes,
         deadline: Instant,
     ) -> Result<R, Failure> {
-        let (shard, head) =
+        let (shard, mut head) =
             (connection.node.shard, Head::call(name, deadline.saturating_duration_since(Instant::now())));
-        match timeout_at(deadline, self.links.send(connection, head, Body::Whole(body)))
+        head.caller.fencing_token = self.fencing_token().filter(|_| connection.node.group != UNKNOWN_GROUP);
+        match timeout_at(deadline, self.links.send(connection, head, Body::Whole(body), u64::MAX))
             .await
             .map_err(|_| late(shard))??
         {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::call::{Propose, Raise};
+use super::catalog_limit::growth;
 use super::node::Shards;
 use crate::model::{
     AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, Reason, Refusal,
@@ -105,16 +106,20 @@ impl Shards {
                     .extend(Some(to.clone()).filter(|to| !local.owns(to) || local.map.distribution(to).is_hashed()));
             }
         }
-        // A retry comes to main with the old name, and finds the new one taken.
-        if !new_names.is_empty()
-            && self.stored_answer(actor, key.as_ref().map(|key| key.key.clone()), deadline).await?.is_none()
-        {
+        // A retry would find the new name or the room taken.
+        let added: usize = parts(&write).into_iter().map(growth).sum();
+        let is_retry = (added > 0 || !new_names.is_empty())
+            && key.is_some()
+            && self.stored_answer(actor, key.as_ref().map(|key| key.key.clone()), deadline).await?.is_some();
+        if !new_names.is_empty() && !is_retry {
             self.move_names(new_names, Distribution::whole(local.id), deadline).await?;
         }
         self.follow_command(&write, deadline).await?;
         let revokes = revokes(&write) && !on(Mutant::RevokedInMainOnly);
         let grants = matches!(write, Write::Access(_));
+        let room = if added > 0 && !is_retry { Some(self.reserve_catalog(added, deadline).await?) } else { None };
         let answer = self.group.propose(actor, write, key, deadline).await;
+        drop(room);
         let soon = deadline.min(Instant::now() + FOLLOW_UP_TIMEOUT);
         match &answer {
             Err(failure) if failure.retryable || failure.fate == WriteOutcome::Unknown => {}

@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::call::{FollowMain, Rejoin};
-use super::link::lock;
+use super::link::{Caller, lock};
 use super::node::Shards;
 use crate::model::{
     Actor, Code, Failure, MAIN, MapChange, Placement, RecoveredShard, Refusal, ShardCatalog, ShardId, ShardNodes,
@@ -21,7 +22,28 @@ use crate::store::LocalShard;
 /// The timeout of an attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 
+fn token_of_main(local: &LocalShard) -> Option<u64> {
+    local.map.group_id(MAIN).map(|id| xxh3_64(id.as_bytes()))
+}
+
 impl Shards {
+    /// What tells this node's requests from those of another main. One that is being recovered serves no client, and has none.
+    pub(crate) fn fencing_token(&self) -> Option<u64> {
+        self.local()
+            .filter(|local| local.id == MAIN && local.recovered_as.is_none())
+            .and_then(|local| token_of_main(&local))
+    }
+
+    /// Refuses a request of a main that this shard does not follow. That would take its own catalog for adopted here.
+    pub(super) fn check_fencing_token(&self, caller: &Caller) -> Result<(), Failure> {
+        let followed = self.local().and_then(|local| token_of_main(&local));
+        if caller.fencing_token.zip(followed).is_none_or(|(sent, followed)| sent == followed) {
+            return Ok(());
+        }
+        let message = format!("shard {} follows another shard 0 since a ddb recover", self.id());
+        Err(Failure::new(Code::NoLeader, message).hint("use the recovered node, and stop the former nodes of shard 0"))
+    }
+
     /// Why this shard serves nothing, if it was recovered and is not back yet.
     pub(crate) fn recovery_failure(&self) -> Option<Failure> {
         let shard = self.local().filter(|local| local.recovered_as.is_some())?.id;

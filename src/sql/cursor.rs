@@ -2,7 +2,7 @@
 
 use std::ffi::c_int;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use rusqlite::fallible_iterator::FallibleIterator as _;
@@ -31,9 +31,6 @@ const LOOK: u32 = 1_000;
 /// The most memory for the values that a cursor searches for. For more it reads all rows, which SQLite then tests.
 const MAX_SOUGHT_BYTES: usize = 48 << 20;
 
-/// Numbers the cursors of remote tables.
-static STREAMS: AtomicU64 = AtomicU64::new(0);
-
 #[repr(C)]
 pub(super) struct Cursor {
     /// SQLite's part, which must come first.
@@ -44,8 +41,8 @@ pub(super) struct Cursor {
     /// The columns without a type in which no numeric text has been found yet, although it would matter.
     watched: Vec<usize>,
     rows: RowCursor,
-    /// If the table is in other shards: the stream of this cursor, and the rows for `rows`.
-    fetched: Option<(u64, FoundRows)>,
+    /// If the table is in other shards: the rows for `rows`.
+    fetched: Option<FoundRows>,
     /// The last plan, after its description. In a join it is used for each row of the outer table.
     plan: Option<(String, Arc<ReadPlan>)>,
     /// The conditions that rows must pass before SQLite sees them.
@@ -112,15 +109,15 @@ impl Cursor {
             return reach.open(&mut self.rows, &self.view, table).map_err(|error| self.noted(error));
         };
         let count = self.view.rows(table).map_err(|error| self.noted(error))?;
-        let stream = self.fetched.take().map_or_else(|| STREAMS.fetch_add(1, Ordering::Relaxed), |(stream, _)| stream);
-        let rows = remote.read((table, count), reach, (&self.tests, &plan.columns), stream, &notes.budget);
-        self.fetched = Some((stream, rows.map_err(|failure| self.failed(failure))?));
+        self.fetched = None;
+        let rows = remote.read((table, count), reach, (&self.tests, &plan.columns), &notes.budget);
+        self.fetched = Some(rows.map_err(|failure| self.failed(failure))?);
         Ok(())
     }
 
     /// Moves to the next row; false at the end.
     fn step(&mut self) -> Result<bool> {
-        let Some((_, fetched)) = &mut self.fetched else {
+        let Some(fetched) = &mut self.fetched else {
             return self.rows.advance().map_err(|error| self.noted(error));
         };
         let row = fetched.next().transpose().map_err(|failure| self.failed(failure))?;

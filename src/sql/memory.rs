@@ -106,7 +106,7 @@ impl Reservation {
     }
 
     /// Grows to this size, if it is smaller.
-    pub(super) fn grow_to(&mut self, bytes: usize) -> Result<(), Failure> {
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Failure> {
         if bytes > self.bytes { self.grow(bytes - self.bytes) } else { Ok(()) }
     }
 

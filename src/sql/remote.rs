@@ -35,11 +35,11 @@ pub(super) type FoundRows = Box<dyn Iterator<Item = Result<Found, Failure>> + Se
 
 /// The shards that have the tables of a query. Its methods block.
 pub trait RemoteTables: Send + Sync {
-    /// Begins to read rows. That ends the earlier read of the same `stream`.
+    /// Begins to read rows. Those that it holds count against `memory`.
     ///
     /// # Errors
     /// A shard does not answer.
-    fn fetch(&self, table: &Table, request: Fetch, stream: u64) -> Result<RemoteRows, Failure>;
+    fn fetch(&self, table: &Table, request: Fetch, memory: Reservation) -> Result<RemoteRows, Failure>;
 
     /// Has each shard of a table run a partial query; `None` if one cannot.
     ///
@@ -172,7 +172,6 @@ impl Remote {
         (table, count): (&Table, u64),
         reach: RowsToRead,
         (tests, columns): (&[Test], &[usize]),
-        stream: u64,
         budget: &Budget,
     ) -> Result<FoundRows, Failure> {
         let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
@@ -181,7 +180,7 @@ impl Remote {
         usage.lookups += if reach == RowsToRead::Rows(RowIdPlan::Scan) { 1 + count / ROWS_PER_LOOKUP } else { 1 };
         if usage.copy.is_none() && !usage.is_too_large && usage.lookups > LOOKUPS_BEFORE_COPY + count / ROWS_PER_LOOKUP
         {
-            usage.copy = self.copy((table, count), stream, budget)?;
+            usage.copy = self.copy((table, count), budget)?;
             usage.is_too_large = usage.copy.is_none();
         }
         if let Some(copy) = &mut usage.copy {
@@ -196,11 +195,11 @@ impl Remote {
             // SQLite tests the rows anyway.
             (request.rows, request.index, request.tests) = (RowIdPlan::Scan, None, Vec::new());
         }
-        Ok(Box::new(self.tables.fetch(table, request, stream)?.map(|row| row.map(Arc::new))))
+        Ok(Box::new(self.tables.fetch(table, request, budget.empty())?.map(|row| row.map(Arc::new))))
     }
 
     /// `None` if the table is too large.
-    fn copy(&self, (table, count): (&Table, u64), stream: u64, budget: &Budget) -> Result<Option<Copy>, Failure> {
+    fn copy(&self, (table, count): (&Table, u64), budget: &Budget) -> Result<Option<Copy>, Failure> {
         let row_bytes = (1 + table.indexes.len()) * BYTES_PER_ROW + table.columns.len() * size_of::<Value>();
         let (mut copy, mut bytes) = (Copy { rows: Arc::default(), indexes: HashMap::new(), memory: budget.empty() }, 0);
         if count.saturating_mul(row_bytes as u64) > MAX_COPY_BYTES as u64 {
@@ -212,7 +211,7 @@ impl Remote {
             tests: Vec::new(),
             columns: (0..table.columns.len()).collect(),
         };
-        for row in self.tables.fetch(table, all, stream)? {
+        for row in self.tables.fetch(table, all, budget.empty())? {
             let row = row?;
             bytes += row_bytes + row.1.values.iter().map(Value::size).sum::<usize>();
             if bytes > MAX_COPY_BYTES || copy.memory.grow_to(bytes).is_err() {

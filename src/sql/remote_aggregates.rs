@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::cancellation::QueryCancellation;
 use super::error::SqlError;
 use super::lexer::{Tokens, with_normalized_names};
-use super::memory::Budget;
+use super::memory::{Budget, Reservation};
 use super::remote::{Fetch, Groups, RemoteRows, RemoteTables};
 use super::run::{Answered, Sink, run, run_with};
 use super::simple_select::SimpleSelect;
@@ -65,7 +65,7 @@ impl Sink for GroupSink {
 struct GroupTable(Arc<Vec<Vec<Value>>>);
 
 impl RemoteTables for GroupTable {
-    fn fetch(&self, table: &Table, _: Fetch, _: u64) -> Result<RemoteRows, Failure> {
+    fn fetch(&self, table: &Table, _: Fetch, _: Reservation) -> Result<RemoteRows, Failure> {
         let rows = self.0.clone();
         let kinds: Vec<ColumnType> = table.columns.iter().map(|column| column.kind).collect();
         // Texts of these types would be converted for SQLite once more.

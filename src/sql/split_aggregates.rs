@@ -70,7 +70,12 @@ struct Splitter<'a> {
 impl Split {
     /// `None` if the query needs the rows. It must be valid.
     pub(super) fn new(tokens: &Tokens<'_>, select: &SimpleSelect, table: &Table, params: &SqlParams) -> Option<Split> {
-        if tokens.indexes().any(|at| tokens.name(at).to_ascii_lowercase().starts_with(PARTIAL)) {
+        // Without the results, a partial query refuses any other alias in its condition.
+        let has_truth =
+            |range: &Range<usize>| range.clone().any(|at| tokens.name(at).to_ascii_lowercase().parse::<bool>().is_ok());
+        if tokens.indexes().any(|at| tokens.name(at).to_ascii_lowercase().starts_with(PARTIAL))
+            || has_truth(&select.items) && has_truth(&select.filter)
+        {
             return None;
         }
         let (parameters, columns, merged) = (parameters(tokens), Vec::new(), BTreeMap::new());

@@ -16,6 +16,8 @@ use crate::model::{Failure, Filter, SqlParams, placement_key};
 const MAX_DEPTH: usize = 2_000;
 const MAX_NAMES: usize = 200_000;
 
+const TABLE_FUNCTIONS: [&str; 4] = ["json_each", "json_tree", "jsonb_each", "jsonb_tree"];
+
 static CACHE: TextCache<TableReferences> = TextCache::new();
 
 /// What some statements name.
@@ -57,6 +59,13 @@ impl Scope {
     fn unresolved(self) -> impl Iterator<Item = String> {
         self.read.into_iter().filter(move |name| !self.ctes.contains(&placement_key(name)))
     }
+}
+
+/// Whether a `WITH` begins a clause. It may also be a name.
+fn begins_cte(tokens: &Tokens<'_>, with: usize) -> bool {
+    let after_name = with + 2 + usize::from(tokens.kind(with + 1) == TK_RECURSIVE);
+    let at = if tokens.kind(after_name) == TK_LP { tokens.after(after_name) } else { after_name };
+    tokens.kind(at) == TK_AS && matches!(tokens.kind(at + 1), TK_LP | TK_NOT | TK_MATERIALIZED)
 }
 
 impl TableReferences {
@@ -146,7 +155,7 @@ impl TableReferences {
                 TK_FROM | TK_JOIN => (scope.clause, expects_table) = (Some(TK_FROM), true),
                 TK_IN => expects_table = true,
                 TK_COMMA => expects_table = scope.clause == Some(TK_FROM),
-                TK_WITH => scope.clause = Some(TK_WITH),
+                TK_WITH if begins_cte(tokens, at) => scope.clause = Some(TK_WITH),
                 TK_RECURSIVE if previous == TK_WITH => {}
                 _ if scope.clause == Some(TK_WITH) && matches!(previous, TK_WITH | TK_RECURSIVE | TK_COMMA) => {
                     scope.ctes.insert(placement_key(&tokens.name(at)));
@@ -156,9 +165,10 @@ impl TableReferences {
                 TK_WINDOW if tokens.kind(at + 2) == TK_AS => scope.clause = None,
                 _ if is_table => {
                     let last = tokens.qualified_end(at);
-                    // A name before parentheses is that of a function, and one with a schema is none of a WITH.
+                    // A name with a schema is none of a WITH. Any table takes arguments for its hidden columns.
+                    let is_function = tokens.kind(last + 1) == TK_LP && tokens.is_any(last, &TABLE_FUNCTIONS);
                     let names = if last > at { &mut self.tables } else { &mut scope.read };
-                    names.extend((tokens.kind(last + 1) != TK_LP).then(|| tokens.name(last).into_owned()));
+                    names.extend((!is_function).then(|| tokens.name(last).into_owned()));
                 }
                 _ => {}
             }
@@ -186,6 +196,7 @@ mod tests {
                 "WITH t AS (SELECT 1) INSERT INTO t (a, b) SELECT c, d FROM u WHERE 1 ON CONFLICT DO UPDATE SET e = 1, f = 2",
                 "t,u",
             ),
+            ("SELECT * FROM a() JOIN b(5) ON x = a.with, c, with", "a,b,c,with"),
             ("UPDATE OR IGNORE t SET a = 1, b = 2 FROM u, v RETURNING c, d; DELETE FROM w", "t,u,v,w"),
             ("CREATE TABLE IF NOT EXISTS t (a REFERENCES u (b) ON UPDATE CASCADE, c)", "t,u"),
             ("CREATE UNIQUE INDEX i ON t (a, b); ALTER TABLE u RENAME TO v; PRAGMA foreign_key_check(w)", "t,u,w"),

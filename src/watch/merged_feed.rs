@@ -260,8 +260,14 @@ impl MergedFeed {
     }
 
     async fn next_changes(&mut self) -> Result<Option<Bytes>, End> {
-        self.follow_map(&self.shards.required()?.map)?;
+        let (map, before) = (&self.shards.required()?.map, self.position);
+        self.follow_map(map)?;
         let lines = self.take_lines();
+        // A watcher cannot resume from before a move.
+        let is_passed = |own: &Placement| {
+            (before + 1..=self.position).contains(&own.history_start) && self.selection.has(&own.name)
+        };
+        self.owes_bookmark |= before < map.revision && map.placements.values().any(is_passed);
         if !lines.is_empty() {
             return Ok(Some(lines.into()));
         }

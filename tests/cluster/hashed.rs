@@ -53,16 +53,21 @@ fn comparable(value: Value) -> Value {
     }
 }
 
+/// A cluster with the nodes 1, 101 and 201.
+pub(crate) async fn three_shards() -> Vec<Cluster> {
+    let mut shards = Vec::new();
+    for shard in 0..3 {
+        shards.push(Cluster::start_with(1, json!({"shard": shard})).await);
+    }
+    for shard in 1..3 {
+        shards[0].type_in(&format!("shard add {shard} {}", shards[shard].nodes[0].address), 0);
+    }
+    shards
+}
+
 impl Pair {
     async fn start(seed: u64) -> Pair {
-        let mut shards = Vec::new();
-        for shard in 0..3 {
-            shards.push(Cluster::start_with(1, json!({"shard": shard})).await);
-        }
-        for shard in 1..3 {
-            shards[0].type_in(&format!("shard add {shard} {}", shards[shard].nodes[0].address), 0);
-        }
-        Pair { shards, rng: StdRng::seed_from_u64(seed) }
+        Pair { shards: three_shards().await, rng: StdRng::seed_from_u64(seed) }
     }
 
     /// Sends a request to any node.
@@ -257,7 +262,10 @@ const AGGREGATES: [&str; 14] = [
 ];
 
 /// Queries that look like those, and need the rows.
-const NO_AGGREGATES: [&str; 10] = [
+const NO_AGGREGATES: [&str; 13] = [
+    "SELECT g AS \"true\", count(*) FROM TABLE WHERE true GROUP BY g",
+    "SELECT count(DISTINCT id) FROM TABLE()",
+    "SELECT count(*) FROM (SELECT 1 AS with) a JOIN (SELECT 1 x) b ON b.x = a.with, TABLE",
     "SELECT sum(CASE id WHEN 1 THEN 1e16 WHEN 2 THEN -1e16 ELSE 1 END) FROM TABLE",
     "SELECT g, sum(1e308 * n) FROM TABLE GROUP BY g",
     "SELECT g, id, max(id) FROM TABLE GROUP BY g",

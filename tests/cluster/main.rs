@@ -59,6 +59,7 @@ mod schema;
 mod schemas;
 mod scripts;
 mod search;
+mod shard_limits;
 mod shards;
 mod shell;
 mod sql;

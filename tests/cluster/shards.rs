@@ -244,3 +244,21 @@ fn bench_hashes_its_table() {
         fails 4 ddb bench get --shards 7 --table other
     "#);
 }
+
+#[test]
+fn scripts_get_whole_lines_and_usable_hints() {
+    run(r#"
+        ddb table create t id:int s:text --shards 1,2
+        fails 8 ddb table create child id:int t:int:references=t
+        ddb watch t --cursor c --no-follow
+        ddb insert t 1 "s=$(printf 'a\032')"
+        ddb watch t --cursor c --no-follow --whole --exec 'read -r line && echo read' --attempts 1 | grep read
+        ddb export t -o csv > t.csv
+        ddb table drop t --yes
+        ddb table create t id:int s:text --shards 1,2
+        ddb import t t.csv
+        is 2 ddb sql 'SELECT length(s) FROM t'
+        since=$(ddb watch t --cursor c --no-follow 2>&1 | grep -o -e '--since [0-9]*')
+        ddb watch t $since --no-follow
+    "#);
+}

@@ -85,11 +85,12 @@ fn an_undo_beside_a_move_reverts_all_rows_or_none() {
     Thresholds { batch_rows: 10, ..Thresholds::NONE }.install();
     with_hashed_table(|scene| {
         scene.ask("the undos", async {
-            let mut outcomes = BTreeSet::new();
-            for n in 0..24 {
+            // The delay closes in on the switch.
+            let (mut outcomes, mut delay_ms) = (BTreeSet::new(), 2_048_u64);
+            for n in 0..16 {
                 let revision = update_all(1, n).await.0.revision();
                 let undo = async {
-                    sleep(Duration::from_millis(12 * n)).await;
+                    sleep(Duration::from_millis(delay_ms)).await;
                     let request = Request::new("POST", "/v1/undo").json(json!({"revision": revision}));
                     send(1, request.header("idempotency-key", format!("undo {n}"))).await
                 };
@@ -97,6 +98,8 @@ fn an_undo_beside_a_move_reverts_all_rows_or_none() {
                 let left = count(1, n).await;
                 assert_eq!(left, if undone.is_ok() { 0 } else { ROWS }, "after {n} steps: {undone}");
                 outcomes.insert(undone.is_ok());
+                let step = (1_024 >> n).max(8);
+                delay_ms = if undone.is_ok() { delay_ms + step } else { delay_ms.saturating_sub(step) };
             }
             assert_eq!(outcomes.len(), 2, "no undo began on each side of the switch");
         });

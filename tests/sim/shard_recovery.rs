@@ -108,3 +108,77 @@ fn a_recovered_shard_keeps_a_table_whose_rename_it_has_missed() {
         assert_eq!(read(scene, 1, "renamed"), "shard_lost");
     });
 }
+
+fn sql(scene: &mut Scene, query: &str) {
+    succeed(scene, 1, "POST", "/v1/sql", json!({"query": query, "write": true}));
+}
+
+/// Makes a table with ten rows over shards 0 and 1.
+fn create_hashed(scene: &mut Scene, name: &str) {
+    succeed(scene, 1, "POST", "/v1/tables", json!({"name": name, "columns": ["id:int", "n:int"], "shards": [0, 1]}));
+    (0..10)
+        .for_each(|id| succeed(scene, 1, "PUT", &format!("/v1/tables/{name}/rows/{id}"), json!({"data": {"n": id}})));
+}
+
+#[test]
+fn a_recovered_shard_replays_the_schema_changes_of_a_hashed_table() {
+    for survivor in [3, 6] {
+        play_seed(1, NODES, |scene| {
+            begin(scene);
+            ["new", "h", "moved"].into_iter().for_each(|name| create_hashed(scene, name));
+            send(scene, survivor, "GET", &format!("/v1/tables/moved/rows?shard={}", (survivor - 1) / 3));
+            scene.kill(survivor);
+            for query in [
+                "ALTER TABLE new ADD x INT DEFAULT 7",
+                "CREATE INDEX by_x ON new (x)",
+                "DROP TABLE h",
+                "ALTER TABLE new RENAME TO h",
+                "ALTER TABLE h DROP n",
+                "ALTER TABLE h ADD n INT DEFAULT 8",
+            ] {
+                sql(scene, query);
+            }
+            succeed(
+                scene,
+                1,
+                "POST",
+                "/v1/move?yes=true&timeout=800ms",
+                json!({"tables": ["moved"], "shards": [0, 1, 2]}),
+            );
+            let part = send(scene, 7, "GET", "/v1/tables/moved/rows?shard=2")["rows"].clone();
+            recover(scene, survivor);
+            read_all(scene, survivor);
+            succeed(
+                scene,
+                survivor,
+                "POST",
+                "/v1/move?yes=true&timeout=800ms",
+                json!({"tables": ["h"], "shards": [2]}),
+            );
+            let rows = send(scene, survivor, "GET", "/v1/tables/h/rows?filter=x=7&filter=n=8");
+            assert_eq!(rows["count"], 10, "{rows}");
+            // A missed move cannot be made up for, but the other shards give their rows.
+            let lost = send(scene, survivor, "GET", "/v1/tables/moved/rows")["error"]["message"].to_string();
+            assert!(lost.contains(&format!("lost with shard {}", (survivor - 1) / 3)), "{lost}");
+            assert!(
+                part[0].is_object() && send(scene, survivor, "GET", "/v1/tables/moved/rows?shard=2")["rows"] == part
+            );
+        });
+    }
+}
+
+#[test]
+fn the_former_majority_of_a_recovered_main_is_fenced_off() {
+    play_seed(1, NODES, |scene| {
+        begin_without(scene, 3);
+        recover(scene, 3);
+        assert_eq!(read_all(scene, 3), ["1"; 3]);
+        scene.kill(3);
+        [1, 2].into_iter().for_each(|node| scene.restart(node));
+        assert!((0..500).any(|_| read(scene, 1, "a") == "1"));
+        let problems = send(scene, 1, "GET", "/v1/status")["problems"].to_string();
+        assert!(problems.contains("shard 1 follows another shard 0"), "{problems}");
+        assert_eq!(send(scene, 1, "DELETE", "/v1/tables/b")["error"]["code"], "no_leader");
+        assert_eq!(read(scene, 4, "b"), "1");
+    });
+}

@@ -83,14 +83,15 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     };
     let skips_header = format == LineFormat::Csv && context.style.no_header;
-    let mut lines = Lines { terminal: context.style.terminal, held: Vec::new(), skips_header };
+    let mut lines = Lines { terminal: context.style.terminal, held: Vec::new(), skips_header, has_output: false };
     if let Some(file) = &args.backup {
-        offline_backup::export(file, &args.table, &filters, format, |bytes| lines.write(bytes))?;
+        offline_backup::export(file, &args.table, &filters, format, |bytes| lines.write(bytes))
+            .inspect_err(|_| lines.abort())?;
         return lines.end();
     }
     let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
     let mut export = client.export(&args.table, &words, format).await?;
-    while let Some(bytes) = export.next().await? {
+    while let Some(bytes) = export.next().await.inspect_err(|_| lines.abort())? {
         lines.write(&bytes)?;
     }
     lines.end()
@@ -193,6 +194,8 @@ struct Lines {
     held: Vec<u8>,
     /// Whether the rest of the first line is left out.
     skips_header: bool,
+    /// Whether a file or a pipe has got some.
+    has_output: bool,
 }
 
 impl Lines {
@@ -202,6 +205,7 @@ impl Lines {
             (bytes, self.skips_header) = (&bytes[end + 1..], false);
         }
         if !self.terminal {
+            self.has_output = true;
             return output::result_bytes(bytes);
         }
         self.held.extend_from_slice(bytes);
@@ -209,6 +213,14 @@ impl Lines {
         let lines: Vec<u8> = self.held.drain(..whole).collect();
         let shown: String = String::from_utf8_lossy(&lines).lines().map(|line| format!("{}\n", escape(line))).collect();
         output::result(&shown)
+    }
+
+    /// Ends with a line that is neither JSON nor CSV, so that an import behind a pipe does not take a part for all rows.
+    fn abort(&self) {
+        if self.has_output {
+            // The export's own error says more.
+            let _ = output::result("\n\"error: this export is incomplete\n");
+        }
     }
 
     fn end(self) -> Result<(), CliError> {

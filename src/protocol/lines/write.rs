@@ -70,6 +70,8 @@ pub fn write_csv_field(out: &mut Vec<u8>, text: &str, separator: u8, always: boo
     // Quoted: what some readers trim, which is a space at either end and a byte-order mark, and `\N`, which means null.
     let edge = bytes.first() == Some(&b' ') || bytes.last() == Some(&b' ');
     let edge = edge || text.starts_with('\u{feff}') || text == "\\N";
+    // At the end of a file it would be taken for the end mark of DOS.
+    let edge = edge || text.trim_ascii_end().ends_with('\u{1a}');
     let special = |byte: &u8| *byte == separator || matches!(byte, b'"' | b'\n' | b'\r');
     if !always && !edge && !bytes.iter().any(special) {
         out.extend_from_slice(bytes);

@@ -96,7 +96,11 @@ impl Session {
             let known = owner(name).or(header.shards.get(&table.name).copied()).unwrap_or_default();
             let wanted = options.shards.map(|shards| shards.with_separator_of(known));
             let shard = if table.view().is_some() { Distribution::default() } else { wanted.unwrap_or(known) };
-            shard.is_hashed().then(|| table.check_hashable()).transpose().map_err(Refusal::from)?;
+            shard
+                .is_hashed()
+                .then(|| table.check_hashable())
+                .transpose()
+                .map_err(|reason| Failure::from(Refusal::from(reason)).hint("name one shard with --shards"))?;
             if !may_replace && found.iter().any(|own| own.name == *name) {
                 return Err(Refusal::from(Reason::RestoredExists { table: name.to_string() }).into());
             } else if let Err(failure) = check_active(map, shard) {

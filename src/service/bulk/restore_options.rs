@@ -32,11 +32,15 @@ impl RestoreOptions {
 
     /// Refuses a restore that conflicts with the current tables.
     pub(super) fn check(&self, view: &View) -> Result<(), Failure> {
+        // This shard may still have its part of a lost table.
+        let is_lost = |name: &str| view.shard().is_some_and(|local| local.map.is_lost(name));
         let existing = view.table_count() as u64;
         let reason = match &self.table {
             _ if self.replace => return Ok(()),
             None if existing > 0 && !self.beside => Reason::ClusterNotEmpty { tables: existing },
-            Some((_, names)) if let Some(name) = names.split(',').find(|name| view.table(name).is_ok()) => {
+            Some((_, names))
+                if let Some(name) = names.split(',').find(|name| view.table(name).is_ok() && !is_lost(name)) =>
+            {
                 Reason::RestoredExists { table: name.into() }
             }
             _ => return Ok(()),

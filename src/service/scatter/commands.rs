@@ -9,8 +9,7 @@ use crate::protocol::{Command, CommandList, Moment};
 use crate::service::history::{PageRequest, add_changes};
 use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
-use crate::service::shard_reports::parse;
-use crate::shards::calls;
+use crate::shards::{calls, parse};
 
 calls! {
     /// Asks for the commands of a page in a snapshot, as JSON.

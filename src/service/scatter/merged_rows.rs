@@ -12,6 +12,8 @@ use crate::shards::ChunkReader;
 
 struct Input {
     rows: VecDeque<SentRow>,
+    /// The memory of its last chunk.
+    bytes: usize,
     /// `None` after the last chunk.
     reader: Option<ChunkReader>,
 }
@@ -19,9 +21,13 @@ struct Input {
 /// A row, and its place in the order of a search.
 pub(super) type Placed = (RowKey, Row, Option<SortPosition>);
 
+/// Makes a reservation grow to this many bytes.
+type Reserve = Box<dyn FnMut(usize) -> Result<(), Failure> + Send + Sync>;
+
 pub(super) struct MergedRows {
     pub(super) table: Arc<Table>,
     inputs: Vec<Input>,
+    reserve: Reserve,
     /// How many rows the shards have looked at so far, and how many they have only counted.
     pub(super) examined: u64,
     pub(super) counted: u64,
@@ -29,23 +35,28 @@ pub(super) struct MergedRows {
 
 impl MergedRows {
     /// Takes the first chunk of each shard.
-    pub(super) fn new(table: Arc<Table>, parts: Vec<(ChunkReader, Bytes)>) -> Result<MergedRows, Failure> {
-        let mut merged = MergedRows { table, inputs: Vec::new(), examined: 0, counted: 0 };
+    pub(super) fn new(
+        table: Arc<Table>,
+        parts: Vec<(ChunkReader, Bytes)>,
+        reserve: Reserve,
+    ) -> Result<MergedRows, Failure> {
+        let mut merged = MergedRows { table, inputs: Vec::new(), reserve, examined: 0, counted: 0 };
         for (input, (reader, chunk)) in parts.into_iter().enumerate() {
-            merged.inputs.push(Input { rows: VecDeque::new(), reader: Some(reader) });
+            merged.inputs.push(Input { rows: VecDeque::new(), bytes: 0, reader: Some(reader) });
             merged.add(input, &chunk)?;
         }
         Ok(merged)
     }
 
-    fn add(&mut self, input: usize, chunk: &[u8]) -> Result<(), Failure> {
-        let chunk: RowChunk = postcard::from_bytes(chunk)
+    fn add(&mut self, input: usize, encoded: &[u8]) -> Result<(), Failure> {
+        let chunk: RowChunk = postcard::from_bytes(encoded)
             .map_err(|error| Failure::internal(format!("a shard sent invalid rows: {error}")))?;
         metrics::counter!("ddb_shard_rows_received_total").increment(chunk.rows.len() as u64);
         (self.examined, self.counted) = (self.examined + chunk.examined, self.counted + chunk.counted);
+        self.inputs[input].bytes = encoded.len() + chunk.rows.iter().map(SentRow::overhead).sum::<usize>();
         self.inputs[input].rows = chunk.rows.into();
         self.inputs[input].reader.take_if(|_| chunk.is_last);
-        Ok(())
+        (self.reserve)(self.inputs.iter().map(|input| input.bytes).sum())
     }
 
     /// Whether `fill` has to come before `pop`.

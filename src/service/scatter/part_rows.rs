@@ -69,6 +69,13 @@ pub(super) struct SentRow {
     pub(super) values: Vec<Value>,
 }
 
+impl SentRow {
+    /// Its memory besides its texts.
+    pub(super) fn overhead(&self) -> usize {
+        size_of::<SentRow>() + size_of_val(&self.values[..])
+    }
+}
+
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct RowChunk {
     pub(super) rows: Vec<SentRow>,
@@ -129,11 +136,14 @@ impl Session {
         self.service.shards.kept_view(token)?.seen_by(&Requester { actor, trial: None })
     }
 
-    /// Returns the first chunk, and keeps the rest.
-    async fn send_rows(&self, source: &Source, mut rows: PartRows) -> Result<Bytes, Failure> {
+    /// Returns the first chunk, and keeps the rest, which has `key_bytes` if it was sorted.
+    async fn send_rows(&self, source: &Source, mut rows: PartRows, key_bytes: usize) -> Result<Bytes, Failure> {
         let ((first, is_last), mut rows) = blocking(move || Ok((rows.chunk()?, rows))).await?;
         if !is_last {
-            let chunks = std::iter::repeat_with(move || Ok(rows.chunk()?.0));
+            let memory = self.service.answers.reserve(key_bytes + first.len())?;
+            let chunks = std::iter::repeat_with(move || {
+                rows.chunk().map(|(chunk, _)| chunk).inspect(|chunk| memory.grow_to(key_bytes + chunk.len()))
+            });
             self.service.shards.keep_stream(source.token, source.stream, Box::new(chunks))?;
         }
         Ok(first.into())
@@ -158,7 +168,8 @@ impl Session {
             shape: RowShape::Page,
         };
         let view = self.kept_view(source.token, source.actor.clone())?;
-        let (plan, rows, examined) = self.open_scan(&view, &search, deadline).await?.into_rows();
+        let scan = self.open_scan(&view, &search, deadline).await?;
+        let (key_bytes, (plan, rows, examined)) = (scan.key_bytes, scan.into_rows());
         let rows = PartRows {
             rows,
             conditions: plan.conditions,
@@ -175,7 +186,7 @@ impl Session {
             columns: plan.columns,
             access: plan.explain.unwrap_or_default(),
             is_sorted: examined.is_some(),
-            chunk: self.send_rows(&source, rows).await?,
+            chunk: self.send_rows(&source, rows, key_bytes).await?,
         })
     }
 
@@ -190,6 +201,7 @@ impl Session {
         self.send_rows(
             &source,
             PartRows { rows, conditions, order: None, columns, left, examined: None, chunk_rows: FIRST_ROWS },
+            0,
         )
         .await
     }

@@ -1,6 +1,6 @@
 //! The tables of a query over several shards. The query runs on a thread of this node, which waits for their rows.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::future::try_join_all;
@@ -15,7 +15,7 @@ use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
 use crate::service::sql::{CancelOnDrop, sql_failure};
 use crate::shards::{ChunkReader, Snapshot, calls};
-use crate::sql::{Fetch, Groups, RemoteRows, RemoteTables};
+use crate::sql::{Fetch, Groups, RemoteRows, RemoteTables, Reservation};
 use crate::store::View;
 use crate::world::random_u64;
 
@@ -36,15 +36,25 @@ struct ScatteredTables {
     session: Session,
     snapshot: Arc<Snapshot>,
     runtime: Handle,
-    /// Other queries may read the same snapshot.
-    first_stream: u64,
+    /// The numbers of its streams; a cursor has a clone of the one that it reads. Other queries may read the same snapshot.
+    streams: Mutex<Vec<Arc<u64>>>,
     /// That of its first rows.
     deadline: Instant,
 }
 
+impl ScatteredTables {
+    /// The stream of a closed cursor if there is one, as the shards keep each until it is used again.
+    fn free_stream(&self) -> Arc<u64> {
+        let mut streams = self.streams.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = streams.iter().find(|stream| Arc::strong_count(stream) == 1).cloned();
+        free.unwrap_or_else(|| streams.push_mut(Arc::new(random_u64())).clone())
+    }
+}
+
 impl RemoteTables for ScatteredTables {
-    fn fetch(&self, table: &Table, request: Fetch, stream: u64) -> Result<RemoteRows, Failure> {
-        let (snapshot, stream) = (&self.snapshot, self.first_stream.wrapping_add(stream));
+    fn fetch(&self, table: &Table, request: Fetch, mut memory: Reservation) -> Result<RemoteRows, Failure> {
+        let lease = self.free_stream();
+        let (snapshot, stream) = (&self.snapshot, *lease);
         let mut parts = self.session.parts_of(snapshot, &table.name);
         if let RowIdPlan::Point(keys) = &request.rows {
             let distribution = snapshot.local.map.distribution(&table.name);
@@ -62,8 +72,10 @@ impl RemoteTables for ScatteredTables {
             ))
         };
         let parts = self.runtime.block_on(try_join_all(parts.into_iter().map(open)))?;
-        let (mut rows, runtime) = (MergedRows::new(Arc::new(table.clone()), parts)?, self.runtime.clone());
+        let reserve = Box::new(move |bytes| memory.grow_to(bytes));
+        let (mut rows, runtime) = (MergedRows::new(Arc::new(table.clone()), parts, reserve)?, self.runtime.clone());
         Ok(Box::new(std::iter::from_fn(move || {
+            let _lease = &lease;
             while rows.is_waiting() {
                 if let Err(failure) = runtime.block_on(rows.fill()) {
                     return Some(Err(failure));
@@ -129,7 +141,7 @@ impl Session {
             session: self.clone(),
             snapshot,
             runtime: Handle::current(),
-            first_stream: random_u64(),
+            streams: Mutex::default(),
             deadline: options.deadline,
         };
         Ok((view, Arc::new(remote), revision))

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use futures::{StreamExt as _, stream};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::merged_rows::{MergedRows, Placed};
 use super::part_rows::{Found, PartSearch, SearchRows, Source};
 use crate::model::{Failure, Filter, Order};
 use crate::protocol::{Explain, RowShape, encode_cursor, encode_ordered_cursor, write_row};
-use crate::service::blocking::{check_deadline, store_failure};
+use crate::service::blocking::{check_deadline, store_failure, timed_out};
 use crate::service::output::{ByteStream, CHUNK_BYTES, Payload, Revisioned};
 use crate::service::request_options::RequestOptions;
 use crate::service::search::{ExportFormat, Search};
@@ -112,13 +112,21 @@ impl Session {
                 snapshot.call(part, &SearchRows { source, query: query() }, options.deadline).await?,
             ))
         };
-        let mut replies = try_join_all(self.parts_of(&snapshot, table).into_iter().map(open)).await?;
+        let parts = self.parts_of(&snapshot, table);
+        let permits = self.service.first_chunk_permits.acquire_many(parts.len() as u32);
+        let _permits = timeout_at(options.deadline, permits).await.map_err(|_| timed_out())?;
+        let memory = self.service.answers.reserve(0)?;
+        let reserve = Box::new(move |bytes| {
+            memory.grow_to(bytes);
+            Ok(())
+        });
+        let mut replies = try_join_all(parts.into_iter().map(open)).await?;
         let parts = replies
             .iter()
             .map(|(part, found)| (ChunkReader::new(&snapshot, *part, stream), found.chunk.clone()))
             .collect();
         let (_, first) = replies.pop().ok_or_else(|| Failure::internal("no shard has the table"))?;
-        let rows = MergedRows::new(Arc::new(decode_schema(&first.schema).map_err(store_failure)?), parts)?;
+        let rows = MergedRows::new(Arc::new(decode_schema(&first.schema).map_err(store_failure)?), parts, reserve)?;
         Ok((rows, first, snapshot.revision))
     }
 

@@ -144,8 +144,8 @@ impl Session {
             .await?;
             self.trace.set_rows(sort.examined(), 0);
         }
+        let (keys, examined) = run_slice(&self.service.answers.scan_permits, move || Ok(sort.finish())).await?;
         drop(permit);
-        let (keys, examined) = sort.finish();
         let bytes = keys.iter().map(key_bytes).sum();
         let rows = rows_by_key(self.group(), view, &plan.table, keys.into_iter().map(Ok));
         Ok(Scan::sorted(plan, rows, examined, bytes))

@@ -9,7 +9,7 @@ use super::idempotency;
 use super::local_shard::LocalShard;
 use super::records::decode;
 use crate::model::{
-    Applied, Failure, MAIN, Placement, Reason, SchemaUpdate, Table, hidden_parts, move_job, placement_key,
+    Applied, Failure, MAIN, Placement, Reason, SchemaUpdate, Table, Write, hidden_parts, move_job, placement_key,
 };
 use crate::store::error::StoreError;
 
@@ -80,14 +80,8 @@ impl WriteExecutor<'_, '_> {
                 continue;
             }
             by.iter().for_each(|user| self.catalog.log.by(user));
-            let steps = steps.iter().filter(|_| local.owns(key));
-            match self.all_or_nothing(|step| steps.clone().try_for_each(|write| step.execute(write).map(drop))) {
-                Err(ApplyError::Fatal(error)) => return Err(error),
-                // They were tried on the same schema, and do not depend on rows.
-                Err(ApplyError::Rejected(refusal)) => {
-                    tracing::error!("table \"{key}\" was not changed in this shard: {}", Failure::from(refusal));
-                }
-                Ok(()) => {}
+            if local.owns(key) {
+                self.alter_part(key, &steps)?;
             }
             if let Some((request, effect)) = answer.filter(|_| local.id == MAIN || local.owns(key))
                 && idempotency::recall(self.catalog, self.batch, &request)?.is_none()
@@ -96,6 +90,48 @@ impl WriteExecutor<'_, '_> {
                 drop(idempotency::remember(self.catalog, self.batch, &request, applied, &[(key.clone(), true)])?);
             }
         }
+        Ok(())
+    }
+
+    fn alter_part(&mut self, key: &str, steps: &[Write]) -> Result<(), StoreError> {
+        match self.all_or_nothing(|step| steps.iter().try_for_each(|write| step.execute(write).map(drop))) {
+            Err(ApplyError::Fatal(error)) => return Err(error),
+            // They were tried on the same schema, and do not depend on rows.
+            Err(ApplyError::Rejected(refusal)) => {
+                tracing::error!("table \"{key}\" was not changed in this shard: {}", Failure::from(refusal));
+            }
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
+    /// Makes the changes of schemas that this shard has lost in a recovery. Its own map then has the placements of `newest` for
+    /// those tables.
+    pub(super) fn replay_schema_logs(&mut self, newest: &LocalShard) -> Result<(), StoreError> {
+        let Some(mut local) = self.catalog.shard.as_deref().filter(|own| own.recovered_as.is_some()).cloned() else {
+            return Ok(());
+        };
+        let placements = newest.map.placements.iter().filter(|(key, _)| newest.owns(key));
+        let entries = placements.flat_map(|(key, own)| own.schema_log.iter().map(move |entry| (entry, key, own)));
+        let mut missed: Vec<_> = entries.filter(|(entry, ..)| entry.epoch > local.map.revision).collect();
+        missed.sort_by_key(|(entry, ..)| entry.epoch);
+        for (entry, _, placement) in &missed {
+            let SchemaUpdate { steps, .. } = decode(self.batch.file(), &entry.update)?;
+            // The new name was free by then, so this table was dropped or has left.
+            if let Some((_, to)) = steps.iter().find_map(Write::renamed_table)
+                && let Some(stale) = self.catalog.tables.get(to).map(|own| own.table.clone())
+            {
+                self.remove_table(&stale)?;
+            }
+            let mut then = local.clone();
+            then.map
+                .placements
+                .insert(entry.base_key.clone(), Placement { epoch: entry.epoch, ..(*placement).clone() });
+            self.catalog.shard = Some(Arc::new(then));
+            self.alter_part(&entry.base_key, &steps)?;
+        }
+        local.map.placements.extend(missed.into_iter().map(|(_, key, placement)| (key.clone(), placement.clone())));
+        self.catalog.shard = Some(Arc::new(local));
         Ok(())
     }
 }

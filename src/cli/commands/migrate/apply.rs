@@ -200,6 +200,12 @@ fn in_file(error: CliError, file: &Migration, line: Option<usize>) -> CliError {
     error.map_failure(|failure| {
         *failure = failure.clone().without_part();
         let line = line.map_or(String::new(), |line| format!(", line {line}"));
+        if failure.code == Code::CrossShard {
+            failure.hint = Some(format!(
+                "a migration changes whole tables in the shard of {TABLE}, and creates, renames or drops them only in shard 0; \
+                 for others use: ddb sql --write"
+            ));
+        }
         failure.message = format!("{}{line}: {}", file.path, failure.message);
     })
 }

@@ -7,7 +7,7 @@ use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit};
 use crate::cli::progress::Progress;
 use crate::model::Code;
-use crate::protocol::MoveRequest;
+use crate::protocol::{MoveRequest, ShardsChanged};
 
 pub(super) const EXAMPLES: &str = "\
 The tables stay in use while they are copied, and are switched together. Those
@@ -20,8 +20,9 @@ Examples:
   ddb table move events --shards 0,1,2 --yes
   ddb table move orders --cancel";
 
-/// The interval at which the progress is asked for.
+/// The interval at which the progress is asked for, and the timeout of that.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -69,33 +70,34 @@ pub(super) async fn run(
                 return Ok(());
             }
             context.confirm(&format!("move {names}"), yes)?;
-            client.move_tables(&request, true).await?
+            context.client()?.move_tables(&request, true).await?
         }
         moved => moved?,
     };
     if moved.revision.is_none() {
-        await_end(&request, context).await?;
-        moved = match client.move_tables(&request, false).await {
-            Err(error) if error.failure().is_some_and(|failure| failure.code == Code::ConfirmationNeeded) => {
-                return Err(CliError::Result {
-                    exit: exit::CONFLICT,
-                    message: format!("the move of {names} was cancelled"),
-                });
+        moved = await_end(&request, context).await.map_err(|error| match error {
+            _ if error.has_code(Code::ConfirmationNeeded) => {
+                CliError::Result { exit: exit::CONFLICT, message: format!("the move of {names} was cancelled") }
             }
-            moved => moved?,
-        };
+            // It would say that nothing was sent.
+            _ if error.is_outage() => unfinished("the cluster does not answer"),
+            error => error,
+        })?;
     }
     done(&format!("moved {names} to {}", shards_in_words(&request.shards)), moved, context)
 }
 
-/// Shows the progress of a move until it has ended.
-async fn await_end(request: &MoveRequest, context: &Context) -> Result<(), CliError> {
+fn unfinished(why: &str) -> CliError {
+    let message = format!("{why}; the move goes on, and ddb shard list shows its progress");
+    CliError::Result { exit: exit::UNKNOWN, message }
+}
+
+/// Shows the progress of a move until it has ended, and asks for its result.
+async fn await_end(request: &MoveRequest, context: &Context) -> Result<ShardsChanged, CliError> {
     let (began, mut shown, mut last_problem) = (Instant::now(), Progress::new(context, None), None);
     let client = context.lasting_client()?;
     let is_own = |tables: &[String]| tables.iter().all(|name| request.tables.contains(name));
-    while let Some(moving) =
-        client.until(Duration::from_secs(10)).shards().await?.moving.filter(|own| is_own(&own.tables))
-    {
+    while let Some(moving) = client.until(POLL_TIMEOUT).shards().await?.moving.filter(|own| is_own(&own.tables)) {
         shown.show(progress(&moving), 0);
         if moving.problem.is_some() && moving.problem != last_problem && !context.is_interactive() {
             context.note(&progress(&moving));
@@ -103,11 +105,10 @@ async fn await_end(request: &MoveRequest, context: &Context) -> Result<(), CliEr
         last_problem = moving.problem.or(last_problem);
         if context.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
             shown.end();
-            let message = "timed out; the move goes on, and ddb shard list shows its progress".into();
-            return Err(CliError::Result { exit: exit::UNKNOWN, message });
+            return Err(unfinished("timed out"));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     shown.end();
-    Ok(())
+    Ok(client.until(POLL_TIMEOUT).move_tables(request, false).await?)
 }

@@ -88,7 +88,14 @@ impl<'c> Exec<'c> {
         let (revision, time) = (record.revision.unwrap_or(0), record.time.unwrap_or_default());
         if self.whole && matches!(line, FeedLine::Changes(_)) {
             let none = String::new;
-            return Ok(vec![Task { input: raw.into(), revision, time, op: none(), table: none(), row_id: none() }]);
+            return Ok(vec![Task {
+                input: [raw, b"\n"].concat(),
+                revision,
+                time,
+                op: none(),
+                table: none(),
+                row_id: none(),
+            }]);
         }
         let mut tasks = Vec::new();
         for raw in record.changes.iter().chain(&record.rows) {

@@ -163,13 +163,23 @@ async fn identity(record: &RevisionLine, follower: &Follower<'_>) -> Option<Stri
 }
 
 /// The error that a revision dropped the table; it says where a new one of that name begins, if there is one.
-async fn was_dropped(table: String, revision: u64, context: &Context) -> CliError {
+async fn was_dropped(table: String, mut revision: u64, context: &Context) -> CliError {
     let mut message = format!("table \"{table}\" was dropped");
-    let watch = Watch { table: Some(table), since: Some(revision.to_string()), ends: true, ..Watch::default() };
-    if let Ok(Some((_, FeedLine::Changes(next)))) = Follower::new(context, watch).next().await
+    let watch = |since: u64| Watch {
+        table: Some(table.clone()),
+        since: Some(since.to_string()),
+        ends: true,
+        ..Watch::default()
+    };
+    while let Ok(Some((_, FeedLine::Changes(next)))) = Follower::new(context, watch(revision)).next().await
         && !next.changes.is_empty()
     {
-        message += &format!("; a new one begins at revision {}: --since {revision}", next.revision);
+        // Each shard of a hashed table has a drop of its own.
+        if !drops(&next) {
+            message += &format!("; a new one begins at revision {}: --since {revision}", next.revision);
+            break;
+        }
+        revision = next.revision;
     }
     CliError::Result { exit: exit::NOT_FOUND, message }
 }

@@ -1,0 +1,48 @@
+//! Limits the size of the catalog. It travels in one message, and one that is too large for that would hold up revocations.
+
+use postcard::ser_flavors::Size;
+use serde::Serialize;
+use tokio::sync::MutexGuard;
+use tokio::time::{Instant, timeout_at};
+
+use super::node::Shards;
+use crate::model::{AccessStep, Code, Definition, Failure, Write};
+use crate::store::View;
+
+const MAX_CATALOG_BYTES: usize = 8 << 20;
+
+/// Writes up to this size, such as logins, go on until the catalog is twice as large.
+const SMALL_WRITE_BYTES: usize = 512;
+
+fn encoded_size(value: &impl Serialize) -> usize {
+    postcard::serialize_with_flavor(value, Size::default()).unwrap_or_default()
+}
+
+/// By how many bytes a write may make the catalog larger.
+pub(super) fn growth(write: &Write) -> usize {
+    match write {
+        Write::Access(AccessStep::ChangeUser { grant, .. }) if !grant.is_empty() => encoded_size(grant),
+        Write::Access(AccessStep::PutUser { .. } | AccessStep::PutToken { .. })
+        | Write::Define(Definition::CreateView { .. }) => encoded_size(write),
+        _ => 0,
+    }
+}
+
+/// Refuses a catalog that is too large with this many bytes more.
+pub(crate) fn check_catalog_size(view: &View, added: usize) -> Result<(), Failure> {
+    let limit = if (1..=SMALL_WRITE_BYTES).contains(&added) { 2 * MAX_CATALOG_BYTES } else { MAX_CATALOG_BYTES };
+    if encoded_size(&view.shard_catalog()) + added <= limit {
+        return Ok(());
+    }
+    let message = format!("with shards, all users, tokens and views may have {} MiB", MAX_CATALOG_BYTES >> 20);
+    Err(Failure::new(Code::TooLarge, message).hint("revoke tokens with many rights, or drop large views"))
+}
+
+impl Shards {
+    /// Reserves room in the catalog until the guard is dropped.
+    pub(super) async fn reserve_catalog(&self, bytes: usize, deadline: Instant) -> Result<MutexGuard<'_, ()>, Failure> {
+        let busy = |_| Failure::new(Code::Overloaded, "too many changes of users and views are waiting");
+        let guard = timeout_at(deadline, self.growing.lock()).await.map_err(busy)?;
+        check_catalog_size(&self.read(deadline).await?, bytes).map(|()| guard)
+    }
+}

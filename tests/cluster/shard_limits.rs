@@ -1,0 +1,98 @@
+//! Memory, size and time limits in a cluster with shards, and what commands say when a shard goes.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use std::io::Read as _;
+use std::process::{Child, Command, Stdio};
+
+use serde_json::json;
+
+use crate::harness::{Cluster, ddb, eventually};
+use crate::hashed::three_shards;
+
+/// A table `t` in these shards, with rows of 1 MB.
+async fn with_large_rows(placement: &str, rows: u64) -> Vec<Cluster> {
+    let shards = three_shards().await;
+    shards[0].type_in(&format!("table create t id:int x:text --shards {placement}"), 0);
+    for id in 0..rows {
+        let body = json!({"data": {"x": "x".repeat(1_000_000)}});
+        shards[0].request(1, "PUT", &format!("/v1/tables/t/rows/{id}?timeout=60s"), Some(body)).await.expect(201);
+    }
+    shards
+}
+
+fn spawn(cluster: &Cluster, words: &str) -> Child {
+    let mut command = Command::new(ddb());
+    command.env_clear().current_dir(cluster.path()).args(["-e", &cluster.endpoints()]).args(words.split(' '));
+    command.stdout(Stdio::piped()).spawn().unwrap()
+}
+
+#[tokio::test]
+async fn the_cursors_of_a_query_count_against_its_memory() {
+    let shards = with_large_rows("0,1,2", 36).await;
+    let terms: Vec<_> = (0..60).map(|id| format!("(SELECT length(x) FROM t WHERE id >= -{id} LIMIT 1)")).collect();
+    shards[0]
+        .post(1, "/v1/sql?timeout=60s", json!({"query": format!("SELECT {}", terms.join(" + "))}))
+        .await
+        .expect(413);
+}
+
+#[tokio::test]
+async fn a_large_answer_is_forwarded_as_a_stream() {
+    let shards = with_large_rows("1", 1).await;
+    let answer = shards[0].get(1, "/v1/tables/t/rows/0").await.expect(200);
+    assert!(answer.text.len() > 1_000_000 && answer.header("content-length").is_none());
+}
+
+#[tokio::test]
+async fn a_full_catalog_refuses_views_and_takes_users() {
+    let shards = three_shards().await;
+    for (batch, status) in [200, 200, 413].into_iter().enumerate() {
+        let views: Vec<_> =
+            (0..45).map(|at| format!("CREATE VIEW v{batch}_{at} AS SELECT '{}' AS a", "x".repeat(64_000))).collect();
+        shards[0].post(1, "/v1/sql?timeout=60s", json!({"query": views.join(";"), "write": true})).await.expect(status);
+    }
+    shards[0].type_in("user create sara read --no-password", 0);
+}
+
+#[tokio::test]
+async fn a_broken_export_is_not_imported_and_remaining_parts_are_saved() {
+    let mut shards = with_large_rows("0,1", 40).await;
+    shards[0].type_in("table create copy id:int x:text", 0);
+    shards[0].type_in("table create small id:int --shards 0,1", 0);
+    shards[0].type_in("backup small.ddb --table small", 0);
+    let mut exports =
+        ["csv", "jsonl"].map(|format| (spawn(&shards[0], &format!("export t -o {format} --timeout 60s")), [0]));
+    exports.iter_mut().for_each(|(export, first)| export.stdout.as_mut().unwrap().read_exact(first).unwrap());
+    let part = shards[0].type_in("search t --shard 0 --keys-only", 0);
+    shards[1].kill(101);
+    for (export, first) in exports {
+        let output = export.wait_with_output().unwrap();
+        assert!(!output.status.success());
+        let mut import = shards[0].ddb(&["import", "copy", "-", "--replace-table", "--yes"]);
+        import.write_stdin([&first, &output.stdout[..]].concat()).assert().code(8);
+    }
+    shards[0].type_in("shard remove 1 --lost --yes", 0);
+    shards[0].type_in("search t", 1);
+    assert_eq!(shards[2].type_in("search t --shard 0 --keys-only", 0), part);
+    shards[0].type_in("restore small.ddb --table small --shards 0", 0);
+}
+
+#[tokio::test]
+async fn a_move_that_outlasts_the_default_timeout_succeeds() {
+    let shards = three_shards().await;
+    shards[0].type_in("table create t id:int n:int", 0);
+    shards[0]
+        .ddb(&["import", "t", "-"])
+        .write_stdin((0..2_100).fold("id,n\n".to_string(), |file, id| file + &format!("{id},0\n")))
+        .assert()
+        .success();
+    let (mut mover, began) = (spawn(&shards[0], "table move t --shards 1 --yes"), std::time::Instant::now());
+    // The switch waits for commands that write in batches.
+    eventually("the default timeout is over", async || {
+        shards[0].request(1, "PATCH", "/v1/tables/t/rows?all=true", Some(json!({"increment": {"n": 1}}))).await;
+        (began.elapsed().as_secs() > 5).then_some(())
+    })
+    .await;
+    assert!(mover.wait().unwrap().success());
+}
