@@ -76,10 +76,19 @@ impl<A: Send + 'static> Batcher<A> {
         D: Fn(Batch, usize, InFlightPermit) -> F + Send + Sync + 'static,
         F: Future<Output = Result<Answers<A>, Refusal>> + Send + 'static,
     {
+        Batcher::with_max_wait(PREVIOUS_BATCH_WAIT, paced, deliver)
+    }
+
+    /// As `start`, with the time for which a batch waits for the previous one.
+    pub(crate) fn with_max_wait<D, F>(max_wait: Duration, paced: bool, deliver: D) -> Batcher<A>
+    where
+        D: Fn(Batch, usize, InFlightPermit) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<Answers<A>, Refusal>> + Send + 'static,
+    {
         let (queue, waiting) = mpsc::channel(QUEUE);
         let places = Arc::new(Semaphore::new(IN_FLIGHT));
         let state = Arc::new(State { places, has_prepared_writes: AtomicBool::new(false) });
-        tokio::spawn(gather(waiting, state.clone(), paced.then(Pacing::default), deliver));
+        tokio::spawn(gather(waiting, state.clone(), max_wait, paced.then(Pacing::default), deliver));
         Batcher { queue, state }
     }
 
@@ -117,6 +126,7 @@ pub(super) async fn yield_to_ready_tasks() {
 async fn gather<A: Send + 'static, D, F>(
     mut waiting: mpsc::Receiver<Submission<A>>,
     state: Arc<State>,
+    max_wait: Duration,
     mut pacing: Option<Pacing>,
     deliver: D,
 ) where
@@ -137,7 +147,7 @@ async fn gather<A: Send + 'static, D, F>(
         let Ok(place) = state.places.clone().acquire_owned().await else { return };
         let ended = match before.take() {
             // Its submitters have been answered, whatever the result.
-            Some(before) => timer.within(PREVIOUS_BATCH_WAIT, before).await.and_then(Result::ok),
+            Some(before) => timer.within(max_wait, before).await.and_then(Result::ok),
             None => None,
         };
         if !state.has_prepared_writes.swap(false, Relaxed) || first.count + waiting.len() < LARGE_BATCH {

@@ -20,6 +20,9 @@ const BATCH: &str = "batch-";
 /// The timeout of a batch. Its calls have their own.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long a batch waits for the previous one. A busy leader would otherwise get more and smaller batches.
+const PREVIOUS_BATCH_WAIT: Duration = Duration::from_millis(100);
+
 /// How long after its deadline a call waits for the reply, which may say that it has not taken effect.
 const GRACE: Duration = Duration::from_millis(100);
 
@@ -58,7 +61,7 @@ impl Shards {
         let start = || {
             let shards = Arc::downgrade(self);
             // The permit is not kept, or calls to a shard that is down would wait for each other.
-            Batcher::start(true, move |batch, _, _| {
+            Batcher::with_max_wait(PREVIOUS_BATCH_WAIT, true, move |batch, _, _| {
                 let replies = deliver(shards.clone(), destination, batch);
                 async { replies.await.map(Answers).map_err(BatchRefusal::Refused) }
             })

@@ -92,7 +92,13 @@ fn an_undo_beside_a_move_reverts_all_rows_or_none() {
                 let undo = async {
                     sleep(Duration::from_millis(delay_ms)).await;
                     let request = Request::new("POST", "/v1/undo").json(json!({"revision": revision}));
-                    send(1, request.header("idempotency-key", format!("undo {n}"))).await
+                    // As the client does while the table is closed.
+                    loop {
+                        let response = send(1, request.clone().header("idempotency-key", format!("undo-{n}"))).await;
+                        if response.json["error"]["retryable"] != true {
+                            break response;
+                        }
+                    }
                 };
                 let ((), undone) = tokio::join!(move_to(if n % 2 == 0 { json!([1, 2]) } else { json!([0, 1]) }), undo);
                 let left = count(1, n).await;
