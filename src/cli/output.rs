@@ -36,6 +36,14 @@ pub(crate) fn result_bytes(bytes: &[u8]) -> Result<(), CliError> {
     }
 }
 
+/// Ends rows with a line that is neither JSON nor CSV, so that an import behind a pipe does not take a part for all of them.
+pub(crate) fn mark_incomplete() {
+    if !*STDOUT_IS_TERMINAL {
+        // The command's own error says more.
+        let _ = result("\n\"error: these rows are incomplete\n");
+    }
+}
+
 /// Ends when the reader of stdout has gone, as in `| head -1`, even if nothing is written.
 pub(crate) async fn reader_gone() {
     let (told, gone) = oneshot::channel();

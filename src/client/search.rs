@@ -1,5 +1,9 @@
 //! Searches, and their result in pages.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
+
 use super::Client;
 use super::error::ClientError;
 use crate::model::Filter;
@@ -40,6 +44,8 @@ pub struct Pages<'a> {
     left: u64,
     size: u64,
     done: bool,
+    /// The client's time that was left after the last page. It does not run while the caller uses that.
+    time_left: Option<Duration>,
 }
 
 impl Client {
@@ -47,7 +53,7 @@ impl Client {
     /// changes between two pages are visible in the later one.
     pub fn search<'a>(&'a self, search: &'a Search) -> Pages<'a> {
         let left = search.limit.unwrap_or(u64::MAX);
-        Pages { client: self, search, cursor: None, left, size: FIRST_PAGE, done: left == 0 }
+        Pages { client: self, search, cursor: None, left, size: FIRST_PAGE, done: left == 0, time_left: None }
     }
 }
 
@@ -85,7 +91,10 @@ impl Pages<'_> {
             request = request.param("cursor", cursor);
         }
         let request = self.client.past(self.client.filter_shard(request));
-        let answer = self.client.call(&request).await?;
+        let mut client = self.client.clone();
+        client.deadline = self.time_left.map_or(client.deadline, |left| Instant::now() + left);
+        let answer = client.call(&request).await?;
+        self.time_left = Some(client.deadline.saturating_duration_since(Instant::now()));
         let page: Page = super::methods::read(&request, &answer)?;
         self.left = self.left.saturating_sub(page.count);
         self.size = next_size(page.rows.len() as u64, answer.body.len() as u64);

@@ -105,7 +105,7 @@ async fn printed(table: &str, filters: &[String], context: &Context) -> Result<(
     let mut printer = Printer::new(context.format, context.style, names.clone());
     output::result(&printer.head())?;
     let mut rows = Rows::begin(&client, table, filters, names).await?;
-    while let Some(rows) = rows.next().await? {
+    while let Some(rows) = rows.next().await.inspect_err(|_| output::mark_incomplete())? {
         output::result(&printer.rows(rows))?;
     }
     output::result(&printer.foot())
@@ -215,11 +215,9 @@ impl Lines {
         output::result(&shown)
     }
 
-    /// Ends with a line that is neither JSON nor CSV, so that an import behind a pipe does not take a part for all rows.
     fn abort(&self) {
         if self.has_output {
-            // The export's own error says more.
-            let _ = output::result("\n\"error: this export is incomplete\n");
+            output::mark_incomplete();
         }
     }
 

@@ -48,6 +48,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     };
     let client = context.client()?;
     let cells = values::cells(&values::with_binary_files(&args.values, &args.table, &client).await?)?;
+    // Stdin may have taken time.
+    let client = client.until(client.timeout());
     // After `--` it is an id, whatever it looks like; it is also one if the table has such a row.
     if context.literal <= args.values.len()
         && let Some(column) = values::column(row_id)
@@ -113,6 +115,8 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
     }
     let client = context.client()?;
     let cells = values::cells(&values::with_binary_files(&words, &args.table, &client).await?)?;
+    // Stdin may have taken time.
+    let client = client.until(client.timeout());
     let written = match client.insert_new(&args.table, &cells).await {
         // Release 0.1 makes no ids.
         Err(error)

@@ -170,7 +170,15 @@ struct Listing<'a> {
 impl<'a> Listing<'a> {
     fn new(context: &'a Context, shape: Option<Shape>, bare: bool) -> Listing<'a> {
         let bare = bare && context.wants_plain_values();
-        Listing { context, shape, bare, printer: None, json: None, found: 0, pages: context.pages() }
+        Listing {
+            context,
+            shape,
+            bare,
+            printer: None,
+            json: None,
+            found: 0,
+            pages: context.pages().for_rows(context.format),
+        }
     }
 
     /// Prints the rows of a search page by page, and returns their number.

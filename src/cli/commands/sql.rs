@@ -137,8 +137,14 @@ async fn execute(args: Args, context: &Context) -> Result<u64, CliError> {
             return sql_write::run(&query, &all, (args.yes, args.dry_run), context).await;
         }
     }
-    let mut shown =
-        Shown { context, explain: args.explain, words: None, printer: None, pages: context.pages(), count: 0 };
+    let mut shown = Shown {
+        context,
+        explain: args.explain,
+        words: None,
+        printer: None,
+        pages: context.pages().for_rows(context.format),
+        count: 0,
+    };
     let warnings = match &args.backup {
         Some(file) => offline_backup::sql(file, &query, context, &mut shown)?,
         None => {

@@ -6,6 +6,7 @@ mod exec;
 mod follow;
 mod run;
 mod show;
+mod spool;
 
 pub(crate) use appears::{wait_for_change, wait_for_row};
 pub(crate) use run::{Args, run};

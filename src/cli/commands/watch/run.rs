@@ -6,6 +6,7 @@ use super::cursor::Cursor;
 use super::exec::Exec;
 use super::follow::Follower;
 use super::show;
+use super::spool::Spool;
 use crate::cli::context::Context;
 use crate::cli::error::{CliError, exit, usage};
 use crate::cli::filter_hints::filters;
@@ -103,14 +104,14 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut follower = Follower::new(context, watch);
     follower.shard = args.shard;
     follower.known = cursor.as_ref().and_then(Cursor::position);
-    let mut left = args.limit;
+    let (mut left, mut spool) = (args.limit, Spool::default());
     // Programs rely on the number of words in a line.
     let format_time = if context.style.terminal { local } else { time_of_day };
     let mut gone = pin!(output::reader_gone());
     loop {
         // The program of --exec has its own output.
         let next = tokio::select! {
-            next = follower.next() => next?,
+            next = spool.next(&mut follower) => next?,
             () = &mut gone, if exec.is_none() => return Err(CliError::ReaderGone),
         };
         let Some((raw, line)) = next else { break };
@@ -121,7 +122,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         if has_position && exec.is_some() && matches!(line, FeedLine::Rows(_, true)) {
             context.warn("beginning again with the current rows; rows that are gone meanwhile are not reported");
         }
-        has_position |= matches!(line, FeedLine::Changes(_));
+        has_position = true;
         match &exec {
             Some(exec) if is_told => exec.run(&raw, &line, &follower.endpoints().join(",")).await?,
             None if is_told && format == Format::Table => output::result(&show::lines(&line, args.all, format_time))?,
