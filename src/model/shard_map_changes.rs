@@ -1,6 +1,7 @@
 //! The rules by which main changes the map of shards. They run in apply, so they are frozen like a write.
 
 use bytes::Bytes;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
     DefineAction, Distribution, MAIN, MapChange, Move, MoveKind, MoveStep, Placement, Reason, RecoveredShard,
@@ -15,6 +16,9 @@ const MAX_SHARED_IDS: u32 = 1 << 30;
 
 /// The most bytes of updates in a table's `schema_log`.
 const MAX_SCHEMA_LOG_BYTES: usize = 4 << 10;
+
+/// How much of a name fits into its `recovered_name`.
+const MAX_KEPT_NAME_BYTES: usize = 46;
 
 impl ShardMap {
     /// Makes a change at this revision, or leaves the map as it is.
@@ -144,22 +148,36 @@ impl ShardMap {
     }
 
     /// Gives a recovered shard back the names of its tables that were dropped or renamed by writes that it has lost, unless
-    /// `is_used` says that main uses them by now.
+    /// `is_used` says that main uses them by now. A table whose name is taken gets its `recovered_name`.
     pub fn reclaim(&mut self, recovered: &RecoveredShard, is_used: impl Fn(&str) -> bool, revision: u64) {
         for key in &recovered.tables {
-            let Placement { name, distribution, history_start, lost_in, .. } = self.placement(key).clone();
-            let is_returned = distribution == Distribution::default()
-                && lost_in.is_none()
-                && history_start <= recovered.known_revision;
+            let Placement { name, distribution, history_start, lost_in, dropped, .. } = self.placement(key).clone();
+            let (known, own) = (recovered.known_revision, Distribution::whole(recovered.id));
+            let is_returned =
+                distribution == Distribution::default() && lost_in.is_none() && history_start.max(dropped) <= known;
             if is_returned && self.move_of(key).is_none() && !is_used(key) {
-                self.place(
-                    if name.is_empty() { key } else { &name },
-                    Distribution::whole(recovered.id),
-                    revision,
-                    revision,
-                );
+                self.place(if name.is_empty() { key } else { &name }, own, revision, revision);
+            } else if let Some(name) = self.recovered_name(key, recovered.id, known)
+                && self.placement(&name).epoch == 0
+                && !is_used(&name)
+            {
+                self.place(&name, own, revision, revision);
             }
         }
+    }
+
+    /// The name under which a recovered shard keeps a whole table, if its own has passed to another table since the map of
+    /// revision `known`. The shard may have lost a rename, and then has the only copy of the rows.
+    pub fn recovered_name(&self, table: &str, shard: ShardId, known: u64) -> Option<String> {
+        let (key, now) = (placement_key(table), self.placement(table));
+        let is_here = now.distribution == Distribution::whole(shard);
+        let is_displaced = match now.history_start > known {
+            false => !is_here || now.dropped > known,
+            // It has moved away, and only its name has come back.
+            true => is_here && now.history_start < now.epoch,
+        };
+        let number = xxh3_64_with_seed(key.as_bytes(), known) % 1_000_000;
+        is_displaced.then(|| format!("{}_recovered_{number}", &key[..key.floor_char_boundary(MAX_KEPT_NAME_BYTES)]))
     }
 
     fn remove(&mut self, id: ShardId, is_lost: bool, revision: u64) -> Result<(), Reason> {

@@ -7,8 +7,8 @@ use super::session::Session;
 use crate::model::{Failure, ShardId};
 use crate::shards::{Body, Caller, Exchange, Freshness, Head};
 
-/// Larger answers are passed on as they arrive.
-const MAX_WHOLE_BYTES: u64 = 32 << 10;
+/// Larger answers are passed on as they arrive. An error that lists 1,000 columns is smaller.
+const MAX_WHOLE_BYTES: u64 = 96 << 10;
 
 /// The buffers of both connections for such an answer.
 const STREAM_BYTES: usize = 1 << 20;

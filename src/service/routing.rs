@@ -267,7 +267,8 @@ impl Session {
         if let Some((table, _)) = local.map.first_hashed(&self.tables) {
             return Ok(self.needed_for_hashed(target, local, table, key));
         }
-        let shards = needed_shards(target, &local.map, &self.tables)?;
+        let shards = needed_shards(target, &local.map, &self.tables)
+            .or_else(|failure| self.check_visible().and(Err(failure)))?;
         let is_query = matches!(target, Target::Sql(own, _) if own.is_query());
         Ok(if is_query && shards.len() > 1 { Needed::Scatter } else { Needed::Shards(shards) })
     }
@@ -351,6 +352,16 @@ impl Session {
         })
     }
 
+    /// The client's view, if it may know where the operation's tables are.
+    pub(super) fn check_visible(&self) -> Result<View, Failure> {
+        let view = self.group().local().seen_by(&self.requester)?;
+        for name in &self.tables {
+            view.check(Need::Table(TableRight::Insert, name))
+                .or_else(|_| view.check(Need::Table(TableRight::Read, name)))?;
+        }
+        Ok(view)
+    }
+
     /// Why no shard can answer. Rights come first, then the idempotency key.
     async fn refusal(
         &self,
@@ -360,11 +371,7 @@ impl Session {
         key: Option<&str>,
         deadline: Instant,
     ) -> Result<Failure, Failure> {
-        let view = self.group().local().seen_by(&self.requester)?;
-        for name in &self.tables {
-            view.check(Need::Table(TableRight::Insert, name))
-                .or_else(|_| view.check(Need::Table(TableRight::Read, name)))?;
-        }
+        let view = self.check_visible()?;
         self.tables.iter().try_for_each(|name| map.check_not_lost(name)).map_err(Refusal::from)?;
         let is_missing = |name: &&String| {
             map.distribution(name) == Distribution::default() && view.named_ignoring_case(name).is_empty()

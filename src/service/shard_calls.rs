@@ -60,7 +60,7 @@ impl Session {
             DescribeParts::NAME => serve(body, |call| self.describe_parts(call)).await,
             OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,
             ListTables::NAME => serve(body, |call| self.list_own_tables(call, deadline)).await,
-            _ => match crate::watch::answer_call((shards, self.group()), name, body, deadline).await {
+            _ => match crate::watch::answer_call((shards, &self.service.feeds), name, body, deadline).await {
                 Some(reply) => reply,
                 None => shards.answer(name, body, deadline).await,
             },

@@ -64,8 +64,9 @@ impl Session {
     /// There is no quorum, or the login has ended.
     pub async fn begin(&self, deadline: Instant) -> Result<Transaction, Failure> {
         if self.is_scattered {
+            self.check_visible()?;
             let failure = Failure::new(Code::CrossShard, "only a single query can read several shards");
-            return Err(failure.hint("send it alone"));
+            return Err(failure.hint("send it alone, and without --write"));
         }
         let view = self.read_latest(deadline).await?;
         let owner = self.requester.actor.clone();

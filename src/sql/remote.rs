@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::memory::{Budget, Reservation};
 use super::pushdown::Test;
 use super::rows_to_read::RowsToRead;
-use crate::model::{Failure, KeyRange, Refusal, Row, RowIdPlan, RowKey, SqlQuery, Table, Value};
+use crate::model::{Failure, KeyRange, Row, RowIdPlan, RowKey, SqlQuery, Table, Value};
 use crate::store::{Examined, RowCursor, StoreError, View};
 
 /// A table is fetched whole once it was asked for this often, and once more for each this many of its rows.
@@ -151,11 +151,13 @@ impl Copy {
         if let Some(entries) = self.indexes.get(&place) {
             return Ok(entries.clone());
         }
-        let entry = |row: &Found| {
-            Ok(table.indexes[place].entry(table, &row.0, &row.1.values)?.map(|own| (own.key, row.clone())))
-        };
-        let mut entries =
-            self.rows.iter().filter_map(|row| entry(row).transpose()).collect::<Result<Vec<_>, Refusal>>()?;
+        let mut entries = Vec::new();
+        for row in self.rows.iter() {
+            if let Some(entry) = table.indexes[place].entry(table, &row.0, &row.1.values)? {
+                self.memory.grow(entry.key.capacity())?;
+                entries.push((entry.key, row.clone()));
+            }
+        }
         entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         Ok(self.indexes.entry(place).or_insert(Arc::new(entries)).clone())
     }
@@ -211,10 +213,14 @@ impl Remote {
             tests: Vec::new(),
             columns: (0..table.columns.len()).collect(),
         };
+        let indexed: Vec<usize> =
+            table.indexes.iter().flat_map(|index| &index.columns).filter_map(|id| table.place_of(*id)).collect();
+        let mut key_bytes = 0;
         for row in self.tables.fetch(table, all, budget.empty())? {
             let row = row?;
             bytes += row_bytes + row.1.values.iter().map(Value::size).sum::<usize>();
-            if bytes > MAX_COPY_BYTES || copy.memory.grow_to(bytes).is_err() {
+            key_bytes += indexed.iter().map(|place| row.1.values[*place].size()).sum::<usize>();
+            if bytes + key_bytes > MAX_COPY_BYTES || copy.memory.grow_to(bytes).is_err() {
                 return Ok(None);
             }
             Arc::make_mut(&mut copy.rows).push(Arc::new(row));

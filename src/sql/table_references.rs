@@ -1,7 +1,7 @@
 //! Finds the tables that SQL names, from its tokens alone, so that a node without those tables can tell which shard has to
 //! run it. Columns, aliases and the names of a WITH do not count.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use sqlite3_parser::dialect::TokenType::{self, *};
@@ -51,13 +51,29 @@ struct Scope {
     clause: Option<TokenType>,
     /// The names of its WITH, by `placement_key`.
     ctes: BTreeSet<String>,
-    /// The names that it reads, which may be those of a WITH.
-    read: BTreeSet<String>,
+    /// The names that it reads, which may be those of a WITH: their spellings, by `placement_key`.
+    read: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Scope {
-    fn unresolved(self) -> impl Iterator<Item = String> {
-        self.read.into_iter().filter(move |name| !self.ctes.contains(&placement_key(name)))
+    fn unresolved(mut self) -> BTreeMap<String, BTreeSet<String>> {
+        self.ctes.iter().for_each(|key| drop(self.read.remove(key)));
+        self.read
+    }
+
+    /// Takes over the names of an inner scope. The fewer are moved, or the time would grow with names times depth.
+    fn merge(&mut self, inner: Scope) {
+        let mut other = inner.unresolved();
+        if other.len() > self.read.len() {
+            std::mem::swap(&mut other, &mut self.read);
+        }
+        for (key, mut spellings) in other {
+            let known = self.read.entry(key).or_default();
+            if spellings.len() > known.len() {
+                std::mem::swap(&mut spellings, known);
+            }
+            known.extend(spellings);
+        }
     }
 }
 
@@ -149,7 +165,7 @@ impl TableReferences {
                 }
                 TK_RP => {
                     let inner = std::mem::replace(&mut scope, outer.pop().unwrap_or_default());
-                    scope.read.extend(inner.unresolved());
+                    scope.merge(inner);
                 }
                 TK_FROM if previous == TK_DISTINCT => {}
                 TK_FROM | TK_JOIN => (scope.clause, expects_table) = (Some(TK_FROM), true),
@@ -167,13 +183,20 @@ impl TableReferences {
                     let last = tokens.qualified_end(at);
                     // A name with a schema is none of a WITH. Any table takes arguments for its hidden columns.
                     let is_function = tokens.kind(last + 1) == TK_LP && tokens.is_any(last, &TABLE_FUNCTIONS);
-                    let names = if last > at { &mut self.tables } else { &mut scope.read };
-                    names.extend((!is_function).then(|| tokens.name(last).into_owned()));
+                    if !is_function {
+                        let name = tokens.name(last).into_owned();
+                        let names = if last > at {
+                            &mut self.tables
+                        } else {
+                            scope.read.entry(placement_key(&name)).or_default()
+                        };
+                        names.insert(name);
+                    }
                 }
                 _ => {}
             }
         }
-        self.tables.extend(scope.unresolved());
+        self.tables.extend(scope.unresolved().into_values().flatten());
     }
 }
 
@@ -205,6 +228,13 @@ mod tests {
             let found = TableReferences::of(text).unwrap();
             assert_eq!(found.tables.iter().cloned().collect::<Vec<_>>().join(","), tables, "{text}");
         }
+    }
+
+    #[test]
+    fn many_names_pass_through_many_parentheses() {
+        let names: Vec<String> = (0..40_000).map(|number| format!("t{number}")).collect();
+        let text = format!("SELECT * FROM {}{}{}", "(".repeat(1_900), names.join(","), ")".repeat(1_900));
+        assert_eq!(TableReferences::of(&text).unwrap().tables.len(), names.len());
     }
 
     #[test]

@@ -90,4 +90,15 @@ impl View {
         let key = if table.auto_column().is_some() { keys::last_number(table.id) } else { keys::deleted_id(table.id) };
         Ok(self.snapshot().look(&key, |record| decode(self.snapshot().file(), record))?.unwrap_or(0))
     }
+
+    /// The highest row id of a table that was deleted or reserved; 0 without any.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn last_deleted_id(&self, table: &Table) -> Result<i64, StoreError> {
+        Ok(self
+            .snapshot()
+            .look(&keys::deleted_id(table.id), |record| decode(self.snapshot().file(), record))?
+            .unwrap_or(0))
+    }
 }

@@ -197,9 +197,9 @@ impl Feed {
         let piece = match self.terms.limit {
             Some(limit) => {
                 let upto = view.revision();
-                read(view, self.shared.selection.clone(), self.position, upto, limit - self.sent).await
+                read(&feeds.memory, view, self.shared.selection.clone(), self.position, upto, limit - self.sent).await
             }
-            None => self.shared.after(&feeds.selections, self.position, view).await,
+            None => self.shared.after(&feeds.selections, &feeds.memory, self.position, view).await,
         };
         let Piece { through, lines, count, end, .. } = piece.map_err(End::Failed)?;
         self.position = through;

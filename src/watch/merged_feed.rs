@@ -9,9 +9,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep};
 
 use super::feed::{BOOKMARK_INTERVAL, Terms, line};
+use super::memory::UNCOUNTED_BYTES;
 use super::read_changes::{End, compacted};
 use super::remote::{Changes, LONG_POLL, OpenFeed, OpenRows, ReadChanges, layout};
 use super::selection::Selection;
@@ -33,6 +35,8 @@ struct Source {
     through: u64,
     lines: VecDeque<(u64, Bytes)>,
     end: Option<End>,
+    /// The size of its next lines, if those are large.
+    needed_bytes: usize,
 }
 
 /// The feed of one watcher.
@@ -57,6 +61,8 @@ pub(crate) struct MergedFeed {
     sources: BTreeMap<ShardId, Source>,
     /// The snapshot whose rows are being sent, and the part of it.
     rows: Option<(Snapshot, usize)>,
+    /// The memory for large lines that it has read, or reads next.
+    reservation: Option<OwnedSemaphorePermit>,
     sent: u64,
     owes_bookmark: bool,
     /// When it last sent a line, and when all its shards last answered.
@@ -125,6 +131,7 @@ impl MergedFeed {
             former,
             sources,
             rows: None,
+            reservation: None,
             sent: 0,
             owes_bookmark: true,
             quiet_since: Instant::now(),
@@ -346,24 +353,41 @@ impl MergedFeed {
 
     /// Reads more of the shards that the position waits for.
     async fn read_sources(&mut self) -> Result<(), Failure> {
+        let needed: usize = self.sources.values().map(|own| own.needed_bytes).sum();
+        let queued: usize = self.sources.values().flat_map(|own| &own.lines).map(|(_, line)| line.len()).sum();
+        // It never waits for memory while it holds some.
+        self.reservation.take_if(|_| needed > 0 || queued <= UNCOUNTED_BYTES);
+        if needed > 0 {
+            self.reservation = Some(self.feeds.memory.reserve(needed + queued).await?);
+        }
         let (deadline, highest) =
             (Instant::now() + LONG_POLL + CALL_TIMEOUT, self.sources.values().map(|own| own.through).max());
         let raise_to = highest.filter(|_| self.is_stalled && !self.terms.stale).unwrap_or(0);
         let read = async |(shard, source): (&ShardId, &Source)| {
             let (selection, anchor) = (self.selection.clone(), self.anchor.clone());
-            let call = ReadChanges { selection, anchor, after: source.through, layout: self.layout, raise_to };
+            let reader = self.former.contains_key(shard).then(|| self.actor.clone());
+            let max_bytes = UNCOUNTED_BYTES + source.needed_bytes;
+            let call = ReadChanges {
+                selection,
+                anchor,
+                after: source.through,
+                layout: self.layout,
+                raise_to,
+                reader,
+                max_bytes,
+            };
             (*shard, self.shards.call_any(*shard, self.freshness(), &call, deadline).await)
         };
         let replies = join_all(self.sources.iter().filter(|(_, own)| own.through <= self.position).map(read)).await;
         self.is_stalled = false;
         for (shard, reply) in replies {
-            let (Changes { layout, through, lines, end }, _) = reply?;
+            let (Changes { layout, through, lines, end, needed_bytes }, _) = reply?;
             if layout > self.layout {
                 self.is_stalled = true;
                 return self.shards.await_layout(layout, deadline).await;
             }
-            self.is_stalled |= through <= self.position;
-            self.sources.insert(shard, Source { through, lines: lines.into(), end });
+            self.is_stalled |= through <= self.position && needed_bytes == 0;
+            self.sources.insert(shard, Source { through, lines: lines.into(), end, needed_bytes });
         }
         Ok(())
     }

@@ -8,6 +8,7 @@
 //! Not here: HTTP and access rights (`server`).
 
 mod feed;
+mod memory;
 mod merged_feed;
 mod read_changes;
 mod remote;

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
-use super::read_changes::{End, encode_changes};
+use super::read_changes::{End, compacted, encode_changes};
 use super::rows::Rows;
 use super::selection::Selection;
 use super::shared::unreadable;
+use super::wake_watchers::Feeds;
 use crate::model::{Actor, Failure, Level, Need, Requester, ShardMap, Table, TableRight};
 use crate::mutants::{Mutant, on};
 use crate::replication::{Group, ReadWant};
@@ -23,8 +24,11 @@ pub(super) const LONG_POLL: Duration = Duration::from_secs(1);
 calls! {
     /// Checks a selection of tables in this shard, and finds a revision or a time in its history.
     OpenFeed = "open-feed" { selection: Selection, actor: Actor, since: Option<u64>, since_ms: Option<u64>, is_stale: bool } -> Opened;
-    /// Asks for the changes after a revision, by a map with this `layout`. The shard first skips to `raise_to`.
-    ReadChanges = "changes" { selection: Selection, anchor: Option<Bytes>, after: u64, layout: u64, raise_to: u64 } -> Changes;
+    /// Asks for the changes after a revision, by a map with this `layout`. The shard first skips to `raise_to`. If it has
+    /// had a table before, it checks that `reader` could read that one.
+    ReadChanges = "changes" {
+        selection: Selection, anchor: Option<Bytes>, after: u64, layout: u64, raise_to: u64, reader: Option<Actor>, max_bytes: usize
+    } -> Changes;
     /// Begins to read the selected rows of a snapshot as lines.
     OpenRows = "open-rows" { token: u64, selection: Selection, is_first: bool } -> ();
 }
@@ -42,7 +46,7 @@ pub(crate) struct Opened {
 }
 
 /// The changes of one shard.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Changes {
     /// That of the shard's map. If it is newer than the caller's, the rest is empty.
     pub(super) layout: u64,
@@ -52,6 +56,8 @@ pub(crate) struct Changes {
     pub(super) lines: Vec<(u64, Bytes)>,
     /// Why the feed ends after them, if it does.
     pub(super) end: Option<End>,
+    /// The size of the next lines, if they were left out because it is above `max_bytes`.
+    pub(super) needed_bytes: usize,
 }
 
 /// The last revision that has changed which shards a selection needs.
@@ -62,7 +68,7 @@ pub(super) fn layout(map: &ShardMap, selection: &Selection) -> u64 {
 
 /// The encoded reply to a call; `None` if it is none of a feed.
 pub(crate) async fn answer_call(
-    (shards, group): (&Shards, &Group),
+    (shards, feeds): (&Shards, &Feeds),
     name: &str,
     body: &[u8],
     deadline: Instant,
@@ -83,8 +89,8 @@ pub(crate) async fn answer_call(
         shards.open_view(token, open).await
     };
     Some(match name {
-        OpenFeed::NAME => serve(body, |call| open(group, call, deadline)).await,
-        ReadChanges::NAME => serve(body, |call| read(shards, group, call, deadline)).await,
+        OpenFeed::NAME => serve(body, |call| open(&feeds.group, call, deadline)).await,
+        ReadChanges::NAME => serve(body, |call| read(shards, feeds, call, deadline)).await,
         OpenRows::NAME => serve::<OpenRows, _>(body, open_rows).await,
         _ => return None,
     })
@@ -125,8 +131,13 @@ fn final_revision(view: &View, selection: &Selection) -> u64 {
     closings.min().filter(|_| !on(Mutant::BookmarkWhileClosed)).unwrap_or(view.revision())
 }
 
-async fn read(shards: &Shards, group: &Group, call: ReadChanges, deadline: Instant) -> Result<Changes, Failure> {
-    let ReadChanges { mut selection, anchor, after, layout: known, raise_to } = call;
+async fn read(
+    shards: &Shards,
+    Feeds { group, memory, .. }: &Feeds,
+    call: ReadChanges,
+    deadline: Instant,
+) -> Result<Changes, Failure> {
+    let ReadChanges { mut selection, anchor, after, layout: known, raise_to, reader, max_bytes } = call;
     if group.local().revision() < raise_to {
         shards.raise(raise_to, deadline).await?;
     }
@@ -135,7 +146,7 @@ async fn read(shards: &Shards, group: &Group, call: ReadChanges, deadline: Insta
         let view = group.local();
         let layout = view.shard().map_or(0, |local| layout(&local.map, &selection));
         if layout > known {
-            return Ok(Changes { layout, through: after, lines: Vec::new(), end: None });
+            return Ok(Changes { layout, through: after, ..Changes::default() });
         }
         let has_news = final_revision(&view, &selection) > after || group.is_ending();
         if has_news || timeout_at(until, group.applied_beyond(view.revision())).await.is_err() {
@@ -146,16 +157,27 @@ async fn read(shards: &Shards, group: &Group, call: ReadChanges, deadline: Insta
         let id = view.shard().map_or(table.id, |local| local.local_id(table.id));
         selection.anchor = Some(Arc::new(with_id(&table, id)));
     }
+    let seen = reader.map(|actor| view.clone().seen_by(&Requester { actor, trial: None })).transpose()?;
     let encode = move || {
+        let none = Changes { layout, through: after, ..Changes::default() };
+        if let Some(seen) = seen
+            && let Some(oldest) = seen.unreadable_through(after, |table| selection.has(table))?
+        {
+            return Ok(Changes { end: Some(compacted(after, oldest)), ..none });
+        }
         let (upto, is_left_out, mut ends) =
             (final_revision(&view, &selection), is_left_out(&view, &selection), Vec::new());
         let piece = encode_changes(&view, &Arc::new(selection), after..upto, u64::MAX, |revision, end| {
             ends.push((revision, end))
         })?;
+        if piece.lines.len() > max_bytes && !is_left_out {
+            return Ok(Changes { needed_bytes: piece.lines.len(), ..none });
+        }
         let mut start = 0;
         let line = |(revision, end)| (revision, piece.lines.slice(std::mem::replace(&mut start, end)..end));
         ends.retain(|_| !is_left_out);
-        Ok(Changes { layout, through: piece.through, lines: ends.into_iter().map(line).collect(), end: piece.end })
+        Ok(Changes { through: piece.through, lines: ends.into_iter().map(line).collect(), end: piece.end, ..none })
     };
+    let _encoder = memory.encoders.acquire().await;
     group.read_blocking(encode).await
 }

@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
+use bytes::Bytes;
+
+use super::memory::{FeedMemory, ReservedLines, UNCOUNTED_BYTES};
 use super::read_changes::{Piece, encode_changes};
 use super::selection::Selection;
 use crate::model::Failure;
@@ -45,7 +48,13 @@ pub(super) struct Shared {
 impl Shared {
     /// The changes after a position. A watcher that is behind, or within a piece, gets the changes up to the beginning
     /// of the next piece.
-    pub(super) async fn after(&self, all: &Selections, position: u64, view: View) -> Result<Piece, Failure> {
+    pub(super) async fn after(
+        &self,
+        all: &Selections,
+        memory: &FeedMemory,
+        position: u64,
+        view: View,
+    ) -> Result<Piece, Failure> {
         let mut last = self.last.lock().await;
         let next = last.partition_point(|piece| piece.after < position);
         if let Some(piece) = last.get(next) {
@@ -54,20 +63,27 @@ impl Shared {
             }
             let upto = piece.after;
             drop(last);
-            return self.read(view, position, upto).await;
+            return self.read(memory, view, position, upto).await;
         }
         if let Some(end) = last.back().map(|piece| piece.through).filter(|end| *end > position) {
             drop(last);
-            return self.read(view, position, end).await;
+            return self.read(memory, view, position, end).await;
         }
         let upto = view.revision();
-        let piece = self.read(view, position, upto).await?;
+        let piece = self.read(memory, view, position, upto).await?;
         if piece.through == position {
             return Ok(piece);
         }
         if last.back().is_some_and(|before| before.through != position) {
             last.clear();
         }
+        // The cache has a limit of its own, and must not keep a reservation that others wait for.
+        let is_cached = piece.lines.len() <= all.room();
+        let piece = if is_cached && piece.lines.len() > UNCOUNTED_BYTES {
+            Piece { lines: Bytes::copy_from_slice(&piece.lines), ..piece }
+        } else {
+            piece
+        };
         last.push_back(piece.clone());
         let (mut bytes, room) = (last.iter().map(|piece| piece.lines.len()).sum::<usize>(), all.room());
         while bytes > room
@@ -78,22 +94,41 @@ impl Shared {
         Ok(piece)
     }
 
-    async fn read(&self, view: View, after: u64, upto: u64) -> Result<Piece, Failure> {
-        read(view, self.selection.clone(), after, upto, u64::MAX).await
+    async fn read(&self, memory: &FeedMemory, view: View, after: u64, upto: u64) -> Result<Piece, Failure> {
+        read(memory, view, self.selection.clone(), after, upto, u64::MAX).await
     }
 }
 
 /// Encodes a piece, on another thread if it may have to wait for the disk.
 pub(super) async fn read(
+    memory: &FeedMemory,
     view: View,
     selection: Arc<Selection>,
     after: u64,
     upto: u64,
     most: u64,
 ) -> Result<Piece, Failure> {
-    let work = move || encode_changes(&view, &selection, after..upto, most, |_, _| ());
-    let encoded = crate::world::spawn_blocking(work).await;
-    encoded.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?.map_err(unreadable)
+    let encode = async |upto| {
+        let (view, selection, _encoder) = (view.clone(), selection.clone(), memory.encoders.acquire().await);
+        let work = move || encode_changes(&view, &selection, after..upto, most, |_, _| ());
+        let encoded = crate::world::spawn_blocking(work).await;
+        encoded.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?.map_err(unreadable)
+    };
+    let mut piece = encode(upto).await?;
+    let bytes = piece.lines.len();
+    if bytes <= UNCOUNTED_BYTES {
+        return Ok(piece);
+    }
+    let permit = match memory.try_reserve(bytes) {
+        Some(permit) => permit,
+        None => {
+            piece.lines = Bytes::new();
+            let permit = memory.reserve(bytes).await?;
+            piece = encode(piece.through).await?;
+            permit
+        }
+    };
+    Ok(Piece { lines: Bytes::from_owner(ReservedLines { lines: piece.lines, _permit: permit }), ..piece })
 }
 
 pub(super) fn unreadable(error: StoreError) -> Failure {

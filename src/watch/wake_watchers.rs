@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::memory::FeedMemory;
 use super::shared::Selections;
 use crate::model::{Code, Failure};
 use crate::replication::Group;
@@ -38,6 +39,7 @@ pub(super) struct FeedState {
 pub struct Feeds {
     pub(super) group: Group,
     pub(super) selections: Selections,
+    pub(super) memory: FeedMemory,
     state: watch::Sender<FeedState>,
     watchers: AtomicUsize,
     /// Whether the task is running.
@@ -48,7 +50,14 @@ impl Feeds {
     /// The feeds of `group`.
     pub fn new(group: Group) -> Arc<Feeds> {
         let (state, watchers, runs) = (watch::Sender::default(), AtomicUsize::new(0), AtomicBool::new(false));
-        Arc::new(Feeds { group, selections: Selections::default(), state, watchers, runs })
+        Arc::new(Feeds {
+            group,
+            selections: Selections::default(),
+            memory: FeedMemory::default(),
+            state,
+            watchers,
+            runs,
+        })
     }
 
     /// Counts a watcher until the returned guard is dropped.

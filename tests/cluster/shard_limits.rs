@@ -96,3 +96,33 @@ async fn a_move_that_outlasts_the_default_timeout_succeeds() {
     .await;
     assert!(mover.wait().unwrap().success());
 }
+
+#[tokio::test]
+async fn watchers_take_turns_with_a_large_change() {
+    for cluster in [three_shards().await, vec![Cluster::start(1).await]] {
+        let sql = async |query: &str| {
+            cluster[0].post(1, "/v1/sql?timeout=60s", json!({"query": query, "write": true})).await.expect(200)
+        };
+        sql("CREATE TABLE t (id INT, x TEXT, n INT); INSERT INTO t VALUES (1, hex(zeroblob(500000)), 0)").await;
+        let mut feeds = Vec::new();
+        for _ in 0..30 {
+            feeds.push(cluster[0].http.get(cluster[0].url(1, "/v1/tables/t/changes?limit=1")).send().await.unwrap());
+        }
+        sql("UPDATE t SET n = 1").await;
+        let bodies = futures::future::try_join_all(feeds.into_iter().map(reqwest::Response::bytes)).await.unwrap();
+        assert!(bodies.iter().all(|body| (2_000_000..2_001_000).contains(&body.len())));
+    }
+}
+
+#[tokio::test]
+async fn initial_rows_come_once_if_the_node_goes_while_they_are_used() {
+    let mut shards = with_large_rows("0", 20).await;
+    let mut watch = spawn(&shards[0], "watch t --initial --limit 1 -o jsonl --timeout 60s");
+    watch.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    shards[0].kill(1);
+    shards[0].spawn(1);
+    shards[0].leader().await;
+    shards[0].type_in("delete t 0", 0);
+    let text = String::from_utf8(watch.wait_with_output().unwrap().stdout).unwrap();
+    assert_eq!(["row_id", "first", "delete"].map(|word| text.matches(word).count()), [21, 1, 1]);
+}

@@ -262,3 +262,38 @@ fn scripts_get_whole_lines_and_usable_hints() {
         ddb watch t $since --no-follow
     "#);
 }
+
+#[test]
+fn a_feed_hides_an_earlier_table_of_its_name_in_another_shard() {
+    run(r#"
+        export HOME=$PWD XDG_CONFIG_HOME=$PWD
+        echo 'a long password' > password
+        ddb user create root admin --password-file password
+        ddb login root --password-file password
+        ddb auth on --yes
+        ddb table create t id s --shards 1
+        ddb watch t --cursor c --no-follow
+        ddb insert t 1 s=secret
+        ddb table rename t hidden
+        ddb table create t id s
+        ddb user create sara read:t --no-password
+        ddb watch t --since "$(cat c)" --no-follow | grep secret
+        DDB_TOKEN=$(ddb token create own read:t --user sara)
+        export DDB_TOKEN
+        fails 5 ddb watch t --since "$(cat c)" --no-follow > feed
+        test ! -s feed
+    "#);
+}
+
+#[test]
+fn a_query_that_fails_midway_replaces_no_table() {
+    run(r#"
+        ddb table create t id:int v:text
+        query="WITH n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n) SELECT id, iif(id < 900, hex(zeroblob(400)), json('x' || id)) v FROM n"
+        for format in csv jsonl; do
+            fails 2 ddb sql "$query" -o $format > rows
+            test "$(wc -l < rows)" -gt 100
+            fails 8 ddb import t - --replace-table --yes < rows
+        done
+    "#);
+}

@@ -182,3 +182,37 @@ fn the_former_majority_of_a_recovered_main_is_fenced_off() {
         assert_eq!(read(scene, 4, "b"), "1");
     });
 }
+
+#[test]
+fn a_recovered_shard_keeps_rows_whose_name_is_taken_and_no_key_across_shards() {
+    for (shard, survivor, name) in [(0, 3, "a"), (1, 6, "b")] {
+        play_seed(1, NODES, |scene| {
+            let create = |scene: &mut Scene, name: &str, column: &str, shard: u64| {
+                succeed(
+                    scene,
+                    1,
+                    "POST",
+                    "/v1/tables",
+                    json!({"name": name, "columns": ["id:int", column], "shards": [shard]}),
+                );
+            };
+            begin_without(scene, survivor);
+            scene.restart(survivor);
+            create(scene, "parent", "n", shard);
+            create(scene, "child", "n:int:references=parent", shard);
+            assert!((0..500).any(|_| read(scene, survivor, "child") == "row_not_found"));
+            scene.kill(survivor);
+            sql(scene, &format!("ALTER TABLE {name} RENAME TO archive"));
+            create(scene, name, "n", 2);
+            sql(scene, "ALTER TABLE child DROP CONSTRAINT child_n_fkey");
+            move_table(scene, "parent", 2);
+            succeed(scene, 1, "PUT", "/v1/tables/parent/rows/5", json!({"data": {}}));
+            recover(scene, survivor);
+            read_all(scene, survivor);
+            let list = send(scene, survivor, "GET", "/v1/tables");
+            let mut names = list["tables"].as_array().unwrap().iter().filter_map(|table| table["name"].as_str());
+            assert_eq!(read(scene, 8, names.find(|own| own.contains("_recovered_")).unwrap()), "1");
+            succeed(scene, 8, "PUT", "/v1/tables/child/rows/1", json!({"data": {"n": 5}}));
+        });
+    }
+}

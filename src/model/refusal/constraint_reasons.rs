@@ -18,7 +18,7 @@ macro_rules! with_constraint_reasons { ($($earlier:tt)*) => { with_shard_reasons
     /// The columns that a key refers to are missing or not unique.
     NoParentKey { table: String, columns: Names, parent: String } BadRequest
         "({columns}) of table \"{table}\" must refer to a primary key or unique columns of table \"{parent}\"" nothing changed
-        hint "a foreign key needs a unique index over exactly the columns that it refers to";
+        hint "a foreign key needs a unique index over exactly the columns that it refers to; name them if they are not a declared primary key";
     /// The actions of foreign keys would change too much.
     ActionsTooLarge { rows: u64, bytes: u64 } TooLarge "foreign keys would change more than {rows} rows or {bytes} bytes"
         nothing written hint "change or delete the referring rows first: ddb delete TABLE --where FILTER";

@@ -76,15 +76,19 @@ impl KeyColumn {
     }
 }
 
+impl Table {
+    /// The indexes that may be its primary key, if that is not known: release 0.2 did not record it.
+    pub fn candidate_keys(&self) -> impl Iterator<Item = &Index> {
+        let is_required = |id: &u32| self.place_of(*id).is_some_and(|place| self.columns[place].not_null);
+        let is_unknown = self.hides_ids() && self.primary_key().is_none();
+        self.indexes.iter().filter(move |index| is_unknown && index.unique && index.columns.iter().all(is_required))
+    }
+}
+
 /// The columns that a key refers to.
 fn referenced(parent: &Table, key: &ForeignKey) -> Option<Vec<KeyColumn>> {
     let of = |index: &Index| {
         index.columns.iter().map(|id| Some(KeyColumn::at(parent, parent.place_of(*id)?))).collect::<Option<_>>()
-    };
-    // Release 0.2 did not record which unique index is the primary key.
-    let may_be_key = |index: &&Index| {
-        index.unique
-            && index.columns.iter().all(|id| parent.place_of(*id).is_some_and(|place| parent.columns[place].not_null))
     };
     let named = |name: &String| {
         let alike = || parent.columns.iter().position(|column| column.name.eq_ignore_ascii_case(name));
@@ -96,7 +100,7 @@ fn referenced(parent: &Table, key: &ForeignKey) -> Option<Vec<KeyColumn>> {
     let columns: Vec<KeyColumn> = match parent.primary_key() {
         _ if !key.references.is_empty() => key.references.iter().map(named).collect::<Option<_>>()?,
         Some(index) => of(index)?,
-        None if parent.hides_ids() => of(parent.indexes.iter().find(may_be_key)?)?,
+        None if parent.hides_ids() => of(parent.candidate_keys().next()?)?,
         None => vec![KeyColumn::row_id(parent)],
     };
     Some(columns).filter(|columns| columns.len() == key.columns.len())
@@ -161,6 +165,11 @@ impl Link {
                 self.child.key_prefix(index, &self.key)?.into_iter().map(position).collect::<Option<_>>()?,
             ))
         })
+    }
+
+    /// Whether it names no columns, and several may be the parent's primary key.
+    pub fn is_ambiguous(&self) -> bool {
+        self.key.references.is_empty() && self.parent.as_ref().is_some_and(|parent| parent.candidate_keys().count() > 1)
     }
 
     /// The ids of the parent's columns; none if some are missing.

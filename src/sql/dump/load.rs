@@ -13,7 +13,7 @@ use crate::model::{
 };
 use crate::sql::lexer::lex;
 use crate::sql::read_sqlite_file::quoted;
-use crate::sql::script::{column_of, convert_value, row_id};
+use crate::sql::script::{ID_SEQUENCE, column_of, convert_value, row_id};
 use crate::sql::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use crate::store::{Build, RaftMetadata, Store};
 
@@ -96,16 +96,19 @@ impl StagedDump {
         for Object { name, .. } in objects.iter().filter(|object| object.kind == "table") {
             let table = store.view().table(&normalize_name(name))?;
             self.copy_rows(name, &table, &mut loader, &mut rows).map_err(|error| refused(error, "table", name))?;
-            let last =
-                self.connection.query_row("SELECT max(seq) FROM sqlite_sequence WHERE name = ?", [name], |row| {
-                    row.get::<_, i64>(0)
-                });
-            // There is no such table, or no row for this one.
-            if let Ok(last) = last {
-                loader.execute(&format!(
-                    "INSERT INTO sqlite_sequence VALUES ({}, {last})",
-                    sql_literal(&Value::Text(table.name.clone()))
-                ))?;
+            for suffix in ["", ID_SEQUENCE] {
+                let last = self.connection.query_row(
+                    "SELECT max(seq) FROM sqlite_sequence WHERE name = ?",
+                    [name.clone() + suffix],
+                    |row| row.get::<_, i64>(0),
+                );
+                // There is no such table, or no row for this one.
+                if let Ok(last) = last {
+                    loader.execute(&format!(
+                        "INSERT INTO sqlite_sequence VALUES ({}, {last})",
+                        sql_literal(&Value::Text(table.name.clone() + suffix))
+                    ))?;
+                }
             }
         }
         let view = store.view();

@@ -110,3 +110,11 @@ fn values_that_change_are_reported() {
     assert!(rounded.contains("changes 2 of its values, such as 0.004 to 0.00"), "{rounded}");
     assert!(ids.contains("1 to '1'"), "{ids}");
 }
+
+#[test]
+fn ids_and_numbers_of_one_table_both_continue() {
+    let tables =
+        Tables::with("CREATE TABLE t (id INTEGER PRIMARY KEY, n SERIAL); INSERT INTO t VALUES (7, 3); DELETE FROM t");
+    let loaded = Tables::with(&dump(&load(&dump(&tables.store.view()), false).unwrap()));
+    assert_eq!(shown(&loaded.write("INSERT INTO t DEFAULT VALUES RETURNING *").unwrap()[0].rows), "8,4");
+}

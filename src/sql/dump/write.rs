@@ -8,6 +8,7 @@ use crate::model::{
     Action, ColumnDefault, ColumnType, ForeignKey, Ids, Index, IndexState, KeyRange, Row, Table, Value,
     quote_if_needed, sql_literal,
 };
+use crate::sql::script::ID_SEQUENCE;
 use crate::sql::views::create_view;
 use crate::sql::write_sqlite_file::declared;
 use crate::store::{StoreError, View};
@@ -43,20 +44,22 @@ impl Dump {
     /// The statements that keep new rows of these tables from getting the numbers of deleted ones.
     pub(crate) fn sequences(view: &View, all: &[Arc<Table>]) -> Result<String, StoreError> {
         let mut rows = String::new();
-        for table in all
-            .iter()
-            .filter(|table| table.view().is_none() && (table.auto_column().is_some() || table.ids() == Ids::Int))
-        {
-            let mut last = view.last_number(table)?;
-            if let (None, Some((_, Row { id: Value::Int(id), .. }))) =
-                (table.auto_column(), view.range_back(table, &KeyRange::default()).next().transpose()?)
-            {
-                last = last.max(id);
+        let mut add = |name: String, last: i64| {
+            rows += &format!("INSERT INTO sqlite_sequence VALUES({},{last});\n", sql_literal(&Value::Text(name)));
+        };
+        for table in all.iter().filter(|table| table.view().is_none()) {
+            let mut name = table.name.clone();
+            if table.auto_column().is_some() {
+                add(name.clone(), view.last_number(table)?);
+                name += ID_SEQUENCE;
             }
-            rows += &format!(
-                "INSERT INTO sqlite_sequence VALUES({},{last});\n",
-                sql_literal(&Value::Text(table.name.clone()))
-            );
+            if table.ids() == Ids::Int {
+                let deleted = view.last_deleted_id(table)?;
+                match view.range_back(table, &KeyRange::default()).next().transpose()? {
+                    Some((_, Row { id: Value::Int(id), .. })) => add(name, deleted.max(id)),
+                    _ => add(name, deleted),
+                }
+            }
         }
         Ok(rows)
     }

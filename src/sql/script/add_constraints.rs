@@ -76,6 +76,9 @@ impl Executor<'_> {
                 key.references =
                     key.references.iter().map(|name| spelled(parent, name).unwrap_or_else(|_| name.clone())).collect();
                 key.table.clone_from(&parent.name);
+                if let ([], [only]) = (&key.references[..], &parent.candidate_keys().collect::<Vec<_>>()[..]) {
+                    key.references = parent.index_columns(only).into_iter().map(String::from).collect();
+                }
             }
             Ok(Alteration::Constrain(Constraint::AddForeignKey(key)))
         };

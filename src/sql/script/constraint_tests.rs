@@ -221,3 +221,26 @@ fn a_json_boolean_survives_json_functions() {
     let rows: Vec<_> = view.scan(&view.table("t").unwrap(), None).map(|row| row.unwrap().1.values).collect();
     assert_eq!(shown(&rows), "1,true 2,1 3,false");
 }
+
+#[test]
+fn the_primary_key_of_an_old_table_is_not_guessed() {
+    let tables = Tables::new();
+    tables
+        .write("CREATE TABLE p (k INTEGER, n INT NOT NULL UNIQUE, PRIMARY KEY (k)); CREATE TABLE q (k INT PRIMARY KEY)")
+        .unwrap();
+    tables.apply(Write::RaiseEdition { to: 3 }, None).unwrap();
+    refuses(&tables, "CREATE TABLE c (p INT REFERENCES p)", Code::BadRequest);
+    tables.write("CREATE TABLE c (p INT PRIMARY KEY REFERENCES p (k), q INT REFERENCES q)").unwrap();
+    assert!(tables.store.view().table("c").unwrap().foreign_keys().all(|key| key.references == ["k"]));
+    refuses(&tables, "ALTER TABLE c ALTER COLUMN p DROP NOT NULL", Code::BadSql);
+}
+
+#[test]
+fn another_spelling_of_a_number_replaces_no_row() {
+    let tables = Tables::with(
+        "CREATE TABLE t (v PRIMARY KEY, x); INSERT INTO t VALUES ('1.1', 1); REPLACE INTO t VALUES ('1.1', 2)",
+    );
+    for (verb, clause) in [("REPLACE", ""), ("INSERT OR IGNORE", ""), ("INSERT", "ON CONFLICT DO UPDATE SET x = 3")] {
+        refuses(&tables, &format!("{verb} INTO t VALUES ('1.10', 3) {clause}"), Code::UniqueViolation);
+    }
+}

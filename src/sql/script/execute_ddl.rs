@@ -8,11 +8,11 @@ use super::executor::{Executor, column_of};
 use super::translate_columns::Constraints;
 use super::translate_ddl::{Declared, NewTable};
 use crate::model::{
-    Alteration, Cell, Column, ColumnDefault, ColumnSpec, Constraint, Definition, Failure, KeyMode, Need, Precondition,
-    PutMode, RowKey, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write,
+    Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, Failure, KeyMode, Need,
+    Precondition, PutMode, RowKey, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write,
 };
 use crate::mutants::{Mutant, on};
-use crate::sql::error::SqlError;
+use crate::sql::error::{SqlError, bad};
 
 /// The memory for a column of a new table: in its statement, its step, its schema and its change record.
 const COLUMN_BYTES: usize = 256;
@@ -48,7 +48,12 @@ impl Executor<'_> {
             }
             Declared::DropTable { name, if_exists: true } if self.existing(name)?.is_none() => None,
             Declared::DropTable { name, .. } => {
-                let name = &self.altered(name)?.name;
+                let Table { name, ttl, .. } = &*self.altered(name)?;
+                if ttl.is_some() && self.statements.rename_a_table() {
+                    self.notes.warn(format!(
+                        "the expiry of table \"{name}\" went with it; set it again with ddb table alter"
+                    ));
+                }
                 self.step(name, Write::DropTable { name: name.clone() }).map(|()| None)?
             }
             Declared::DropIndex { name, if_exists } => {
@@ -106,7 +111,7 @@ impl Executor<'_> {
                 table.name
             ));
         }
-        if table.columns.iter().any(|column| column.name == "id" && column.kind == crate::model::ColumnType::Any) {
+        if table.columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Any) {
             let warning = "has no type, so it keeps numbers as text, which no number in another such column equals";
             self.notes.warn(format!("column \"id\" of table \"{name}\" {warning}; declare it INTEGER or TEXT"));
         }
@@ -139,6 +144,11 @@ impl Executor<'_> {
             // Its index would get a name that is taken, as after a column was renamed.
             Alteration::Add(spec) if spec.unique && spec.default.is_none() && table.index(&spec.name).is_ok() => {
                 (spec.unique, key) = (false, Some(vec![spec.name.clone()]));
+            }
+            Alteration::Constrain(Constraint::SetNotNull(column, false))
+                if table.primary_key().is_some_and(|key| table.index_columns(key).contains(&column.as_str())) =>
+            {
+                return Err(bad(&format!("column \"{column}\" is in a primary key")).into());
             }
             Alteration::Drop { column } => {
                 for index in &table.indexes {

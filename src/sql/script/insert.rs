@@ -9,8 +9,8 @@ use super::update_delete::{delete, put};
 use super::upsert::Upserts;
 use super::validate::Verdict;
 use crate::model::{
-    Cell, Column, ColumnDefault, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep, SqlResult,
-    Table, TableRight, Value, Write,
+    Cell, Column, ColumnDefault, ColumnType, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep,
+    SqlResult, Table, TableRight, Value, Write,
 };
 use crate::sql::error::{SqlError, bad};
 
@@ -99,6 +99,7 @@ impl Executor<'_> {
         let mut replaced = Vec::new();
         loop {
             let Some(refusal) = self.try_write(table, write.clone())? else { return Ok(Some(replaced)) };
+            self.check_same_texts(table, &write, &refusal)?;
             let null = match refusal.reason() {
                 Reason::NullValue { table: own, column } if *own == table.name => table.column(column).ok(),
                 _ => None,
@@ -133,6 +134,23 @@ impl Executor<'_> {
                 _ => return Err(self.refused(&refusal)),
             }
         }
+    }
+
+    /// Refuses to resolve a conflict between texts such as `'1.1'` and `'1.10'`, which only the index of an untyped column takes
+    /// for the same.
+    pub(super) fn check_same_texts(&self, table: &Table, write: &Write, refusal: &Refusal) -> Result<(), SqlError> {
+        let (Write::Put { cells, .. }, Some((columns, other))) = (write, clash(table, refusal)) else { return Ok(()) };
+        for (name, cell) in cells.iter().filter(|(name, _)| columns.contains(name)) {
+            if let (Ok(place), Cell::Exact(Value::Text(new))) = (table.column(name), cell)
+                && table.columns[place].kind == ColumnType::Any
+                && let Some(row) = self.draft.view().row(table, &RowKey::new(table, &other).map_err(Failure::from)?)?
+                && matches!(&row.values[place], Value::Text(old) if !old.eq_ignore_ascii_case(new))
+            {
+                self.note(table, &other, false);
+                return Err(self.refused(refusal));
+            }
+        }
+        Ok(())
     }
 
     /// Records an inserted row for `last_insert_rowid()`, which is its number if the table has a numbered column.

@@ -71,6 +71,7 @@ pub(super) use executor::column_of;
 pub(super) use update_delete::row_id;
 
 pub(super) use last_write::LastWrite;
+pub(super) use new_ids::ID_SEQUENCE;
 pub use new_ids::{NewIds, ReservedIds};
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
 pub use statements::{Statements, Syntax};

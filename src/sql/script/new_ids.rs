@@ -9,6 +9,9 @@ use super::executor::Executor;
 use crate::model::{Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write};
 use crate::sql::error::SqlError;
 
+/// In `sqlite_sequence`, it follows the name of a table with a numbered column for the row of its ids.
+pub(in crate::sql) const ID_SEQUENCE: &str = ".id";
+
 /// Integer row ids that are reserved for this request, by table.
 pub type ReservedIds = BTreeMap<String, Range<i64>>;
 
@@ -106,9 +109,9 @@ impl Executor<'_> {
         let mut query = self.prepare(&session, own.rows.as_deref().unwrap_or_default())?;
         for row in self.answer(&mut query, &[])? {
             let [Value::Text(name), Value::Int(last), ..] = &row[..] else { continue };
-            let table = self.named(name)?;
+            let table = self.named(name.trim_end_matches(ID_SEQUENCE))?;
             let claim = Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last });
-            if table.auto_column().is_some() {
+            if table.auto_column().is_some() && !name.ends_with(ID_SEQUENCE) {
                 if self.draft.view().last_number(&table)? < *last {
                     self.step(&table.name, claim)?;
                 }
@@ -120,7 +123,10 @@ impl Executor<'_> {
                     Ok(count) => {
                         self.write_all(&table, vec![Write::ReserveIds { table: table.name.clone(), count }])?
                     }
-                    Err(_) => self.step(&table.name, claim)?,
+                    Err(_) if table.auto_column().is_none() => self.step(&table.name, claim)?,
+                    Err(_) => self
+                        .notes
+                        .warn(format!("new ids of table \"{}\" begin at {next}, far below its last one", table.name)),
                 }
             }
         }

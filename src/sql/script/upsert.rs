@@ -91,6 +91,7 @@ impl<'s> Upserts<'s> {
             run.inserted(table, &id)?;
             return Ok(Some(id));
         };
+        run.check_same_texts(table, &write, &refusal)?;
         if let (Some((columns, other)), Write::Put { cells, .. }) = (clash(table, &refusal), &write) {
             let (new_id, mut values) = (table.ids().value(&id), table.defaults());
             table.fill(&new_id, cells.clone(), &mut values).map_err(Failure::from)?;

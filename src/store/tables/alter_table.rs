@@ -93,7 +93,9 @@ impl WriteExecutor<'_, '_> {
                 self.catalog.access.check_for(who, Need::Table(TableRight::Schema, parent))?;
             }
             link.parent.iter().filter(|_| !is_own).try_for_each(|parent| parent.check_settled())?;
-            if link.parents.is_none() {
+            if link.is_ambiguous() {
+                return Err(link.mismatch().into());
+            } else if link.parents.is_none() {
                 // A later statement may add the unique index.
                 self.catalog.key_work.check_all_later(&link, false);
             }

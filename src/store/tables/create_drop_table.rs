@@ -37,7 +37,11 @@ impl WriteExecutor<'_, '_> {
         if self.catalog.tables.contains_key(name) {
             return Err(Reason::TableExists { table: name.into() }.into());
         }
-        if self.catalog.tables.len() >= limits::MAX_TABLES && self.catalog.shown() >= limits::MAX_TABLES {
+        // A hashed table is committed before its parts are created.
+        if self.catalog.tables.len() >= limits::MAX_TABLES
+            && self.catalog.shown() >= limits::MAX_TABLES
+            && self.catalog.hashed(name).is_none()
+        {
             return Err(Reason::TooManyTables { most: limits::MAX_TABLES as u64 }.into());
         }
         let id = self.catalog.shared_id(name).unwrap_or(self.catalog.counters.next_table);

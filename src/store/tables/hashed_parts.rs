@@ -93,7 +93,8 @@ impl WriteExecutor<'_, '_> {
         Ok(())
     }
 
-    fn alter_part(&mut self, key: &str, steps: &[Write]) -> Result<(), StoreError> {
+    /// Makes changes that follow from the catalog, which cannot be refused any more.
+    pub(super) fn alter_part(&mut self, key: &str, steps: &[Write]) -> Result<(), StoreError> {
         match self.all_or_nothing(|step| steps.iter().try_for_each(|write| step.execute(write).map(drop))) {
             Err(ApplyError::Fatal(error)) => return Err(error),
             // They were tried on the same schema, and do not depend on rows.

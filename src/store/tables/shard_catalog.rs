@@ -151,6 +151,7 @@ impl WriteExecutor<'_, '_> {
         local.closed_at =
             closed.into_iter().map(|key| (key, *local.closed_at.get(&key).unwrap_or(&self.revision))).collect();
         local.copies.retain(|(job, _), _| moves.contains_key(job));
+        self.reconcile_whole_tables(&local)?;
         self.replay_schema_logs(&local)?;
         let before = self.catalog.shard.clone().unwrap_or_default();
         // Or the table would go with its old name.

@@ -5,11 +5,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::apply::{ApplyError, WriteExecutor};
+use super::catalog::Catalog;
 use super::local_shard::LocalShard;
 use super::shard_catalog::store;
 use crate::model::{
-    MAIN, Reason, ShardId, ShardMap, ShardNodes, ShardState, Table, hidden_parts, move_job, placement_key,
+    Alteration, Constraint, Definition, Distribution, MAIN, Reason, ShardId, ShardMap, ShardNodes, ShardState, Table,
+    Write, hidden_parts, is_hidden, move_job, placement_key,
 };
+use crate::store::error::StoreError;
 
 impl LocalShard {
     /// Whether it may adopt a newer map: one from the main that it follows, which knows of its recovery.
@@ -70,6 +73,40 @@ impl WriteExecutor<'_, '_> {
             self.catalog.tables.values().map(|entry| entry.table.clone()).filter(is_incomplete).collect();
         tables.iter().try_for_each(|table| self.discard_table(table))?;
         Ok(store(self.catalog, self.batch, local)?)
+    }
+
+    /// After a recovery: renames the tables whose names are taken in `newest`, and drops the foreign keys whose parents have left.
+    /// Those keys were dropped by lost writes, or their parents could not have moved.
+    pub(super) fn reconcile_whole_tables(&mut self, newest: &LocalShard) -> Result<(), StoreError> {
+        // Neither map allows these changes.
+        let Some(local) = self.catalog.shard.take_if(|own| own.recovered_as.is_some() && newest.map.is_active(own.id))
+        else {
+            return Ok(());
+        };
+        let is_here = |name: &str| newest.map.distribution(name) == Distribution::whole(local.id);
+        let whole_tables = |catalog: &Catalog| -> Vec<Arc<Table>> {
+            let shown = catalog.tables.values().map(|entry| &entry.table).filter(|own| !is_hidden(&own.name));
+            shown
+                .filter(|own| own.view().is_none() && !local.map.distribution(&own.name).is_hashed())
+                .cloned()
+                .collect()
+        };
+        for name in whole_tables(self.catalog).iter().map(|table| &table.name) {
+            if let Some(to) = newest.map.recovered_name(name, local.id, local.map.revision).filter(|to| is_here(to)) {
+                tracing::warn!(
+                    "the name of table \"{name}\" has passed on since this copy was made; its rows are in \"{to}\""
+                );
+                self.alter_part(name, &[Write::Define(Definition::RenameTable { name: name.clone(), to })])?;
+            }
+        }
+        for table in whole_tables(self.catalog).iter().filter(|table| is_here(&table.name)) {
+            for key in table.foreign_keys().filter(|key| !is_here(&key.table)) {
+                let drop = Alteration::Constrain(Constraint::Drop(key.name.clone()));
+                self.alter_part(&table.name, &[Write::alter_table(table.name.clone(), vec![drop])])?;
+            }
+        }
+        self.catalog.shard = Some(local);
+        Ok(())
     }
 
     pub(super) fn follow_main(&mut self, nodes: &ShardNodes, former_ids: &BTreeSet<String>) -> Result<(), ApplyError> {

@@ -1,0 +1,59 @@
+//! Limits the memory of a node's feeds. A revision is one line of any size, and each watcher may need a copy of its own.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+
+use crate::model::{Code, Failure};
+
+/// Pieces up to this size are not counted.
+pub(super) const UNCOUNTED_BYTES: usize = 128 << 10;
+
+/// The most bytes of larger ones. One that has more takes all of it.
+const MAX_BYTES: usize = 48 << 20;
+
+/// The most pieces that are encoded at a time.
+const MAX_ENCODERS: usize = 4;
+
+/// How long a feed waits for other watchers to read their pieces.
+const MAX_WAIT: Duration = Duration::from_secs(20);
+
+pub(super) struct FeedMemory {
+    pub(super) encoders: Semaphore,
+    bytes: Arc<Semaphore>,
+}
+
+impl Default for FeedMemory {
+    fn default() -> FeedMemory {
+        FeedMemory { encoders: Semaphore::new(MAX_ENCODERS), bytes: Arc::new(Semaphore::new(MAX_BYTES)) }
+    }
+}
+
+impl FeedMemory {
+    pub(super) fn try_reserve(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        self.bytes.clone().try_acquire_many_owned(bytes.min(MAX_BYTES) as u32).ok()
+    }
+
+    /// # Errors
+    /// `overloaded`, after which a watcher can resume.
+    pub(super) async fn reserve(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Failure> {
+        let permit = timeout(MAX_WAIT, self.bytes.clone().acquire_many_owned(bytes.min(MAX_BYTES) as u32)).await;
+        let busy = || Failure::new(Code::Overloaded, "other watchers are still reading large changes from this node");
+        permit.ok().and_then(Result::ok).ok_or_else(busy)
+    }
+}
+
+/// Lines that keep their memory reserved.
+pub(super) struct ReservedLines {
+    pub(super) lines: Bytes,
+    pub(super) _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for ReservedLines {
+    fn as_ref(&self) -> &[u8] {
+        &self.lines
+    }
+}
