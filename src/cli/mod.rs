@@ -34,6 +34,7 @@ mod password;
 mod pasted;
 mod print;
 mod progress;
+mod row_output;
 mod rows;
 mod run;
 mod runtime;

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use super::error::CliError;
 use super::print::escape_for_terminal;
 
-static STDOUT_IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
+pub(super) static STDOUT_IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
 static STDERR_IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stderr().is_terminal());
 
 fn write(out: &mut impl Write, is_terminal: bool, bytes: &[u8]) -> io::Result<()> {
@@ -33,14 +33,6 @@ pub(crate) fn result_bytes(bytes: &[u8]) -> Result<(), CliError> {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(CliError::ReaderGone),
         Err(error) => Err(CliError::Output(error)),
-    }
-}
-
-/// Ends rows with a line that is neither JSON nor CSV, so that an import behind a pipe does not take a part for all of them.
-pub(crate) fn mark_incomplete() {
-    if !*STDOUT_IS_TERMINAL {
-        // The command's own error says more.
-        let _ = result("\n\"error: these rows are incomplete\n");
     }
 }
 

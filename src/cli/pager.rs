@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use super::error::{CliError, exit};
 use super::output;
 use super::print::Format;
+use super::row_output::RowOutput;
 use super::signals::PAGED;
 
 /// The default pager.
@@ -23,21 +24,22 @@ pub(crate) struct Pages {
     /// Output that still fits on the screen.
     waiting: String,
     running: Option<Child>,
-    /// Whether an import could read it, and whether it has begun and not ended.
-    is_importable: bool,
-    is_open: bool,
+    /// Takes the place of stdout if an import could read it.
+    rows: Option<RowOutput>,
 }
 
 impl Pages {
     /// Output to stdout; if `wanted`, through a pager if there is one.
     pub(crate) fn new(wanted: bool) -> Pages {
         let wanted = if wanted { pager(|name| env::var(name).ok()).zip(height()) } else { None };
-        Pages { wanted, waiting: String::new(), running: None, is_importable: false, is_open: false }
+        Pages { wanted, waiting: String::new(), running: None, rows: None }
     }
 
     /// The same for rows in this format, which are marked as incomplete unless they end.
     pub(crate) fn for_rows(mut self, format: Format) -> Pages {
-        self.is_importable = matches!(format, Format::Csv | Format::Tsv | Format::Excel | Format::Jsonl);
+        if matches!(format, Format::Csv | Format::Tsv | Format::Excel | Format::Jsonl) {
+            self.rows = Some(RowOutput);
+        }
         self
     }
 
@@ -46,8 +48,9 @@ impl Pages {
     /// # Errors
     /// It could not be written, or the reader has gone.
     pub(crate) fn write(&mut self, text: &str) -> Result<(), CliError> {
-        self.is_open |= !text.is_empty();
-        let Some((pager, height)) = &self.wanted else { return output::result(text) };
+        let Some((pager, height)) = &self.wanted else {
+            return self.rows.as_ref().map_or_else(|| output::result(text), |rows| rows.write(text.as_bytes()));
+        };
         if self.running.is_none() {
             self.waiting += text;
             // The prompt needs a line as well.
@@ -74,7 +77,7 @@ impl Pages {
     /// # Errors
     /// As `write`.
     pub(crate) fn end(mut self) -> Result<(), CliError> {
-        self.is_open = false;
+        self.rows.take().into_iter().for_each(RowOutput::finish);
         output::result(&std::mem::take(&mut self.waiting))?;
         self.wait()
     }
@@ -100,9 +103,6 @@ impl Pages {
 
 impl Drop for Pages {
     fn drop(&mut self) {
-        if self.is_importable && self.is_open {
-            output::mark_incomplete();
-        }
         // After an error, the earlier results are still shown.
         let _ = output::result(&self.waiting);
         let _ = self.wait();

@@ -81,6 +81,7 @@ pub(crate) fn end_if_told() {
 /// Ends the program.
 fn leave(code: u8) {
     remove_unfinished();
+    super::row_output::interrupt();
     std::process::exit(i32::from(code));
 }
 

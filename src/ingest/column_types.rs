@@ -52,6 +52,9 @@ pub(super) struct SeenColumn {
     forms: Option<Vec<DateForm>>,
     /// Whether any value has a comma.
     commas: bool,
+    /// Whether it has codes such as 1E5, and fractions, which show that those are numbers.
+    has_codes: bool,
+    has_fractions: bool,
     /// Texts that may stand for no value, which decide nothing else.
     nulls: Vec<String>,
     pub(super) decimal: Decimal,
@@ -67,6 +70,8 @@ impl SeenColumn {
             empty: true,
             forms: None,
             commas: false,
+            has_codes: false,
+            has_fractions: false,
             nulls: Vec::new(),
             decimal,
             spellings: Spellings::new(),
@@ -79,7 +84,11 @@ impl SeenColumn {
             return self.see_null(word);
         }
         let (kinds, number) = word_kinds(word, &mut self.decimal, options);
-        self.see(kinds, word);
+        // Spreadsheets write exponents with a point or a sign.
+        let is_code = word.contains(['e', 'E']) && !word.contains(['.', '+', '-']);
+        self.has_codes |= is_code;
+        self.has_fractions |= number.is_some_and(|number| number.fract() != 0.0);
+        self.see(if is_code { kinds & !(WHOLE | POINTS | COMMAS) } else { kinds }, word);
         if self.can_be & BOOL != 0 {
             self.spellings.see_boolean(word);
         }
@@ -144,7 +153,8 @@ impl SeenColumn {
 
     /// The type that fits its values, but for those that may stand for none.
     fn own_type(&self) -> ColumnType {
-        KINDS.iter().find(|(flag, _)| self.can_be & flag != 0).map_or(ColumnType::Text, |(_, kind)| *kind)
+        let can_be = if self.has_codes && !self.has_fractions { self.can_be & !(INT | FLOAT) } else { self.can_be };
+        KINDS.iter().find(|(flag, _)| can_be & flag != 0).map_or(ColumnType::Text, |(_, kind)| *kind)
     }
 
     /// The type of the column.
@@ -184,10 +194,8 @@ fn word_kinds(word: &str, decimal: &mut Decimal, options: &Options) -> (u16, Opt
     let (mut kinds, mut float) = (TEXT, None);
     let number = word.strip_prefix('-').unwrap_or(word);
     let leads = number.len() > 1 && number.starts_with('0') && number.as_bytes()[1].is_ascii_digit();
-    // Codes such as 1E5 are not numbers; spreadsheets write exponents with a point or a sign.
-    let code = word.contains(['e', 'E']) && !word.contains(['.', '+', '-']);
     let begins = number.strip_prefix('.').unwrap_or(number).starts_with(|c: char| c.is_ascii_digit());
-    if begins && !leads && !code {
+    if begins && !leads {
         let plain = match spelled(word, false, ColumnType::Float, decimal, options) {
             Ok(Word::Same) => Some(Cow::Borrowed(word)),
             Ok(Word::Made(made)) => Some(made),

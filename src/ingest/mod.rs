@@ -51,6 +51,7 @@ pub use encoding_rs::Encoding;
 pub use header::{free_name, kept as kept_name, made as plain_name};
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
+pub(crate) use reader::INCOMPLETE_MARKER;
 pub use reader::Reader;
 #[cfg(feature = "workbooks")]
 pub use workbook::{Sheet, sheet};

@@ -20,6 +20,9 @@ const DETECTION_BYTES: usize = 64 << 10;
 /// The byte-order mark in UTF-8.
 const MARK: &[u8] = "\u{feff}".as_bytes();
 
+/// Ends the rows of a command that has failed. It is neither JSON nor CSV, and `max_errors` does not leave it out.
+pub(crate) const INCOMPLETE_MARKER: &[u8] = b"\n\"error: these rows are incomplete\n";
+
 /// Reads one file for one table.
 pub struct Reader {
     target: Target,
@@ -33,6 +36,8 @@ pub struct Reader {
     /// How many bytes are needed before searching for the end of a record again.
     enough: usize,
     ended: bool,
+    /// The last bytes of the file, as many as `INCOMPLETE_MARKER` has.
+    tail: Vec<u8>,
     /// The line number of the next record.
     line: u64,
     body: Option<Body>,
@@ -63,6 +68,7 @@ impl Reader {
             look: DETECTION_BYTES,
             enough: 0,
             ended: false,
+            tail: Vec::new(),
             line: 1,
             body: None,
             head: Vec::new(),
@@ -82,6 +88,8 @@ impl Reader {
         if self.stopped.is_some() {
             return Ok(());
         }
+        self.tail.extend(&bytes[bytes.len().saturating_sub(INCOMPLETE_MARKER.len())..]);
+        self.tail.drain(..self.tail.len().saturating_sub(INCOMPLETE_MARKER.len()));
         self.text.drain(..self.at);
         self.at = 0;
         self.decoder.decode(bytes, self.ended, &mut self.text);
@@ -99,6 +107,9 @@ impl Reader {
         }
         if self.text.len() >= self.enough || self.ended {
             self.read();
+        }
+        if self.ended && self.tail == INCOMPLETE_MARKER {
+            self.stop(Failure::new(Code::BadLine, "the rows are incomplete: the command that wrote them has failed"));
         }
         match &self.body {
             Some(Body::Objects(objects)) if !self.target.open && self.options.numbered => objects.check_match(),

@@ -97,3 +97,13 @@ async fn what_would_be_misread_is_refused() {
         assert!(said.contains(cause) && rows.is_empty(), "{file}: {said}{rows}");
     }
 }
+
+#[tokio::test]
+async fn an_exponent_is_a_number_beside_fractions_and_else_a_code() {
+    let cluster = Cluster::start(1).await;
+    cluster.ddb(&["import", "t", "-", "--create"]).write_stdin("id,a,b\n1,1e3,1e3\n2,999.5,7\n").assert().success();
+    assert_eq!(
+        cluster.get(1, "/v1/tables/t/rows/1").await.json["data"],
+        serde_json::json!({"id": 1, "a": 1000.0, "b": "1e3"})
+    );
+}

@@ -10,6 +10,7 @@ use crate::cli::filter_hints::filters;
 use crate::cli::offline_backup;
 use crate::cli::output;
 use crate::cli::print::{Format, Layout, Printer, View, escape, number, plural, text};
+use crate::cli::row_output::RowOutput;
 use crate::cli::rows::{ROW_ID, Shape};
 use crate::client::{Client, Export};
 use crate::model::{ColumnType, Failure, Value};
@@ -83,15 +84,14 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     };
     let skips_header = format == LineFormat::Csv && context.style.no_header;
-    let mut lines = Lines { terminal: context.style.terminal, held: Vec::new(), skips_header, has_output: false };
+    let mut lines = Lines { terminal: context.style.terminal, held: Vec::new(), skips_header, output: RowOutput };
     if let Some(file) = &args.backup {
-        offline_backup::export(file, &args.table, &filters, format, |bytes| lines.write(bytes))
-            .inspect_err(|_| lines.abort())?;
+        offline_backup::export(file, &args.table, &filters, format, |bytes| lines.write(bytes))?;
         return lines.end();
     }
     let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
     let mut export = client.export(&args.table, &words, format).await?;
-    while let Some(bytes) = export.next().await.inspect_err(|_| lines.abort())? {
+    while let Some(bytes) = export.next().await? {
         lines.write(&bytes)?;
     }
     lines.end()
@@ -103,11 +103,13 @@ async fn printed(table: &str, filters: &[String], context: &Context) -> Result<(
     let columns = columns(&client.schema(table).await?);
     let names: Vec<String> = columns.into_iter().map(|(name, _)| name).collect();
     let mut printer = Printer::new(context.format, context.style, names.clone());
-    output::result(&printer.head())?;
+    let output = RowOutput;
+    output.write(printer.head().as_bytes())?;
     let mut rows = Rows::begin(&client, table, filters, names).await?;
-    while let Some(rows) = rows.next().await.inspect_err(|_| output::mark_incomplete())? {
-        output::result(&printer.rows(rows))?;
+    while let Some(rows) = rows.next().await? {
+        output.write(printer.rows(rows).as_bytes())?;
     }
+    output.finish();
     output::result(&printer.foot())
 }
 
@@ -194,8 +196,7 @@ struct Lines {
     held: Vec<u8>,
     /// Whether the rest of the first line is left out.
     skips_header: bool,
-    /// Whether a file or a pipe has got some.
-    has_output: bool,
+    output: RowOutput,
 }
 
 impl Lines {
@@ -205,8 +206,7 @@ impl Lines {
             (bytes, self.skips_header) = (&bytes[end + 1..], false);
         }
         if !self.terminal {
-            self.has_output = true;
-            return output::result_bytes(bytes);
+            return self.output.write(bytes);
         }
         self.held.extend_from_slice(bytes);
         let whole = self.held.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
@@ -215,13 +215,8 @@ impl Lines {
         output::result(&shown)
     }
 
-    fn abort(&self) {
-        if self.has_output {
-            output::mark_incomplete();
-        }
-    }
-
     fn end(self) -> Result<(), CliError> {
+        self.output.finish();
         output::result(&escape(&String::from_utf8_lossy(&self.held)))
     }
 }

@@ -104,11 +104,7 @@ impl<'c> Follower<'c> {
             && self.identity(revision).await.is_some_and(|found| found != identity)
         {
             if !self.watch.initial {
-                let message =
-                    format!("revision {revision} is from another history: the cluster was rebuilt or rolled back");
-                return Err(refused(
-                    Failure::new(Code::Compacted, message).hint("--initial begins with the current rows"),
-                ));
+                return Err(other_history(revision));
             }
             (self.watch.since, self.known) = (None, None);
         }
@@ -124,7 +120,18 @@ impl<'c> Follower<'c> {
                 sleep(PAUSE).await;
                 Ok(())
             }
-            Err(error) => Err(CliError::from(error).map_failure(name_options)),
+            Err(error) => {
+                // A revision that was read once, and does not exist now.
+                if let Some((revision, _)) = self.known.as_ref().filter(|_| error.has_code(Code::BadRequest))
+                    && client
+                        .history(Some(&revision.to_string()))
+                        .await
+                        .is_err_and(|own| own.has_code(Code::BadRequest))
+                {
+                    return Err(other_history(*revision));
+                }
+                Err(CliError::from(error).map_failure(name_options))
+            }
         }
     }
 
@@ -132,6 +139,11 @@ impl<'c> Follower<'c> {
         self.feed = None;
         self.lost.get_or_insert(why);
     }
+}
+
+fn other_history(revision: u64) -> CliError {
+    let message = format!("revision {revision} is from another history: the cluster was rebuilt or rolled back");
+    refused(Failure::new(Code::Compacted, message).hint("--initial begins with the current rows"))
 }
 
 fn refused(failure: Failure) -> CliError {
