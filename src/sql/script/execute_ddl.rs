@@ -58,6 +58,11 @@ impl Executor<'_> {
             }
             Declared::DropIndex { name, if_exists } => {
                 if let Some((table, index)) = self.find_index(name, *if_exists)? {
+                    if self.altered(&table)?.primary_key().is_some_and(|key| key.name == index) {
+                        self.notes.warn(format!(
+                            "index \"{index}\" was the primary key of table \"{table}\", which now takes duplicates"
+                        ));
+                    }
                     self.step(&table, Write::DropIndex { table: table.clone(), index })?;
                 }
                 None

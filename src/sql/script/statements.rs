@@ -128,6 +128,7 @@ impl Syntax {
         cancellation: &QueryCancellation,
     ) -> Result<(), Failure> {
         let (mut key_mode, mut has_begun, mut has_ended) = (KeyMode::default(), false, false);
+        let mut was_off_at_begin = false;
         let several = pieces.iter().filter(|piece| !piece.is_frame).count() > 1;
         for piece in pieces {
             if cancellation.ended().is_some() {
@@ -139,14 +140,20 @@ impl Syntax {
                 .map_err(|failure| if several && !piece.is_frame { place.says(failure) } else { failure })?;
             self.is_query &= matches!(statement, Statement::Read(_)) && !words::ask_for_last_write(&tokens);
             match statement {
-                Statement::ForeignKeys(is_on) => key_mode.is_off = !is_on,
+                // SQLite ignores it after BEGIN, so it must not turn on actions that delete rows.
+                Statement::ForeignKeys(is_on) => key_mode.is_off = !is_on || was_off_at_begin,
                 Statement::DeferForeignKeys(is_on) => key_mode.is_deferred = is_on,
-                Statement::Begin if !has_begun && self.all.is_empty() => has_begun = true,
+                Statement::Begin if !has_begun && self.all.is_empty() => {
+                    (has_begun, was_off_at_begin) = (true, key_mode.is_off)
+                }
                 Statement::Commit | Statement::Rollback if !has_ended => {
                     has_ended = true;
                     self.rolls_back = matches!(statement, Statement::Rollback);
                 }
                 Statement::Begin | Statement::Commit | Statement::Rollback => return Err(one_transaction()),
+                Statement::CheckKeys(_) if has_ended => {
+                    return Err(one_transaction().hint("write PRAGMA foreign_key_check before COMMIT"));
+                }
                 _ if has_ended => return Err(one_transaction()),
                 Statement::Statistics => {}
                 // Dumps empty this table before they fill it. A new table has no last id.

@@ -34,6 +34,7 @@ impl Executor<'_> {
         let (rows, _memory) = self.compute(&table, &mut source, &[])?;
         let has_several = rows.len() > 1;
         let rows = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values)));
+        let rows = self.in_key_order(&table, rows.collect())?;
         // The actions of one row may reach a later one.
         let acts = |action: Action| !matches!(action, Action::NoAction | Action::Restrict);
         let replaces = own.dml.on_clash == OnClash::Replace;
@@ -67,6 +68,23 @@ impl Executor<'_> {
             returning.add(self, &table, &id)?;
         }
         Ok(returning.take())
+    }
+
+    /// Sorts rows, given with their ids, by an `INTEGER PRIMARY KEY` that is not the id. SQLite changes them in that order, which
+    /// decides what conflicts.
+    fn in_key_order<T>(&self, table: &Table, rows: Vec<(String, T)>) -> Result<Vec<(String, T)>, SqlError> {
+        let is_key = |place: &usize| table.primary_key().is_some_and(|key| key.columns == [table.columns[*place].id]);
+        let Some(place) = table.auto_column().filter(|place| rows.len() > 1 && is_key(place)) else { return Ok(rows) };
+        let (view, mut keyed) = (self.draft.view(), Vec::with_capacity(rows.len()));
+        for row in rows {
+            let stored = view.row(table, &RowKey::new(table, &row.0).map_err(Failure::from)?)?;
+            keyed.push((
+                stored.and_then(|own| if let Value::Int(key) = own.values[place] { Some(key) } else { None }),
+                row,
+            ));
+        }
+        keyed.sort_by_key(|(key, _)| *key);
+        Ok(keyed.into_iter().map(|(_, row)| row).collect())
     }
 
     /// Refuses an invalid UPDATE; returns whether SQLite has accepted it.
@@ -193,7 +211,7 @@ impl Executor<'_> {
     /// Deletes rows, except those that the actions of earlier ones have deleted; returns them.
     fn delete_remaining<T>(&mut self, table: &Table, rows: Vec<(String, T)>) -> Result<Vec<(String, T)>, SqlError> {
         let mut deleted = Vec::with_capacity(rows.len());
-        for row in rows {
+        for row in self.in_key_order(table, rows)? {
             match self.try_write(table, delete(table, &row.0))? {
                 None => deleted.push(row),
                 Some(refusal) if matches!(refusal.reason(), Reason::DeletedNotFound { .. }) => {}
