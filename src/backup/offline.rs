@@ -59,14 +59,19 @@ pub fn open_backup(source: &mut dyn Read, file: std::fs::File) -> Result<View, O
         if length == 0 {
             break;
         }
-        for held in reader.take(&piece[..length])? {
-            if revision == 0 {
-                let least = reader.header().map_or(0, |header| header.revision);
-                revision = put(RestoreStep::Begin { least })?;
-            }
-            let name = held.table().map(|table| table.name.clone());
-            if let Some(step) = name.and_then(|name| held.step(TEMPORARY_RESTORE, &name, revision)) {
-                put(step)?;
+        let mut bytes = &piece[..length];
+        while let parts = reader.take_some(std::mem::take(&mut bytes))?
+            && !parts.is_empty()
+        {
+            for held in parts {
+                if revision == 0 {
+                    let least = reader.header().map_or(0, |header| header.revision);
+                    revision = put(RestoreStep::Begin { least })?;
+                }
+                let name = held.table().map(|table| table.name.clone());
+                if let Some(step) = name.and_then(|name| held.step(TEMPORARY_RESTORE, &name, revision)) {
+                    put(step)?;
+                }
             }
         }
     }

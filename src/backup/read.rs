@@ -46,10 +46,29 @@ impl Reader {
     /// # Errors
     /// What is wrong with the file, and where.
     pub fn take(&mut self, bytes: &[u8]) -> Result<Vec<Held>, BadBackup> {
+        let mut held = self.take_some(bytes)?;
+        while let parts = self.take_some(&[])?
+            && !parts.is_empty()
+        {
+            held.extend(parts);
+        }
+        Ok(held)
+    }
+
+    /// As `take`, without the parts. A few bytes may unpack to very many rows.
+    pub(crate) fn check(&mut self, mut bytes: &[u8]) -> Result<(), BadBackup> {
+        while !self.take_some(std::mem::take(&mut bytes))?.is_empty() {}
+        Ok(())
+    }
+
+    /// Adds the next bytes, and returns the first of the complete parts; none if it needs more bytes.
+    pub(crate) fn take_some(&mut self, bytes: &[u8]) -> Result<Vec<Held>, BadBackup> {
         let mut waiting = std::mem::take(&mut self.waiting);
         waiting.extend_from_slice(bytes);
         let (mut used, mut held) = (0, Vec::new());
-        while let Some(length) = self.step(&waiting[used..], &mut held)? {
+        while held.is_empty()
+            && let Some(length) = self.step(&waiting[used..], &mut held)?
+        {
             used += length;
             self.at += length as u64;
         }
@@ -127,8 +146,8 @@ impl Reader {
         }
         let frame = lz4_flex::block::decompress(packed, plain);
         let frame = frame.map_err(|error| self.damaged(&format!("a block cannot be unpacked: {error}")))?;
-        held.extend(self.contents.take(&frame).map_err(|error| BadBackup::at(self.at, error))?);
-        Ok(Some(LENGTHS + packed.len()))
+        held.extend(self.contents.take_some(&frame).map_err(|error| BadBackup::at(self.at, error))?);
+        Ok((!self.contents.is_within_frame()).then_some(LENGTHS + packed.len()))
     }
 
     /// Ends the blocks: their contents must agree with the first line.

@@ -1,7 +1,8 @@
 //! Limits for answers to reads: their memory until the clients have read them, and their time on the threads that also
 //! serve heartbeats and all other requests.
 //!
-//! An answer is refused before it begins or not at all: a running one takes what it needs, and later ones are refused.
+//! An answer is refused before it begins: a running one takes what it needs, and later ones are refused. Only if many grow
+//! at once, to half as much again as the limit, are they broken off.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -19,6 +20,9 @@ const UNCOUNTED_BYTES: usize = 16 << 10;
 /// The memory of a streamed answer as a multiple of a piece: the piece being sent, and rows that were read ahead, both
 /// encoded and decoded.
 const CHUNKS_IN_MEMORY: usize = 5;
+
+/// The most backups and dumps at a time.
+const MAX_TABLE_STREAMS: usize = 32;
 
 /// How much time searches that turn out long may spend on the shared threads before they move to their own: one part in
 /// this many on average, and this much at once.
@@ -101,6 +105,14 @@ impl AnswerLimits {
         self.reserve(extra_bytes + first.len() * CHUNKS_IN_MEMORY).map(Arc::new)
     }
 
+    /// Reserves memory for a backup or a dump. Its beginning does not tell how large its rows are.
+    ///
+    /// # Errors
+    /// `overloaded`.
+    pub(super) fn stream_tables(self: &Arc<Self>) -> Result<Arc<ReservedMemory>, Failure> {
+        self.stream(&[], self.max_bytes / MAX_TABLE_STREAMS)
+    }
+
     /// Whether a search may begin on this thread instead of a separate one.
     pub(super) fn may_scan_inline(&self) -> bool {
         Duration::from_micros(self.inline_until.load(Ordering::Relaxed)) <= self.began.elapsed() + BURST
@@ -138,9 +150,17 @@ impl ReservedMemory {
     }
 
     /// As `chunk`, if later rows may be larger than the first.
-    pub(super) fn next(self: &Arc<Self>, bytes: Vec<u8>) -> Bytes {
-        self.grow_to(bytes.len() * CHUNKS_IN_MEMORY);
-        self.chunk(bytes)
+    ///
+    /// # Errors
+    /// `overloaded`.
+    pub(super) fn next(self: &Arc<Self>, bytes: Vec<u8>) -> Result<Bytes, Failure> {
+        let (needed, own) = (bytes.len() * CHUNKS_IN_MEMORY, self.bytes.load(Ordering::Relaxed));
+        let others = self.answers.reserved.load(Ordering::Relaxed).saturating_sub(own);
+        if needed > own + own / 2 && others > self.answers.max_bytes.saturating_add(self.answers.max_bytes / 2) {
+            return Err(out_of_memory());
+        }
+        self.grow_to(needed);
+        Ok(self.chunk(bytes))
     }
 }
 
@@ -186,12 +206,21 @@ mod tests {
         let answers = AnswerLimits::new(1 << 20);
         let small = answers.stream(&[0; 1_000], 0).unwrap();
         assert!(answers.check().is_ok());
-        let chunk = small.next(vec![0; 1 << 20]);
+        let chunk = small.next(vec![0; 1 << 20]).unwrap();
         assert!(answers.check().is_err());
         drop(small);
         assert!(answers.check().is_err(), "its last piece is still on its way");
         drop(chunk);
         assert_eq!(answers.reserved.load(Ordering::Relaxed), 0);
+    }
+
+    #[test]
+    fn streams_that_all_grow_are_broken_off_and_dumps_are_counted() {
+        let answers = AnswerLimits::new(1 << 20);
+        let streams: Vec<_> = (0..100).filter_map(|_| answers.stream_tables().ok()).collect();
+        assert_eq!(streams.len(), MAX_TABLE_STREAMS);
+        assert_eq!(streams.iter().filter(|own| own.next(vec![0; 100_000]).is_ok()).count(), 2);
+        assert!(streams[0].next(vec![0; 100_100]).is_ok());
     }
 
     #[tokio::test(start_paused = true)]

@@ -32,15 +32,19 @@ impl Session {
         let tables = blocking(move || {
             let tables = view.tables_named(&names)?.map_err(read_error(&group))?;
             let tables: Vec<Arc<Table>> = tables.into_iter().map(|(table, _)| table).collect();
+            Dump::check_names(&tables)?;
             Ok((Dump::new(view, &tables, schema_only), tables))
         });
         let (dump, tables) = tables.await?;
         self.trace.audit.lock().tables = Some(tables.iter().map(|table| table.name.clone()).collect());
         let chunks =
-            stream::try_unfold((dump, self.service.answers.stream(&[], 0)?), |(mut dump, memory)| async move {
+            stream::try_unfold((dump, self.service.answers.stream_tables()?), |(mut dump, memory)| async move {
                 let next = spawn_low_priority(move || (dump.next(), dump)).await;
                 let (next, dump) = next.map_err(|error| Failure::internal(format!("the dump broke off: {error}")))?;
-                Ok(next.transpose().map_err(store_failure)?.map(|chunk| (memory.next(chunk), (dump, memory))))
+                next.transpose()
+                    .map_err(store_failure)?
+                    .map(|chunk| Ok((memory.next(chunk)?, (dump, memory))))
+                    .transpose()
             });
         Ok(Revisioned { value: chunks.boxed(), revision })
     }
@@ -76,10 +80,10 @@ impl Session {
             Ok((backup, first))
         });
         let (backup, first) = begun.await?;
-        let state = (backup, answers.stream(&first, 0)?, first, self.group().clone());
+        let state = (backup, answers.stream_tables()?, first, self.group().clone());
         let chunks = stream::try_unfold(state, move |(mut backup, memory, ready, group)| async move {
             if !ready.is_empty() {
-                return Ok(Some((memory.next(ready), (backup, memory, Vec::new(), group))));
+                return Ok(Some((memory.next(ready)?, (backup, memory, Vec::new(), group))));
             }
             let next = spawn_low_priority(move || (backup.next(), backup)).await;
             let (next, backup) = next.map_err(|error| Failure::internal(format!("the backup broke off: {error}")))?;
@@ -87,7 +91,7 @@ impl Session {
             if next.is_none() && is_whole {
                 group.backed_up(at_ms);
             }
-            Ok(next.map(|chunk| (memory.next(chunk), (backup, memory, Vec::new(), group))))
+            next.map(|chunk| Ok((memory.next(chunk)?, (backup, memory, Vec::new(), group)))).transpose()
         });
         Ok(Revisioned { value: chunks.boxed(), revision })
     }

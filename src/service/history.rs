@@ -178,7 +178,7 @@ fn last_commands(
         let start = view.revision_before_last(search_bytes)?.unwrap_or(from).max(from);
         let mut found: BTreeMap<(u64, Option<String>), Command> = BTreeMap::new();
         let name = table.to_string();
-        for revision in view.changes(start, move |table| table == name)? {
+        for revision in view.changes(start, move |table| table == name)?.without_values() {
             let revision = revision?;
             // A command that began earlier may have changed rows there, unless that is no longer in the history.
             let is_earlier = revision.command <= start && start > oldest;

@@ -131,6 +131,7 @@ impl Session {
         let (snapshot, tables, parts) = self.open_snapshot(names, Form::Dump { schema_only }, deadline).await?;
         let (revision, tables): (_, Vec<_>) = (snapshot.revision, tables.into_iter().map(|(table, _)| table).collect());
         self.trace.audit.lock().tables = Some(tables.iter().map(|table| table.name.clone()).collect());
+        Dump::check_names(&tables)?;
         let sequences: String = parts.into_iter().map(|part| part.sequences).collect();
         let (head, tail) = Dump::around_rows(revision, &tables, &sequences);
         let rows = stream::try_unfold((snapshot, 0), |(mut snapshot, mut part)| async move {
@@ -142,6 +143,8 @@ impl Session {
             }
             Ok(None)
         });
+        let memory = self.service.answers.stream_tables()?;
+        let rows = rows.map(move |chunk| chunk.and_then(|chunk| memory.next(chunk.into())));
         let value = stream::iter([Ok(head.into())]).chain(rows).chain(stream::iter([Ok(tail.into())])).boxed();
         Ok(Revisioned { value, revision })
     }
@@ -163,7 +166,7 @@ impl Session {
         let placed = header.tables.iter().map(|own| (own.table.clone(), snapshot.local.map.distribution(&own.table)));
         header.shards = placed.filter(|(_, shards)| *shards != Distribution::default()).collect();
         let packer = Packer::new(&header).map_err(|error| Failure::internal(error.to_string()))?;
-        let memory = self.service.answers.stream(&[], 0)?;
+        let memory = self.service.answers.stream_tables()?;
         let state = Some((snapshot, FrameMerger::new(parts.len()), packer));
         let chunks = stream::try_unfold(state, move |state| {
             let (group, memory) = (group.clone(), memory.clone());
@@ -175,7 +178,7 @@ impl Session {
                     piece.extend(packer.end());
                     is_whole.then(|| group.backed_up(at_ms));
                 }
-                Ok(Some((memory.next(piece), (!is_last).then_some((snapshot, merger, packer)))))
+                Ok(Some((memory.next(piece)?, (!is_last).then_some((snapshot, merger, packer)))))
             }
         });
         Ok(Revisioned { value: chunks.boxed(), revision })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::model::{Changed, RevisionChanges, Row, RowChange, RowKey, Table};
+use crate::model::{Changed, RevisionChanges, Row, RowChange, RowKey, SchemaChange, Table, Value};
 
 use super::StoreError;
 use super::engine::change_log::{Chunk, ChunkScan};
@@ -15,6 +15,9 @@ use super::tables::change_record::{Head, Logged, LoggedRow, Record, TableChange,
 use super::tables::recorder::max_record_bytes;
 use super::tables::records::{RowRecord, decode_table};
 use super::view::View;
+
+/// The most bytes of defaults in the changes of a revision. A row stores nothing for a later column, so no limit of writes counts them.
+const MAX_DEFAULT_BYTES: usize = 32 << 20;
 
 /// The extent of the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,13 +30,13 @@ pub struct LogSize {
 
 impl View {
     /// The changes of the revisions after `after` in tables whose names are `wanted`, in order. Revisions without such
-    /// changes are included, without changes. They are read lazily.
+    /// changes are included, without changes. They are read lazily. Beyond `MAX_DEFAULT_BYTES`, a table counts as replaced.
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged.
     pub fn changes(&self, after: u64, wanted: impl Fn(&str) -> bool + Send + 'static) -> Result<Changes, StoreError> {
         let records = Records::new(self.snapshot(), after)?;
-        Ok(Changes { records, schemas: Schemas::new(self.snapshot()), wanted: Box::new(wanted) })
+        Ok(Changes { records, schemas: Schemas::new(self.snapshot()), wanted: Box::new(wanted), has_values: true })
     }
 
     /// The user who wrote a revision, which is empty without logins; `None` if the history has no record of it.
@@ -122,6 +125,11 @@ impl Records {
         };
         self.place = self.end - self.rest.len() as u64;
         self.record = self.rest.split_to(length);
+        self.current()
+    }
+
+    /// The last record that was read.
+    pub(super) fn current(&self) -> Result<Option<Record<'_>>, StoreError> {
         take(&self.file, &mut &*self.record)
     }
 }
@@ -131,12 +139,18 @@ pub struct Changes {
     records: Records,
     schemas: Schemas,
     wanted: Box<dyn Fn(&str) -> bool + Send>,
+    has_values: bool,
 }
 
 impl Changes {
+    /// The same with rows that have no values.
+    pub(crate) fn without_values(self) -> Changes {
+        Changes { has_values: false, ..self }
+    }
+
     /// The parts of the next revision's record. Of several, those with nothing but unwanted rows are left out.
     fn next_parts(&mut self) -> Result<Vec<Bytes>, StoreError> {
-        let Changes { records, schemas, wanted } = self;
+        let Changes { records, schemas, wanted, .. } = self;
         let (file, mut parts) = (records.file.clone(), Vec::new());
         let Some(revision) = records.next()?.map(|record| record.head.revision) else { return Ok(parts) };
         parts.push(records.record.clone());
@@ -155,7 +169,7 @@ impl Changes {
 
     fn read(&mut self) -> Result<Option<RevisionChanges>, StoreError> {
         let parts = self.next_parts()?;
-        let Changes { records, schemas, wanted } = self;
+        let Changes { records, schemas, wanted, has_values } = self;
         let (file, mut head, mut logged) = (records.file.as_str(), None, Vec::new());
         for part in &parts {
             let Some(record) = take(file, &mut &**part)? else { continue };
@@ -163,16 +177,25 @@ impl Changes {
             head = Some(record.head);
         }
         let Some(Head { revision, at_ms, command, by, .. }) = head else { return Ok(None) };
-        let mut changes = Vec::new();
+        let (mut changes, mut defaults, mut replaced) = (Vec::new(), 0, BTreeMap::new());
         for change in in_feed_order(file, revision, logged)? {
             match change {
                 Logged::Row(row) => {
                     // Changes of the schema within this revision follow in their turn.
                     let table = schemas.at(row.table, revision - 1)?;
                     // A row that only existed within the write is left out.
-                    if wanted(&table.name) && (row.before.is_some() || row.after.is_some()) {
-                        changes.push(Changed::Row(row_change(file, table, row)?));
+                    if !wanted(&table.name) || row.before.is_none() && row.after.is_none() {
+                        continue;
+                    } else if defaults > MAX_DEFAULT_BYTES {
+                        replaced.insert(table.id, table);
+                        continue;
                     }
+                    let mut change = row_change(file, table, row)?;
+                    if !*has_values {
+                        change.before.iter_mut().chain(&mut change.after).for_each(|row| row.values = Vec::new());
+                    }
+                    defaults += change.before.as_ref().map_or(0, |row| default_bytes(&change.table, row));
+                    changes.push(Changed::Row(change));
                 }
                 Logged::Table { table: id, change, schema } => {
                     if let Some((table, change)) = schemas.change(id, revision, change, schema)?
@@ -183,8 +206,16 @@ impl Changes {
                 }
             }
         }
+        changes.retain(|change| !matches!(change, Changed::Row(row) if replaced.contains_key(&row.table.id)));
+        changes.extend(replaced.into_values().map(|table| Changed::Schema(table, SchemaChange::Replaced)));
         Ok(Some(RevisionChanges { revision, at_ms, command, by: by.into(), changes }))
     }
+}
+
+/// The size of a row's values in the columns that were added after it was written.
+fn default_bytes(table: &Table, row: &Row) -> usize {
+    let added = table.columns.iter().zip(&row.values).filter(|(column, _)| column.since > row.revision);
+    added.map(|(_, value)| value.size() - Value::Null.size()).sum()
 }
 
 /// The changes of a revision, each row at a place where the schema has all its columns. A record has a row once, at its

@@ -147,13 +147,16 @@ impl Feed {
     }
 
     async fn next_rows(&mut self, rows: Rows) -> Result<Option<Bytes>, End> {
-        let (rows, line) = rows.next(self.shared.selection.clone()).await.map_err(End::Failed)?;
-        if line.is_some() {
-            self.rows = Some(rows);
-        } else {
-            self.owes_bookmark = true;
-        }
-        Ok(line.map(Bytes::from))
+        let read = async {
+            let (rows, line) = rows.next(self.shared.selection.clone()).await?;
+            if line.is_some() {
+                self.rows = Some(rows);
+            } else {
+                self.owes_bookmark = true;
+            }
+            Ok(line.map(Bytes::from))
+        };
+        self.watcher.feeds.memory.read_rows(read).await.map_err(End::Failed)
     }
 
     async fn next_changes(&mut self) -> Result<Option<Bytes>, End> {

@@ -15,6 +15,9 @@ pub(super) const UNCOUNTED_BYTES: usize = 128 << 10;
 /// The most bytes of larger ones. One that has more takes all of it.
 const MAX_BYTES: usize = 48 << 20;
 
+/// What a line of rows reserves before its size is known: a large row, decoded and encoded.
+const ROWS_BYTES: usize = 2 << 20;
+
 /// The most pieces that are encoded at a time.
 const MAX_ENCODERS: usize = 4;
 
@@ -44,6 +47,18 @@ impl FeedMemory {
         let busy = || Failure::new(Code::Overloaded, "other watchers are still reading large changes from this node");
         permit.ok().and_then(Result::ok).ok_or_else(busy)
     }
+
+    /// Reads a line of rows once there is memory for it. A large one keeps that until it is sent.
+    pub(super) async fn read_rows(
+        &self,
+        read: impl Future<Output = Result<Option<Bytes>, Failure>>,
+    ) -> Result<Option<Bytes>, Failure> {
+        let _permit = self.reserve(ROWS_BYTES).await?;
+        Ok(read.await?.map(|lines| match lines.len() > UNCOUNTED_BYTES {
+            true => Bytes::from_owner(ReservedLines { lines, _permit }),
+            false => lines,
+        }))
+    }
 }
 
 /// Lines that keep their memory reserved.
@@ -55,5 +70,22 @@ pub(super) struct ReservedLines {
 impl AsRef<[u8]> for ReservedLines {
     fn as_ref(&self) -> &[u8] {
         &self.lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn large_lines_of_rows_keep_their_memory_until_they_are_dropped() {
+        let (memory, mut lines) = (FeedMemory::default(), Vec::new());
+        let read = async |bytes| memory.read_rows(async { Ok(Some(vec![0; bytes].into())) }).await;
+        for _ in 0..MAX_BYTES / ROWS_BYTES {
+            lines.extend([read(10).await.unwrap(), read(UNCOUNTED_BYTES + 1).await.unwrap()]);
+        }
+        assert_eq!(read(10).await.unwrap_err().code, Code::Overloaded);
+        lines.pop();
+        assert!(read(10).await.is_ok());
     }
 }

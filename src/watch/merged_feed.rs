@@ -260,7 +260,8 @@ impl MergedFeed {
 
     async fn next_rows(&mut self) -> Result<Option<Bytes>, End> {
         let Some((snapshot, part)) = &mut self.rows else { return Ok(None) };
-        let line = snapshot.next_chunk(*part).await?;
+        self.reservation = None;
+        let line = self.feeds.memory.read_rows(snapshot.next_chunk(*part)).await?;
         *part += usize::from(line.is_none());
         self.rows.take_if(|(snapshot, part)| *part == snapshot.parts.len());
         Ok(line)

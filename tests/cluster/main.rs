@@ -42,6 +42,7 @@ mod http_rules;
 mod identity;
 mod import;
 mod isolation;
+mod large_defaults;
 mod lasting_commands;
 mod later_files;
 mod leadership;

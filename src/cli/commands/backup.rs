@@ -171,7 +171,7 @@ impl Target {
             CliError::Result { exit: exit::ERROR, message }
         };
         while let Some(piece) = backup.next().await? {
-            reader.take(&piece).map_err(|bad| broken(&bad))?;
+            reader.check(&piece).map_err(|bad| broken(&bad))?;
             self.write(&piece)?;
         }
         reader.finish().map_err(|bad| broken(&bad))
@@ -221,7 +221,7 @@ fn revision_of(file: &mut File) -> Option<u64> {
     let (mut reader, mut piece) = (Reader::checksum_only(), vec![0; READ_BYTES]);
     while reader.header().is_none() {
         let length = file.read(&mut piece).ok().filter(|length| *length > 0)?;
-        reader.take(&piece[..length]).ok()?;
+        reader.check(&piece[..length]).ok()?;
     }
     reader.header().map(|header| header.revision)
 }
@@ -258,7 +258,7 @@ fn check(file: &str, context: &Context) -> Result<(), CliError> {
         if length == 0 {
             break;
         }
-        reader.take(&piece[..length]).map_err(bad)?;
+        reader.check(&piece[..length]).map_err(bad)?;
     }
     let header = reader.finish().map_err(bad)?;
     let file = if file == "-" { "the backup" } else { file };

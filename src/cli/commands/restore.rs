@@ -146,7 +146,7 @@ fn check_header(file: &str, table: Option<&str>) -> Result<BackupHeader, CliErro
         if length == 0 {
             return reader.finish().map_err(|bad| Failure::from(bad).into());
         }
-        reader.take(&piece[..length]).map_err(Failure::from)?;
+        reader.check(&piece[..length]).map_err(Failure::from)?;
     }
 }
 

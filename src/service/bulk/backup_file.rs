@@ -42,7 +42,7 @@ pub(super) async fn receive(
         let node = group.id();
         state = blocking(move || {
             let (mut file, mut reader) = state;
-            reader.take(&buffer)?;
+            reader.check(&buffer)?;
             file.append(&buffer).map_err(|error| unwritable(node, &error))?;
             Ok((file, reader))
         })
@@ -100,12 +100,17 @@ impl BackupFile {
     }
 
     fn read(&mut self) -> Result<Option<Vec<Held>>, Failure> {
+        let damaged = |bad: BadBackup| Failure::internal(bad.to_string());
+        let parts = self.reader.take_some(&[]).map_err(damaged)?;
+        if !parts.is_empty() {
+            return Ok(Some(parts));
+        }
         let chunk = self.file.read(self.at, READ_SIZE);
         let chunk = chunk.map_err(|error| Failure::internal(format!("the backup cannot be read again: {error}")))?;
         if chunk.is_empty() {
             return Ok(None);
         }
         self.at += chunk.len() as u64;
-        self.reader.take(&chunk).map(Some).map_err(|bad: BadBackup| Failure::internal(bad.to_string()))
+        self.reader.take_some(&chunk).map(Some).map_err(damaged)
     }
 }

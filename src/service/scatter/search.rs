@@ -144,12 +144,12 @@ impl Session {
             return self.hold(first).map(Payload::Complete);
         }
         let memory = self.service.answers.stream(&first, 0)?;
-        let first: Bytes = memory.next(first);
+        let first: Bytes = memory.next(first)?;
         let rest = stream::try_unfold(Some((rows, encoder, memory)), |state| async move {
             let Some((mut rows, mut encoder, memory)) = state else { return Ok(None) };
             let mut out = Vec::new();
             let has_more = fill(&mut out, &mut rows, &mut encoder, None).await?;
-            Ok(Some((memory.next(out), has_more.then_some((rows, encoder, memory)))))
+            Ok(Some((memory.next(out)?, has_more.then_some((rows, encoder, memory)))))
         });
         Ok(Payload::Stream(stream::iter([Ok(first)]).chain(rest).boxed()))
     }

@@ -85,7 +85,7 @@ impl Session {
                 (export, chunk) = next_chunk(export, &permits).await?;
             }
             export.trace.pause();
-            Ok((!chunk.is_empty()).then(|| (memory.next(chunk), (export, permits, memory, Vec::new()))))
+            (!chunk.is_empty()).then(|| Ok((memory.next(chunk)?, (export, permits, memory, Vec::new())))).transpose()
         });
         Ok(Revisioned { value: chunks.boxed(), revision: view.revision() })
     }

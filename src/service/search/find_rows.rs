@@ -206,7 +206,7 @@ async fn run_scan(
             None => next_chunk(scan, &permits, &trace).await?,
         };
         trace.pause();
-        Ok(Some((memory.next(chunk), (scan, permits, memory, trace, None))))
+        Ok(Some((memory.next(chunk)?, (scan, permits, memory, trace, None))))
     });
     Ok(Payload::Stream(chunks.boxed()))
 }

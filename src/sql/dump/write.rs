@@ -5,7 +5,7 @@ use std::iter::once;
 use std::sync::Arc;
 
 use crate::model::{
-    Action, ColumnDefault, ColumnType, ForeignKey, Ids, Index, IndexState, KeyRange, Row, Table, Value,
+    Action, Code, ColumnDefault, ColumnType, Failure, ForeignKey, Ids, Index, IndexState, KeyRange, Row, Table, Value,
     quote_if_needed, sql_literal,
 };
 use crate::sql::script::ID_SEQUENCE;
@@ -30,6 +30,19 @@ impl Dump {
             }
             Err(error) => Dump(Box::new(once(Err(error)))),
         }
+    }
+
+    /// Refuses tables and columns whose names are the same in SQL, as nothing would load their dump.
+    pub(crate) fn check_names(all: &[Arc<Table>]) -> Result<(), Failure> {
+        let column = |table: &Arc<Table>| {
+            let name = first_repeated(table.columns.iter().map(|column| &column.name))?;
+            Some(format!("column \"{name}\" of table \"{}\"", table.name))
+        };
+        let table = first_repeated(all.iter().map(|table| &table.name)).map(|name| format!("table \"{name}\""));
+        let Some(what) = table.or_else(|| all.iter().find_map(column)) else { return Ok(()) };
+        let message = format!("{what} differs from another only in case, which SQL ignores");
+        Err(Failure::new(Code::BadRequest, message)
+            .hint("rename it, name other tables with --table, or use ddb backup"))
     }
 
     /// Only the rows of these tables.
@@ -103,6 +116,11 @@ impl Iterator for Dump {
         }
         (!piece.is_empty()).then_some(Ok(piece))
     }
+}
+
+fn first_repeated<'n>(mut names: impl Iterator<Item = &'n String>) -> Option<&'n String> {
+    let mut seen = HashSet::new();
+    names.find(|name| !seen.insert(name.to_ascii_lowercase()))
 }
 
 /// Whether a check has values that SQLite takes for others, so that its shell might leave out valid rows.

@@ -83,6 +83,18 @@ impl WriteExecutor<'_, '_> {
         before: Option<&Found>,
         after: Option<&[Value]>,
     ) -> Result<(), ApplyError> {
+        self.write_row_up_to(table, key, before, after, limits::MAX_ROW_BYTES)
+    }
+
+    /// As `write_row`, with another limit of its size.
+    pub(super) fn write_row_up_to(
+        &mut self,
+        table: &Arc<Table>,
+        key: &RowKey,
+        before: Option<&Found>,
+        after: Option<&[Value]>,
+        max_bytes: usize,
+    ) -> Result<(), ApplyError> {
         let place = keys::row(table.id, key);
         // As in SQLite, these come before unique values. Edition 2 has them in the other order, and no checks.
         if let Some(values) = after.filter(|_| table.checks().next().is_some()) {
@@ -94,8 +106,8 @@ impl WriteExecutor<'_, '_> {
             Some(values) => {
                 table.check_nulls(values)?;
                 let record = encode_row(self.batch.file(), table, self.revision, values)?;
-                if record.len() > limits::MAX_ROW_BYTES {
-                    let (bytes, most) = (record.len() as u64, limits::MAX_ROW_BYTES as u64);
+                if record.len() > max_bytes {
+                    let (bytes, most) = (record.len() as u64, max_bytes as u64);
                     let (table, row_id) = (table.name.clone(), key.text(table));
                     return Err(Reason::RowTooLarge { table, row_id, bytes, most }.into());
                 }

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::model::{
-    Applied, Effect, Ids, IndexState, Naming, Reason, RestoreStep, RowKey, Table, Value, hidden_name, hidden_parts,
+    Applied, Effect, Ids, IndexState, Naming, Reason, RestoreStep, RowKey, THIRD_EDITION, Table, Value, hidden_name,
+    hidden_parts,
 };
 
 use crate::mutants::{Mutant, on};
@@ -19,7 +20,7 @@ use super::change_record::TableChange;
 use super::history;
 use super::idempotency;
 use super::keys;
-use super::limits::MAX_TABLES;
+use super::limits::{MAX_ROW_BYTES, MAX_TABLES};
 use super::records::{Progress, encode, encode_table};
 use super::users;
 use crate::store::error::StoreError;
@@ -211,12 +212,14 @@ impl WriteExecutor<'_, '_> {
         table.indexes.retain(|index| index.state == IndexState::Ready);
         self.revision = table.revision;
         let table = Arc::new(table);
+        // Added columns, new types and a longer revision can take a row past the limit without a write.
+        let max_bytes = if self.catalog.edition >= THIRD_EDITION { usize::MAX } else { MAX_ROW_BYTES };
         self.all_or_nothing(|step| {
             for (key, values) in rows {
                 if values.len() != table.columns.len() {
                     return Err(Reason::CellWithoutColumn {}.into());
                 }
-                step.change_row(&table, key, None, Some(values))?;
+                step.write_row_up_to(&table, key, None, Some(values), max_bytes)?;
             }
             Ok(())
         })

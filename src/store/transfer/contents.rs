@@ -16,6 +16,9 @@ const BACKUP: &str = "the backup";
 /// The most rows returned together.
 const ROWS: usize = 1_000;
 
+/// The size of decoded rows after which a frame is interrupted. With their defaults they may be far larger than it.
+const ROW_BYTES: usize = 4 << 20;
+
 /// The most bytes of users and tokens. They are restored by one write, which must fit into a message between nodes.
 const MAX_USER_BYTES: usize = 32 << 20;
 
@@ -79,6 +82,8 @@ pub struct Contents {
     pairs: u64,
     user_count: u64,
     ended: bool,
+    /// How many pairs of an interrupted frame were read.
+    resume_at: usize,
 }
 
 impl Contents {
@@ -87,6 +92,20 @@ impl Contents {
     /// # Errors
     /// The frame is not one that `View::contents` can produce.
     pub fn take(&mut self, frame: &[u8]) -> Result<Vec<Held>, StoreError> {
+        let mut held = self.take_some(frame)?;
+        while self.is_within_frame() {
+            held.extend(self.take_some(frame)?);
+        }
+        Ok(held)
+    }
+
+    /// Whether `take_some` needs the same frame again.
+    pub(crate) fn is_within_frame(&self) -> bool {
+        self.resume_at > 0
+    }
+
+    /// As `take`, with limited memory.
+    pub(crate) fn take_some(&mut self, frame: &[u8]) -> Result<Vec<Held>, StoreError> {
         let pairs = match parse(frame)? {
             Some((_, length)) if length != frame.len() => return Err(bad("a frame is longer than it says")),
             Some(_) if self.ended => return Err(bad("it has data after its end")),
@@ -94,8 +113,12 @@ impl Contents {
             Some((Frame::End(count), _)) => return self.end(count),
             None => return Err(bad("a frame is truncated")),
         };
-        let mut held = Vec::new();
-        for (key, value) in pairs {
+        let (mut held, mut bytes) = (Vec::new(), 0);
+        for (index, (key, value)) in pairs.into_iter().enumerate().skip(std::mem::take(&mut self.resume_at)) {
+            if bytes >= ROW_BYTES {
+                self.resume_at = index;
+                break;
+            }
             if key <= self.last_key.as_slice() {
                 return Err(bad("its keys are out of order"));
             }
@@ -104,7 +127,7 @@ impl Contents {
             self.pairs += 1;
             match key.first() {
                 Some(&keys::TABLE) => held.push(Held::Table(self.table(key, value)?)),
-                Some(&keys::ROW) => self.row(key, value, &mut held)?,
+                Some(&keys::ROW) => bytes += self.row(key, value, &mut held)?,
                 Some(&keys::COUNT) => self.count(key, value)?,
                 Some(&keys::USER | &keys::TOKEN) => self.user(key, value)?,
                 Some(&keys::DELETED_ID) => held.extend(self.deleted_id(key, value)?),
@@ -141,7 +164,8 @@ impl Contents {
         Ok(table)
     }
 
-    fn row(&mut self, key: &[u8], record: &[u8], held: &mut Vec<Held>) -> Result<(), StoreError> {
+    /// Returns its decoded size.
+    fn row(&mut self, key: &[u8], record: &[u8], held: &mut Vec<Held>) -> Result<usize, StoreError> {
         let known = keys::table_id(key).and_then(|id| self.tables.get_mut(&id));
         let Some((table, count, _)) = known else { return Err(bad("a row belongs to no table")) };
         let id = keys::row_key(key);
@@ -159,13 +183,13 @@ impl Contents {
         let unchecked =
             |place: &usize| table.unchecked().any(|part| *part == Unchecked::Column(table.columns[*place].id));
         (0..table.columns.len()).rev().filter(unchecked).for_each(|place| drop(values.remove(place)));
-        let row = (id, values);
+        let (bytes, row) = (values.iter().map(Value::size).sum(), (id, values));
         *count += 1;
         match held.last_mut() {
             Some(Held::Rows(of, rows)) if of.id == table.id && rows.len() < ROWS => rows.push(row),
             _ => held.push(Held::Rows(table.clone(), vec![row])),
         }
-        Ok(())
+        Ok(bytes)
     }
 
     fn count(&mut self, key: &[u8], record: &[u8]) -> Result<(), StoreError> {

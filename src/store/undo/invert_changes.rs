@@ -100,12 +100,17 @@ impl Change {
     }
 }
 
+/// The size of decoded rows after which a record is interrupted. With their defaults they may be far larger than it.
+const MAX_DECODED_BYTES: usize = 16 << 20;
+
 /// A position in the selected records.
 pub(super) struct Walk {
     /// The segments that were not begun; the last one is next.
     segments: Vec<Range<u64>>,
     /// The records of the current segment, and its last revision.
     current: Option<(Records, u64)>,
+    /// How many changes of an interrupted record were read.
+    resume_at: usize,
 }
 
 impl Walk {
@@ -152,7 +157,7 @@ impl Judge {
 
     /// A walk from the newest segment to the oldest.
     pub(super) fn walk(&self) -> Walk {
-        Walk { segments: self.survey.segments.clone(), current: None }
+        Walk { segments: self.survey.segments.clone(), current: None, resume_at: 0 }
     }
 
     /// The verdicts on the rows whose first selected change is in the next record; `None` at the end.
@@ -169,7 +174,8 @@ impl Judge {
                 walk.current = Some((Records::new(&snapshot, segment.start)?, segment.end));
                 continue;
             };
-            let Some(record) = records.next()?.filter(|record| record.head.revision <= *end) else {
+            let record = if walk.resume_at > 0 { records.current() } else { records.next() };
+            let Some(record) = record?.filter(|record| record.head.revision <= *end) else {
                 walk.current = None;
                 continue;
             };
@@ -177,7 +183,12 @@ impl Judge {
                 continue;
             }
             let (revision, mut changes, mut schemas) = (record.head.revision, Vec::new(), BTreeMap::new());
-            for change in record.changes(snapshot.file())? {
+            let (start, mut bytes) = (std::mem::take(&mut walk.resume_at), 0);
+            for (index, change) in record.changes(snapshot.file())?.into_iter().enumerate().skip(start) {
+                if bytes >= MAX_DECODED_BYTES {
+                    walk.resume_at = index;
+                    break;
+                }
                 let Logged::Row(row) = change else { continue };
                 let Some(table) = self.survey.tables.get(&row.table).cloned() else { continue };
                 let (then, migration) = match schemas.entry(row.table) {
@@ -188,6 +199,7 @@ impl Judge {
                 let found = images.before.as_ref().map(|row| row.revision);
                 let migrate = |row: Option<Row>| row.map(|row| migration.values(&table, &row.values)).transpose();
                 let (before, after) = (migrate(images.before), migrate(images.after));
+                bytes += before.iter().chain(&after).flatten().flatten().map(Value::size).sum::<usize>();
                 changes.push(Change { revision, table, key: RowKey(row.key.to_vec()), found, before, after });
             }
             return Ok(Some(changes));
