@@ -111,6 +111,8 @@ pub struct Placement {
     pub moves: u32,
     /// The epoch of its last move with a table, where its history begins.
     pub history_start: u64,
+    /// The first id of the table of that move. It tells that table from others that have had the name.
+    pub first_id: Option<u32>,
     /// The shard that was recovered without its table.
     pub lost_in: Option<ShardId>,
     /// The last revision that dropped its hashed or lost table.
@@ -142,6 +144,7 @@ static IN_MAIN: Placement = Placement {
     job: 0,
     moves: 0,
     history_start: 0,
+    first_id: None,
     lost_in: None,
     dropped: 0,
     update: None,
@@ -182,6 +185,8 @@ pub struct Move {
     pub kind: MoveKind,
     /// The names as they were spelled, by `placement_key`.
     pub names: BTreeMap<String, String>,
+    /// The ids that its tables had before they ever moved, by `placement_key`.
+    pub first_ids: BTreeMap<String, u32>,
     /// The shards that get them; unused for a restore.
     pub target: Distribution,
     /// The id of the table with the first name if it is hashed; the others follow.

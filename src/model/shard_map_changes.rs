@@ -1,5 +1,7 @@
 //! The rules by which main changes the map of shards. They run in apply, so they are frozen like a write.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -19,6 +21,13 @@ const MAX_SCHEMA_LOG_BYTES: usize = 4 << 10;
 
 /// How much of a name fits into its `recovered_name`.
 const MAX_KEPT_NAME_BYTES: usize = 46;
+
+impl Placement {
+    /// Whether another table than this one has moved with the name since revision `known`.
+    fn is_taken_from(&self, first_id: u32, known: u64) -> bool {
+        self.history_start > known && self.first_id.is_some_and(|moved| moved != first_id)
+    }
+}
 
 impl ShardMap {
     /// Makes a change at this revision, or leaves the map as it is.
@@ -40,12 +49,12 @@ impl ShardMap {
                 (placement.history_start, placement.dropped) = (revision, revision);
                 Ok(())
             }
-            MapChange::Begin { kind, names, target } => {
+            MapChange::Begin { kind, names, first_ids, target } => {
                 let is_there = !kind.is_restore() && names.iter().any(|name| self.distribution(name) == *target);
                 if is_there {
                     Err(Reason::CatalogChanged {})
                 } else {
-                    self.begin(*kind, names, *target, None, revision)
+                    self.begin(*kind, names, first_ids.clone(), *target, None, revision)
                 }
             }
             MapChange::Define { name, epoch, .. } if self.placement(name).epoch != *epoch => {
@@ -63,12 +72,12 @@ impl ShardMap {
                 };
                 let mut names = vec![name.clone()];
                 names.extend(if let DefineAction::Rename(to) = action { Some(to.clone()) } else { None });
-                self.begin(kind, &names, target, Some(update.clone()), revision)
+                self.begin(kind, &names, BTreeMap::new(), target, Some(update.clone()), revision)
             }
             MapChange::Restart(job) => {
                 let own = self.moves.remove(job).ok_or(Reason::CatalogChanged {})?;
                 let names: Vec<String> = own.names.values().cloned().collect();
-                self.begin(own.kind, &names, own.target, None, revision)
+                self.begin(own.kind, &names, own.first_ids.clone(), own.target, None, revision)
                     .inspect_err(|_| _ = self.moves.insert(*job, own))
             }
             MapChange::Advance { job, attempt, step } => self.advance(*job, *attempt, *step, revision),
@@ -137,7 +146,7 @@ impl ShardMap {
                 missed.map_or((key, placement.epoch), |entry| (&entry.base_key, entry.base_epoch));
             let has_table = match placement.distribution.is_hashed() {
                 true => parts.contains(base_key) && base_epoch <= *known_revision,
-                false => tables.contains(key),
+                false => tables.get(key).is_some_and(|own| !placement.is_taken_from(*own, *known_revision)),
             };
             if !has_table && !copies.contains(&(key.clone(), placement.job)) {
                 (placement.lost_in, placement.epoch) = (placement.lost_in.or(Some(*id)), revision);
@@ -150,14 +159,14 @@ impl ShardMap {
     /// Gives a recovered shard back the names of its tables that were dropped or renamed by writes that it has lost, unless
     /// `is_used` says that main uses them by now. A table whose name is taken gets its `recovered_name`.
     pub fn reclaim(&mut self, recovered: &RecoveredShard, is_used: impl Fn(&str) -> bool, revision: u64) {
-        for key in &recovered.tables {
+        for (key, first_id) in &recovered.tables {
             let Placement { name, distribution, history_start, lost_in, dropped, .. } = self.placement(key).clone();
             let (known, own) = (recovered.known_revision, Distribution::whole(recovered.id));
             let is_returned =
                 distribution == Distribution::default() && lost_in.is_none() && history_start.max(dropped) <= known;
             if is_returned && self.move_of(key).is_none() && !is_used(key) {
                 self.place(if name.is_empty() { key } else { &name }, own, revision, revision);
-            } else if let Some(name) = self.recovered_name(key, recovered.id, known)
+            } else if let Some(name) = self.recovered_name(key, *first_id, recovered.id, known)
                 && self.placement(&name).epoch == 0
                 && !is_used(&name)
             {
@@ -168,11 +177,12 @@ impl ShardMap {
 
     /// The name under which a recovered shard keeps a whole table, if its own has passed to another table since the map of
     /// revision `known`. The shard may have lost a rename, and then has the only copy of the rows.
-    pub fn recovered_name(&self, table: &str, shard: ShardId, known: u64) -> Option<String> {
+    pub fn recovered_name(&self, table: &str, first_id: u32, shard: ShardId, known: u64) -> Option<String> {
         let (key, now) = (placement_key(table), self.placement(table));
         let is_here = now.distribution == Distribution::whole(shard);
         let is_displaced = match now.history_start > known {
             false => !is_here || now.dropped > known,
+            true if now.is_taken_from(first_id, known) => true,
             // It has moved away, and only its name has come back.
             true => is_here && now.history_start < now.epoch,
         };
@@ -203,6 +213,7 @@ impl ShardMap {
         &mut self,
         kind: MoveKind,
         names: &[String],
+        first_ids: BTreeMap<String, u32>,
         target: Distribution,
         update: Option<Bytes>,
         revision: u64,
@@ -229,7 +240,7 @@ impl ShardMap {
         let is_closed = matches!(kind, MoveKind::Names | MoveKind::Alter | MoveKind::Drop | MoveKind::Rename);
         self.moves.insert(
             revision,
-            Move { kind, names, target, first_table_id, update, attempt: is_closed.into(), is_closed },
+            Move { kind, names, first_ids, target, first_table_id, update, attempt: is_closed.into(), is_closed },
         );
         Ok(())
     }
@@ -261,7 +272,7 @@ impl ShardMap {
 
     fn commit(&mut self, job: u64, own: &Move, revision: u64) {
         let schema_log = self.extended_log(own, revision).unwrap_or_default();
-        for name in own.names.values() {
+        for (key, name) in &own.names {
             if own.kind == MoveKind::Rename && self.distribution(name) == own.target {
                 self.place(name, Distribution::default(), job, revision).dropped = revision;
                 continue;
@@ -271,7 +282,9 @@ impl ShardMap {
             placement.update = own.update.clone().map(|update| (update, own.first_table_id));
             placement.schema_log.clone_from(&schema_log);
             match own.kind {
-                MoveKind::Tables => placement.history_start = revision,
+                MoveKind::Tables => {
+                    (placement.history_start, placement.first_id) = (revision, own.first_ids.get(key).copied())
+                }
                 MoveKind::Drop => placement.dropped = revision,
                 _ => {}
             }
@@ -307,6 +320,7 @@ impl ShardMap {
             job,
             moves,
             history_start,
+            first_id: placement.first_id,
             lost_in: None,
             dropped,
             update: None,

@@ -52,8 +52,8 @@ pub struct RecoveredShard {
     pub known_revision: u64,
     /// The names of its parts of hashed tables, by `placement_key`.
     pub parts: BTreeSet<String>,
-    /// The same for its whole tables.
-    pub tables: BTreeSet<String>,
+    /// The same for its whole tables, each with its first id.
+    pub tables: BTreeMap<String, u32>,
     /// The same for its complete hidden tables, each with its move.
     pub copies: BTreeSet<(String, u64)>,
 }
@@ -87,6 +87,8 @@ pub enum MapChange {
         kind: MoveKind,
         /// The names.
         names: Vec<String>,
+        /// As in `Move`.
+        first_ids: BTreeMap<String, u32>,
         /// The shards that get them.
         target: Distribution,
     },

@@ -162,7 +162,8 @@ impl Session {
                         names.join(", ")
                     )));
                 }
-                let begin = MapChange::Begin { kind: MoveKind::Tables, names: names.clone(), target };
+                let first_ids = found.iter().map(|own| (placement_key(&own.name), own.first_id)).collect();
+                let begin = MapChange::Begin { kind: MoveKind::Tables, names: names.clone(), first_ids, target };
                 shards.change_map(&self.requester.actor, begin, deadline).await?
             }
         };

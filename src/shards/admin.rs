@@ -202,7 +202,8 @@ impl Shards {
             let Some(first) = names.first().cloned() else { return Ok(()) };
             self.check_vacant(map, &names, deadline).await?;
             self.check_serving(target, deadline).await?;
-            let begin = MapChange::Begin { kind: MoveKind::Names, names: names.clone(), target };
+            let begin =
+                MapChange::Begin { kind: MoveKind::Names, names: names.clone(), first_ids: BTreeMap::new(), target };
             let running =
                 names.iter().find_map(|name| map.move_of(name)).filter(|(_, own)| own.kind == MoveKind::Names);
             let job = match running {

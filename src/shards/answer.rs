@@ -197,7 +197,8 @@ impl Shards {
         let describe = move |table: std::sync::Arc<crate::model::Table>| {
             let (rows, is_view) = (view.rows(&table)?, table.view().is_some());
             let unhashable = table.check_hashable().err().map(|reason| Refusal::from(reason).into());
-            Ok(Described { name: table.name.clone(), is_view, rows, unhashable, bytes: view.bytes(&table, rows)? })
+            let (first_id, bytes) = (view.cursor_id(&table), view.bytes(&table, rows)?);
+            Ok(Described { name: table.name.clone(), first_id, is_view, rows, unhashable, bytes })
         };
         self.group.read_blocking(move || tables.into_iter().map(describe).collect()).await
     }

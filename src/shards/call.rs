@@ -121,6 +121,8 @@ pub(crate) struct Report {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Described {
     pub(crate) name: String,
+    /// Its id before it ever moved.
+    pub(crate) first_id: u32,
     pub(crate) is_view: bool,
     pub(crate) rows: u64,
     /// An estimate.

@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use super::call::{Adopt, Fetch, Raise};
 use super::link::lock;
 use super::node::{Shards, late, no_shard};
+use super::rollback::has_missed_move;
 use crate::model::{Code, Failure, MAIN, ShardCatalog, ShardId, ShardStep};
 use crate::mutants::{Mutant, on};
 
@@ -30,7 +31,11 @@ impl Shards {
         }
         let (_adopting, version, mut attempts) = (self.adopting.lock().await, catalog.map.version, 0);
         while self.version() < version || on(Mutant::OlderCatalogAdopted) && attempts == 0 {
-            let update = self.read(deadline).await?.shard_catalog().update_to(catalog.clone(), shard);
+            let view = self.read(deadline).await?;
+            if view.shard().is_some_and(|local| has_missed_move(local, &catalog.map)) {
+                return Err(self.fence_rolled_back(deadline).await);
+            }
+            let update = view.shard_catalog().update_to(catalog.clone(), shard);
             attempts += 1;
             if update.base >= version && !on(Mutant::OlderCatalogAdopted) {
                 break;

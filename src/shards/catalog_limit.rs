@@ -6,7 +6,7 @@ use tokio::sync::MutexGuard;
 use tokio::time::{Instant, timeout_at};
 
 use super::node::Shards;
-use crate::model::{AccessStep, Code, Definition, Failure, Write};
+use crate::model::{AccessControl, AccessStep, Code, Definition, Failure, Write};
 use crate::store::View;
 
 const MAX_CATALOG_BYTES: usize = 8 << 20;
@@ -19,8 +19,11 @@ fn encoded_size(value: &impl Serialize) -> usize {
 }
 
 /// By how many bytes a write may make the catalog larger.
-pub(super) fn growth(write: &Write) -> usize {
+pub(super) fn growth(write: &Write, access: &AccessControl) -> usize {
     match write {
+        Write::Access(AccessStep::PutUser { name, user, .. }) if let Some(old) = access.users.get(name) => {
+            encoded_size(user).saturating_sub(encoded_size(&**old))
+        }
         Write::Access(AccessStep::ChangeUser { grant, .. }) if !grant.is_empty() => encoded_size(grant),
         Write::Access(AccessStep::PutUser { .. } | AccessStep::PutToken { .. })
         | Write::Define(Definition::CreateView { .. }) => encoded_size(write),
@@ -34,8 +37,12 @@ pub(crate) fn check_catalog_size(view: &View, added: usize) -> Result<(), Failur
     if encoded_size(&view.shard_catalog()) + added <= limit {
         return Ok(());
     }
-    let message = format!("with shards, all users, tokens and views may have {} MiB", MAX_CATALOG_BYTES >> 20);
-    Err(Failure::new(Code::TooLarge, message).hint("revoke tokens with many rights, or drop large views"))
+    let message = format!(
+        "with shards, all users, tokens, views and schemas of hashed tables may have {} MiB",
+        MAX_CATALOG_BYTES >> 20
+    );
+    Err(Failure::new(Code::TooLarge, message)
+        .hint("revoke tokens with many rights, or drop large views or hashed tables with large defaults"))
 }
 
 impl Shards {

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::call::{Poll, Report};
 use super::link::lock;
 use super::node::Shards;
+use super::rollback::ROLLED_BACK;
 use crate::model::{Actor, Distribution, Failure, MAIN, MapChange, ShardId, ShardNodes};
 use crate::store::LocalShard;
 
@@ -50,8 +51,9 @@ impl Shards {
                     local.id
                 ));
             }
-            if local.as_ref().is_some_and(|local| local.recovered_as.is_some()) {
-                if self.group.is_leader() {
+            if let Some(group) = local.as_ref().and_then(|local| local.recovered_as.as_deref()) {
+                std::mem::take(&mut tasks).values().for_each(JoinHandle::abort);
+                if self.group.is_leader() && group != ROLLED_BACK {
                     self.try_rejoin().await;
                 }
                 sleep(POLL_INTERVAL).await;
@@ -109,6 +111,7 @@ impl Shards {
         let (poll, deadline) = (Poll { highest: highest.load(Relaxed), lists_vacant }, Instant::now() + STEP_TIMEOUT);
         let Report { version, revision, nodes, vacant } =
             if shard == MAIN { self.report(poll, deadline).await? } else { self.call(shard, &poll, deadline).await? };
+        self.check_not_behind(version, deadline).await?;
         highest.fetch_max(revision, Relaxed);
         let local = self.required()?;
         let Some(stored) = local.map.shards.get(&shard).map(|known| &known.nodes) else { return Ok(vacant) };

@@ -139,9 +139,12 @@ impl Shards {
             self.move_names(vec![to.clone()], Distribution::default(), deadline).await?;
         }
         self.check_serving(shards, deadline).await?;
+        let room =
+            if action == DefineAction::Drop { None } else { Some(self.reserve_catalog(update.len(), deadline).await?) };
         let job = self
             .change_map(&Actor::Trusted, MapChange::Define { name: name.clone(), action, epoch, update }, deadline)
             .await?;
+        drop(room);
         let late =
             || Failure::new(Code::Timeout, format!("{shards} did not change table \"{name}\" in time")).unknown();
         let revision = self.await_move(job, &name, deadline).await?.ok_or_else(late)?;

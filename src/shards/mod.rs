@@ -22,6 +22,7 @@ mod move_tables;
 mod node;
 mod propose;
 mod recovery;
+mod rollback;
 mod shared_snapshot;
 mod snapshot;
 

@@ -107,7 +107,8 @@ impl Shards {
             }
         }
         // A retry would find the new name or the room taken.
-        let added: usize = parts(&write).into_iter().map(growth).sum();
+        let access = self.group.access();
+        let added: usize = parts(&write).into_iter().map(|part| growth(part, &access)).sum();
         let is_retry = (added > 0 || !new_names.is_empty())
             && key.is_some()
             && self.stored_answer(actor, key.as_ref().map(|key| key.key.clone()), deadline).await?.is_some();

@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::call::{FollowMain, Rejoin};
 use super::link::{Caller, lock};
 use super::node::Shards;
+use super::rollback::{ROLLED_BACK, rolled_back};
 use crate::model::{
     Actor, Code, Failure, MAIN, MapChange, Placement, RecoveredShard, Refusal, ShardCatalog, ShardId, ShardNodes,
     ShardStep, Write, next_revision,
@@ -46,7 +47,11 @@ impl Shards {
 
     /// Why this shard serves nothing, if it was recovered and is not back yet.
     pub(crate) fn recovery_failure(&self) -> Option<Failure> {
-        let shard = self.local().filter(|local| local.recovered_as.is_some())?.id;
+        let local = self.local()?;
+        let shard = local.id;
+        if local.recovered_as.as_deref()? == ROLLED_BACK {
+            return Some(rolled_back(shard));
+        }
         let why = lock(&self.rejoin_problem).as_ref().map(|why| format!(": {why}")).unwrap_or_default();
         let failure =
             Failure::new(Code::NoLeader, format!("shard {shard} was recovered, and waits for the catalog{why}"));
@@ -76,7 +81,12 @@ impl Shards {
         let (map, version) = (&mut catalog.map, local.map.version);
         // Main has most names without a table, so it only misses those that were moved here unknown to it.
         let has_arrived = |own: &Placement| own.history_start > local.map.revision && own.job < own.epoch;
-        recovered.tables.extend(map.placements.iter().filter(|(_, own)| !has_arrived(own)).map(|(key, _)| key.clone()));
+        recovered.tables.extend(
+            map.placements
+                .iter()
+                .filter(|(_, own)| !has_arrived(own))
+                .map(|(key, own)| (key.clone(), own.first_id.unwrap_or_default())),
+        );
         let revision = next_revision(view.revision().max(map.revision), MAIN);
         let lost = local.given_up.iter().filter(|id| map.is_active(**id));
         let removals: Vec<MapChange> = lost.map(|id| MapChange::Remove { id: *id, is_lost: true }).collect();

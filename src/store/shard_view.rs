@@ -85,14 +85,15 @@ impl View {
     pub fn recovered_shard(&self, nodes: ShardNodes) -> RecoveredShard {
         let (local, names) = (self.shard().cloned().unwrap_or_default(), self.snapshot().schemas.keys());
         let copies = names.filter_map(|name| hidden_parts(name));
-        let (parts, tables) =
-            self.shown().map(|table| placement_key(&table.name)).partition(|key| self.distribution(key).is_hashed());
+        let shown = self.shown().map(|table| (placement_key(&table.name), self.cursor_id(table)));
+        let (parts, tables): (std::collections::BTreeMap<_, _>, _) =
+            shown.partition(|(key, _)| self.distribution(key).is_hashed());
         RecoveredShard {
             id: local.id,
             nodes,
             known_revision: local.map.revision,
             former_ids: local.former_ids.clone(),
-            parts,
+            parts: parts.into_keys().collect(),
             tables,
             copies: copies.filter_map(|(restore, name)| Some((placement_key(name), move_job(restore)?))).collect(),
         }

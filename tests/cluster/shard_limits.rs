@@ -5,6 +5,7 @@
 use std::io::Read as _;
 use std::process::{Child, Command, Stdio};
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
 use crate::harness::{Cluster, ddb, eventually};
@@ -51,6 +52,13 @@ async fn a_full_catalog_refuses_views_and_takes_users() {
         let views: Vec<_> =
             (0..45).map(|at| format!("CREATE VIEW v{batch}_{at} AS SELECT '{}' AS a", "x".repeat(64_000))).collect();
         shards[0].post(1, "/v1/sql?timeout=60s", json!({"query": views.join(";"), "write": true})).await.expect(status);
+    }
+    for (name, status) in [("a", 201), ("b", 201), ("c", 413)] {
+        let columns = ["id".into(), format!("x:text:default={}", "x".repeat(1_000_000))];
+        shards[0]
+            .post(1, "/v1/tables?timeout=60s", json!({"name": name, "columns": columns, "shards": [0, 1]}))
+            .await
+            .expect(status);
     }
     shards[0].type_in("user create sara read --no-password", 0);
 }
@@ -125,4 +133,44 @@ async fn initial_rows_come_once_if_the_node_goes_while_they_are_used() {
     shards[0].type_in("delete t 0", 0);
     let text = String::from_utf8(watch.wait_with_output().unwrap().stdout).unwrap();
     assert_eq!(["row_id", "first", "delete"].map(|word| text.matches(word).count()), [21, 1, 1]);
+}
+
+#[tokio::test]
+async fn interrupted_rows_are_not_imported_even_if_their_pipe_is_full() {
+    let shards = with_large_rows("0", 2).await;
+    shards[0].type_in("table create copy id:int x:text", 0);
+    for words in ["export t -o csv", "export t -o excel", "search t -o csv", "export t"] {
+        let (mut command, mut first) = (spawn(&shards[0], &format!("{words} --timeout 60s")), [0; 100]);
+        command.stdout.as_mut().unwrap().read_exact(&mut first).unwrap();
+        kill_process(Pid::from_child(&command), Signal::TERM).unwrap();
+        assert_eq!(command.wait().unwrap().code(), Some(143));
+        let rows = [&first, &command.wait_with_output().unwrap().stdout[..]].concat();
+        shards[0].ddb(&["import", "copy", "-", "--max-errors", "5"]).write_stdin(rows).assert().code(8);
+        shards[0].type_in("search copy --fail-found", 0);
+    }
+}
+
+#[tokio::test]
+async fn a_shard_that_is_rolled_back_behind_a_move_stops_until_it_is_recovered() {
+    for (shard, node, code) in [(0, 1, 0), (1, 101, 1)] {
+        let mut shards = with_large_rows("0", 0).await;
+        shards[0].type_in("table create kept id --shards 1", 0);
+        let (data, copy) = (shards[shard].data(node), shards[shard].path().join("copy"));
+        shards[shard].terminate(node);
+        assert!(Command::new("cp").arg("-a").args([&data, &copy]).status().unwrap().success());
+        shards[shard].spawn(node);
+        shards[0].type_in("table move t --shards 1 --yes", 0);
+        shards[0].type_in("insert t 1", 0);
+        shards[shard].kill(node);
+        std::fs::remove_dir_all(&data).and_then(|()| std::fs::rename(&copy, &data)).unwrap();
+        shards[shard].spawn(node);
+        let is_fenced = async || shards[2].get(201, "/v1/status").await.text.contains("older copy").then_some(());
+        eventually("the rollback is noticed", is_fenced).await;
+        shards[shard].get(node, "/v1/tables/t/rows/1").await.expect(503);
+        shards[shard].kill(node);
+        shards[shard].type_in(&format!("recover --id {node} --lost {node} --config config.json --yes"), 0);
+        shards[shard].spawn(node);
+        shards[shard].type_in("insert kept 1 --timeout 60s", 0);
+        shards[shard].type_in("get t 1", code);
+    }
 }

@@ -294,6 +294,48 @@ fn a_query_that_fails_midway_replaces_no_table() {
             fails 2 ddb sql "$query" -o $format > rows
             test "$(wc -l < rows)" -gt 100
             fails 8 ddb import t - --replace-table --yes < rows
+            fails 8 ddb import t - --replace-table --yes --max-errors 5 < rows
+            test "$(ddb search t --count -o raw)" = 0
         done
+    "#);
+}
+
+#[test]
+fn a_restored_child_follows_its_parent_and_outlives_it() {
+    run(r#"
+        ddb table create p id:int
+        ddb table create k id:int p:int:references=p
+        ddb insert k 1
+        ddb backup first
+        ddb table move p k --shards 1 --yes
+        ddb restore first --table k --as old
+        ddb table drop k --yes
+        ddb table drop p --yes
+        ddb backup second
+        ddb restore second --replace --yes
+        test "$(ddb search old --shard 1 --keys-only)" = 1
+    "#);
+}
+
+#[test]
+fn a_dump_that_could_not_be_loaded_is_refused() {
+    run(r#"
+        ddb table create t id url URL
+        ddb table create u id
+        ddb table create U id
+        fails 2 ddb dump --table t
+        fails 2 ddb dump --table u,U
+        ddb dump --table u | grep COMMIT
+    "#);
+}
+
+#[test]
+fn a_cursor_from_a_longer_history_is_a_conflict() {
+    run(r#"
+        ddb table create t id
+        echo 99999 > c
+        fails 2 ddb watch t --cursor c --no-follow
+        echo 99999 2020-01-01T00:00:00Z > c.history
+        fails 5 ddb watch t --cursor c --no-follow
     "#);
 }

@@ -63,6 +63,7 @@ fn a_recovered_shard_gives_up_what_has_left_and_reports_what_it_lacks() {
         nodes_of(0).for_each(|node| scene.restart(node));
         assert_eq!([read_all(scene, 6), read_all(scene, 1)], [["shard_lost", "2", "1"]; 2]);
         assert!(send(scene, 6, "DELETE", "/v1/tables/a")["revision"].is_u64());
+        assert_eq!(send(scene, 6, "GET", "/v1/tables")["tables"].as_array().unwrap().len(), 2);
         move_table(scene, "c", 1);
         assert_eq!(read_all(scene, 8), ["table_not_found", "2", "1"]);
         // The former majority learns from the catalog that it is left behind.
@@ -185,7 +186,9 @@ fn the_former_majority_of_a_recovered_main_is_fenced_off() {
 
 #[test]
 fn a_recovered_shard_keeps_rows_whose_name_is_taken_and_no_key_across_shards() {
-    for (shard, survivor, name) in [(0, 3, "a"), (1, 6, "b")] {
+    // The new table of the name is created in the first of these shards, and moves to the others.
+    for (shard, path) in [(0, &[2][..]), (1, &[2]), (0, &[0, 2]), (1, &[1, 2]), (1, &[2, 1])] {
+        let (survivor, name) = (3 * shard + 3, TABLES[shard as usize]);
         play_seed(1, NODES, |scene| {
             let create = |scene: &mut Scene, name: &str, column: &str, shard: u64| {
                 succeed(
@@ -203,7 +206,8 @@ fn a_recovered_shard_keeps_rows_whose_name_is_taken_and_no_key_across_shards() {
             assert!((0..500).any(|_| read(scene, survivor, "child") == "row_not_found"));
             scene.kill(survivor);
             sql(scene, &format!("ALTER TABLE {name} RENAME TO archive"));
-            create(scene, name, "n", 2);
+            create(scene, name, "n", path[0]);
+            path[1..].iter().for_each(|next| move_table(scene, name, *next));
             sql(scene, "ALTER TABLE child DROP CONSTRAINT child_n_fkey");
             move_table(scene, "parent", 2);
             succeed(scene, 1, "PUT", "/v1/tables/parent/rows/5", json!({"data": {}}));

@@ -111,7 +111,8 @@ async fn check_majority_lost(
 ) -> Result<(), CliError> {
     let lost: BTreeSet<u64> = args.lost.iter().copied().collect();
     let voters: BTreeSet<u64> = recovery.voters.iter().flatten().copied().collect();
-    if let Some(stranger) = lost.iter().find(|id| !voters.contains(id) || **id == args.id) {
+    // The only voter names itself, to go on with an older copy of its directory.
+    if let Some(stranger) = lost.iter().find(|id| !voters.contains(id) || **id == args.id && voters.len() > 1) {
         return refuse(format!("node {stranger} is not one of the other voters"));
     }
     if recovery.voters.iter().all(|voters| voters.difference(&lost).count() > voters.len() / 2) {

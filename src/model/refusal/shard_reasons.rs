@@ -8,7 +8,7 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     WrongShard { table: String } TableMoved "table \"{table}\" is moving to another shard" hint "send the request again";
     /// The schema of a table cannot change while it moves.
     TableMoving { table: String } ChangeInProgress "table \"{table}\" is being moved or restored" nothing changed
-        hint "wait for that, or: ddb table move {table} --cancel";
+        hint "wait for that; an abandoned restore ends within two minutes, a move by: ddb table move {table} --cancel";
     /// There is a move of tables already.
     MoveInProgress {} ChangeInProgress "tables are being moved" nothing changed hint "ddb shard list shows the progress";
     /// A foreign key would link two shards.
@@ -23,7 +23,7 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     ShardExists { shard: u64 } ShardInUse "shard {shard} already exists, with other nodes" nothing changed;
     /// A shard cannot go, or be replaced.
     ShardHasTables { shard: u64, table: String } ShardInUse "shard {shard} still has table \"{table}\"" nothing changed
-        hint "move or drop its tables first";
+        hint "move or drop its tables first; restore lost ones with --shards, or drop them";
     /// The shard of a table was removed as lost.
     ShardIsLost { table: String, shard: u64 } ShardLost "table \"{table}\" was lost with shard {shard}"
         hint "restore it from a backup, or drop it; if it was hashed, first save its other rows: ddb export TABLE --shard N";

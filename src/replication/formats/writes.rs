@@ -128,6 +128,7 @@ pub(super) fn shard_writes() -> Vec<Vec<Proposal>> {
         change(MapChange::Begin {
             kind: MoveKind::Tables,
             names: vec!["s".into()],
+            first_ids: [("s".into(), 7)].into(),
             target: crate::model::Distribution::whole(target),
         })
     };

@@ -93,14 +93,15 @@ impl Session {
             |name: &str| found.iter().any(|own| own.name.eq_ignore_ascii_case(name)).then(|| map.distribution(name));
         let mut plan = Plan { targets: BTreeMap::new(), vacant: BTreeMap::new(), outside_key: None };
         for (table, name) in &restored {
-            let known = owner(name).or(header.shards.get(&table.name).copied()).unwrap_or_default();
+            let beside_parent = || table.foreign_keys().find_map(|key| owner(&key.table));
+            let known =
+                owner(name).or_else(beside_parent).or(header.shards.get(&table.name).copied()).unwrap_or_default();
             let wanted = options.shards.map(|shards| shards.with_separator_of(known));
             let shard = if table.view().is_some() { Distribution::default() } else { wanted.unwrap_or(known) };
-            shard
-                .is_hashed()
-                .then(|| table.check_hashable())
-                .transpose()
-                .map_err(|reason| Failure::from(Refusal::from(reason)).hint("name one shard with --shards"))?;
+            shard.is_hashed().then(|| table.check_hashable()).transpose().map_err(|reason| {
+                Failure::from(Refusal::from(reason))
+                    .hint("name one shard with --shards, and first move a table that it replaces there")
+            })?;
             if !may_replace && found.iter().any(|own| own.name == *name) {
                 return Err(Refusal::from(Reason::RestoredExists { table: name.to_string() }).into());
             } else if let Err(failure) = check_active(map, shard) {
@@ -254,15 +255,21 @@ impl Staging {
         let begin = MapChange::Begin {
             kind: MoveKind::Restore { is_whole },
             names: names.clone(),
+            first_ids: BTreeMap::new(),
             target: Distribution::default(),
         };
         let job = shards.change_map(&Actor::Trusted, begin, deadline).await?;
         (staging.job, staging.restore) = (Some(job), move_restore(job));
         // No shard can refuse the commit, so there must be no key to check then.
+        let names: Vec<String> = names.into_iter().chain(plan.vacant.keys().cloned()).collect();
         let linked = shards.describe(&shards.required()?.map, &names, true, deadline).await.map(drop);
         let linked = plan.outside_key.as_ref().map_or(linked, |(table, parent)| Err(across(table, parent)));
         linked.map(|()| staging).map_err(|failure| match failure.code {
-            Code::CrossShard => failure.hint("restore linked tables together, or one shard at a time with --table"),
+            Code::CrossShard => {
+                let message =
+                    format!("this restore must include all tables that are linked to its own: {}", failure.message);
+                Failure { message, ..failure }.hint("restore one shard at a time with --table")
+            }
             _ => failure,
         })
     }

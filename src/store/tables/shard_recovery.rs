@@ -91,8 +91,11 @@ impl WriteExecutor<'_, '_> {
                 .cloned()
                 .collect()
         };
-        for name in whole_tables(self.catalog).iter().map(|table| &table.name) {
-            if let Some(to) = newest.map.recovered_name(name, local.id, local.map.revision).filter(|to| is_here(to)) {
+        for table in whole_tables(self.catalog) {
+            let (name, first_id) = (&table.name, local.first_ids.get(&table.id).copied().unwrap_or(table.id));
+            if let Some(to) =
+                newest.map.recovered_name(name, first_id, local.id, local.map.revision).filter(|to| is_here(to))
+            {
                 tracing::warn!(
                     "the name of table \"{name}\" has passed on since this copy was made; its rows are in \"{to}\""
                 );
