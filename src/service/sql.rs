@@ -175,10 +175,15 @@ impl Session {
         let (trace, shared) = (self.trace.clone(), cancellation.0.clone());
         let buffer = BufferSink { encoder, revision, out: Vec::new(), rows: 0 };
         let sink = ChunkSink { buffer, has_sent: false, chunks, cancellation: shared, trace };
-        tokio::task::spawn_blocking(move || {
+        let is_simulated = crate::world::simulated() && remote.is_none();
+        let thread = tokio::task::spawn_blocking(move || {
             sink.run((view, remote), (text, query), &service);
             drop(permit);
         });
+        // A real thread would race with simulated tasks, and a seed would not repeat.
+        while is_simulated && !thread.is_finished() && receiver.capacity() > 0 {
+            std::thread::yield_now();
+        }
         let mut running = RunningQuery { receiver, cancellation };
         let first = timeout_at(options.deadline, running.receiver.recv()).await;
         let tables = running.cancellation.0.tables();
