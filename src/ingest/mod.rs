@@ -27,6 +27,7 @@ mod decompress;
 mod detect_format;
 mod detect_schema;
 mod header;
+mod incomplete_marker;
 mod json_entries;
 mod json_names;
 mod json_objects;
@@ -49,9 +50,9 @@ pub use decompress::{Packing, unpacked};
 pub use detect_schema::{ShownRow, Survey, Surveyor, first_rows};
 pub use encoding_rs::Encoding;
 pub use header::{free_name, kept as kept_name, made as plain_name};
+pub(crate) use incomplete_marker::INCOMPLETE_MARKER;
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
-pub(crate) use reader::INCOMPLETE_MARKER;
 pub use reader::Reader;
 #[cfg(feature = "workbooks")]
 pub use workbook::{Sheet, sheet};

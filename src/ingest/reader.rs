@@ -7,6 +7,7 @@ use super::decode::{Decoder, unreadable};
 use super::detect_format;
 use super::detect_format::{Begin, advice};
 use super::header::{ColumnPlace, Names, Plan};
+use super::incomplete_marker::MarkerScanner;
 use super::json_objects::Objects;
 use super::options::{Options, Target};
 use super::other_formats::check_is_text;
@@ -19,9 +20,6 @@ const DETECTION_BYTES: usize = 64 << 10;
 
 /// The byte-order mark in UTF-8.
 const MARK: &[u8] = "\u{feff}".as_bytes();
-
-/// Ends the rows of a command that has failed. It is neither JSON nor CSV, and `max_errors` does not leave it out.
-pub(crate) const INCOMPLETE_MARKER: &[u8] = b"\n\"error: these rows are incomplete\n";
 
 /// Reads one file for one table.
 pub struct Reader {
@@ -36,8 +34,7 @@ pub struct Reader {
     /// How many bytes are needed before searching for the end of a record again.
     enough: usize,
     ended: bool,
-    /// The last bytes of the file, as many as `INCOMPLETE_MARKER` has.
-    tail: Vec<u8>,
+    marker: MarkerScanner,
     /// The line number of the next record.
     line: u64,
     body: Option<Body>,
@@ -68,7 +65,7 @@ impl Reader {
             look: DETECTION_BYTES,
             enough: 0,
             ended: false,
-            tail: Vec::new(),
+            marker: MarkerScanner::default(),
             line: 1,
             body: None,
             head: Vec::new(),
@@ -88,8 +85,9 @@ impl Reader {
         if self.stopped.is_some() {
             return Ok(());
         }
-        self.tail.extend(&bytes[bytes.len().saturating_sub(INCOMPLETE_MARKER.len())..]);
-        self.tail.drain(..self.tail.len().saturating_sub(INCOMPLETE_MARKER.len()));
+        let marker_end = self.marker.find_end(bytes);
+        let bytes = &bytes[..marker_end.unwrap_or(bytes.len())];
+        self.ended |= marker_end.is_some();
         self.text.drain(..self.at);
         self.at = 0;
         self.decoder.decode(bytes, self.ended, &mut self.text);
@@ -108,7 +106,7 @@ impl Reader {
         if self.text.len() >= self.enough || self.ended {
             self.read();
         }
-        if self.ended && self.tail == INCOMPLETE_MARKER {
+        if marker_end.is_some() {
             self.stop(Failure::new(Code::BadLine, "the rows are incomplete: the command that wrote them has failed"));
         }
         match &self.body {

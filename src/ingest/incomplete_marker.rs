@@ -1,0 +1,44 @@
+//! Finds the end of the rows of a command that has failed, also if the rows of another one follow.
+
+/// It comes after a whole line, or after the byte 0xff. It is neither JSON nor CSV, and `max_errors` does not leave it out.
+pub(crate) const INCOMPLETE_MARKER: &[u8] = b"\n\"error: these rows are incomplete\n";
+
+#[derive(Default)]
+pub(super) struct MarkerScanner {
+    /// The last bytes so far, as many as the marker has.
+    tail: Vec<u8>,
+}
+
+impl MarkerScanner {
+    /// Takes the next bytes of a file; returns where a marker ends in them.
+    pub(super) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
+        let (length, before) = (INCOMPLETE_MARKER.len(), self.tail.len());
+        let seam = [&self.tail, &bytes[..length.min(bytes.len())]].concat();
+        self.tail.extend(&bytes[bytes.len().saturating_sub(length)..]);
+        self.tail.drain(..self.tail.len().saturating_sub(length));
+        marker_end(&seam).map(|end| end - before).or_else(|| marker_end(bytes))
+    }
+}
+
+fn marker_end(bytes: &[u8]) -> Option<usize> {
+    memchr::memmem::find_iter(bytes, INCOMPLETE_MARKER)
+        .find(|at| matches!(bytes[..*at], [.., b'\n' | 0xff]))
+        .map(|at| at + INCOMPLETE_MARKER.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_marker_is_found_in_chunks_of_any_size_but_not_in_a_quoted_value() {
+        for (rows, is_marked) in [(&b"id\n1\n"[..], true), (b"id\n1\xff", true), (b"id\n1", false)] {
+            let file = [rows, INCOMPLETE_MARKER, b"\"\n2\n"].concat();
+            for size in 1..=file.len() {
+                let mut scanner = MarkerScanner::default();
+                let end = file.chunks(size).enumerate().find_map(|(at, own)| Some(at * size + scanner.find_end(own)?));
+                assert_eq!(end, is_marked.then_some(rows.len() + INCOMPLETE_MARKER.len()), "chunks of {size}");
+            }
+        }
+    }
+}
