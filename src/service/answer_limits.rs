@@ -156,10 +156,12 @@ impl ReservedMemory {
     pub(super) fn next(self: &Arc<Self>, bytes: Vec<u8>) -> Result<Bytes, Failure> {
         let (needed, own) = (bytes.len() * CHUNKS_IN_MEMORY, self.bytes.load(Ordering::Relaxed));
         let others = self.answers.reserved.load(Ordering::Relaxed).saturating_sub(own);
-        if needed > own + own / 2 && others > self.answers.max_bytes.saturating_add(self.answers.max_bytes / 2) {
+        if others <= self.answers.max_bytes.saturating_add(self.answers.max_bytes / 2) {
+            self.grow_to(needed);
+        } else if needed > own + own / 8 {
+            // Pieces vary a little. That is not reserved, so it cannot add up.
             return Err(out_of_memory());
         }
-        self.grow_to(needed);
         Ok(self.chunk(bytes))
     }
 }
@@ -221,6 +223,7 @@ mod tests {
         assert_eq!(streams.len(), MAX_TABLE_STREAMS);
         assert_eq!(streams.iter().filter(|own| own.next(vec![0; 100_000]).is_ok()).count(), 2);
         assert!(streams[0].next(vec![0; 100_100]).is_ok());
+        assert!((6..100).any(|size| streams[2].next(vec![0; size * 1_000]).is_err()), "slow growth counts too");
     }
 
     #[tokio::test(start_paused = true)]

@@ -184,18 +184,23 @@ impl Changes {
                     // Changes of the schema within this revision follow in their turn.
                     let table = schemas.at(row.table, revision - 1)?;
                     // A row that only existed within the write is left out.
-                    if !wanted(&table.name) || row.before.is_none() && row.after.is_none() {
-                        continue;
-                    } else if defaults > MAX_DEFAULT_BYTES {
-                        replaced.insert(table.id, table);
+                    if !wanted(&table.name)
+                        || row.before.is_none() && row.after.is_none()
+                        || replaced.contains_key(&table.id)
+                    {
                         continue;
                     }
                     let mut change = row_change(file, table, row)?;
                     if !*has_values {
                         change.before.iter_mut().chain(&mut change.after).for_each(|row| row.values = Vec::new());
                     }
-                    defaults += change.before.as_ref().map_or(0, |row| default_bytes(&change.table, row));
-                    changes.push(Changed::Row(change));
+                    let bytes = change.before.as_ref().map_or(0, |row| default_bytes(&change.table, row));
+                    if defaults + bytes > MAX_DEFAULT_BYTES {
+                        replaced.insert(change.table.id, change.table);
+                    } else {
+                        defaults += bytes;
+                        changes.push(Changed::Row(change));
+                    }
                 }
                 Logged::Table { table: id, change, schema } => {
                     if let Some((table, change)) = schemas.change(id, revision, change, schema)?
