@@ -137,7 +137,7 @@ impl View {
 
     /// The id of a table in cursors, which stays when it moves.
     pub fn cursor_id(&self, table: &Table) -> u32 {
-        self.shard().and_then(|local| local.first_ids.get(&table.id).copied()).unwrap_or(table.id)
+        self.shard().map_or(table.id, |local| local.first_id(table.id))
     }
 }
 

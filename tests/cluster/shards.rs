@@ -295,6 +295,8 @@ fn a_query_that_fails_midway_replaces_no_table() {
             test "$(wc -l < rows)" -gt 100
             fails 8 ddb import t - --replace-table --yes < rows
             fails 8 ddb import t - --replace-table --yes --max-errors 5 < rows
+            { cat rows; head -n 2 rows; } > joined
+            fails 8 ddb import t - --replace-table --yes --max-errors 5 < joined
             test "$(ddb search t --count -o raw)" = 0
         done
     "#);
@@ -314,6 +316,22 @@ fn a_restored_child_follows_its_parent_and_outlives_it() {
         ddb backup second
         ddb restore second --replace --yes
         test "$(ddb search old --shard 1 --keys-only)" = 1
+    "#);
+}
+
+#[test]
+fn restored_grandchildren_follow_a_table_that_has_moved() {
+    run(r#"
+        ddb table create c id:int
+        ddb table create b id:int c:int:references=c
+        ddb table create a id:int b:int:references=b
+        ddb insert a 1
+        ddb backup first
+        ddb table drop a --yes
+        ddb table drop b --yes
+        ddb table move c --shards 1 --yes
+        ddb restore first --replace --yes
+        test "$(ddb search a --shard 1 --keys-only)" = 1
     "#);
 }
 

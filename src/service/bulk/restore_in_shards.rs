@@ -62,6 +62,26 @@ fn split(part: Held, shards: Distribution) -> Vec<(ShardId, Held)> {
     }
 }
 
+/// The shards of the restored tables that have an existing ancestor, by `placement_key`.
+fn inherited_placements(
+    restored: &[(&Arc<Table>, &str)],
+    owner: impl Fn(&str) -> Option<Distribution>,
+) -> BTreeMap<String, Distribution> {
+    let mut children: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (table, name) in restored {
+        for key in table.foreign_keys() {
+            children.entry(placement_key(&key.table)).or_default().push(placement_key(name));
+        }
+    }
+    let mut pending: Vec<_> = children.keys().filter_map(|parent| Some((parent.clone(), owner(parent)?))).collect();
+    let mut placements = BTreeMap::new();
+    while let Some((name, shard)) = pending.pop() {
+        pending.extend(children.remove(&name).into_iter().flatten().map(|child| (child, shard)));
+        placements.entry(name).or_insert(shard);
+    }
+    placements
+}
+
 impl Session {
     /// Finds the shard of each table, and refuses a restore that conflicts with the current ones.
     pub(super) async fn plan_restore(
@@ -92,8 +112,9 @@ impl Session {
         let owner =
             |name: &str| found.iter().any(|own| own.name.eq_ignore_ascii_case(name)).then(|| map.distribution(name));
         let mut plan = Plan { targets: BTreeMap::new(), vacant: BTreeMap::new(), outside_key: None };
+        let inherited = inherited_placements(&restored, owner);
         for (table, name) in &restored {
-            let beside_parent = || table.foreign_keys().find_map(|key| owner(&key.table));
+            let beside_parent = || inherited.get(&placement_key(name)).copied();
             let known =
                 owner(name).or_else(beside_parent).or(header.shards.get(&table.name).copied()).unwrap_or_default();
             let wanted = options.shards.map(|shards| shards.with_separator_of(known));

@@ -33,6 +33,11 @@ pub struct LocalShard {
 }
 
 impl LocalShard {
+    /// The id that a table had before its first move.
+    pub(crate) fn first_id(&self, table: u32) -> u32 {
+        self.first_ids.get(&table).copied().unwrap_or(table)
+    }
+
     /// Whether this shard has a name, even if it is closed. One that was removed has none, nor one whose map may be old.
     pub fn owns(&self, table: &str) -> bool {
         self.map.distribution(table).contains(self.id) && !self.map.is_lost(table) && self.recovered_as.is_none()

@@ -92,7 +92,7 @@ impl WriteExecutor<'_, '_> {
                 .collect()
         };
         for table in whole_tables(self.catalog) {
-            let (name, first_id) = (&table.name, local.first_ids.get(&table.id).copied().unwrap_or(table.id));
+            let (name, first_id) = (&table.name, local.first_id(table.id));
             if let Some(to) =
                 newest.map.recovered_name(name, first_id, local.id, local.map.revision).filter(|to| is_here(to))
             {
