@@ -10,7 +10,8 @@ use crate::cli::print::escape;
 use crate::model::nearest;
 
 const EXAMPLES: &str = "\
-Topics: exit-codes, environment, filters, values, output, config, consistency.
+Topics: exit-codes, environment, filters, values, output, config, consistency,
+rights, scaling.
 
 Examples:
   ddb help

@@ -22,7 +22,7 @@ const EXAMPLES: &str = "\
 Run this on the machine of a remaining node, which must be stopped. Its data
 becomes a cluster of one; writes that it does not have are lost. Then start the
 node, and add the others with empty data directories. If a majority is left, use
-ddb node replace instead.
+ddb node replace instead. The only node of a shard names itself in --lost.
 
 With --fork, a copy of a data directory becomes a cluster of its own, as for
 staging. It gets the name and the address in the configuration.

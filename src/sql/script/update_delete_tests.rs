@@ -33,6 +33,16 @@ fn a_row_keeps_its_values_under_its_new_id_or_stays() {
 }
 
 #[test]
+fn a_parent_that_replaces_another_does_not_conflict_with_its_own_unique_value() {
+    let schema = "CREATE TABLE p (k INTEGER PRIMARY KEY, a INT UNIQUE, b INT UNIQUE);
+        CREATE TABLE c (id INT, a INT REFERENCES p (a) ON DELETE CASCADE ON UPDATE CASCADE)";
+    let tables = Tables::with(schema);
+    tables.write("INSERT INTO p VALUES (1, 1, 1), (2, 2, 2); INSERT INTO c VALUES (1, 1), (2, 2)").unwrap();
+    tables.write("UPDATE OR REPLACE p SET a = 2 WHERE k = 1").unwrap();
+    assert_eq!([tables.line("SELECT k, a, b FROM p"), tables.line("SELECT * FROM c")], ["1,2,1", "1,2"]);
+}
+
+#[test]
 fn a_change_of_an_id_counts_as_one_row() {
     let tables = numbers();
     let fill = "WITH RECURSIVE c(x) AS (SELECT 10 UNION ALL SELECT x + 1 FROM c WHERE x < 6009) INSERT INTO m SELECT x, 'x', x FROM c";

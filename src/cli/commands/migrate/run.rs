@@ -19,6 +19,7 @@ their names; *.down.sql are ignored. Each file is one transaction, together with
 its row in the table ddb_migrations, so jobs that run at once apply it once.
 It stops at the first failure. If an applied file has changed, nothing runs, and
 the exit code is 5. It asks no questions; --timeout applies to each request.
+A section such as -- +goose Down is refused, as is a directory per migration.
 
 Examples:
   ddb migrate migrations/
