@@ -134,6 +134,8 @@ pub(super) struct Selection {
     /// `WHERE …`, `ORDER BY …` and `LIMIT …`, as far as they are given.
     pub(super) text: String,
     pub(super) is_whole: bool,
+    /// Whether it has `ORDER BY`.
+    pub(super) is_ordered: bool,
     /// Whether the row id has to equal one value.
     pub(super) is_by_id: bool,
     /// The search, if the statement takes the next row of a queue.

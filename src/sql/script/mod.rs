@@ -33,6 +33,7 @@ mod parse_ddl;
 mod parse_statement;
 mod parse_view;
 mod returning;
+mod row_order;
 mod row_value;
 mod split_statements;
 mod statements;

@@ -1,6 +1,6 @@
 //! UPDATE and DELETE: SQLite computes the rows and their new values, and the draft changes them.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES};
@@ -10,6 +10,7 @@ use super::convert_value;
 use super::executor::{Executor, by_id, id_of, target};
 use super::new_values::{Layout, Targets, ValueQuery, given_id, places};
 use super::returning::has_rows;
+use super::row_order::{in_key_order, integer_key, key_column};
 use super::validate::{Verdict, misused_aggregate};
 use super::write_set::check_count;
 use crate::model::{
@@ -33,14 +34,18 @@ impl Executor<'_> {
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
         let (rows, _memory) = self.compute(&table, &mut source, &[])?;
         let has_several = rows.len() > 1;
-        let rows = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values)));
-        let rows = self.in_key_order(&table, rows.collect())?;
+        let mut rows: Vec<_> = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values))).collect();
         // The actions of one row may reach a later one.
         let acts = |action: Action| !matches!(action, Action::NoAction | Action::Restrict);
         let replaces = own.dml.on_clash == OnClash::Replace;
         let has_actions = table.foreign_keys().any(|key| acts(key.on_update) || replaces && acts(key.on_delete));
         let before = (has_actions && has_several && self.draft.is_referenced(&table)?).then(|| self.draft.view());
-        if own.dml.on_clash == OnClash::Refuse && before.is_none() {
+        let is_plain = own.dml.on_clash == OnClash::Refuse && before.is_none();
+        // A plain one may follow an index: if it succeeds, the result is the same in any order.
+        if has_several && (!is_plain || key_column(&table).is_some()) {
+            rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
+        }
+        if is_plain {
             let mut ids = Vec::new();
             self.write_each(&table, rows, |run, (id, values)| {
                 let (id, write) = run.changing(&table, id, &source.targets, values)?;
@@ -50,41 +55,34 @@ impl Executor<'_> {
             ids.iter().try_for_each(|id| returning.add(self, &table, id))?;
             return Ok(returning.take());
         }
-        let mut replaced = HashSet::new();
-        for (id, values) in rows {
+        let original = (replaces && has_several && key_column(&table).is_some()).then(|| self.draft.view());
+        let (mut replaced, mut ids_by_key) = (HashSet::new(), HashMap::new());
+        for (mut id, mut values) in rows {
+            // An earlier row may have taken its place, and is then changed again.
+            let is_replaced = replaced.contains(&id);
+            if let Some(original) = original.as_ref().filter(|_| is_replaced)
+                && let Some(successor) = ids_by_key.remove(&integer_key(original, &table, &id)?)
+            {
+                id = successor;
+                values[0] = table.ids().value(&id);
+            }
             let key = RowKey::new(&table, &id).map_err(Failure::from)?;
             let row = |view: &View| view.row(&table, &key).map(|row| row.map(|row| row.values));
             let is_changed = match &before {
                 Some(before) => row(before)? != row(&self.draft.view())?,
                 None => false,
             };
-            // An earlier row may have taken its place.
-            let values =
-                if is_changed || replaced.contains(&id) { self.again(&table, own, &id, values)? } else { Some(values) };
+            let values = if is_changed || is_replaced { self.again(&table, own, &id, values)? } else { Some(values) };
             let Some(values) = values else { continue };
             let (id, write) = self.changing(&table, id, &source.targets, values)?;
             let Some(others) = self.push(&table, write, own.dml.on_clash)? else { continue };
             replaced.extend(others);
+            if original.is_some() {
+                ids_by_key.insert(integer_key(&self.draft.view(), &table, &id)?, id.clone());
+            }
             returning.add(self, &table, &id)?;
         }
         Ok(returning.take())
-    }
-
-    /// Sorts rows, given with their ids, by an `INTEGER PRIMARY KEY` that is not the id. SQLite changes them in that order, which
-    /// decides what conflicts.
-    fn in_key_order<T>(&self, table: &Table, rows: Vec<(String, T)>) -> Result<Vec<(String, T)>, SqlError> {
-        let is_key = |place: &usize| table.primary_key().is_some_and(|key| key.columns == [table.columns[*place].id]);
-        let Some(place) = table.auto_column().filter(|place| rows.len() > 1 && is_key(place)) else { return Ok(rows) };
-        let (view, mut keyed) = (self.draft.view(), Vec::with_capacity(rows.len()));
-        for row in rows {
-            let stored = view.row(table, &RowKey::new(table, &row.0).map_err(Failure::from)?)?;
-            keyed.push((
-                stored.and_then(|own| if let Value::Int(key) = own.values[place] { Some(key) } else { None }),
-                row,
-            ));
-        }
-        keyed.sort_by_key(|(key, _)| *key);
-        Ok(keyed.into_iter().map(|(_, row)| row).collect())
     }
 
     /// Refuses an invalid UPDATE; returns whether SQLite has accepted it.
@@ -199,6 +197,7 @@ impl Executor<'_> {
         check_count(rows.len())?;
         rows.iter().for_each(|(row_id, _)| self.note(&table, row_id, true));
         if table.foreign_keys().next().is_some() && self.draft.is_referenced(&table)? {
+            rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
             rows = self.delete_remaining(&table, rows)?;
         } else {
             self.write_each(&table, &rows, |_, (row_id, _)| Ok(delete(&table, row_id)))?;
@@ -211,7 +210,7 @@ impl Executor<'_> {
     /// Deletes rows, except those that the actions of earlier ones have deleted; returns them.
     fn delete_remaining<T>(&mut self, table: &Table, rows: Vec<(String, T)>) -> Result<Vec<(String, T)>, SqlError> {
         let mut deleted = Vec::with_capacity(rows.len());
-        for row in self.in_key_order(table, rows)? {
+        for row in rows {
             match self.try_write(table, delete(table, &row.0))? {
                 None => deleted.push(row),
                 Some(refusal) if matches!(refusal.reason(), Reason::DeletedNotFound { .. }) => {}

@@ -33,6 +33,21 @@ fn a_row_keeps_its_values_under_its_new_id_or_stays() {
 }
 
 #[test]
+fn rows_that_an_index_finds_change_in_the_order_of_their_key_or_of_the_statement() {
+    for key in ["id", "k"] {
+        for (step, order, left) in [(-1, "", "1,20 2,10"), (1, "", "4,20"), (1, "ORDER BY u", "3,20 4,10")] {
+            let tables = Tables::with(&format!("CREATE TABLE t ({key} INTEGER PRIMARY KEY, u INT UNIQUE)"));
+            tables
+                .write("INSERT INTO t VALUES (2, 20), (3, 10), (7, 0), (8, -1), (9, -2), (10, -3), (11, -4)")
+                .unwrap();
+            let update = format!("UPDATE OR REPLACE t SET {key} = {key} + {step} WHERE u > 0 {order}");
+            tables.write(&update).unwrap();
+            assert_eq!(tables.line(&format!("SELECT {key}, u FROM t WHERE u > 0 ORDER BY 1")), left, "{update}");
+        }
+    }
+}
+
+#[test]
 fn a_parent_that_replaces_another_does_not_conflict_with_its_own_unique_value() {
     let schema = "CREATE TABLE p (k INTEGER PRIMARY KEY, a INT UNIQUE, b INT UNIQUE);
         CREATE TABLE c (id INT, a INT REFERENCES p (a) ON DELETE CASCADE ON UPDATE CASCADE)";

@@ -163,16 +163,25 @@ fn random_constraints_hold_as_in_sqlite() {
 
 #[test]
 fn rows_change_in_the_order_of_an_integer_key_of_any_name() {
-    let schema =
-        "CREATE TABLE t (k INTEGER PRIMARY KEY, u INT UNIQUE); CREATE TABLE c (k INT REFERENCES t ON DELETE CASCADE)";
-    for seed in seeds(5) {
+    for seed in seeds(6) {
+        let key = if seed % 2 == 0 { "k" } else { "id" };
+        // With the negative rows, a search by the index pays.
+        let schema = &format!(
+            "CREATE TABLE t ({key} INTEGER PRIMARY KEY, u INT UNIQUE);
+             CREATE TABLE c (k INT REFERENCES t ON DELETE CASCADE ON UPDATE CASCADE);
+             WITH n(x) AS (SELECT -1000 UNION ALL SELECT x - 100 FROM n LIMIT 20) INSERT INTO t SELECT x, x FROM n"
+        );
         let (mut generator, ours, sqlite) = (Generator(StdRng::seed_from_u64(seed)), Tables::with(schema), oracle());
         sqlite.execute_batch(&format!("PRAGMA foreign_keys = ON; {schema}")).unwrap();
         for _ in 0..60 {
             let (a, b, clash) =
                 (generator.number(), generator.number(), generator.pick(&["", "OR REPLACE", "OR IGNORE"]));
-            let text = match generator.0.random_range(0..6) {
-                0 | 1 => format!("UPDATE {clash} t SET u = u + {a} - 3"),
+            let text = match generator.0.random_range(0..8) {
+                0 => format!("UPDATE {clash} t SET u = u + {a} - 3"),
+                1 | 4 if !clash.is_empty() => {
+                    let (column, step) = (generator.pick(&["u", key]), generator.pick(&["+ 1", "- 1"]));
+                    format!("UPDATE {clash} t SET {column} = {column} {step} WHERE u > -99")
+                }
                 2 => format!("INSERT INTO c VALUES ({a})"),
                 3 => {
                     "PRAGMA foreign_keys = OFF; BEGIN; PRAGMA foreign_keys = ON; REPLACE INTO t SELECT * FROM t; COMMIT;
@@ -182,7 +191,7 @@ fn rows_change_in_the_order_of_an_integer_key_of_any_name() {
                 _ => format!("INSERT {clash} INTO t VALUES ({a}, {b})"),
             };
             assert_eq!(ours.write(&text).is_ok(), sqlite.execute_batch(&text).is_ok(), "SEED={seed}: {text}");
-            let query = "SELECT k, u FROM t UNION ALL SELECT k, 'child' FROM c ORDER BY 1, 2";
+            let query = &format!("SELECT {key}, u FROM t UNION ALL SELECT k, 'child' FROM c ORDER BY 1, 2");
             assert_eq!(
                 ours.line(query),
                 shown(&run_on_sqlite(&sqlite, query, &[]).unwrap().rows),
