@@ -5,14 +5,14 @@ pub(crate) const INCOMPLETE_MARKER: &[u8] = b"\n\"error: these rows are incomple
 
 #[derive(Default)]
 pub(super) struct MarkerScanner {
-    /// The last bytes so far, as many as the marker has.
+    /// The last bytes so far, enough for a marker with the line break before it.
     tail: Vec<u8>,
 }
 
 impl MarkerScanner {
     /// Takes the next bytes of a file; returns where a marker ends in them.
     pub(super) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
-        let (length, before) = (INCOMPLETE_MARKER.len(), self.tail.len());
+        let (length, before) = (INCOMPLETE_MARKER.len() + 1, self.tail.len());
         let seam = [&self.tail, &bytes[..length.min(bytes.len())]].concat();
         self.tail.extend(&bytes[bytes.len().saturating_sub(length)..]);
         self.tail.drain(..self.tail.len().saturating_sub(length));
@@ -21,9 +21,11 @@ impl MarkerScanner {
 }
 
 fn marker_end(bytes: &[u8]) -> Option<usize> {
-    memchr::memmem::find_iter(bytes, INCOMPLETE_MARKER)
-        .find(|at| matches!(bytes[..*at], [.., b'\n' | 0xff]))
-        .map(|at| at + INCOMPLETE_MARKER.len())
+    // Its line breaks may have become CRLF.
+    let text = INCOMPLETE_MARKER.trim_ascii_end();
+    memchr::memmem::find_iter(bytes, text)
+        .find(|at| matches!(bytes[..*at], [.., b'\n' | 0xff] | [.., b'\n' | 0xff, b'\r']))
+        .map(|at| at + text.len())
 }
 
 #[cfg(test)]
@@ -32,12 +34,13 @@ mod tests {
 
     #[test]
     fn a_marker_is_found_in_chunks_of_any_size_but_not_in_a_quoted_value() {
-        for (rows, is_marked) in [(&b"id\n1\n"[..], true), (b"id\n1\xff", true), (b"id\n1", false)] {
+        for (rows, is_marked) in [(&b"id\n1\n"[..], true), (b"id\n1\xff", true), (b"1\r\n\r", true), (b"id\n1", false)]
+        {
             let file = [rows, INCOMPLETE_MARKER, b"\"\n2\n"].concat();
             for size in 1..=file.len() {
                 let mut scanner = MarkerScanner::default();
                 let end = file.chunks(size).enumerate().find_map(|(at, own)| Some(at * size + scanner.find_end(own)?));
-                assert_eq!(end, is_marked.then_some(rows.len() + INCOMPLETE_MARKER.len()), "chunks of {size}");
+                assert_eq!(end, is_marked.then_some(rows.len() + INCOMPLETE_MARKER.len() - 1), "chunks of {size}");
             }
         }
     }
