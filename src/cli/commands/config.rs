@@ -49,7 +49,7 @@ pub(crate) enum Command {
     /// Make running nodes reload their configuration; show the changes, and which of them require a restart
     #[command(after_help = RELOAD_EXAMPLES)]
     Reload {
-        /// The node [default: all, or those of --endpoints]
+        /// The node [default: all, or those of --endpoint]
         id: Option<u64>,
     },
 }
