@@ -95,3 +95,16 @@ async fn plain_values_and_assertions_need_no_other_program() {
     stderr_of(&cluster, "ddb sql 'SELECT 1 FROM t WHERE 0' --fail-empty", 4);
     stderr_of(&cluster, "ddb sql --write 'DELETE FROM t WHERE a IS NULL' --fail-empty", 4);
 }
+
+#[tokio::test]
+async fn a_limit_counts_the_first_rows_that_a_key_deletes_or_changes() {
+    let cluster = Cluster::start(1).await;
+    for (table, action, left) in [("a", "cascade", "3\n4\n"), ("b", "set-null", "2\n3\n4\n")] {
+        cluster.type_in(&format!("table create {table} id:int parent:int:references={table}:on-delete={action}"), 0);
+        for row in ["4", "1 parent=4", "2 parent=1", "3 parent=4"] {
+            cluster.type_in(&format!("insert {table} {row}"), 0);
+        }
+        cluster.type_in(&format!("delete {table} --where parent.null=false --limit 2"), 0);
+        assert_eq!(cluster.type_in(&format!("search {table} --keys-only"), 0), left);
+    }
+}

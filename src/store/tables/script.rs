@@ -86,9 +86,19 @@ impl WriteExecutor<'_, '_> {
     ) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
         let conditions = self.conditions(filters, &table)?;
+        let mut candidates: Vec<&String> = row_ids.iter().collect();
+        // The actions of a key may delete or change one of the first rows. No later row takes its place.
+        if most > 1 && table.foreign_keys().any(|key| key.is_enforced) {
+            let passing = |id| {
+                let row = self.whole_row(&table, String::as_str(id))?;
+                Ok(row.filter(|(row, _)| Condition::all_pass(&conditions, row)).map(|_| id))
+            };
+            let first = row_ids.iter().map(passing).filter_map(Result::transpose).take(most as usize);
+            candidates = first.collect::<Result<_, ApplyError>>()?;
+        }
         let taken = self.all_or_nothing(|step| {
             let mut taken = Vec::new();
-            for row_id in row_ids {
+            for row_id in candidates {
                 if taken.len() == most as usize {
                     break;
                 }
