@@ -438,7 +438,9 @@ impl Generator<'_> {
 
     pub(super) fn by_scan(&mut self) -> String {
         if self.below(4) == 0 {
-            let (id, cells) = (self.any_id(), self.cells(true));
+            let (id, mut cells) = (self.any_id(), self.cells(true));
+            // It could fail a check, which only SQLite applies to a row that is not inserted.
+            cells.remove("n");
             let (into, key) = (into_values(self.table, Some(&id), &cells), self.table.id_column());
             return format!(
                 "INSERT {into} ON CONFLICT ({key}) DO UPDATE SET n = (SELECT count(s) FROM {})",

@@ -51,6 +51,7 @@ fn alter_row(cells: &Cells, columns: &[Value]) -> Cells {
             }
             Some("int") => json!(number() as i64),
             Some("float") => json!(number()),
+            Some(_) if column["converted_from"] == "decimal(6,2)" => json!(format!("{:.2}", number())),
             Some(_) => json!(text(value)),
             None => value.clone(),
         };
