@@ -230,11 +230,11 @@ impl Victim {
     }
 
     async fn cut_power(&mut self, ids: &[u64]) -> Result<(), String> {
-        self.sandbox.cut_power(&mut self.cluster, ids)?;
+        let effect = self.sandbox.cut_power(&mut self.cluster, ids);
         if ids.len() < self.cluster.nodes.len() {
             self.hold().await;
         }
-        self.restart()
+        effect.and(self.restart())
     }
 
     async fn lose(&mut self) -> Result<(), String> {

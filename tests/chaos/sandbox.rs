@@ -146,6 +146,7 @@ impl Sandbox {
             let copy = self.image(cluster, *id);
             run(&format!("cp --sparse=always {} {}", old.display(), copy.display()))?;
         }
+        let mut effect = Ok(());
         for (id, old) in ids.iter().zip(&old) {
             let data = cluster.data(*id);
             run(&format!("umount {}", data.display()))?;
@@ -153,10 +154,12 @@ impl Sandbox {
             mount(&self.image(cluster, *id), &data)?;
             let kept = fs::read(data.join("never-synced")).unwrap_or_default();
             if kept.len() == 65_536 && kept.iter().all(|byte| *byte == 7) {
-                return Err(format!("the disk of node {id} kept what was never synced"));
+                effect = Err(format!("the disk of node {id} kept what was never synced"));
             }
+            // It may be left empty, and ext4 flushes a file that is overwritten.
+            let _ = fs::remove_file(data.join("never-synced"));
         }
-        Ok(())
+        effect
     }
 
     /// Fills a node's disk except for `left` bytes; `empty` undoes it. A further call takes what was freed since.
