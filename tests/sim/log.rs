@@ -59,7 +59,6 @@ impl Visit for Message {
 
 struct Listening {
     said: Said,
-    shown: bool,
 }
 
 impl<S: Subscriber> Layer<S> for Listening {
@@ -95,20 +94,27 @@ impl<S: Subscriber> Layer<S> for Listening {
             let granted = candidate.map(|to| (self.said.running.load(Ordering::Relaxed), to));
             *self.said.granted.lock().unwrap() = granted;
         }
-        if self.shown {
-            let at = turmoil::sim_elapsed().unwrap_or_default().as_secs_f64();
-            let (level, target) = (event.metadata().level(), event.metadata().target());
-            eprintln!("{at:9.4} {level:5} {target}: {text}");
-        }
+    }
+}
+
+struct Printer;
+
+impl<S: Subscriber> Layer<S> for Printer {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        let mut message = Message(String::new());
+        event.record(&mut message);
+        let at = turmoil::sim_elapsed().unwrap_or_default().as_secs_f64();
+        let (level, target) = (event.metadata().level(), event.metadata().target());
+        eprintln!("{at:9.4} {level:5} {target}: {}", message.0);
     }
 }
 
 /// Runs `f` while counting the nodes' log lines, and shows them as SIM_LOG says.
 pub(crate) fn listening<T>(said: &Said, f: impl FnOnce() -> T) -> T {
-    let shown = std::env::var("SIM_LOG").ok();
-    let filter = EnvFilter::new(shown.as_deref().unwrap_or("info"));
-    let layer = Listening { said: said.clone(), shown: shown.is_some() };
-    let subscriber = Registry::default().with(filter).with(layer);
+    let printer = Printer.with_filter(EnvFilter::new(std::env::var("SIM_LOG").as_deref().unwrap_or("off")));
+    // Faults react to the counted lines, so SIM_LOG must not hide any.
+    let counter = Listening { said: said.clone() }.with_filter(EnvFilter::new("info"));
+    let subscriber = Registry::default().with(counter).with(printer);
     tracing::subscriber::with_default(subscriber, f)
 }
 

@@ -57,6 +57,7 @@ mod shard_commands;
 mod shard_races;
 mod shard_recovery;
 mod shards;
+mod subprocess;
 mod upgrades;
 #[path = "../workload/mod.rs"]
 mod workload;
@@ -145,7 +146,7 @@ fn batch(seeds: std::ops::Range<u64>, time: Option<Duration>, length: run::Lengt
                     if seed >= seeds.end || time.is_some_and(|time| began.elapsed() > time) {
                         return;
                     }
-                    let outcome = run(seed, length);
+                    let outcome = subprocess::run(seed, length);
                     for problem in &outcome.problems {
                         eprintln!("seed {seed}: {problem}");
                     }

@@ -132,8 +132,8 @@ impl Operator {
     }
 
     /// Cancels the change of a node that still waits. If it has moved since the command, the leader goes on inviting it
-    /// at the address of the command.
-    async fn cancel_uninvited(&mut self) {
+    /// at the address of the command. Returns whether it did: that node itself refuses the request.
+    async fn cancel_uninvited(&mut self) -> bool {
         for through in self.asker.shared.ids() {
             let Told::Done(nodes) = self.asker.ask(through, &Sent::new("GET", "/v1/nodes", &[])).await else {
                 continue;
@@ -142,9 +142,11 @@ impl Operator {
                 continue;
             };
             if let Told::Done(_) = self.ask(&json!({"remove": [node["id"]]})).await {
-                return self.record.note("cancelled changes");
+                self.record.note("cancelled changes");
+                return true;
             }
         }
+        false
     }
 
     /// Gives all nodes their votes back, once all are up.
@@ -152,8 +154,8 @@ impl Operator {
         let began = Instant::now();
         let mut has_cancelled = false;
         while !self.restore().await {
-            if began.elapsed() > RESTORED / 2 && !std::mem::replace(&mut has_cancelled, true) {
-                self.cancel_uninvited().await;
+            if began.elapsed() > RESTORED / 2 && !has_cancelled {
+                has_cancelled = self.cancel_uninvited().await;
             }
             if began.elapsed() > RESTORED {
                 self.asker.shared.problem(format!("not all nodes had a vote {RESTORED:?} after the healing"));

@@ -58,7 +58,8 @@ impl Length {
 }
 
 /// Statistics of simulations.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
 pub(crate) struct Counts {
     pub(crate) operations: usize,
     pub(crate) acknowledged: usize,
