@@ -10,8 +10,12 @@ pub(super) struct MarkerScanner {
 }
 
 impl MarkerScanner {
-    /// Takes the next bytes of a file; returns where a marker ends in them.
+    /// Takes the next bytes of a file, or none at its end; returns where a marker ends in them.
     pub(super) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
+        // At the end it cannot begin a quoted value, so it counts even if a filter has removed its empty line.
+        if bytes.is_empty() {
+            return self.tail.ends_with(INCOMPLETE_MARKER).then_some(0);
+        }
         let (length, before) = (INCOMPLETE_MARKER.len() + 1, self.tail.len());
         let seam = [&self.tail, &bytes[..length.min(bytes.len())]].concat();
         self.tail.extend(&bytes[bytes.len().saturating_sub(length)..]);

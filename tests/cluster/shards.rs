@@ -297,6 +297,8 @@ fn a_query_that_fails_midway_replaces_no_table() {
             fails 8 ddb import t - --replace-table --yes --max-errors 5 < rows
             { cat rows; head -n 2 rows; } > joined
             fails 8 ddb import t - --replace-table --yes --max-errors 5 < joined
+            grep -a . rows > filtered
+            fails 8 ddb import t - --replace-table --yes --max-errors 5 < filtered
             test "$(ddb search t --count -o raw)" = 0
         done
     "#);
