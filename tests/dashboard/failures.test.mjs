@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { after, before, test } from 'node:test';
+import { after, before, beforeEach, test } from 'node:test';
 import { accessible, launch, open, PATIENCE } from './browser.mjs';
 import { Cluster, until } from './cluster.mjs';
 
@@ -16,6 +16,9 @@ before(async () => {
   await cluster.send('PUT', '/v1/tables/t/rows/1', { data: { name: 'old' } });
   await cluster.send('PUT', '/v1/users/ann', { rights: ['read'] });
 });
+
+// The previous test may have restarted nodes.
+beforeEach(() => cluster.leads());
 
 after(async () => {
   await browser?.close();
@@ -45,7 +48,6 @@ test('a node that dies under an edit: the edit stays, and is saved when the node
 });
 
 test('ddb dashboard goes on to another node, names an endpoint in commands, and says when no node answers', async () => {
-  await cluster.leads();
   const relay = spawn(process.env.DDB_BINARY, ['dashboard', '--no-open', '-e', cluster.address(3)], { stdio: ['ignore', 'pipe', 'ignore'] });
   try {
     const [link] = await once(relay.stdout, 'data');
@@ -65,12 +67,15 @@ test('ddb dashboard goes on to another node, names an endpoint in commands, and 
 });
 
 test('a full disk is said once, with a command that runs', async () => {
-  const status = await cluster.get('/v1/status');
+  let status;
+  await until('a healthy status', async () => (status = await cluster.get('/v1/status')).healthy);
   const [full, problem] = ['full: 9 MiB are free, writes need 64', 'nearly full: 9 MiB are free, writes need 64'].map((text) => `the disk of node ${status.leader.id} is ${text}`);
   const hint = 'make room on it, or give it more; ddb table list --sizes says which tables are large';
   const alarms = [{ code: 'disk_full', node: status.leader.id, since: '2026-03-01T09:30:00Z', message: full, hint }];
   const page = await open(browser, cluster.address(1));
   await page.route('**/v1/status', (route) => route.fulfill({ json: { ...status, healthy: false, problems: [problem], alarms } }));
+  // The heading is the same during an election.
+  await page.getByText('Rows can be read and deleted').waitFor();
   await page.getByRole('heading', { name: 'Nothing can be written' }).waitFor();
   const troubles = page.getByRole('list', { name: 'What is wrong' });
   assert.equal(await troubles.getByRole('listitem').count(), 1);
@@ -79,7 +84,6 @@ test('a full disk is said once, with a command that runs', async () => {
 });
 
 test('without a quorum the page tells who is missing and shows the rows that this node has', async () => {
-  await cluster.leads();
   await Promise.all([cluster.kill(2), cluster.kill(3)]);
   const page = await open(browser, `${cluster.address(1)}/`);
   await page.getByRole('heading', { name: 'Nothing can be written' }).waitFor();
