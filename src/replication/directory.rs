@@ -227,6 +227,11 @@ impl Directory {
         Ok(())
     }
 
+    /// Whether a `join` that failed may have replaced the stamp on the disk.
+    pub(crate) fn may_have_joined(&self) -> bool {
+        !matches!(read_json(&self.disk, &self.path, STAMP), Ok(Some(Stamp { joined: None, .. })))
+    }
+
     /// Gives the directory a new instance id and this cluster name, from its next opening on.
     pub(crate) fn renew(self, cluster: &str) -> io::Result<()> {
         let stamp = self.stamp.into_inner().unwrap_or_else(PoisonError::into_inner);

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::http::{Http, Reply};
 use crate::scene::{Scene, ask, play};
-use crate::world::{address, name};
+use crate::world::{LARGE, address, name};
 
 /// The time within which a change of the members ends once all nodes are up.
 const CHANGED: Duration = Duration::from_secs(30);
@@ -126,6 +126,27 @@ pub(crate) fn one_node_becomes_three_and_takes_writes_meanwhile() {
         }
         eprintln!("a write took up to {longest:?} while two nodes joined");
         assert!(longest < one_way * 6, "a write took {longest:?}");
+    });
+}
+
+#[test]
+fn a_node_with_a_full_disk_joins_once_it_has_space() {
+    play(3, |scene| {
+        scene.lists(1, 1);
+        scene.begin();
+        // The disk fills up between the check of the node and its invitation.
+        scene.sim.set_link_latency(name(1), name(3), Duration::from_millis(200));
+        scene.pass(Duration::from_secs(3));
+        let new = |node| json!({"id": node, "address": address(node)});
+        change(scene, 1, json!({"add": [new(2), new(3)]}));
+        scene.leave(3, 0);
+        scene.pass(Duration::from_secs(3));
+        assert_eq!(*scene.shared.problems.borrow(), Vec::<String>::new());
+        assert!(!scene.ask("the members", are_voters(1, &[1, 2, 3])));
+        scene.write(1).unwrap();
+        scene.leave(3, LARGE);
+        settle(scene, 1, &[1, 2, 3]);
+        scene.write(3).unwrap();
     });
 }
 

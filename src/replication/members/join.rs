@@ -1,6 +1,7 @@
 //! Adds a node without data to a cluster: the leader checks the node and assigns an id to its disk.
 
-use std::sync::Arc;
+use std::io::ErrorKind;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use openraft::AnyError;
@@ -139,6 +140,14 @@ impl GroupState {
         let spare = self.spare.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take().filter(|_| is_new);
         let Some(applied) = spare else { return refuse("has data already") };
         if let Err(e) = self.directory.join(disk, &cluster, edition) {
+            let is_full = matches!(e.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
+            if is_full && !self.directory.may_have_joined() {
+                // The leader repeats the invitation several times a second.
+                static WARNING: Once = Once::new();
+                WARNING.call_once(|| tracing::warn!("this node cannot join the cluster until its disk has space: {e}"));
+                *self.spare.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = Some(applied);
+                return refuse("has a full disk");
+            }
             // Whether the note was written is only known after a restart.
             return Err(self.cannot_join(format!("cannot note that it joins a cluster: {e}")));
         }
