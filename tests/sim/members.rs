@@ -129,16 +129,20 @@ pub(crate) fn one_node_becomes_three_and_takes_writes_meanwhile() {
     });
 }
 
+/// Begins to add nodes 2 and 3 to a cluster of one. Node 3 is far away: it has been checked, but not invited yet.
+fn add_two_to_one(scene: &mut Scene) {
+    scene.lists(1, 1);
+    scene.begin();
+    scene.sim.set_link_latency(name(1), name(3), Duration::from_millis(200));
+    scene.pass(Duration::from_secs(3));
+    let new = |node| json!({"id": node, "address": address(node)});
+    change(scene, 1, json!({"add": [new(2), new(3)]}));
+}
+
 #[test]
 fn a_node_with_a_full_disk_joins_once_it_has_space() {
     play(3, |scene| {
-        scene.lists(1, 1);
-        scene.begin();
-        // The disk fills up between the check of the node and its invitation.
-        scene.sim.set_link_latency(name(1), name(3), Duration::from_millis(200));
-        scene.pass(Duration::from_secs(3));
-        let new = |node| json!({"id": node, "address": address(node)});
-        change(scene, 1, json!({"add": [new(2), new(3)]}));
+        add_two_to_one(scene);
         scene.leave(3, 0);
         scene.pass(Duration::from_secs(3));
         assert_eq!(*scene.shared.problems.borrow(), Vec::<String>::new());
@@ -147,6 +151,23 @@ fn a_node_with_a_full_disk_joins_once_it_has_space() {
         scene.leave(3, LARGE);
         settle(scene, 1, &[1, 2, 3]);
         scene.write(3).unwrap();
+    });
+}
+
+#[test]
+fn a_node_that_moves_right_after_its_invitation_joins() {
+    play(3, |scene| {
+        add_two_to_one(scene);
+        let operations = |scene: &Scene| scene.shared.with(3, |node| node.disk.operations());
+        let (began, before) = (scene.sim.elapsed(), operations(scene));
+        while operations(scene) == before {
+            assert!(scene.sim.elapsed() - began < CHANGED, "it is not invited");
+            scene.pass(Duration::from_millis(10));
+        }
+        // The leader does not get the answer.
+        scene.restart(1);
+        scene.move_away(3);
+        settle(scene, 1, &[1, 2, 3]);
     });
 }
 

@@ -158,11 +158,18 @@ impl GroupState {
         let Some((disk, joining)) = change.joins.iter().find(|(disk, _)| !known(**disk)) else { return Ok(false) };
         let edition = self.store.view().edition();
         let invitation = Invitation { disk: *disk, cluster: members.cluster.clone(), edition };
-        self.network.dialer().invite(&joining.address, invitation, Instant::now() + STEP_TIMEOUT).await?;
-        self.network.book().learn_address(*disk, &joining.address);
-        let node = BasicNode::new(&joining.address);
+        let invite = |address| self.network.dialer().invite(address, invitation.clone(), Instant::now() + STEP_TIMEOUT);
+        // It may have accepted an earlier invitation, and moved since.
+        let moved = self.network.book().announced_address(*disk).filter(|address| *address != joining.address);
+        let mut address = &joining.address;
+        if let Err(failure) = invite(address).await {
+            address = moved.as_ref().ok_or(failure)?;
+            invite(address).await?;
+        }
+        self.network.book().learn_address(*disk, address);
+        let node = BasicNode::new(address);
         self.change_list(list, ChangeMembers::AddNodes([(*disk, node)].into())).await?;
-        tracing::info!("node {} joins at {}: its data is copied", node_of(*disk), joining.address);
+        tracing::info!("node {} joins at {address}: its data is copied", node_of(*disk));
         Ok(true)
     }
 

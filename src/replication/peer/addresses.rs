@@ -168,6 +168,11 @@ impl AddressBook {
         }
     }
 
+    /// The address that a disk announced last.
+    pub(crate) fn announced_address(&self, disk: u64) -> Option<String> {
+        self.state().told.get(&disk).cloned()
+    }
+
     /// How often a disk has announced another address.
     pub(crate) fn moves(&self, disk: u64) -> u64 {
         self.state().moves.get(&disk).copied().unwrap_or(0)
