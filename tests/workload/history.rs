@@ -205,7 +205,11 @@ impl<T: Transport> Workload<T> {
         if has_faults && response.code() == "unique_violation" {
             return Ok(());
         }
-        if is_last && !self.is_unavailable(&response, command.before.revision).await? {
+        // Before edition 3, a last batch that skips all its rows leaves no record that names its command.
+        let is_unrecorded = has_faults
+            && response.to_string().contains("changed no rows")
+            && command.written.iter().all(|(_, revision)| *revision != Some(command.revision));
+        if is_last && !is_unrecorded && !self.is_unavailable(&response, command.before.revision).await? {
             return Err(format!("L6: the last command cannot be undone: {response}"));
         }
         TableState::require_same("L6, after a refusal", Some(now), Some(&after))
