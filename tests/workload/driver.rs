@@ -276,6 +276,8 @@ impl<T: Transport> Workload<T> {
     async fn write(&mut self, kind: &'static str, scope: Scope, operation: Operation) -> Checked {
         let (before, mut revision) = (self.slot().states.last().cloned(), 0);
         for request in operation.requests {
+            let is_bulk_change = request.path.contains("/rows?filter=") && !request.path.contains("limit=");
+            let has_batches = is_bulk_change || kind.starts_with("import");
             let Some(response) = self.send(request).await? else { return Ok(()) };
             if !response.is_ok() {
                 if self.options.is_hashed
@@ -288,7 +290,10 @@ impl<T: Transport> Workload<T> {
                 self.count("refusal");
                 let after = self.observe(0).await?;
                 // These say so if they stopped between two batches.
-                let is_partial = (kind == "bulk change" || kind.starts_with("import")) && !response.is_not_applied();
+                let is_partial = has_batches && !response.is_not_applied();
+                if is_partial && response.to_string().contains("nothing was written") {
+                    return Err(format!("L3: the message denies what was written: {response}"));
+                }
                 return if is_partial {
                     Ok(())
                 } else {

@@ -10,6 +10,7 @@ use crate::model::{Code, ColumnType, Part};
 const NOT_IMPORTED: &str = "; lines from ";
 const PERHAPS_IMPORTED: &str = "; it is unknown whether lines from ";
 const NO_EFFECT: &str = "; nothing was ";
+const CHANGED_BEFORE: &str = "; before it ";
 
 impl Failure {
     /// The part of the request that it concerns, and the message without it.
@@ -40,7 +41,9 @@ impl Failure {
 
     /// The message, without its consequence.
     pub fn cause(&self) -> &str {
-        let start = [NOT_IMPORTED, PERHAPS_IMPORTED, NO_EFFECT].iter().find_map(|start| self.message.rfind(start));
+        let start = [NOT_IMPORTED, PERHAPS_IMPORTED, NO_EFFECT, CHANGED_BEFORE]
+            .iter()
+            .find_map(|start| self.message.rfind(start));
         &self.message[..start.unwrap_or(self.message.len())]
     }
 
@@ -55,6 +58,12 @@ impl Failure {
     #[must_use]
     pub fn with_consequence(mut self, consequence: &str) -> Failure {
         self.message = format!("{}; {consequence}", self.cause());
+        self
+    }
+
+    /// The error of a batch, after earlier ones have changed this many rows.
+    pub(crate) fn after_changing(mut self, rows: u64) -> Failure {
+        self.message = format!("{}{CHANGED_BEFORE}{rows} rows were changed", self.cause());
         self
     }
 

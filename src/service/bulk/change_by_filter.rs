@@ -56,7 +56,7 @@ impl Session {
         };
         let rows = if dry_run { 0 } else { bulk.changed.rows };
         if rows > 0 {
-            failure.message.push_str(&format!("; before it {rows} rows were changed"));
+            failure = failure.after_changing(rows);
         }
         Err(BulkError::after(rows, failure))
     }
