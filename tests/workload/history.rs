@@ -208,7 +208,7 @@ impl<T: Transport> Workload<T> {
         // Before edition 3, a last batch that skips all its rows leaves no record that names its command.
         let is_unrecorded = has_faults
             && response.to_string().contains("changed no rows")
-            && command.written.iter().all(|(_, revision)| *revision != Some(command.revision));
+            && command.written.iter().all(|(_, revision)| revision.is_some_and(|revision| revision < command.revision));
         if is_last && !is_unrecorded && !self.is_unavailable(&response, command.before.revision).await? {
             return Err(format!("L6: the last command cannot be undone: {response}"));
         }
