@@ -260,9 +260,11 @@ pub(crate) async fn node(shared: Rc<Shared>, id: u64) -> turmoil::Result {
     };
     // Here a snapshot is installed by a transaction, which needs space, and not by a rename.
     let install = why.contains("Write Snapshot") && why.contains("no space left");
+    // The disk may fill up after the start has begun.
+    let start = why.starts_with("did not start") && (why.contains("no storage space") || why.contains("no space left"));
     let may = shared.with(id, |node| {
         node.stopped = true;
-        node.may_stop || install
+        node.may_stop || install || start
     });
     if may {
         *shared.failed.borrow_mut() += 1;

@@ -202,7 +202,9 @@ impl<T: Transport> Workload<T> {
             self.slot().commands.extend(Command::new(response.revision(), now.clone(), &after));
             return require_equal("L6", &unexpired(&expected), &after.project(&unexpired(&after.rows)));
         }
-        if has_faults && response.code() == "unique_violation" {
+        // A unique index that is being built may have had duplicates, and takes no new ones.
+        let is_building = |index: &Value| index["unique"] == true && index["state"] == "building";
+        if (has_faults || command.before.indexes().iter().any(is_building)) && response.code() == "unique_violation" {
             return Ok(());
         }
         // Before edition 3, a last batch that skips all its rows leaves no record that names its command.
