@@ -176,6 +176,11 @@ impl MoveKind {
     pub fn is_restore(self) -> bool {
         matches!(self, MoveKind::Restore { .. })
     }
+
+    /// Whether the name of a hashed table goes back to main, with its stored answers and without its rows.
+    pub fn releases_name(self) -> bool {
+        matches!(self, MoveKind::Drop | MoveKind::Rename)
+    }
 }
 
 /// A move in progress. Meanwhile the schemas of its tables cannot change.
@@ -274,6 +279,20 @@ impl ShardMap {
     /// The shards that have the names of a move.
     pub fn sources(&self, of: &Move) -> BTreeSet<ShardId> {
         of.names.keys().flat_map(|name| self.distribution(name).shards()).collect()
+    }
+
+    /// The shards that have one name of a move after its commit.
+    pub fn destination(&self, of: &Move, name: &str) -> Distribution {
+        match of.kind {
+            MoveKind::Restore { .. } => self.distribution(name),
+            MoveKind::Rename if self.distribution(name) == of.target => Distribution::default(),
+            _ => of.target,
+        }
+    }
+
+    /// The shards that have any of its names then.
+    pub fn destinations(&self, of: &Move) -> BTreeSet<ShardId> {
+        of.names.keys().flat_map(|name| self.destination(of, name).shards()).collect()
     }
 
     /// The shards that are a part of the cluster, main first.

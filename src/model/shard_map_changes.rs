@@ -236,8 +236,8 @@ impl ShardMap {
                 Some(shared_ids).filter(|count| *count < MAX_SHARED_IDS).ok_or(Reason::OutOfTableIds {})?;
         }
         let names = names.iter().map(|name| (placement_key(name), name.clone())).collect();
-        // Without rows there is nothing to copy first.
-        let is_closed = matches!(kind, MoveKind::Names | MoveKind::Alter | MoveKind::Drop | MoveKind::Rename);
+        // The other kinds first copy rows or stored answers, and a closed move holds up reads of several shards.
+        let is_closed = kind == MoveKind::Alter;
         self.moves.insert(
             revision,
             Move { kind, names, first_ids, target, first_table_id, update, attempt: is_closed.into(), is_closed },
@@ -273,12 +273,12 @@ impl ShardMap {
     fn commit(&mut self, job: u64, own: &Move, revision: u64) {
         let schema_log = self.extended_log(own, revision).unwrap_or_default();
         for (key, name) in &own.names {
-            if own.kind == MoveKind::Rename && self.distribution(name) == own.target {
-                self.place(name, Distribution::default(), job, revision).dropped = revision;
+            let target = self.destination(own, name);
+            let placement = self.place(name, target, job, revision);
+            if own.kind == MoveKind::Rename && target != own.target {
+                placement.dropped = revision;
                 continue;
             }
-            let target = if own.kind.is_restore() { self.distribution(name) } else { own.target };
-            let placement = self.place(name, target, job, revision);
             placement.update = own.update.clone().map(|update| (update, own.first_table_id));
             placement.schema_log.clone_from(&schema_log);
             match own.kind {

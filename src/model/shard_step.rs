@@ -105,7 +105,7 @@ pub enum MapChange {
     Cancel(u64),
     /// Takes a recovered shard back. Its moves end, and the tables that it lacks are lost.
     Rejoin(RecoveredShard),
-    /// Begins to create, alter or drop a hashed table. That is a move which closes it at once.
+    /// Begins to create, alter or drop a hashed table. That is a move without rows.
     Define {
         /// Its name.
         name: String,

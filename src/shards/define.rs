@@ -1,7 +1,8 @@
 //! Creates, alters, renames and drops hashed tables, in all their shards or in none.
 //!
-//! The node that has the request tries the change on its own copy of the schema. Main then closes the table in all shards,
-//! and commits the change in the catalog, from which each shard applies it.
+//! The node that has the request tries the change on its own copy of the schema. Main then copies the stored answers
+//! of names that change their shards, closes the table in all shards, and commits the change in the catalog, from which
+//! each shard applies it.
 
 use std::time::Duration;
 

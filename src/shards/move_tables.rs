@@ -4,7 +4,6 @@
 //! serving them. When the last piece of every source names this attempt, main commits. If that takes too long, the tables
 //! are opened again.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,7 +31,7 @@ const COMMAND_PATIENCE: Duration = Duration::from_secs(300);
 /// From this attempt on, the status says that the switch takes too long.
 const REPORTED_ATTEMPT: u32 = 3;
 
-/// After this time, a move of names is given up. It keeps its names closed.
+/// After this time without a piece, a move of names is given up, as it may keep them closed.
 const NAMES_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// After this time without a new row, a restore is given up: its node has gone.
@@ -50,6 +49,8 @@ struct SwitchSchedule {
     not_before: Instant,
     /// When the copy was complete for the first time.
     first_complete: Option<Instant>,
+    /// When the move began, or last copied pieces.
+    last_progress: Instant,
 }
 
 impl SwitchSchedule {
@@ -63,6 +64,7 @@ impl SwitchSchedule {
 
     /// Postpones the switch if the last pieces had a batch of a command.
     fn observe(&mut self, positions: &[CopyPosition]) {
+        self.last_progress = Instant::now();
         let is_patient = self.first_complete.is_none_or(|since| since.elapsed() < COMMAND_PATIENCE);
         if is_patient && positions.iter().any(|position| position.has_batches) {
             self.postpone(COMMAND_PAUSE);
@@ -105,19 +107,18 @@ impl Shards {
     /// Drives a move until it has ended.
     pub(super) async fn drive(self: Arc<Self>, job: u64) {
         let began = Instant::now();
-        let mut schedule = SwitchSchedule { not_before: began, first_complete: None };
+        let mut schedule = SwitchSchedule { not_before: began, first_complete: None, last_progress: began };
         while let Some(own) = self.current_move(job) {
+            let deadline = schedule.last_progress + NAMES_TIMEOUT;
             let result = match own.kind {
                 MoveKind::Restore { .. } => self.watch_restore(job, &own).await,
-                MoveKind::Names | MoveKind::Alter | MoveKind::Drop | MoveKind::Rename
-                    if began.elapsed() > NAMES_TIMEOUT =>
-                {
+                MoveKind::Names | MoveKind::Alter | MoveKind::Drop | MoveKind::Rename if Instant::now() >= deadline => {
                     self.cancel(job).await
                 }
-                MoveKind::Alter | MoveKind::Drop | MoveKind::Rename => {
-                    self.commit_closed(job, began + NAMES_TIMEOUT).await
+                MoveKind::Alter => self.commit_closed(job, deadline).await,
+                MoveKind::Names | MoveKind::Drop | MoveKind::Rename => {
+                    self.copy_answers(job, &own, deadline, &mut schedule).await
                 }
-                MoveKind::Names => self.switch(job, &own, began + NAMES_TIMEOUT, &mut schedule).await,
                 MoveKind::Tables if own.is_closed => {
                     let result = self.switch_or_reopen(job, &own, &mut schedule).await;
                     schedule.postpone(closed_time(own.attempt));
@@ -140,6 +141,29 @@ impl Shards {
                 sleep(RETRY_PAUSE).await;
             }
         }
+    }
+
+    /// Takes the next step of a move that carries names and their stored answers.
+    async fn copy_answers(
+        self: &Arc<Self>,
+        job: u64,
+        own: &Move,
+        deadline: Instant,
+        schedule: &mut SwitchSchedule,
+    ) -> Result<(), Failure> {
+        let result = match own.is_closed {
+            true => self.switch(job, own, deadline, schedule).await,
+            false => timeout_at(deadline, self.copy_or_close(job, own, schedule)).await.unwrap_or(Ok(())),
+        };
+        // A drop may be the only way to get space.
+        if own.kind != MoveKind::Drop || !result.as_ref().is_err_and(|failure| failure.code == Code::DiskFull) {
+            return result;
+        }
+        tracing::warn!("move {job}: shard 0 has no space for the idempotency keys of a dropped table");
+        if !own.is_closed {
+            self.change_and_tell(job, MapChange::Advance { job, attempt: own.attempt, step: MoveStep::Close }).await?;
+        }
+        self.commit_closed(job, deadline).await
     }
 
     async fn cancel(self: &Arc<Self>, job: u64) -> Result<(), Failure> {
@@ -170,14 +194,7 @@ impl Shards {
 
     fn participants(&self, job: u64) -> Vec<ShardId> {
         let Some((local, own)) = self.local().zip(self.current_move(job)) else { return Vec::new() };
-        local
-            .map
-            .sources(&own)
-            .into_iter()
-            .chain(own.target.shards().filter(|_| !own.kind.is_restore()))
-            .collect::<BTreeSet<_>>()
-            .into_iter()
-            .collect()
+        local.map.sources(&own).union(&local.map.destinations(&own)).copied().collect()
     }
 
     /// Gives the shards of a move the catalog.
@@ -190,8 +207,8 @@ impl Shards {
         let deadline = Instant::now() + STEP_TIMEOUT;
         self.tell_participants(job, deadline).await?;
         let pull = Pull { job };
-        let targets =
-            own.target.shards().take(if on(Mutant::OneTargetEnough) && own.is_closed { 1 } else { usize::MAX });
+        let targets = self.required()?.map.destinations(own).into_iter();
+        let targets = targets.take(if on(Mutant::OneTargetEnough) && own.is_closed { 1 } else { usize::MAX });
         let pulled = join_all(targets.map(|target| self.call(target, &pull, deadline))).await;
         let pulled = pulled.into_iter().collect::<Result<Vec<_>, _>>()?;
         let (targets, positions) = (pulled.len() as u64, pulled.concat());

@@ -61,8 +61,10 @@ impl View {
         let Some((local, own)) = self.shard().and_then(|local| Some((local, local.map.moves.get(&job)?))) else {
             return Ok(Err(Refusal::from(Reason::CatalogChanged {}).into()));
         };
-        let names: BTreeSet<String> = own.names.keys().filter(|name| local.owns(name)).cloned().collect();
-        let tables = match self.unlinked_tables(&names).and_then(|tables| check_movable(own, tables)) {
+        let is_sent = |name: &&String| local.owns(name) && local.map.destination(own, name).contains(target);
+        let names: BTreeSet<String> = own.names.keys().filter(is_sent).cloned().collect();
+        let tables = if own.kind.releases_name() { Ok(Vec::new()) } else { self.unlinked_tables(&names) };
+        let tables = match tables.and_then(|tables| check_movable(own, tables)) {
             Ok(tables) => tables,
             Err(failure) => return Ok(Err(failure)),
         };
@@ -95,6 +97,9 @@ impl View {
         }
         let (catalog, mut known) = (Catalog::without_tables(self.snapshot())?, ExistingKeyCache::default());
         let batch = Batch::new(self.snapshot(), &mut known, 0);
+        if names.is_empty() || target == local.id {
+            piece.to.next_answer = catalog.counters.next_answer;
+        }
         piece.answers = idempotency::export(&catalog, &batch, &names, &mut piece.to.next_answer, ROW_BYTES)?;
         let to = &mut piece.to;
         to.total = tables.iter().map(|table| self.rows(table)).sum::<Result<_, _>>()?;

@@ -56,6 +56,7 @@ mod shard_clients;
 mod shard_commands;
 mod shard_races;
 mod shard_recovery;
+mod shard_retries;
 mod shards;
 mod subprocess;
 mod upgrades;

@@ -20,7 +20,7 @@ const SMALL: Network = Network(3);
 
 const ROWS: usize = 30;
 
-async fn send(node: u64, request: Request) -> Response {
+pub(crate) async fn send(node: u64, request: Request) -> Response {
     SMALL.retry(node, &request).await.unwrap()
 }
 
@@ -46,7 +46,7 @@ async fn count(node: u64, n: u64) -> usize {
     page.json["rows"].as_array().unwrap().len()
 }
 
-fn with_hashed_table(play: impl FnOnce(&mut Scene)) {
+pub(crate) fn with_hashed_table(play: impl FnOnce(&mut Scene)) {
     play_seed(1, 3, |scene| {
         scene.shared.shard_size.set(Some(1));
         scene.sim.set_max_message_latency(TICK * 2);

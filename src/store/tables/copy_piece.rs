@@ -20,7 +20,8 @@ impl WriteExecutor<'_, '_> {
         let is_next = position == piece.from.as_ref();
         // Main may have been told of the last piece, and then commits.
         let is_final = |own: &Move| own.is_closed && position.is_some_and(|at| at.final_attempt == Some(own.attempt));
-        let is_due = local.map.moves.get(&piece.job).is_some_and(|own| own.target.contains(local.id) && !is_final(own));
+        let is_target = |own: &Move| local.map.destinations(own).contains(&local.id);
+        let is_due = local.map.moves.get(&piece.job).is_some_and(|own| is_target(own) && !is_final(own));
         if !is_due || !is_next && !on(Mutant::PieceUnconditional) {
             return Err(Reason::CatalogChanged {}.into());
         }

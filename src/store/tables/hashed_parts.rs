@@ -87,7 +87,10 @@ impl WriteExecutor<'_, '_> {
                 && idempotency::recall(self.catalog, self.batch, &request)?.is_none()
             {
                 let applied = Ok(Applied { revision: placement.epoch, effect });
-                drop(idempotency::remember(self.catalog, self.batch, &request, applied, &[(key.clone(), true)])?);
+                // The retry of a rename is routed by the old name.
+                let old_names = steps.iter().filter_map(Write::renamed_table).map(|(from, _)| from);
+                let names: Vec<_> = old_names.chain([key.as_str()]).map(|name| (name.to_string(), true)).collect();
+                drop(idempotency::remember(self.catalog, self.batch, &request, applied, &names)?);
             }
         }
         Ok(())
