@@ -1,11 +1,12 @@
 //! The writes in the log of a release that the store's scripts do not have.
 
 use crate::model::{
-    Alteration, Cell, Check, ColumnSpec, Constraint, Filter, Guard, IndexSpec, KeyRange, MapChange, MoveKind, MoveStep,
-    OnConflict, Op, Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaVersion,
-    Script, ShardCatalog, ShardNodes, ShardStep, Value, Write,
+    Alteration, Cell, Check, ColumnSpec, Constraint, DefineAction, Definition, Distribution, Effect, Filter, Guard,
+    IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, MoveKind, MoveStep, OnConflict, Op, Operation, Piece,
+    Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaUpdate, SchemaVersion, Script, ShardCatalog,
+    ShardNodes, ShardStep, Value, Write,
 };
-use crate::store::{RaftMetadata, Store};
+use crate::store::{RaftMetadata, Store, View};
 
 /// Writes that leave marks in the history: an undo, a clock that goes back, and a later part of a command.
 pub(super) fn history_writes() -> Vec<Vec<Proposal>> {
@@ -129,7 +130,7 @@ pub(super) fn shard_writes() -> Vec<Vec<Proposal>> {
             kind: MoveKind::Tables,
             names: vec!["s".into()],
             first_ids: [("s".into(), 7)].into(),
-            target: crate::model::Distribution::whole(target),
+            target: Distribution::whole(target),
         })
     };
     apply(Write::RaiseEdition { to: 3 });
@@ -151,9 +152,36 @@ pub(super) fn shard_writes() -> Vec<Vec<Proposal>> {
     for write in [advance(job, 0, MoveStep::Close), advance(job, 1, MoveStep::Commit(0)), put("2")] {
         apply(write);
     }
+    hashed_writes(&mut apply);
     let view = apply(change(MapChange::Remove { id: 1, is_lost: true }));
     assert_eq!(view.rows(&view.table("s").unwrap()).unwrap(), 2);
     apply(change(MapChange::Forget("s".into())));
     apply(Write::Shard(ShardStep::Adopt(Box::new(ShardCatalog::default().update_to(view.shard_catalog(), 1)))));
     all
+}
+
+/// A hashed table is created, altered, renamed and dropped.
+fn hashed_writes(apply: &mut impl FnMut(Write) -> View) {
+    let change = |change| Write::Shard(ShardStep::Change(change));
+    let create = Write::CreateTable { name: "a".into(), columns: vec![ColumnSpec::parse("v").unwrap()] };
+    let alter = Write::alter_table("a".into(), vec![Alteration::Add(ColumnSpec::parse("w").unwrap())]);
+    let rename = Write::Define(Definition::RenameTable { name: "a".into(), to: "b".into() });
+    let mut epoch = 0;
+    for (name, action, steps, tables) in [
+        ("a", DefineAction::Create(Distribution::new(&[0, 1], None).unwrap()), vec![create], [true, false]),
+        ("a", DefineAction::Alter, vec![alter], [true, false]),
+        ("a", DefineAction::Rename("b".into()), vec![rename], [false, true]),
+        ("b", DefineAction::Drop, Vec::new(), [false, false]),
+    ] {
+        let answer = Some((IdempotencyKey { key: format!("define-{epoch}"), digest: 1 }, Effect::Built));
+        let update = postcard::to_stdvec(&SchemaUpdate { steps, answer, by: None }).unwrap().into();
+        let job = apply(change(MapChange::Define { name: name.into(), action, epoch, update })).revision();
+        let closed = apply(change(MapChange::Advance { job, attempt: 0, step: MoveStep::Close }));
+        if closed.shard().unwrap().map.moves[&job].kind != MoveKind::Alter {
+            apply(Write::Shard(ShardStep::Copy(Box::new(closed.read_piece(job, MAIN, None).unwrap().unwrap()))));
+        }
+        let view = apply(change(MapChange::Advance { job, attempt: 1, step: MoveStep::Commit(0) }));
+        assert_eq!(["a", "b"].map(|name| view.named_ignoring_case(name).len() == 1), tables);
+        epoch = view.revision();
+    }
 }
