@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{Distribution, Reason};
 
@@ -121,6 +122,14 @@ pub struct Placement {
     pub update: Option<(Bytes, u32)>,
     /// The latest changes of its hashed table's schema since the rows were placed, for a recovered shard that has missed them.
     pub schema_log: Vec<SchemaLogEntry>,
+}
+
+impl Placement {
+    /// A hash that changes when the rows under this name are split anew: by a move, or for a new table in other shards.
+    pub fn split_id(&self) -> u64 {
+        let separator = self.distribution.separator().map(|separator| separator as u8);
+        xxh3_64_with_seed(&Vec::from_iter(self.distribution.shards().chain(separator)), self.history_start)
+    }
 }
 
 /// A committed change of a hashed table's schema.

@@ -66,7 +66,7 @@ pub(super) async fn whole(
 /// Forwards a bulk change to each shard of a hashed table in turn, and adds up their answers.
 pub(super) async fn to_each(
     session: &Session,
-    (shards, moved_at): (Distribution, u64),
+    (shards, split_id): (Distribution, u64),
     head: &Head,
     request: &RequestContext,
 ) -> Result<Response, Failure> {
@@ -78,7 +78,7 @@ pub(super) async fn to_each(
             path: format!("{}{}shard={shard}", head.path, if head.path.contains('?') { '&' } else { '?' }),
             ..head.clone()
         };
-        head.caller.split_at = Some(moved_at);
+        head.caller.split_id = Some(split_id);
         head.headers.extend(command.clone().map(|command| (DDB_COMMAND, command)));
         let deadline = Instant::now() + request.params.timeout;
         let (failure, rows) = match session.forward(shard, head, Body::Whole(request.body.clone()), deadline).await {

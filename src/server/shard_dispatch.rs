@@ -67,8 +67,8 @@ impl App {
                     let answer = Box::pin(forward::whole(session, shard, head(&request.headers), &request, is_write));
                     return answer.await.or_else(refuse);
                 }
-                Ok(Destination::Each(shards, moved_at)) => {
-                    Box::pin(forward::to_each(session, (shards, moved_at), &head(&request.headers), &request)).await
+                Ok(Destination::Each(shards, split_id)) => {
+                    Box::pin(forward::to_each(session, (shards, split_id), &head(&request.headers), &request)).await
                 }
                 Ok(Destination::Dropped(revision)) => {
                     let body = Written::encode(&request.table, None, revision);

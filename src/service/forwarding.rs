@@ -28,11 +28,11 @@ impl Session {
         let shards = &self.service.shards;
         let connection =
             shards.connect(shard, if self.is_stale() { Freshness::Any } else { Freshness::Current }, deadline).await?;
-        let split_at = head.caller.split_at.or(self.caller.and_then(|caller| caller.split_at));
+        let split_id = head.caller.split_id.or(self.caller.and_then(|caller| caller.split_id));
         head.caller = Caller {
             version: self.catalog_version,
             origin: self.origin,
-            split_at,
+            split_id,
             fencing_token: shards.fencing_token(),
         };
         let is_read = head.method.is_safe();

@@ -104,7 +104,7 @@ impl Session {
             }
             Target::Table(_, TableUse::Read(_)) => return Needed::Scatter,
             Target::Table(_, TableUse::Change(_)) => {
-                return Needed::Each(distribution, map.placement(table).history_start);
+                return Needed::Each(distribution, map.placement(table).split_id());
             }
             Target::Table(_, TableUse::Take(_)) => {
                 return refuse(not_for_hashed(table, "queues and limited changes without --shard"));

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::blocking::store_failure;
 use crate::model::{Failure, IdempotencyKey, Write};
 use crate::protocol::idempotency_key;
+use crate::store::View;
 
 /// How a request is carried out. A method ignores the fields that mean nothing to it.
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +47,12 @@ impl RequestOptions<'_> {
     /// The idempotency key with the digest of `write`, if there is a key.
     pub(super) fn key_for(&self, write: &Write) -> Result<Option<IdempotencyKey>, Failure> {
         self.key.map(|key| idempotency_key(key.as_bytes(), write)).transpose()
+    }
+
+    /// Whether an answer is stored under the idempotency key. A write then gets that, whatever has become of its table.
+    pub(super) fn is_retry(&self, view: &View) -> Result<bool, Failure> {
+        let Some(key) = self.key.filter(|_| !self.dry_run) else { return Ok(false) };
+        Ok(view.stored_digests([key.to_string()]).map_err(store_failure)?.iter().any(Option::is_some))
     }
 
     /// The idempotency key, else a new one, so that the steps of a request can be retried.

@@ -25,8 +25,8 @@ const SWITCH_WAIT: Duration = Duration::from_millis(1_800);
 const REROUTE_PAUSE: Duration = Duration::from_millis(10);
 
 calls! {
-    /// Asks whether a shard has the answer to a successful write under an idempotency key.
-    HasAnswer = "has-answer" { key: String, actor: crate::model::Actor } -> bool;
+    /// Asks whether the write under an idempotency key was successful; `None` if the shard has no answer to it.
+    HasAnswer = "has-answer" { key: String, actor: crate::model::Actor } -> Option<bool>;
 }
 
 /// What a request does with one table.
@@ -92,7 +92,7 @@ impl Target {
 pub(crate) enum Route {
     Here,
     Forward(ShardId),
-    /// To each of these shards in turn, while the table's last move has this revision.
+    /// To each of these shards in turn, while the table has this `split_id`.
     Each(Distribution, u64),
     /// It has dropped a table of a lost shard, at this revision.
     Dropped(u64),
@@ -227,7 +227,7 @@ impl Session {
                     self.is_scattered = true;
                     return Ok(Route::Here);
                 }
-                Needed::Each(shards, moved_at) if may_pass => return Ok(Route::Each(shards, moved_at)),
+                Needed::Each(shards, split_id) if may_pass => return Ok(Route::Each(shards, split_id)),
                 Needed::Scatter | Needed::Each(..) => (BTreeSet::new(), Some(None)),
                 Needed::Refused(failure) => (BTreeSet::new(), Some(Some(failure))),
             };
@@ -275,8 +275,8 @@ impl Session {
 
     /// Refuses one of the requests for each shard of a table if that has moved since the first.
     fn check_split(&self, map: &ShardMap) -> Result<(), Failure> {
-        let split_at = self.caller.and_then(|caller| caller.split_at);
-        match self.tables.iter().find(|name| split_at.is_some_and(|at| at != map.placement(name).history_start)) {
+        let split_id = self.caller.and_then(|caller| caller.split_id);
+        match self.tables.iter().find(|name| split_id.is_some_and(|id| id != map.placement(name).split_id())) {
             Some(table) => Err(Refusal::from(Reason::WrongShard { table: table.clone() }).into()),
             None => Ok(()),
         }
@@ -377,15 +377,15 @@ impl Session {
             map.distribution(name) == Distribution::default() && view.named_ignoring_case(name).is_empty()
         };
         let creates = matches!(target, Target::Create(..)) || matches!(target, Target::Sql(own, _) if own.creates);
-        if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !creates && view.shard_id() == MAIN) {
-            view.table(name)?;
-        }
         if let Some((key, first)) = key.zip(self.tables.first()) {
             let call = HasAnswer { key: key.into(), actor: self.requester.actor.clone() };
-            if self.service.shards.call(map.distribution(first).first(), &call, deadline).await? {
+            if self.service.shards.call(map.distribution(first).first(), &call, deadline).await? == Some(true) {
                 let message = "a request with this idempotency key took effect before its tables were moved apart";
                 return Ok(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() });
             }
+        }
+        if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !creates && view.shard_id() == MAIN) {
+            view.table(name)?;
         }
         Ok(failure)
     }
@@ -394,8 +394,8 @@ impl Session {
         &self,
         HasAnswer { key, actor }: HasAnswer,
         deadline: Instant,
-    ) -> Result<bool, Failure> {
-        Ok(matches!(self.service.shards.stored_answer(&actor, Some(key), deadline).await?, Some((_, Ok(_)))))
+    ) -> Result<Option<bool>, Failure> {
+        Ok(self.service.shards.stored_answer(&actor, Some(key), deadline).await?.map(|(_, answer)| answer.is_ok()))
     }
 
     /// Whether a request that has failed here has to be routed and run again, because its catalog was outdated.

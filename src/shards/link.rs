@@ -65,8 +65,8 @@ pub(crate) struct Caller {
     pub(crate) version: u64,
     /// Where its client is.
     pub(crate) origin: Origin,
-    /// If it is one of several for the shards of a hashed table: the revision of that table's last move.
-    pub(crate) split_at: Option<u64>,
+    /// If it is one of several for the shards of a hashed table: that table's `split_id`.
+    pub(crate) split_id: Option<u64>,
     /// If the sender is in main: the hash of its group's id, which a recovery changes.
     pub(crate) fencing_token: Option<u64>,
 }
@@ -80,8 +80,8 @@ impl Caller {
             "local" => Origin::LocalSocket,
             address => address.parse().map_or(Origin::Unknown, Origin::Address),
         };
-        let (split_at, fencing_token) = (words.next()?.parse().ok(), words.next()?.parse().ok());
-        Some((Caller { version, origin, split_at, fencing_token }, group, words.next()?))
+        let (split_id, fencing_token) = (words.next()?.parse().ok(), words.next()?.parse().ok());
+        Some((Caller { version, origin, split_id, fencing_token }, group, words.next()?))
     }
 }
 
@@ -292,10 +292,10 @@ impl Links {
                 StreamBody::new(chunks.map_ok(Frame::data).map_err(io::Error::other)).boxed_unsync()
             }
         };
-        let [split_at, token] =
-            [caller.split_at, caller.fencing_token].map(|own| own.map_or("-".into(), |number| number.to_string()));
+        let [split_id, token] =
+            [caller.split_id, caller.fencing_token].map(|own| own.map_or("-".into(), |number| number.to_string()));
         let sender_info =
-            format!("{} {} {} {split_at} {token} {}", node.group, caller.version, caller.origin, self.cluster);
+            format!("{} {} {} {split_id} {token} {}", node.group, caller.version, caller.origin, self.cluster);
         let request = http::Request::builder().method(method).uri(path).header(HEADER, sender_info);
         let mut request = request.header(HOST, without_scheme(&node.address)).body(body).map_err(|e| e.to_string())?;
         request.headers_mut().extend(headers);

@@ -159,6 +159,17 @@ impl View {
         keys.into_iter().map_while(|key| idempotency::stored(&catalog, &batch, &key).transpose()).collect()
     }
 
+    /// The digest under each of these idempotency keys, if it has an answer.
+    pub(crate) fn stored_digests(
+        &self,
+        keys: impl IntoIterator<Item = String>,
+    ) -> Result<Vec<Option<u128>>, StoreError> {
+        let (mut catalog, mut known) = (Catalog::without_tables(&self.snapshot)?, ExistingKeyCache::default());
+        catalog.asks = self.viewer.as_ref().and_then(|viewer| viewer.principal());
+        let batch = Batch::new(&self.snapshot, &mut known, 0);
+        keys.into_iter().map(|key| Ok(idempotency::stored(&catalog, &batch, &key)?.map(|(digest, _)| digest))).collect()
+    }
+
     /// The hidden table that an import fills, with its number of rows.
     ///
     /// # Errors

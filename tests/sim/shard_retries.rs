@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use ddb::protocol::digest_text;
+use ddb::secrets::{digest_of, new_token};
 use serde_json::{Value, json};
 
+use crate::http::{log_in, log_out};
 use crate::shard_commands::{send, with_hashed_table};
 use crate::workload::Request;
 
@@ -23,7 +26,7 @@ async fn sql(key: &str, query: &str) -> Acknowledged {
 
 async fn create(table: &str, shards: &Value) -> Acknowledged {
     let body = json!({"name": table, "columns": ["id:int", "n:int"], "shards": shards});
-    write(&format!("create-{table}"), Request::new("POST", "/v1/tables").json(body)).await
+    write(&format!("create-{table}-{shards}"), Request::new("POST", "/v1/tables").json(body)).await
 }
 
 /// Writes rows into each shard of `t`.
@@ -93,6 +96,91 @@ fn a_hashed_table_is_dropped_on_full_disks() {
         scene.ask("the drop", async {
             write("drop", Request::new("DELETE", "/v1/tables/t")).await;
             assert_eq!(send(2, Request::new("GET", "/v1/tables/t")).await.code(), "table_not_found");
+        });
+    });
+}
+
+fn import(path: &str, csv: &str) -> Request {
+    Request::new("POST", format!("/v1/tables/{path}")).body("text/csv", csv.to_string())
+}
+
+async fn assert_not_denied(writes: &[Acknowledged]) {
+    for ((request, _), node) in writes.iter().flat_map(|write| [(write, 1), (write, 2)]) {
+        let response = send(node, request.clone()).await;
+        assert!(!response.is_not_applied(), "{request}: {response}");
+    }
+}
+
+#[test]
+fn retries_of_bulk_commands_neither_write_again_nor_deny_their_effect() {
+    for (before, after) in [(json!([0]), json!([1, 2])), (json!([0, 1]), json!([0])), (json!([0, 1]), json!([0, 1, 2]))]
+    {
+        with_hashed_table(|scene| {
+            scene.ask("the retries", async move {
+                sql("clear", "DROP TABLE t").await;
+                create("t", &before).await;
+                let mut writes = Vec::new();
+                for id in 0..6 {
+                    writes.push(write(&format!("import-{id}"), import("t/import", &format!("id,n\n{id},0\n"))).await);
+                }
+                let add = Request::new("PATCH", "/v1/tables/t/rows?filter=n.lt=9").json(json!({"increment": {"n": 1}}));
+                writes.push(write("add", add).await);
+                writes
+                    .push(write("undo", Request::new("POST", "/v1/undo").json(json!({"revision": writes[6].1}))).await);
+                for (key, change) in [("alter", "ALTER TABLE t RENAME COLUMN n TO m"), ("drop", "DROP TABLE t")] {
+                    sql(key, change).await;
+                    assert_not_denied(&writes).await;
+                }
+                create("t", &after).await;
+                write("fill", import("t/import", "id,n\n10,0\n11,0\n12,0\n13,0\n14,0\n15,0\n")).await;
+                let rows = async || send(1, Request::new("GET", "/v1/tables/t/rows")).await.json["rows"].clone();
+                let filled = rows().await;
+                assert_not_denied(&writes).await;
+                assert_eq!(rows().await, filled);
+            });
+        });
+    }
+}
+
+#[test]
+fn retries_of_a_replacement_and_of_a_limited_delete_get_their_first_answers() {
+    with_hashed_table(|scene| {
+        scene.ask("the retries", async {
+            create("q", &json!([0])).await;
+            write("begin", Request::new("PUT", "/v1/tables/q/replacements/r")).await;
+            write("fill", import("q/import?replacement=r", "id,n\n1,0\n2,0\n")).await;
+            let writes = [
+                write("commit", Request::new("POST", "/v1/tables/q/replacements/r")).await,
+                write("take", Request::new("DELETE", "/v1/tables/q/rows?filter=n=0&limit=1")).await,
+            ];
+            assert_first_answers(&writes).await;
+            sql("drop", "DROP TABLE q").await;
+            assert_first_answers(&writes).await;
+        });
+    });
+}
+
+#[test]
+fn users_have_their_own_keys_for_the_schemas_of_hashed_tables() {
+    with_hashed_table(|scene| {
+        scene.ask("the drops", async {
+            let tokens = [1, 2].map(|byte| new_token([byte; 32]));
+            for (user, token) in ["a", "b"].into_iter().zip(&tokens) {
+                let body = json!({"rights": ["admin"], "password": "correct horse battery"});
+                write(user, Request::new("PUT", format!("/v1/users/{user}")).json(body)).await;
+                let body = json!({"name": user, "user": user, "rights": [format!("as:{user}")], "sha256": digest_text(&digest_of(token))});
+                write(&format!("token-{user}"), Request::new("POST", "/v1/tokens").json(body)).await;
+            }
+            log_in(&tokens[0]);
+            write("auth", Request::new("PUT", "/v1/auth").json(json!({"mode": "on"}))).await;
+            for token in &tokens {
+                log_in(token);
+                let drop = write("drop", Request::new("DELETE", "/v1/tables/t")).await;
+                assert_eq!(send(2, Request::new("GET", "/v1/tables/t")).await.code(), "table_not_found");
+                assert_first_answers(&[create("t", &json!([1, 2])).await, drop]).await;
+                assert_empty().await;
+            }
+            log_out();
         });
     });
 }

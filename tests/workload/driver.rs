@@ -358,6 +358,10 @@ impl<T: Transport> Workload<T> {
         let response = self.transport.retry(node, &request).await?;
         self.slot().trace.push(format!("again: {request}\n      {response}"));
         self.count("repetition");
+        // Its token may have been revoked, and rights are checked before the key.
+        if self.options.release == Release::Current && response.is_not_applied() && response.status != 401 {
+            return Err(format!("L3: the repetition of an acknowledged write denies its effect: {response}"));
+        }
         TableState::require_same("L3, after a repetition", Some(before), self.observe(0).await?.as_ref())
     }
 }

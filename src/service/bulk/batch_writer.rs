@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Answer, Code, Effect, Failure, IdempotencyKey, MAX_SHARD, SECOND_EDITION, ShardId, Write};
+use super::earlier_attempt::first_batches;
+use crate::model::{Answer, Code, Effect, Failure, IdempotencyKey, SECOND_EDITION, ShardId, Write};
 use crate::mutants::{Mutant, on};
-use crate::service::blocking::store_failure;
 use crate::service::request_options::RequestOptions;
 use crate::service::session::Session;
 use crate::store::View;
@@ -33,6 +33,11 @@ impl BulkError {
     }
 }
 
+/// The idempotency key of the first batch of an import or a change by filter; in a hashed table, of that for one shard.
+pub(super) fn first_batch_key(key: &str, shard: Option<ShardId>) -> String {
+    shard.map_or_else(|| format!("{key}#1"), |shard| format!("{key}@{shard}#1"))
+}
+
 /// Writes the batches of one command.
 pub(super) struct BatchWriter {
     pub(super) session: Session,
@@ -45,7 +50,7 @@ pub(super) struct BatchWriter {
     has_commands: bool,
     /// The highest revision of its batches.
     pub(super) last_revision: Option<u64>,
-    /// For a hashed table: the revision of its last move, and the shard of the next batch.
+    /// For a hashed table: its `split_id`, and the shard of the next batch.
     pub(super) part: Option<(u64, ShardId)>,
 }
 
@@ -66,16 +71,16 @@ impl BatchWriter {
     /// Prepares it for a table that may be hashed, and refuses a retry after that was split anew: the stored answers of its
     /// batches would be for other rows.
     pub(super) fn write_to(&mut self, view: &View, table: &str) -> Result<(), Failure> {
-        let moved_at = view.moved_at(table);
-        self.part = view.distribution(table).is_hashed().then_some((moved_at, view.shard_id()));
-        if moved_at == 0 || on(Mutant::BatchAnswersStay) {
+        let Some(placement) = view.shard().map(|local| local.map.placement(table)) else { return Ok(()) };
+        self.part = placement.distribution.is_hashed().then(|| (placement.split_id(), view.shard_id()));
+        if on(Mutant::BatchAnswersStay) {
             return Ok(());
         }
-        for shard in (0..=MAX_SHARD).map(Some).chain([None]) {
-            let key = shard.map_or_else(|| self.key_of(1), |shard| format!("{}@{shard}#1", self.key));
-            let Some((digest, _)) = view.stored_answers([key]).map_err(store_failure)?.pop() else { continue };
-            if shard.map(|_| digest as u64) != self.part.map(|(moved_at, _)| moved_at) {
-                let message = format!("a request with this idempotency key began before table \"{table}\" was moved");
+        for (shard, digest) in first_batches(view, &self.key)? {
+            if shard.map(|_| digest as u64) != self.part.map(|(split_id, _)| split_id) {
+                let message = format!(
+                    "a request with this idempotency key began before table \"{table}\" was moved or created again"
+                );
                 return Err(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() });
             }
         }
@@ -100,9 +105,9 @@ impl BatchWriter {
             None => write,
         };
         let applied = match self.part {
-            Some((moved_at, shard)) => {
+            Some((split_id, shard)) => {
                 // A move gives every target the answers of all sources.
-                let (key, digest) = (format!("{}@{shard}#{batch}", self.key), digest << 64 | u128::from(moved_at));
+                let (key, digest) = (format!("{}@{shard}#{batch}", self.key), digest << 64 | u128::from(split_id));
                 self.session.propose_in(shard, write, IdempotencyKey { key, digest }, self.deadline()).await?
             }
             None => {

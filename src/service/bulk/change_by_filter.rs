@@ -30,6 +30,19 @@ impl Session {
         change: Change,
         options: &RequestOptions<'_>,
     ) -> Result<(Changed, Option<u64>), BulkError> {
+        match self.change_in_batches(name, filters, change, options).await {
+            Err(BulkError { failure, rows: None }) => Err(self.before_first_batch(failure, &[], options).await.into()),
+            result => result,
+        }
+    }
+
+    async fn change_in_batches(
+        &self,
+        name: &str,
+        filters: &[Filter],
+        change: Change,
+        options: &RequestOptions<'_>,
+    ) -> Result<(Changed, Option<u64>), BulkError> {
         let template = Write::ChangeRows {
             table: name.into(),
             row_ids: Vec::new(),

@@ -61,6 +61,24 @@ impl Session {
         upload: &mut Upload<'_>,
         options: &RequestOptions<'_>,
     ) -> Result<Imported, BulkError> {
+        let mut has_batches = false;
+        match self.import_batches(import, upload, options, &mut has_batches).await {
+            Err(BulkError { failure, rows }) if !has_batches => {
+                let distribution = self.group().local().distribution(import.table);
+                let shards: Vec<ShardId> = distribution.shards().filter(|_| distribution.is_hashed()).collect();
+                Err(BulkError { failure: self.before_first_batch(failure, &shards, options).await, rows })
+            }
+            result => result,
+        }
+    }
+
+    async fn import_batches(
+        &self,
+        import: &Import<'_>,
+        upload: &mut Upload<'_>,
+        options: &RequestOptions<'_>,
+        has_batches: &mut bool,
+    ) -> Result<Imported, BulkError> {
         let view = self.read_latest(options.deadline).await?;
         let (table, target) = match import.replacement {
             Some(name) => hidden_copy(self, &view, import.table, name)?,
@@ -99,6 +117,7 @@ impl Session {
                 result.map_err(|failure| clean.map_error(failure))
             }
         };
+        *has_batches = importer.batches > 0;
         importer.rejected.sort_by_key(|bad| bad.line);
         if let Err(failure) = result {
             return Err(importer.stopped(self.redact(import.table, failure)));
@@ -203,9 +222,9 @@ impl Importer<'_> {
     /// Applies a batch, without its bad lines if some may be left out. It takes several writes if it replaces large rows.
     async fn apply(&mut self, write: Write) -> Result<(), Failure> {
         self.batches += 1;
-        let (moved_at, table, columns, rows, on_conflict) = match (self.writer.part, write) {
-            (Some((moved_at, _)), Write::PutRows { table, columns, rows, on_conflict }) => {
-                (moved_at, table, columns, rows, on_conflict)
+        let (split_id, table, columns, rows, on_conflict) = match (self.writer.part, write) {
+            (Some((split_id, _)), Write::PutRows { table, columns, rows, on_conflict }) => {
+                (split_id, table, columns, rows, on_conflict)
             }
             (_, write) => return self.apply_part(write).await,
         };
@@ -215,7 +234,7 @@ impl Importer<'_> {
         let (rows_before, mut parts) = (self.counts.rows(), BTreeMap::<ShardId, Vec<PutRow>>::new());
         rows.into_iter().for_each(|row| parts.entry(shard_of(&row)).or_default().push(row));
         for (shard, rows) in parts {
-            self.writer.part = Some((moved_at, shard));
+            self.writer.part = Some((split_id, shard));
             let part = Write::PutRows { table: table.clone(), columns: columns.clone(), rows, on_conflict };
             if let Err(failure) = self.apply_part(part).await {
                 // Other shards may lack earlier lines, and have later ones.

@@ -5,6 +5,7 @@ mod backup_file;
 mod batch_writer;
 mod change_by_filter;
 mod detect_schema;
+mod earlier_attempt;
 mod import;
 mod import_auto;
 mod import_batches;

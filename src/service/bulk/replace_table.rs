@@ -35,8 +35,12 @@ impl Session {
     ) -> Result<Replaced, Failure> {
         let restore = restore_name(table, name)?;
         let view = self.read_latest(options.deadline).await?;
-        let old = view.rows(&*view.table(table)?).map_err(read_error(self.group()))?;
-        if !is_confirmed && old > 0 {
+        let is_retry = options.is_retry(&view)?;
+        let old = match view.table(table) {
+            Err(_) if is_retry => 0,
+            table => view.rows(&*table?).map_err(read_error(self.group()))?,
+        };
+        if !is_confirmed && !is_retry && old > 0 {
             let message = format!("table \"{table}\" has {old} rows, which would be replaced; nothing was changed");
             return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
         }

@@ -162,7 +162,7 @@ impl Session {
         let Some(key) = key else { return Ok(false) };
         let call = HasAnswer { key: key.key.clone(), actor: self.requester.actor.clone() };
         for shard in map.active() {
-            if self.service.shards.call(shard, &call, deadline).await == Ok(true) {
+            if self.service.shards.call(shard, &call, deadline).await == Ok(Some(true)) {
                 return Ok(true);
             }
         }

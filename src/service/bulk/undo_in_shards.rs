@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::batch_writer::BatchWriter;
+use super::earlier_attempt::{after_earlier_attempt, denies_effect};
 use super::undo::{Findings, LAST, UndoTask};
 use crate::model::{Actor, Code, Failure, MAX_SHARD, SECOND_EDITION, ShardId, WriteOutcome};
 use crate::protocol::{Undo, UndoProgress, Undone};
@@ -56,20 +57,21 @@ impl Session {
 }
 
 impl UndoTask {
-    /// The error of an undo that has not begun, unless it did under the same key before its table moved.
+    /// The error of an undo that has not begun, unless it did under the same key before its table moved or was dropped.
     pub(super) fn after_move(&self, failure: Failure) -> Result<Failure, Failure> {
         let BatchWriter { session, key, .. } = &self.writer;
-        if failure.code != Code::Compacted || !session.is_sharded() {
+        if !denies_effect(&failure) || !session.is_sharded() {
             return Ok(failure);
         }
         let view = session.group().local().seen_by(&session.requester)?;
-        for key in (0..=MAX_SHARD).flat_map(|shard| ["0", LAST].map(|batch| format!("{key}@{shard}#{batch}"))) {
-            if !view.stored_answers([key]).map_err(store_failure)?.is_empty() {
-                let message = "an undo with this idempotency key began before its table was moved";
-                return Ok(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() });
-            }
+        let keys = (0..=MAX_SHARD).flat_map(|shard| ["0", LAST].map(|batch| format!("{key}@{shard}#{batch}")));
+        if view.stored_digests(keys).map_err(store_failure)?.iter().all(Option::is_none) {
+            return Ok(failure);
+        } else if failure.code != Code::Compacted {
+            return Ok(after_earlier_attempt(failure));
         }
-        Ok(failure)
+        let message = "an undo with this idempotency key began before its table was moved";
+        Ok(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() })
     }
 
     async fn call_part(

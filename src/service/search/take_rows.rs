@@ -45,11 +45,16 @@ impl Session {
         let key = options.key_for(&write(Vec::new()))?;
         loop {
             let view = self.read_latest(deadline).await?;
-            let (table, revision) = (view.table(name)?, view.revision());
-            let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
-            let conditions = bind_filters(&filters, &table, self.group().leaders_time_ms())?;
-            let candidates = limit as usize + SPARE_ROWS;
-            let found = first_rows(&self.service, &view, &table, &conditions, order, candidates, deadline).await?;
+            let revision = view.revision();
+            let found = if options.is_retry(&view)? {
+                Vec::new()
+            } else {
+                let table = view.table(name)?;
+                let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
+                let conditions = bind_filters(&filters, &table, self.group().leaders_time_ms())?;
+                let candidates = limit as usize + SPARE_ROWS;
+                first_rows(&self.service, &view, &table, &conditions, order, candidates, deadline).await?
+            };
             if found.is_empty() && (dry_run || key.is_none()) {
                 return Ok((Revisioned { value: Vec::new(), revision }, None));
             }

@@ -9,7 +9,8 @@ use super::idempotency;
 use super::local_shard::LocalShard;
 use super::records::decode;
 use crate::model::{
-    Applied, Failure, MAIN, Placement, Reason, SchemaUpdate, Table, Write, hidden_parts, move_job, placement_key,
+    Applied, Failure, MAIN, Placement, Principal, Reason, SchemaUpdate, Table, Write, hidden_parts, move_job,
+    placement_key,
 };
 use crate::store::error::StoreError;
 
@@ -83,6 +84,8 @@ impl WriteExecutor<'_, '_> {
             if local.owns(key) {
                 self.alter_part(key, &steps)?;
             }
+            // The key belongs to the user who sent the change.
+            let sender = std::mem::replace(&mut self.catalog.asks, by.map(Principal::User));
             if let Some((request, effect)) = answer.filter(|_| local.id == MAIN || local.owns(key))
                 && idempotency::recall(self.catalog, self.batch, &request)?.is_none()
             {
@@ -92,6 +95,7 @@ impl WriteExecutor<'_, '_> {
                 let names: Vec<_> = old_names.chain([key.as_str()]).map(|name| (name.to_string(), true)).collect();
                 drop(idempotency::remember(self.catalog, self.batch, &request, applied, &names)?);
             }
+            self.catalog.asks = sender;
         }
         Ok(())
     }

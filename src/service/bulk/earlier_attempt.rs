@@ -1,0 +1,59 @@
+//! A retry of a command can fail before it reaches the stored answers of its batches, if its table has changed or gone
+//! since. "Not applied" would then be wrong.
+
+use super::batch_writer::first_batch_key;
+use crate::model::{Code, Failure, MAX_SHARD, ShardId, WriteOutcome};
+use crate::service::blocking::store_failure;
+use crate::service::request_options::RequestOptions;
+use crate::service::routing::HasAnswer;
+use crate::service::session::Session;
+use crate::store::View;
+
+/// The digests of a command's first batches that this store has answered, each with its shard if the table was hashed.
+pub(super) fn first_batches(view: &View, key: &str) -> Result<Vec<(Option<ShardId>, u128)>, Failure> {
+    let parts: Vec<_> = (0..=MAX_SHARD).map(Some).chain([None]).collect();
+    let digests = view.stored_digests(parts.iter().map(|part| first_batch_key(key, *part))).map_err(store_failure)?;
+    Ok(parts.into_iter().zip(digests).filter_map(|(part, digest)| Some((part, digest?))).collect())
+}
+
+/// Whether a client takes this error for the outcome of all its attempts.
+pub(super) fn denies_effect(failure: &Failure) -> bool {
+    failure.fate == WriteOutcome::NotApplied
+        && !failure.retryable
+        && !matches!(failure.code, Code::Forbidden | Code::Unauthenticated | Code::IdempotencyKeyReused)
+}
+
+/// The error of a retry whose command has begun before.
+pub(super) fn after_earlier_attempt(failure: Failure) -> Failure {
+    failure.with_consequence("an earlier attempt may have been applied").unknown()
+}
+
+impl Session {
+    /// The error of a command that has proposed no batch in this attempt. It would have written to `shards` besides this one.
+    pub(super) async fn before_first_batch(
+        &self,
+        failure: Failure,
+        shards: &[ShardId],
+        options: &RequestOptions<'_>,
+    ) -> Failure {
+        let Some(key) = options.key.filter(|_| !options.dry_run && denies_effect(&failure)) else { return failure };
+        match self.has_begun(key, shards, options).await {
+            Ok(false) => failure,
+            Ok(true) | Err(_) => after_earlier_attempt(failure),
+        }
+    }
+
+    async fn has_begun(&self, key: &str, shards: &[ShardId], options: &RequestOptions<'_>) -> Result<bool, Failure> {
+        if !first_batches(&self.group().local().seen_by(&self.requester)?, key)?.is_empty() {
+            return Ok(true);
+        }
+        for &shard in shards {
+            let call = HasAnswer { key: first_batch_key(key, Some(shard)), actor: self.requester.actor.clone() };
+            // After a refused line, the rest of its batch may have been written.
+            if self.service.shards.call(shard, &call, options.step_deadline()).await?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
