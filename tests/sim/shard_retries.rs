@@ -127,7 +127,11 @@ fn retries_of_bulk_commands_neither_write_again_nor_deny_their_effect() {
                 writes.push(write("add", add).await);
                 writes
                     .push(write("undo", Request::new("POST", "/v1/undo").json(json!({"revision": writes[6].1}))).await);
-                for (key, change) in [("alter", "ALTER TABLE t RENAME COLUMN n TO m"), ("drop", "DROP TABLE t")] {
+                for (key, change) in [
+                    ("widen", "ALTER TABLE t ADD COLUMN x INT"),
+                    ("alter", "ALTER TABLE t RENAME COLUMN n TO m"),
+                    ("drop", "DROP TABLE t"),
+                ] {
                     sql(key, change).await;
                     assert_not_denied(&writes).await;
                 }

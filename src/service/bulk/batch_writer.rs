@@ -33,11 +33,6 @@ impl BulkError {
     }
 }
 
-/// The idempotency key of the first batch of an import or a change by filter; in a hashed table, of that for one shard.
-pub(super) fn first_batch_key(key: &str, shard: Option<ShardId>) -> String {
-    shard.map_or_else(|| format!("{key}#1"), |shard| format!("{key}@{shard}#1"))
-}
-
 /// Writes the batches of one command.
 pub(super) struct BatchWriter {
     pub(super) session: Session,

@@ -1,13 +1,17 @@
 //! A retry of a command can fail before it reaches the stored answers of its batches, if its table has changed or gone
 //! since. "Not applied" would then be wrong.
 
-use super::batch_writer::first_batch_key;
-use crate::model::{Code, Failure, MAX_SHARD, ShardId, WriteOutcome};
+use crate::model::{Code, Failure, MAX_SHARD, ShardId, Table, WriteOutcome};
 use crate::service::blocking::store_failure;
 use crate::service::request_options::RequestOptions;
 use crate::service::routing::HasAnswer;
 use crate::service::session::Session;
 use crate::store::View;
+
+/// The idempotency key of the first batch of an import or a change by filter; in a hashed table, of that for one shard.
+fn first_batch_key(key: &str, shard: Option<ShardId>) -> String {
+    shard.map_or_else(|| format!("{key}#1"), |shard| format!("{key}@{shard}#1"))
+}
 
 /// The digests of a command's first batches that this store has answered, each with its shard if the table was hashed.
 pub(super) fn first_batches(view: &View, key: &str) -> Result<Vec<(Option<ShardId>, u128)>, Failure> {
@@ -41,6 +45,23 @@ impl Session {
             Ok(false) => failure,
             Ok(true) | Err(_) => after_earlier_attempt(failure),
         }
+    }
+
+    /// The error of a batch of an import. Its digest depends on the schema, so after a change of that a retry looks like
+    /// another request under the same key.
+    pub(super) fn after_schema_change(&self, failure: Failure, table: &Table, key: &str) -> Result<Failure, Failure> {
+        if failure.code != Code::IdempotencyKeyReused {
+            return Ok(failure);
+        }
+        let view = self.group().local().seen_by(&self.requester)?;
+        let shard = view.distribution(&table.name).is_hashed().then(|| view.shard_id());
+        let first = view.revision_under(&first_batch_key(key, shard)).map_err(store_failure)?;
+        if first.is_some_and(|revision| revision >= table.revision) {
+            return Ok(failure);
+        }
+        let cause =
+            format!("idempotency key \"{key}\" was used for another write, or before table \"{}\" changed", table.name);
+        Ok(after_earlier_attempt(Failure::new(failure.code, cause)))
     }
 
     async fn has_begun(&self, key: &str, shards: &[ShardId], options: &RequestOptions<'_>) -> Result<bool, Failure> {

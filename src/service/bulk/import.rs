@@ -120,6 +120,8 @@ impl Session {
         *has_batches = importer.batches > 0;
         importer.rejected.sort_by_key(|bad| bad.line);
         if let Err(failure) = result {
+            let failure =
+                self.after_schema_change(failure, &table, &importer.writer.key).unwrap_or_else(Failure::unknown);
             return Err(importer.stopped(self.redact(import.table, failure)));
         }
         let imported = Imported::new(import.table, importer.counts, importer.rejected, importer.revision);
