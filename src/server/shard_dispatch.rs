@@ -98,7 +98,10 @@ pub(super) async fn forward_upload(
     head: Head,
     file: &mut Upload<'_>,
 ) -> Result<Option<Response>, Failure> {
-    match session.route(&target(route.endpoint, request)?.0, None, request.deadline).await? {
+    match session
+        .route_upload(&target(route.endpoint, request)?.0, request.key().ok().flatten(), request.deadline)
+        .await?
+    {
         Destination::Forward(shard) => forward::upload(session, shard, head, request, file).await.map(Some),
         Destination::Here | Destination::Each(..) | Destination::Dropped(_) => Ok(None),
     }

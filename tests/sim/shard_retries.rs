@@ -152,7 +152,7 @@ fn retries_of_a_replacement_and_of_a_limited_delete_get_their_first_answers() {
         scene.ask("the retries", async {
             create("q", &json!([0])).await;
             write("begin", Request::new("PUT", "/v1/tables/q/replacements/r")).await;
-            write("fill", import("q/import?replacement=r", "id,n\n1,0\n2,0\n")).await;
+            let fill = write("fill", import("q/import?replacement=r", "id,n\n1,0\n2,0\n")).await;
             let writes = [
                 write("commit", Request::new("POST", "/v1/tables/q/replacements/r")).await,
                 write("take", Request::new("DELETE", "/v1/tables/q/rows?filter=n=0&limit=1")).await,
@@ -160,6 +160,22 @@ fn retries_of_a_replacement_and_of_a_limited_delete_get_their_first_answers() {
             assert_first_answers(&writes).await;
             sql("drop", "DROP TABLE q").await;
             assert_first_answers(&writes).await;
+            create("q", &json!([1, 2])).await;
+            assert_not_denied(&[fill]).await;
+        });
+    });
+}
+
+#[test]
+fn a_retry_does_not_report_imported_lines_as_rejected() {
+    with_hashed_table(|scene| {
+        scene.ask("the retry", async {
+            let import = Request::new("POST", "/v1/tables/t/import?append=true&max_errors=3")
+                .body("application/x-ndjson", "{\"n\":1}\n".to_string());
+            let (keyed, _) = write("first", import.clone()).await;
+            sql("alter", "ALTER TABLE t RENAME COLUMN n TO m").await;
+            assert_eq!(send(1, keyed).await.json["error"]["outcome"], "unknown");
+            assert_eq!(send(1, import.header("idempotency-key", "second".into())).await.json["rejected"][0]["line"], 1);
         });
     });
 }

@@ -1,10 +1,12 @@
 //! A retry of a command can fail before it reaches the stored answers of its batches, if its table has changed or gone
 //! since. "Not applied" would then be wrong.
 
+use tokio::time::Instant;
+
 use crate::model::{Code, Failure, MAX_SHARD, ShardId, Table, WriteOutcome};
 use crate::service::blocking::store_failure;
 use crate::service::request_options::RequestOptions;
-use crate::service::routing::HasAnswer;
+use crate::service::routing::{HasAnswer, Route, Target};
 use crate::service::session::Session;
 use crate::store::View;
 
@@ -62,6 +64,21 @@ impl Session {
         let cause =
             format!("idempotency key \"{key}\" was used for another write, or before table \"{}\" changed", table.name);
         Ok(after_earlier_attempt(Failure::new(failure.code, cause)))
+    }
+
+    /// Routes a request with a file. If no shard can take it any more, an earlier attempt may have been imported.
+    pub(crate) async fn route_upload(
+        &mut self,
+        target: &Target,
+        key: Option<&str>,
+        deadline: Instant,
+    ) -> Result<Route, Failure> {
+        match (self.route(target, None, deadline).await, key) {
+            (Err(failure), Some(key)) if failure.code == Code::CrossShard => {
+                self.route(target, Some(&first_batch_key(key, None)), deadline).await
+            }
+            (route, _) => route,
+        }
     }
 
     async fn has_begun(&self, key: &str, shards: &[ShardId], options: &RequestOptions<'_>) -> Result<bool, Failure> {

@@ -62,14 +62,17 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Imported, BulkError> {
         let mut has_batches = false;
-        match self.import_batches(import, upload, options, &mut has_batches).await {
-            Err(BulkError { failure, rows }) if !has_batches => {
-                let distribution = self.group().local().distribution(import.table);
-                let shards: Vec<ShardId> = distribution.shards().filter(|_| distribution.is_hashed()).collect();
-                Err(BulkError { failure: self.before_first_batch(failure, &shards, options).await, rows })
-            }
-            result => result,
-        }
+        let result = self.import_batches(import, upload, options, &mut has_batches).await;
+        let (failure, rows) = match &result {
+            _ if has_batches => return result,
+            Err(BulkError { failure, rows }) => (failure.clone(), *rows),
+            Ok(_) if import.max_errors > 0 => (Failure::new(Code::BadRequest, "no line fits the table"), Some(0)),
+            Ok(_) => return result,
+        };
+        let distribution = self.group().local().distribution(import.table);
+        let shards: Vec<ShardId> = distribution.shards().filter(|_| distribution.is_hashed()).collect();
+        let failure = self.before_first_batch(failure, &shards, options).await;
+        if failure.fate == WriteOutcome::Unknown { Err(BulkError { failure, rows }) } else { result }
     }
 
     async fn import_batches(
