@@ -277,7 +277,7 @@ impl<T: Transport> Workload<T> {
         let (before, mut revision) = (self.slot().states.last().cloned(), 0);
         for request in operation.requests {
             let is_bulk_change = request.path.contains("/rows?filter=") && !request.path.contains("limit=");
-            let has_batches = is_bulk_change || kind.starts_with("import");
+            let has_batches = is_bulk_change || kind.starts_with("import") || request.path.ends_with("/import");
             let Some(response) = self.send(request).await? else { return Ok(()) };
             if !response.is_ok() {
                 if self.options.is_hashed
