@@ -221,7 +221,7 @@ impl AttemptHistory {
             // The attempt that met the move has told how far it came.
             Some(first) if first.code == TableMoved && refusal.code == TableMoved => first,
             first if is_unsettled && refusal.fate != WriteOutcome::Unknown && (first.is_some() || is_pending) => {
-                refusal.with_consequence("an earlier attempt may have been applied").unknown()
+                refusal.after_earlier_attempt()
             }
             _ => refusal,
         }

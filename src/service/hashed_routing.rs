@@ -1,13 +1,19 @@
 //! Which shards a request needs if it concerns a hashed table.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::routing::{Needed, Route, TableUse, Target};
+use super::routing::{HasAnswer, Needed, Route, TableUse, Target};
 use super::session::Session;
 use crate::model::{Code, Distribution, Failure, Filter, Reason, Refusal, ShardId, not_for_hashed};
 use crate::mutants::{Mutant, on};
 use crate::store::LocalShard;
 use crate::world::random_u64;
+
+/// How long the error of a statement waits for the other shards of its table.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The shard of all rows that pass these filters, if there is one.
 fn fixed_shard(distribution: Distribution, filters: &[Filter]) -> Option<ShardId> {
@@ -48,6 +54,21 @@ impl Session {
         read.iter()
             .find(is_unrouted)
             .map_or(Ok(()), |table| Err(Refusal::from(Reason::WrongShard { table: table.clone() }).into()))
+    }
+
+    /// Sends SQL that has failed before its first row to the shard that has answered an earlier attempt, if there is one.
+    pub(super) async fn redirect_retry(&self, key: &str, failure: &Failure, deadline: Instant) -> Result<(), Failure> {
+        let (shards, until) = (&self.service.shards, deadline.min(Instant::now() + LOOKUP_TIMEOUT));
+        let call = HasAnswer { key: key.into(), actor: self.requester.actor.clone() };
+        if shards.stored_answer(&call.actor, Some(key.into()), deadline).await?.is_some() {
+            return Ok(());
+        }
+        for shard in self.hashed_over.into_iter().flat_map(Distribution::shards).filter(|own| *own != shards.id()) {
+            if shards.call(shard, &call, until).await.map_err(|_| failure.clone().after_earlier_attempt())?.is_some() {
+                return Err(Refusal::from(Reason::OtherShard { shard: shard.into() }).into());
+            }
+        }
+        Ok(())
     }
 
     /// What a request needs whose tables include the hashed `table`. `key` is its idempotency key.

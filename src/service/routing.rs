@@ -267,8 +267,11 @@ impl Session {
         if let Some((table, _)) = local.map.first_hashed(&self.tables) {
             return Ok(self.needed_for_hashed(target, local, table, key));
         }
-        let shards = needed_shards(target, &local.map, &self.tables)
-            .or_else(|failure| self.check_visible().and(Err(failure)))?;
+        let shards = match needed_shards(target, &local.map, &self.tables) {
+            // It may be a retry from before a move.
+            Err(failure) if key.is_some() && !self.tables.is_empty() => return Ok(Needed::Refused(failure)),
+            shards => shards.or_else(|failure| self.check_visible().and(Err(failure)))?,
+        };
         let is_query = matches!(target, Target::Sql(own, _) if own.is_query());
         Ok(if is_query && shards.len() > 1 { Needed::Scatter } else { Needed::Shards(shards) })
     }
@@ -376,7 +379,8 @@ impl Session {
         let is_missing = |name: &&String| {
             map.distribution(name) == Distribution::default() && view.named_ignoring_case(name).is_empty()
         };
-        let creates = matches!(target, Target::Create(..)) || matches!(target, Target::Sql(own, _) if own.creates);
+        let may_be_missing = matches!(target, Target::Create(..))
+            || matches!(target, Target::Sql(own, _) if own.creates || own.removes_table && own.statements > 1);
         if let Some((key, first)) = key.zip(self.tables.first()) {
             let call = HasAnswer { key: key.into(), actor: self.requester.actor.clone() };
             if self.service.shards.call(map.distribution(first).first(), &call, deadline).await? == Some(true) {
@@ -384,7 +388,7 @@ impl Session {
                 return Ok(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() });
             }
         }
-        if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !creates && view.shard_id() == MAIN) {
+        if let Some(name) = self.tables.iter().find(is_missing).filter(|_| !may_be_missing && view.shard_id() == MAIN) {
             view.table(name)?;
         }
         Ok(failure)

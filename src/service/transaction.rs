@@ -52,6 +52,8 @@ enum State {
 
 /// What the statements of a whole transaction have led to.
 enum Execution {
+    /// It has failed before it was known which shard of its hashed tables has to run it.
+    Unrouted(Failure),
     /// They took effect earlier, under the same key.
     Replayed(Answer),
     Finished(Box<ScriptOutput>, BTreeMap<String, u32>, Duration),
@@ -159,7 +161,11 @@ impl Transaction {
         // If logins are required, a stored answer is only returned when the write is applied, which checks the sender's
         // rights.
         let replayable = key.filter(|_| session.group().auth_mode() != AuthMode::On);
-        let text_bytes = statements.text_bytes();
+        let (text_bytes, may_write) = (statements.text_bytes(), !dry_run && !statements.writes_nothing());
+        // Another attempt with this key may be in progress, and must get the same answer.
+        let stores_errors = key.is_some() && may_write;
+        let is_stored = move |failure: &Failure| stores_errors && !failure.retryable && failure.code != Code::Forbidden;
+        let may_be_elsewhere = session.hashed_over.is_some() && !statements.declare();
         let execution = loop {
             self.state = State::New;
             let (open, statements, key) =
@@ -170,7 +176,13 @@ impl Transaction {
                 if let Some(answer) = key.map(|key| open.stored_answer(&key)).transpose()?.flatten() {
                     return Ok(Execution::Replayed(answer));
                 }
-                let (output, ids) = open.execute_all(&statements, ExecutionContext { cancellation, choices })?;
+                let lacks_shard_key = open.lacks_shard_key();
+                let (output, ids) = match open.execute_all(&statements, ExecutionContext { cancellation, choices }) {
+                    Err(SqlError::Refused(failure)) if may_be_elsewhere && is_stored(&failure) && lacks_shard_key() => {
+                        return Ok(Execution::Unrouted(failure));
+                    }
+                    result => result?,
+                };
                 Ok(Execution::Finished(Box::new(output), ids.needed, sql::thread_cpu_time().saturating_sub(began)))
             };
             match run_blocking(session, text_bytes, deadline, work).await? {
@@ -178,7 +190,6 @@ impl Transaction {
                 execution => break execution,
             }
         };
-        let may_write = !dry_run && !statements.writes_nothing();
         match execution {
             Ok(Execution::Replayed(answer)) => Prepared::replayed(answer?),
             Ok(Execution::Finished(output, generated_ids, cpu_time)) => {
@@ -186,10 +197,13 @@ impl Transaction {
                 (prepared.generated_ids, prepared.cpu_time) = (generated_ids, cpu_time);
                 Ok(prepared)
             }
-            // Another attempt with this key may be in progress, and must get the same answer.
-            Err(SqlError::Refused(failure))
-                if key.is_some() && may_write && !failure.retryable && failure.code != Code::Forbidden =>
-            {
+            Ok(Execution::Unrouted(failure)) => {
+                if let Some(key) = key {
+                    Box::pin(session.redirect_retry(&key.key, &failure, deadline)).await?;
+                }
+                Ok(Prepared::refused(failure, self.view.revision()))
+            }
+            Err(SqlError::Refused(failure)) if is_stored(&failure) => {
                 Ok(Prepared::refused(failure, self.view.revision()))
             }
             Err(error) => Err(sql_failure(error, session.group())),

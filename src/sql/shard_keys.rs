@@ -83,6 +83,11 @@ impl ShardKeys {
         self.used().generated.extend(self.hashed(table).map(|_| id.into()));
     }
 
+    /// Whether nothing has decided yet which shard has to run the statements.
+    pub(super) fn is_undecided(&self) -> bool {
+        matches!(*self.used(), Used { first: None, strayed_in: None, .. })
+    }
+
     /// # Errors
     /// `table_moved` with the shard that has to run the statements; `cross_shard`.
     pub(super) fn check(&self) -> Result<(), Failure> {

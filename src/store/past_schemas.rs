@@ -97,6 +97,11 @@ impl View {
         schema_at(self.snapshot(), id, revision)
     }
 
+    /// Whether the history has an earlier schema of this table.
+    pub(crate) fn was_altered(&self, table: &Table) -> Result<bool, StoreError> {
+        Ok(schemas_after(self.snapshot(), table.id, 0)?.next().is_some())
+    }
+
     /// The migration of rows from one schema of a table to a later one.
     ///
     /// # Errors

@@ -20,8 +20,17 @@ async fn write(key: &str, request: Request) -> Acknowledged {
     (request, response.revision())
 }
 
+fn sql_request(query: &str) -> Request {
+    Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true}))
+}
+
 async fn sql(key: &str, query: &str) -> Acknowledged {
-    write(key, Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true}))).await
+    write(key, sql_request(query)).await
+}
+
+async fn assert_refused(query: &str, code: &str) {
+    let response = send(2, sql_request(query).header("idempotency-key", "unused".into())).await;
+    assert!(response.code() == code && response.is_not_applied(), "{response}");
 }
 
 async fn create(table: &str, shards: &Value) -> Acknowledged {
@@ -176,6 +185,55 @@ fn a_retry_does_not_report_imported_lines_as_rejected() {
             sql("alter", "ALTER TABLE t RENAME COLUMN n TO m").await;
             assert_eq!(send(1, keyed).await.json["error"]["outcome"], "unknown");
             assert_eq!(send(1, import.header("idempotency-key", "second".into())).await.json["rejected"][0]["line"], 1);
+        });
+    });
+}
+
+#[test]
+fn retries_of_sql_that_no_longer_compiles_get_their_first_answers() {
+    with_hashed_table(|scene| {
+        scene.ask("the retries", async {
+            let mut writes = Vec::new();
+            for id in 0..12 {
+                writes.push(sql(&format!("sql-{id}"), &format!("UPDATE t SET n = 1 WHERE id = {id}")).await);
+            }
+            sql("alter", "ALTER TABLE t RENAME COLUMN n TO m").await;
+            assert_first_answers(&writes).await;
+            assert_first_answers(&writes).await;
+            assert_refused("UPDATE t SET n = 1 WHERE id = 1", "unknown_column").await;
+        });
+    });
+}
+
+#[test]
+fn a_retry_of_sql_that_is_refused_outside_shard_0_does_not_deny_its_effect() {
+    with_hashed_table(|scene| {
+        scene.ask("the retry", async {
+            create("q", &json!([0])).await;
+            let query = "CREATE TABLE a (n INT); INSERT INTO q VALUES (1, 1); DROP TABLE a";
+            let first = sql("first", query).await;
+            sql("drop", "DROP TABLE q").await;
+            create("q", &json!([1])).await;
+            assert_not_denied(&[first]).await;
+            assert_refused(query, "cross_shard").await;
+        });
+    });
+}
+
+#[test]
+fn a_retry_of_an_import_that_raced_an_alter_does_not_deny_its_effect() {
+    with_hashed_table(|scene| {
+        scene.ask("the retries", async {
+            create("q", &json!([0])).await;
+            for round in 0..20 {
+                let (key, query) = (format!("import-{round}"), format!("ALTER TABLE q ADD COLUMN c{round} INT"));
+                let late = async {
+                    tokio::time::sleep(Duration::from_millis(round / 2)).await;
+                    write(&key, import("q/import?append=true", "n\n1\n")).await
+                };
+                let alter = format!("alter-{round}");
+                assert_not_denied(&[tokio::join!(sql(&alter, &query), late).1]).await;
+            }
         });
     });
 }

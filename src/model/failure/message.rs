@@ -61,6 +61,11 @@ impl Failure {
         self
     }
 
+    /// The error of a retry, which says nothing about the attempts before it.
+    pub(crate) fn after_earlier_attempt(self) -> Failure {
+        self.with_consequence("an earlier attempt may have been applied").unknown()
+    }
+
     /// The error of a batch, after earlier ones have changed this many rows.
     pub(crate) fn after_changing(mut self, rows: u64) -> Failure {
         self.message = format!("{}{CHANGED_BEFORE}{rows} rows were changed", self.cause());

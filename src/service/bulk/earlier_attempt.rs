@@ -29,11 +29,6 @@ pub(super) fn denies_effect(failure: &Failure) -> bool {
         && !matches!(failure.code, Code::Forbidden | Code::Unauthenticated | Code::IdempotencyKeyReused)
 }
 
-/// The error of a retry whose command has begun before.
-pub(super) fn after_earlier_attempt(failure: Failure) -> Failure {
-    failure.with_consequence("an earlier attempt may have been applied").unknown()
-}
-
 impl Session {
     /// The error of a command that has proposed no batch in this attempt. It would have written to `shards` besides this one.
     pub(super) async fn before_first_batch(
@@ -45,7 +40,7 @@ impl Session {
         let Some(key) = options.key.filter(|_| !options.dry_run && denies_effect(&failure)) else { return failure };
         match self.has_begun(key, shards, options).await {
             Ok(false) => failure,
-            Ok(true) | Err(_) => after_earlier_attempt(failure),
+            Ok(true) | Err(_) => failure.after_earlier_attempt(),
         }
     }
 
@@ -58,12 +53,15 @@ impl Session {
         let view = self.group().local().seen_by(&self.requester)?;
         let shard = view.distribution(&table.name).is_hashed().then(|| view.shard_id());
         let first = view.revision_under(&first_batch_key(key, shard)).map_err(store_failure)?;
-        if first.is_some_and(|revision| revision >= table.revision) {
+        // A batch that was applied after a change may have been read before it.
+        if first.is_some_and(|revision| revision >= table.revision)
+            && !view.was_altered(table).map_err(store_failure)?
+        {
             return Ok(failure);
         }
         let cause =
             format!("idempotency key \"{key}\" was used for another write, or before table \"{}\" changed", table.name);
-        Ok(after_earlier_attempt(Failure::new(failure.code, cause)))
+        Ok(Failure::new(failure.code, cause).after_earlier_attempt())
     }
 
     /// Routes a request with a file. If no shard can take it any more, an earlier attempt may have been imported.

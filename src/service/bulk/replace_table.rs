@@ -40,14 +40,22 @@ impl Session {
             Err(_) if is_retry => 0,
             table => view.rows(&*table?).map_err(read_error(self.group()))?,
         };
-        if !is_confirmed && !is_retry && old > 0 {
+        let write = Write::Restore(RestoreStep::Replace { restore: restore.clone(), table: table.into() });
+        if !is_confirmed && old > 0 {
+            // It is not proposed again, because its key might expire on the way.
+            if let Some(key) = options.key_for(&write)?.filter(|_| is_retry)
+                && let Some((digest, answer)) = view.stored_answers([key.key]).map_err(read_error(self.group()))?.pop()
+                && digest == key.digest
+            {
+                view.check(Need::Table(TableRight::Write, table))?;
+                return Ok(Replaced { table: table.into(), rows: old, revision: answer?.revision });
+            }
             let message = format!("table \"{table}\" has {old} rows, which would be replaced; nothing was changed");
             return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
         }
         // If it is sent again with its idempotency key, it gets the old answer, although the rows were already moved.
         let rows = view.filled(&restore, table).map_err(read_error(self.group()))?.map_or(old, |(_, rows)| rows);
-        let applied =
-            self.write(Write::Restore(RestoreStep::Replace { restore, table: table.into() }), options).await?;
+        let applied = self.write(write, options).await?;
         Ok(Replaced { table: table.into(), rows, revision: applied.revision })
     }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::batch_writer::BatchWriter;
-use super::earlier_attempt::{after_earlier_attempt, denies_effect};
+use super::earlier_attempt::denies_effect;
 use super::undo::{Findings, LAST, UndoTask};
 use crate::model::{Actor, Code, Failure, MAX_SHARD, SECOND_EDITION, ShardId, WriteOutcome};
 use crate::protocol::{Undo, UndoProgress, Undone};
@@ -68,7 +68,7 @@ impl UndoTask {
         if view.stored_digests(keys).map_err(store_failure)?.iter().all(Option::is_none) {
             return Ok(failure);
         } else if failure.code != Code::Compacted {
-            return Ok(after_earlier_attempt(failure));
+            return Ok(failure.after_earlier_attempt());
         }
         let message = "an undo with this idempotency key began before its table was moved";
         Ok(Failure { retryable: false, ..Failure::new(Code::TableMoved, message).unknown() })

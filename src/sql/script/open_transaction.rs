@@ -15,6 +15,7 @@ use crate::model::{
 use crate::sql::cancellation::QueryCancellation;
 use crate::sql::error::SqlError;
 use crate::sql::memory::{Budget, Reservation};
+use crate::sql::shard_keys::ShardKeys;
 use crate::sql::watchdog::supervise;
 use crate::store::{StoreError, View};
 
@@ -70,6 +71,12 @@ impl Transaction {
         let budget = Budget::default();
         let workspace = Workspace::new(&view, &budget, now_ms)?;
         Ok(Transaction { view, workspace, ids, budget, now_ms, warnings: Vec::new() })
+    }
+
+    /// Tells, also after its end, whether it has not reached a row of a hashed table, which decides its shard.
+    pub(crate) fn lacks_shard_key(&self) -> impl Fn() -> bool + use<> {
+        let reads = self.workspace.read_set.clone();
+        move || reads.shard_keys.as_ref().is_some_and(ShardKeys::is_undecided)
     }
 
     /// The answer of the transaction that has used this idempotency key before, if there is one.
