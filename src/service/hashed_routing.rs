@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::routing::{HasAnswer, Needed, Route, TableUse, Target};
 use super::session::Session;
-use crate::model::{Code, Distribution, Failure, Filter, Reason, Refusal, ShardId, not_for_hashed};
+use crate::model::{Code, Distribution, Failure, Filter, IdempotencyKey, Reason, Refusal, ShardId, not_for_hashed};
 use crate::mutants::{Mutant, on};
 use crate::store::LocalShard;
 use crate::world::random_u64;
@@ -18,6 +18,15 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The shard of all rows that pass these filters, if there is one.
 fn fixed_shard(distribution: Distribution, filters: &[Filter]) -> Option<ShardId> {
     Some(distribution.narrowed_by(filters)).filter(|own| !own.is_hashed()).map(Distribution::first)
+}
+
+/// The shard for a write that names no row. A retry has to reach the one that has stored the answer.
+fn shard_by_key(distribution: Distribution, key: Option<&str>) -> Option<ShardId> {
+    key.filter(|_| !on(Mutant::NewIdRoutedAtRandom)).map(|key| distribution.pick(xxh3_64(key.as_bytes())))
+}
+
+fn other_shard(shard: ShardId) -> Failure {
+    Refusal::from(Reason::OtherShard { shard: shard.into() }).into()
 }
 
 fn refuse(reason: Reason) -> Needed {
@@ -56,6 +65,15 @@ impl Session {
             .map_or(Ok(()), |table| Err(Refusal::from(Reason::WrongShard { table: table.clone() }).into()))
     }
 
+    /// Sends SQL that has named no row of its hashed tables from the client's node to the shard of its idempotency key.
+    pub(super) fn redirect_by_key(&self, key: Option<&IdempotencyKey>) -> Result<(), Failure> {
+        let distribution = self.hashed_over.filter(|_| self.caller.is_none() && self.redirect.is_none());
+        match distribution.and_then(|own| shard_by_key(own, key.map(|key| key.key.as_str()))) {
+            Some(shard) if shard != self.service.shards.id() => Err(other_shard(shard)),
+            _ => Ok(()),
+        }
+    }
+
     /// Sends SQL that has failed before its first row to the shard that has answered an earlier attempt, if there is one.
     pub(super) async fn redirect_retry(&self, key: &str, failure: &Failure, deadline: Instant) -> Result<(), Failure> {
         let (shards, until) = (&self.service.shards, deadline.min(Instant::now() + LOOKUP_TIMEOUT));
@@ -65,7 +83,7 @@ impl Session {
         }
         for shard in self.hashed_over.into_iter().flat_map(Distribution::shards).filter(|own| *own != shards.id()) {
             if shards.call(shard, &call, until).await.map_err(|_| failure.clone().after_earlier_attempt())?.is_some() {
-                return Err(Refusal::from(Reason::OtherShard { shard: shard.into() }).into());
+                return Err(other_shard(shard));
             }
         }
         Ok(())
@@ -81,9 +99,7 @@ impl Session {
     ) -> Needed {
         let (map, distribution) = (&local.map, local.map.distribution(table));
         let near = if distribution.contains(local.id) { local.id } else { distribution.first() };
-        // A retry has to reach the shard that has stored the answer.
-        let by_key =
-            key.filter(|_| !on(Mutant::NewIdRoutedAtRandom)).map(|key| distribution.pick(xxh3_64(key.as_bytes())));
+        let by_key = shard_by_key(distribution, key);
         let any = || by_key.unwrap_or_else(|| if near == local.id { near } else { distribution.pick(random_u64()) });
         let only = self.shard_filter.map(|shard| if distribution.contains(shard) { shard } else { near });
         let is_together = self.tables.iter().all(|name| map.distribution(name) == distribution);
@@ -107,9 +123,7 @@ impl Session {
                 return Needed::Refused(failure.hint("send that statement alone"));
             }
             Target::Sql(own, _) if own.defines => near,
-            Target::Sql(..) => {
-                self.redirect.or(self.caller.and(Some(local.id).filter(|id| *id == near))).unwrap_or_else(any)
-            }
+            Target::Sql(..) => self.redirect.or(Some(local.id).filter(|id| *id == near)).unwrap_or_else(any),
             Target::Rows(rows) => {
                 let mut keys = rows.iter().map(|(_, id)| distribution.shard_key(id));
                 let first = keys.next().unwrap_or_default();

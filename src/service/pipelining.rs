@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::commit::Prepared;
 use super::inline_sql::{Behavior, TextHash};
 use super::session::Session;
+use crate::model::IdempotencyKey;
 use crate::sql::{ExecutionContext, NewIds, QueryCancellation, ReservedIds, ScriptOutput, Statements, Transaction};
 use crate::store::{Pipeline, Ticket, View, try_nonblocking};
 use crate::world::time_uuids;
@@ -39,7 +40,7 @@ impl Session {
         text: TextHash,
         statements: &Statements,
         reserved: &ReservedIds,
-        has_key: bool,
+        key: Option<&IdempotencyKey>,
     ) -> Option<(Prepared, InFlight<'_>)> {
         let (behaviors, behavior) = (&self.service.behaviors, self.service.behaviors.get(text));
         // Transactions run one after the other, so that each sees the previous ones.
@@ -47,7 +48,8 @@ impl Session {
         let latest = self.group().local();
         self.check_served(&latest).ok().filter(|()| !self.is_scattered)?;
         let run = |view: &View| {
-            behaviors.run_inline(text, |cancellation| self.run_on(view.clone(), statements, reserved, cancellation))
+            behaviors
+                .run_inline(text, |cancellation| self.run_on(view.clone(), statements, reserved, key, cancellation))
         };
         let view = match behavior {
             Some(Behavior::QuickWithRanges) => latest.clone(),
@@ -58,7 +60,7 @@ impl Session {
             behaviors.set(text, Behavior::QuickWithRanges);
             (output, ids) = run(&latest)?;
         }
-        let mut prepared = Prepared::new(output, has_key, true).ok()?;
+        let mut prepared = Prepared::new(output, key.is_some(), true).ok()?;
         prepared.generated_ids = ids.needed;
         let ticket = pipeline.push(prepared.write()?);
         Some((prepared, InFlight { session: self, ticket, revision: None }))
@@ -69,13 +71,18 @@ impl Session {
         view: View,
         statements: &Statements,
         reserved: &ReservedIds,
+        key: Option<&IdempotencyKey>,
         cancellation: &Arc<QueryCancellation>,
     ) -> Option<(ScriptOutput, NewIds)> {
         let (guard, now_ms) = (view.schema_guard(), self.group().now_ms());
         let ids = NewIds { reserved: reserved.clone(), ..NewIds::new(time_uuids(now_ms)) };
         let transaction = Transaction::begin(view.seen_by(&self.requester).ok()?, ids, now_ms).ok()?;
+        let lacks_shard_key = transaction.lacks_shard_key();
         let (mut output, ids) =
             transaction.execute_all(statements, ExecutionContext { cancellation, choices: 0 }).ok()?;
+        if lacks_shard_key() {
+            self.redirect_by_key(key).ok()?;
+        }
         self.trace.record_scans(&cancellation.scans());
         output.guards.push(guard);
         Some((output, ids))

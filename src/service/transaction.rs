@@ -54,6 +54,8 @@ enum State {
 enum Execution {
     /// It has failed before it was known which shard of its hashed tables has to run it.
     Unrouted(Failure),
+    /// Another shard has to run it.
+    Redirected(Failure),
     /// They took effect earlier, under the same key.
     Replayed(Answer),
     Finished(Box<ScriptOutput>, BTreeMap<String, u32>, Duration),
@@ -165,22 +167,27 @@ impl Transaction {
         // Another attempt with this key may be in progress, and must get the same answer.
         let stores_errors = key.is_some() && may_write;
         let is_stored = move |failure: &Failure| stores_errors && !failure.retryable && failure.code != Code::Forbidden;
-        let may_be_elsewhere = session.hashed_over.is_some() && !statements.declare();
+        let may_be_elsewhere = may_write && session.hashed_over.is_some() && !statements.declare();
+        let redirect = session.redirect_by_key(key);
         let execution = loop {
             self.state = State::New;
             let (open, statements, key) =
                 (self.take_open(session, reserved.clone())?, statements.clone(), replayable.cloned());
             let choices = (CHOICES_PER_WORKER * Arc::strong_count(&session.service.queue_workers)).min(MAX_CHOICES);
+            let redirect = redirect.clone();
             let work = move |cancellation: &Arc<QueryCancellation>| {
                 let (began, mut open) = (sql::thread_cpu_time(), open()?);
                 if let Some(answer) = key.map(|key| open.stored_answer(&key)).transpose()?.flatten() {
                     return Ok(Execution::Replayed(answer));
                 }
                 let lacks_shard_key = open.lacks_shard_key();
-                let (output, ids) = match open.execute_all(&statements, ExecutionContext { cancellation, choices }) {
-                    Err(SqlError::Refused(failure)) if may_be_elsewhere && is_stored(&failure) && lacks_shard_key() => {
-                        return Ok(Execution::Unrouted(failure));
+                let result = open.execute_all(&statements, ExecutionContext { cancellation, choices });
+                let is_unrouted = may_be_elsewhere && lacks_shard_key();
+                let (output, ids) = match result {
+                    Err(SqlError::Refused(failure)) if is_unrouted && is_stored(&failure) => {
+                        return Ok(redirect.map_or_else(Execution::Redirected, |()| Execution::Unrouted(failure)));
                     }
+                    Ok(_) if is_unrouted && let Err(failure) = redirect => return Ok(Execution::Redirected(failure)),
                     result => result?,
                 };
                 Ok(Execution::Finished(Box::new(output), ids.needed, sql::thread_cpu_time().saturating_sub(began)))
@@ -197,6 +204,7 @@ impl Transaction {
                 (prepared.generated_ids, prepared.cpu_time) = (generated_ids, cpu_time);
                 Ok(prepared)
             }
+            Ok(Execution::Redirected(failure)) => Err(failure),
             Ok(Execution::Unrouted(failure)) => {
                 if let Some(key) = key {
                     Box::pin(session.redirect_retry(&key.key, &failure, deadline)).await?;

@@ -175,7 +175,7 @@ impl Session {
             return Some(Err(failure));
         }
         self.group().yield_to_batch().await;
-        let (prepared, mut in_flight) = self.prepare_pipelined(text, statements, &runs.ids.reserved, key.is_some())?;
+        let (prepared, mut in_flight) = self.prepare_pipelined(text, statements, &runs.ids.reserved, key)?;
         let result = self.commit_run(prepared, key, runs, deadline).await;
         in_flight.revision = result.as_ref().ok().map(|committed| committed.revision);
         Some(result)

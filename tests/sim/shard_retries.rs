@@ -239,6 +239,32 @@ fn a_retry_of_an_import_that_raced_an_alter_does_not_deny_its_effect() {
 }
 
 #[test]
+fn sql_under_any_key_needs_only_the_shard_of_its_row() {
+    with_hashed_table(|scene| {
+        let page = scene.ask("a row", send(1, Request::new("GET", "/v1/tables/t/rows?shard=0&limit=1")));
+        let query = format!("UPDATE t SET n = 1 WHERE id = {}", page.json["rows"][0]["row_id"]);
+        scene.kill(2);
+        scene.ask("the writes", async move {
+            for key in 0..12 {
+                sql(&format!("sql-{key}"), &query).await;
+            }
+        });
+    });
+}
+
+#[test]
+fn sql_with_a_generated_id_is_applied_once_through_all_nodes() {
+    with_hashed_table(|scene| {
+        scene.ask("the retries", async {
+            for key in 0..12 {
+                let first = sql(&format!("sql-{key}"), "INSERT INTO t (n) VALUES (7)").await;
+                assert_first_answers(&vec![first; 3]).await;
+            }
+        });
+    });
+}
+
+#[test]
 fn users_have_their_own_keys_for_the_schemas_of_hashed_tables() {
     with_hashed_table(|scene| {
         scene.ask("the drops", async {

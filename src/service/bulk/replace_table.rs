@@ -42,19 +42,23 @@ impl Session {
         };
         let write = Write::Restore(RestoreStep::Replace { restore: restore.clone(), table: table.into() });
         if !is_confirmed && old > 0 {
+            view.check(Need::Table(TableRight::Write, table))?;
             // It is not proposed again, because its key might expire on the way.
             if let Some(key) = options.key_for(&write)?.filter(|_| is_retry)
                 && let Some((digest, answer)) = view.stored_answers([key.key]).map_err(read_error(self.group()))?.pop()
                 && digest == key.digest
             {
-                view.check(Need::Table(TableRight::Write, table))?;
                 return Ok(Replaced { table: table.into(), rows: old, revision: answer?.revision });
             }
             let message = format!("table \"{table}\" has {old} rows, which would be replaced; nothing was changed");
             return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
         }
         // If it is sent again with its idempotency key, it gets the old answer, although the rows were already moved.
-        let rows = view.filled(&restore, table).map_err(read_error(self.group()))?.map_or(old, |(_, rows)| rows);
+        let rows = view
+            .filled(&restore, table)
+            .map_err(read_error(self.group()))?
+            .filter(|_| !is_retry)
+            .map_or(old, |(_, rows)| rows);
         let applied = self.write(write, options).await?;
         Ok(Replaced { table: table.into(), rows, revision: applied.revision })
     }
