@@ -6,7 +6,8 @@ use std::time::Duration;
 use futures::channel::mpsc;
 use futures::{SinkExt as _, StreamExt as _};
 use hyper::header::{
-    ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, IF_MATCH, IF_NONE_MATCH, TRANSFER_ENCODING,
+    ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, IF_MATCH, IF_NONE_MATCH, MAX_FORWARDS,
+    TRANSFER_ENCODING,
 };
 use hyper::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
@@ -21,19 +22,29 @@ use crate::service::{Body, BulkError, Exchange, Head, Session, Upload};
 /// Within this time, a request that has met a node which has just ended is sent to another one.
 const RESEND_TIME: Duration = Duration::from_millis(300);
 
+/// More than any request needs, even during a move.
+const MAX_HOPS: u32 = 8;
+
 /// Marks an answer of another shard.
 #[derive(Clone, Copy)]
 pub(super) struct Forwarded;
 
+/// How often a request may still be forwarded before SQL no longer follows its rows to another shard.
+pub(super) fn forwards_left(headers: &HeaderMap) -> u32 {
+    let left = headers.get(MAX_FORWARDS).and_then(|value| value.to_str().ok()?.parse().ok());
+    left.unwrap_or(MAX_HOPS).min(MAX_HOPS)
+}
+
 /// The head with which a request is forwarded. Other headers concern only the client's connection.
 pub(super) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap) -> Head {
     let kept = [ACCEPT, AUTHORIZATION, CONTENT_TYPE, DDB_COMMAND, IDEMPOTENCY_KEY, IF_MATCH, IF_NONE_MATCH, PREFER];
+    let forwards = (MAX_FORWARDS, forwards_left(headers).saturating_sub(1).into());
     let headers = headers.iter().filter(|(name, _)| kept.contains(name));
     Head {
         // The server leaves the body out.
         method: if method == Method::HEAD { Method::GET } else { method.clone() },
         path: if query.is_empty() { path.into() } else { format!("{path}?{query}") },
-        headers: headers.map(|(name, value)| (name.clone(), value.clone())).collect(),
+        headers: headers.map(|(name, value)| (name.clone(), value.clone())).chain([forwards]).collect(),
         caller: Default::default(),
     }
 }

@@ -81,9 +81,12 @@ impl App {
                 Err(failure) => Some(failure.clone()),
             };
             match failure {
-                Some(failure)
-                    if session.is_redirected(&failure, request.deadline)
-                        || Box::pin(session.is_outdated(&failure, request.deadline)).await => {}
+                Some(failure) if session.is_redirected(&failure, request.deadline) => {
+                    if forward::forwards_left(&request.headers) == 0 {
+                        return answer;
+                    }
+                }
+                Some(failure) if Box::pin(session.is_outdated(&failure, request.deadline)).await => {}
                 _ => return answer,
             }
         }

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::rows_to_read::RowsToRead;
-use crate::model::{Distribution, Failure, KeyRange, Reason, Refusal, RowIdPlan, RowKey, ShardId, Table};
+use crate::model::{Code, Distribution, Failure, KeyRange, Reason, Refusal, RowIdPlan, RowKey, Table};
 use crate::store::LocalShard;
 
 #[derive(Default)]
 struct Used {
-    /// The first shard key, and its shard.
-    first: Option<(String, ShardId)>,
+    /// The first shard key, and the shards of its table.
+    first: Option<(String, Distribution)>,
     /// A table in which other keys were needed too.
     strayed_in: Option<String>,
     /// The ids that were generated, which fit any key.
@@ -48,8 +48,7 @@ impl ShardKeys {
     fn note_key(&self, table: &Table, distribution: Distribution, key: Option<&str>) {
         let mut used = self.used();
         let is_same = key.is_some_and(|key| {
-            used.generated.contains(key)
-                || used.first.get_or_insert_with(|| (key.into(), distribution.shard_of(key))).0 == key
+            used.generated.contains(key) || used.first.get_or_insert_with(|| (key.into(), distribution)).0 == key
         });
         if !is_same {
             used.strayed_in.get_or_insert_with(|| table.name.clone());
@@ -90,10 +89,15 @@ impl ShardKeys {
 
     /// # Errors
     /// `table_moved` with the shard that has to run the statements; `cross_shard`.
-    pub(super) fn check(&self) -> Result<(), Failure> {
+    pub(super) fn check(&self, is_stable: impl Fn(Distribution, &str) -> bool) -> Result<(), Failure> {
         let reason = match &*self.used() {
-            Used { first: Some((_, shard)), .. } if *shard != self.local.id => {
-                Reason::OtherShard { shard: (*shard).into() }
+            Used { first: Some((key, shards)), .. } if !is_stable(*shards, key) => {
+                let message = "the id of a row in a hashed table may depend on chance, the time or a generated id; nothing was written";
+                return Err(Failure::new(Code::CrossShard, message)
+                    .hint("give the id as a literal or parameter, or leave it out to have it generated"));
+            }
+            Used { first: Some((key, shards)), .. } if shards.shard_of(key) != self.local.id => {
+                Reason::OtherShard { shard: shards.shard_of(key).into() }
             }
             Used { strayed_in: Some(table), .. } => Reason::SeveralShardKeys { table: table.clone() },
             _ => return Ok(()),

@@ -265,6 +265,52 @@ fn sql_with_a_generated_id_is_applied_once_through_all_nodes() {
 }
 
 #[test]
+fn a_shard_key_that_may_differ_in_a_retry_is_refused() {
+    with_hashed_table(|scene| {
+        scene.ask("the writes", async {
+            sql("view", "CREATE VIEW dice AS SELECT abs(random()) AS n").await;
+            for query in [
+                "INSERT INTO t VALUES (abs(random()), 1)",
+                "INSERT INTO t VALUES (unixepoch(), 1)",
+                "INSERT INTO t SELECT n, 1 FROM dice",
+                "INSERT INTO t (n) VALUES (1); REPLACE INTO t VALUES (last_insert_rowid() + 1, 1)",
+            ] {
+                assert_eq!(send(1, sql_request(query)).await.code(), "cross_shard", "{query}");
+            }
+            let writes = [
+                sql("literal", "REPLACE INTO t VALUES (-05, random())").await,
+                sql("constant", "REPLACE INTO t VALUES (2 + 5, 1)").await,
+                sql(
+                    "generated",
+                    "INSERT INTO t (n) VALUES (random()); UPDATE t SET n = 1 WHERE id = last_insert_rowid()",
+                )
+                .await,
+            ];
+            assert_first_answers(&writes).await;
+        });
+    });
+}
+
+#[test]
+fn sql_is_not_sent_from_shard_to_shard_forever() {
+    with_hashed_table(|scene| {
+        scene.ask("the write", async {
+            let mut ids = Vec::new();
+            for shard in 0..2 {
+                let page = send(1, Request::new("GET", format!("/v1/tables/t/rows?shard={shard}&limit=1"))).await;
+                ids.push(page.json["rows"][0]["row_id"].clone());
+            }
+            let next = send(1, sql_request("BEGIN; INSERT INTO t (n) VALUES (1) RETURNING id; ROLLBACK")).await.json;
+            // Each shard finds that it needs a row of the other.
+            let id = format!("iif(last_insert_rowid() = {}, {}, {})", next["rows"][0][0], ids[1], ids[0]);
+            let query = format!("INSERT INTO t (n) VALUES (1); UPDATE t SET n = 2 WHERE id = {id}");
+            let response = send(1, sql_request(&query)).await;
+            assert!(response.code() == "table_moved" && response.is_not_applied(), "{next}: {response}");
+        });
+    });
+}
+
+#[test]
 fn users_have_their_own_keys_for_the_schemas_of_hashed_tables() {
     with_hashed_table(|scene| {
         scene.ask("the drops", async {

@@ -36,6 +36,7 @@ mod returning;
 mod row_order;
 mod row_value;
 mod split_statements;
+mod stable_key;
 mod statements;
 mod take_next;
 mod translate_columns;

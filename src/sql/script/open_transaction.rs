@@ -157,8 +157,10 @@ impl Transaction {
         cancellation: &'a Arc<QueryCancellation>,
         work: impl FnOnce(&mut Executor<'a>) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
-        let Transaction { workspace, ids, budget, warnings, .. } = self;
+        let Transaction { view, workspace, ids, budget, warnings, .. } = self;
         let reads = workspace.read_set.clone();
+        let is_first = reads.shard_keys.as_ref().is_some_and(ShardKeys::is_undecided);
+        let is_stable = |shards, key: &str| !is_first || statements.is_stable_key(view, shards, key);
         let result = budget.including(&statements.budget, || {
             supervise(statements.longest, cancellation, budget, move || {
                 let mut executor = Executor::new(workspace, ids, statements, cancellation)?;
@@ -169,7 +171,7 @@ impl Transaction {
             })
         });
         // A change of the schema is sent alone, and made in all shards.
-        reads.shard_keys.iter().filter(|_| !statements.declare()).try_for_each(|keys| keys.check())?;
+        reads.shard_keys.iter().filter(|_| !statements.declare()).try_for_each(|keys| keys.check(is_stable))?;
         result
     }
 

@@ -69,7 +69,7 @@ pub struct Syntax {
     pub(super) rolls_back: bool,
     /// The length of the longest statement.
     pub(super) longest: usize,
-    text_bytes: usize,
+    pub(super) text: Box<str>,
 }
 
 static PARSED: TextCache<Syntax> = TextCache::new();
@@ -106,7 +106,7 @@ impl Statements {
                     words: Arc::new(words::spelled(&text, &mut memory)?),
                     is_query: pieces.len() == 1,
                     longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
-                    text_bytes: text.len(),
+                    text: text.as_ref().into(),
                     ..Syntax::default()
                 };
                 supervise(syntax.longest, cancellation, &budget, || syntax.add_all(pieces, &budget, cancellation))?;
@@ -184,7 +184,7 @@ impl Syntax {
 
     /// The length of the whole text.
     pub fn text_bytes(&self) -> usize {
-        self.text_bytes
+        self.text.len()
     }
 
     /// The number of statements.
