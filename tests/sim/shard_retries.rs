@@ -311,6 +311,20 @@ fn sql_is_not_sent_from_shard_to_shard_forever() {
 }
 
 #[test]
+fn a_retried_change_of_a_dropped_user_does_not_deny_its_effect() {
+    with_hashed_table(|scene| {
+        scene.ask("the retries", async {
+            let writes = [
+                write("put", Request::new("PUT", "/v1/users/a").json(json!({"rights": []}))).await,
+                write("grant", Request::new("PATCH", "/v1/users/a").json(json!({"grant": ["read:t"]}))).await,
+            ];
+            write("drop", Request::new("DELETE", "/v1/users/a")).await;
+            assert_not_denied(&writes).await;
+        });
+    });
+}
+
+#[test]
 fn users_have_their_own_keys_for_the_schemas_of_hashed_tables() {
     with_hashed_table(|scene| {
         scene.ask("the drops", async {

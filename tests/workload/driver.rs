@@ -358,8 +358,9 @@ impl<T: Transport> Workload<T> {
         let response = self.transport.retry(node, &request).await?;
         self.slot().trace.push(format!("again: {request}\n      {response}"));
         self.count("repetition");
-        // Its token may have been revoked, and rights are checked before the key.
-        if self.options.release == Release::Current && response.is_not_applied() && response.status != 401 {
+        // Its token may have been revoked, and rights are checked before the key. So is a move, which asks for a retry.
+        let is_final = response.status != 401 && response.json["error"]["retryable"] != true;
+        if self.options.release == Release::Current && response.is_not_applied() && is_final {
             return Err(format!("L3: the repetition of an acknowledged write denies its effect: {response}"));
         }
         TableState::require_same("L3, after a repetition", Some(before), self.observe(0).await?.as_ref())

@@ -60,7 +60,8 @@ impl Session {
         };
         self.refuse_before_third_edition(&step, options.deadline).await?;
         let Applied { revision, effect } = self.write(Write::Access(step), options).await?;
-        let value = user_info(&*self.access_after(revision, options.deadline).await?, name)?;
+        let value = user_info(&*self.access_after(revision, options.deadline).await?, name)
+            .map_err(|failure| failure.with_consequence("it was dropped after this change").unknown())?;
         Ok((Revisioned { value, revision }, matches!(effect, Effect::Inserted(_))))
     }
 
