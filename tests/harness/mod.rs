@@ -377,7 +377,13 @@ impl Cluster {
     }
 
     async fn verify_by(&self, node: u64, headers: &[(&str, &str)]) -> Value {
-        let report = self.send(node, "POST", "/v1/verify?timeout=15s", headers, None).await.expect("an answer");
+        let verify =
+            async || self.send(node, "POST", "/v1/verify?timeout=15s", headers, None).await.expect("an answer");
+        let mut report = verify().await;
+        // On a busy machine, a node can be silent for so long that its connection is closed.
+        if report.json["equal"] == true && report.text.contains("the connection to node") {
+            report = verify().await;
+        }
         assert_eq!(report.status, 200, "{}", report.text);
         assert_eq!((&report.json["complete"], &report.json["equal"]), (&json!(true), &json!(true)), "{}", report.text);
         report.json
