@@ -17,7 +17,7 @@ const FRAMES: [&str; 7] = ["BEGIN", "START", "COMMIT", "END", "ROLLBACK", "PRAGM
 
 /// The memory for a parsed statement: a fixed part, copies of its text, and each parameter and name in a list.
 const STATEMENT_BYTES: usize = 320;
-const TEXT_COPIES: usize = 3;
+const TEXT_COPIES: usize = 4;
 const NAME_BYTES: usize = 48;
 
 /// One statement of a text.
