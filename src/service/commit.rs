@@ -135,6 +135,11 @@ impl AsRef<[u8]> for EncodedAnswer {
     }
 }
 
+/// Whether this is the answer to a transaction that has only stored the error of its statements.
+pub(super) fn is_stored_error(applied: &Applied) -> bool {
+    matches!(applied.effect, Effect::Scripted { answer: Some(Err(_)), .. })
+}
+
 pub(super) fn changed_rows(results: &[SqlResult]) -> u64 {
     results.iter().filter_map(|result| result.changed).sum()
 }

@@ -5,15 +5,19 @@ use std::time::Duration;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::commit::is_stored_error;
 use super::routing::{HasAnswer, Needed, Route, TableUse, Target};
 use super::session::Session;
-use crate::model::{Code, Distribution, Failure, Filter, IdempotencyKey, Reason, Refusal, ShardId, not_for_hashed};
+use crate::model::{
+    Code, Distribution, Failure, Filter, IdempotencyKey, Reason, Refusal, ShardId, Write, not_for_hashed,
+};
 use crate::mutants::{Mutant, on};
+use crate::shards::Propose;
 use crate::store::LocalShard;
 use crate::world::random_u64;
 
 /// How long the error of a statement waits for the other shards of its table.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+const BROADCAST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The shard of all rows that pass these filters, if there is one.
 fn fixed_shard(distribution: Distribution, filters: &[Filter]) -> Option<ShardId> {
@@ -74,15 +78,32 @@ impl Session {
         }
     }
 
-    /// Sends SQL that has failed before its first row to the shard that has answered an earlier attempt, if there is one.
-    pub(super) async fn redirect_retry(&self, key: &str, failure: &Failure, deadline: Instant) -> Result<(), Failure> {
-        let (shards, until) = (&self.service.shards, deadline.min(Instant::now() + LOOKUP_TIMEOUT));
-        let call = HasAnswer { key: key.into(), actor: self.requester.actor.clone() };
-        if shards.stored_answer(&call.actor, Some(key.into()), deadline).await?.is_some() {
+    /// Stores the error of SQL that has failed before its first row in the other shards of its tables, because after a change
+    /// of the schema a retry could run in any of them. If one has answered another attempt, the request is sent there instead.
+    pub(super) async fn broadcast_refusal(
+        &self,
+        key: &IdempotencyKey,
+        failure: &Failure,
+        write: &Write,
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        let (shards, until) = (&self.service.shards, deadline.min(Instant::now() + BROADCAST_TIMEOUT));
+        let lookup = HasAnswer { key: key.key.clone(), actor: self.requester.actor.clone() };
+        if shards.stored_answer(&lookup.actor, Some(key.key.clone()), deadline).await?.is_some() {
             return Ok(());
         }
-        for shard in self.hashed_over.into_iter().flat_map(Distribution::shards).filter(|own| *own != shards.id()) {
-            if shards.call(shard, &call, until).await.map_err(|_| failure.clone().after_earlier_attempt())?.is_some() {
+        let others: Vec<ShardId> =
+            self.hashed_over.into_iter().flat_map(Distribution::shards).filter(|own| *own != shards.id()).collect();
+        let unknown = |_| failure.clone().after_earlier_attempt();
+        // All are asked first, so that the retry of a write that took effect stores no error anywhere.
+        for &shard in &others {
+            if shards.call(shard, &lookup, until).await.map_err(unknown)?.is_some() {
+                return Err(other_shard(shard));
+            }
+        }
+        let proposal = Propose { actor: lookup.actor, write: write.clone(), key: Some(key.clone()) };
+        for shard in others {
+            if !is_stored_error(&shards.call(shard, &proposal, until).await.map_err(unknown)?) {
                 return Err(other_shard(shard));
             }
         }

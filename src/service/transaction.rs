@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::audit_log::{AuditLevel, sql_details};
-use super::commit::{Committed, Prepared, changed_rows};
+use super::commit::{Committed, Prepared, changed_rows, is_stored_error};
 use super::session::Session;
 use super::sql::{sql_failure, wait_for_memory};
 use super::warnings::history_lost;
@@ -54,8 +54,6 @@ enum State {
 enum Execution {
     /// It has failed before it was known which shard of its hashed tables has to run it.
     Unrouted(Failure),
-    /// Another shard has to run it.
-    Redirected(Failure),
     /// They took effect earlier, under the same key.
     Replayed(Answer),
     Finished(Box<ScriptOutput>, BTreeMap<String, u32>, Duration),
@@ -177,7 +175,11 @@ impl Transaction {
             let redirect = redirect.clone();
             let work = move |cancellation: &Arc<QueryCancellation>| {
                 let (began, mut open) = (sql::thread_cpu_time(), open()?);
-                if let Some(answer) = key.map(|key| open.stored_answer(&key)).transpose()?.flatten() {
+                let stored = key.map(|key| open.stored_answer(&key)).transpose()?.flatten();
+                // An error may be a copy from `broadcast_refusal`. What counts is the answer in the shard of the rows.
+                if let Some(answer) =
+                    stored.filter(|own| !(may_be_elsewhere && own.as_ref().is_ok_and(is_stored_error)))
+                {
                     return Ok(Execution::Replayed(answer));
                 }
                 let lacks_shard_key = open.lacks_shard_key();
@@ -185,9 +187,9 @@ impl Transaction {
                 let is_unrouted = may_be_elsewhere && lacks_shard_key();
                 let (output, ids) = match result {
                     Err(SqlError::Refused(failure)) if is_unrouted && is_stored(&failure) => {
-                        return Ok(redirect.map_or_else(Execution::Redirected, |()| Execution::Unrouted(failure)));
+                        return Ok(redirect.map(|()| Execution::Unrouted(failure))?);
                     }
-                    Ok(_) if is_unrouted && let Err(failure) = redirect => return Ok(Execution::Redirected(failure)),
+                    Ok(_) if is_unrouted && let Err(failure) = redirect => return Err(failure.into()),
                     result => result?,
                 };
                 Ok(Execution::Finished(Box::new(output), ids.needed, sql::thread_cpu_time().saturating_sub(began)))
@@ -204,12 +206,12 @@ impl Transaction {
                 (prepared.generated_ids, prepared.cpu_time) = (generated_ids, cpu_time);
                 Ok(prepared)
             }
-            Ok(Execution::Redirected(failure)) => Err(failure),
             Ok(Execution::Unrouted(failure)) => {
-                if let Some(key) = key {
-                    Box::pin(session.redirect_retry(&key.key, &failure, deadline)).await?;
+                let refusal = Prepared::refused(failure.clone(), self.view.revision());
+                if let Some((key, write)) = key.zip(refusal.write()) {
+                    Box::pin(session.broadcast_refusal(key, &failure, write, deadline)).await?;
                 }
-                Ok(Prepared::refused(failure, self.view.revision()))
+                Ok(refusal)
             }
             Err(SqlError::Refused(failure)) if is_stored(&failure) => {
                 Ok(Prepared::refused(failure, self.view.revision()))

@@ -253,6 +253,26 @@ fn sql_under_any_key_needs_only_the_shard_of_its_row() {
 }
 
 #[test]
+fn sql_that_was_refused_before_its_first_row_stays_refused_in_every_shard() {
+    with_hashed_table(|scene| {
+        scene.ask("the retries", async {
+            let assert_all_refused = async |node| {
+                for id in 0..12 {
+                    let request = sql_request(&format!("REPLACE INTO t (id, added) VALUES ({id}, 1)"));
+                    let response = send(node, request.header("idempotency-key", format!("sql-{id}"))).await;
+                    assert!(response.code() == "unknown_column" && response.is_not_applied(), "{id}: {response}");
+                }
+            };
+            assert_all_refused(1).await;
+            sql("alter", "ALTER TABLE t ADD COLUMN added INT").await;
+            for node in 1..=3 {
+                assert_all_refused(node).await;
+            }
+        });
+    });
+}
+
+#[test]
 fn sql_with_a_generated_id_is_applied_once_through_all_nodes() {
     with_hashed_table(|scene| {
         scene.ask("the retries", async {
