@@ -24,7 +24,7 @@ pub(crate) async fn send(node: u64, request: Request) -> Response {
     SMALL.retry(node, &request).await.unwrap()
 }
 
-async fn move_to(shards: Value) {
+pub(crate) async fn move_to(shards: Value) {
     let request =
         Request::new("POST", "/v1/move?yes=true&timeout=700ms").json(json!({"tables": ["t"], "shards": shards}));
     while let response = send(1, request.clone()).await

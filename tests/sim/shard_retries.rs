@@ -7,7 +7,7 @@ use ddb::secrets::{digest_of, new_token};
 use serde_json::{Value, json};
 
 use crate::http::{log_in, log_out};
-use crate::shard_commands::{send, with_hashed_table};
+use crate::shard_commands::{move_to, send, with_hashed_table};
 use crate::workload::Request;
 
 /// A write under a key, and the revision of its first answer.
@@ -365,6 +365,54 @@ fn users_have_their_own_keys_for_the_schemas_of_hashed_tables() {
                 assert_empty().await;
             }
             log_out();
+        });
+    });
+}
+
+async fn restore(parameter: &str) -> Acknowledged {
+    let file = send(1, Request::new("GET", "/v1/backup")).await.body;
+    let request = Request::new("POST", format!("/v1/restore?replace=true&yes=true&{parameter}"));
+    write(parameter, request.body("application/octet-stream", file)).await
+}
+
+#[test]
+fn a_retried_restore_keeps_later_writes_after_a_move() {
+    for (before, after) in [(json!([1, 2]), json!([2])), (json!([2]), json!([1, 2])), (json!([1]), json!([0]))] {
+        with_hashed_table(|scene| {
+            scene.ask("the retries", async move {
+                move_to(before.clone()).await;
+                let (request, revision) = restore("table=t").await;
+                move_to(after.clone()).await;
+                sql("later", "INSERT INTO t VALUES (-1, 1)").await;
+                let retry = send(2, request).await;
+                assert_eq!(send(1, Request::new("GET", "/v1/tables/t/rows/-1")).await.status, 200, "{before} {after}");
+                assert_eq!(retry.revision(), revision, "{retry}");
+            });
+        });
+    }
+}
+
+#[test]
+fn concurrent_retries_of_a_restore_do_not_deny_its_effect() {
+    with_hashed_table(|scene| {
+        scene.ask("the retries", async {
+            let table = [restore("table=t").await];
+            tokio::join!(assert_first_answers(&table), assert_first_answers(&table));
+            let whole = [restore("users=false").await];
+            tokio::join!(assert_not_denied(&whole), assert_not_denied(&whole));
+        });
+    });
+}
+
+#[test]
+fn a_retried_restore_does_not_bring_back_a_dropped_user() {
+    with_hashed_table(|scene| {
+        scene.ask("the retry", async {
+            write("put", Request::new("PUT", "/v1/users/a").json(json!({"rights": []}))).await;
+            let first = restore("users=true").await;
+            write("drop", Request::new("DELETE", "/v1/users/a")).await;
+            assert_first_answers(&[first]).await;
+            assert_eq!(send(1, Request::new("DELETE", "/v1/users/a")).await.status, 404);
         });
     });
 }

@@ -6,6 +6,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT, receive};
+use super::earlier_attempt::denies_effect;
+use super::restore_in_shards::users_key;
 use super::restore_options::RestoreOptions;
 use super::upload::Upload;
 use crate::backup::Held;
@@ -30,57 +32,33 @@ impl Session {
         request: &RequestOptions<'_>,
     ) -> Result<(Restored, Vec<String>), Failure> {
         let (group, key) = (self.group(), request.key);
-        let latest = || self.read_latest(request.step_deadline());
         group
             .await_edition(if options.users { THIRD_EDITION } else { SECOND_EDITION }, request.step_deadline())
             .await?;
         if key.is_none() {
             // This avoids sending a whole file that will be refused. With an idempotency key, the tables may exist because
             // of an earlier attempt, whose answer is returned later.
-            options.check(&latest().await?)?;
+            options.check(&self.read_latest(request.step_deadline()).await?)?;
         }
         let (file, header) = receive(group, upload, idle_timeout).await?;
         let tables = options.tables(&header)?;
         let key = key.map(|key| commit_key(key, options, &tables)).transpose()?;
-        let (file, plan) = match options.shards.and_then(|shards| shards.shards().last()) {
-            _ if self.is_sharded() => {
-                let (file, schemas) = file.schemas().await?;
-                (
-                    file,
-                    Some(
-                        Box::pin(self.plan_restore(&schemas, &header, options, key.as_ref(), request.step_deadline()))
-                            .await?,
-                    ),
-                )
-            }
-            Some(shard) if shard != MAIN => return Err(no_shard(shard)),
-            _ => (file, None),
+        let earlier = match key.as_ref().filter(|_| self.is_sharded() && !request.dry_run) {
+            Some(key) => Box::pin(self.restored_revision(key, &tables, request.step_deadline())).await?,
+            None => None,
         };
-        let mut warnings = Vec::new();
-        let (revision, with_users) = if request.dry_run {
-            let view = latest().await?;
-            options.check(&view)?;
-            (view.revision(), options.users || options.table.is_none() && view.access().users.is_empty())
-        } else {
-            if let Some(key) = key.as_ref().filter(|_| header.partial) {
-                // Apply only requires an empty cluster for a backup of all tables.
-                let view = latest().await?;
-                if view.revision_under(&key.key).map_err(read_error(group))?.is_none() {
-                    options.check(&view)?;
+        // A whole restore always finds its answer in main, and may still have to restore the users.
+        let Loaded { revision, with_users, expired } = match earlier.filter(|_| !options.is_whole(&header)) {
+            Some(revision) => Loaded { revision, with_users: false, expired: 0 },
+            None => match self.restore_file(file, (&header, &tables), options, key, request).await {
+                Err(failure) if earlier.is_some() && denies_effect(&failure) => {
+                    return Err(failure.after_earlier_attempt());
                 }
-            }
-            let count = tables.len() as u64 + if options.table.is_none() { header.views } else { 0 };
-            if let Some(plan) = &plan {
-                Box::pin(self.claim_names(plan)).await?;
-            }
-            let Loaded { revision, with_users, expired } = match plan.filter(|plan| !plan.is_local()) {
-                Some(plan) => Box::pin(self.load_in_shards(file, (&plan, options, &header), key)).await?,
-                None => load(self, file, &header, options, count, key).await?,
-            };
-            let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
-            warnings.extend((expired > 0).then(|| already_expired(expired, remedy)));
-            (revision, with_users)
+                result => result?,
+            },
         };
+        let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
+        let mut warnings = Vec::from_iter((expired > 0).then(|| already_expired(expired, remedy)));
         let BackupHeader { cluster, revision: at, time, users, .. } = header;
         let (users, users_left_out) = match &options.table {
             None if with_users => (users, 0),
@@ -94,6 +72,53 @@ impl Session {
         let from = RestoredFrom { cluster, revision: at, time };
         let restored = Restored { tables, rows, users, users_left_out, revision, from };
         Ok((restored, warnings))
+    }
+
+    /// Restores `tables` from a file that was received and checked.
+    async fn restore_file(
+        &self,
+        file: BackupFile,
+        (header, tables): (&BackupHeader, &[TableRows]),
+        options: &RestoreOptions,
+        key: Option<IdempotencyKey>,
+        request: &RequestOptions<'_>,
+    ) -> Result<Loaded, Failure> {
+        let latest = || self.read_latest(request.step_deadline());
+        let (file, plan) = match options.shards.and_then(|shards| shards.shards().last()) {
+            _ if self.is_sharded() => {
+                let (file, schemas) = file.schemas().await?;
+                (
+                    file,
+                    Some(
+                        Box::pin(self.plan_restore(&schemas, header, options, key.as_ref(), request.step_deadline()))
+                            .await?,
+                    ),
+                )
+            }
+            Some(shard) if shard != MAIN => return Err(no_shard(shard)),
+            _ => (file, None),
+        };
+        if request.dry_run {
+            let view = latest().await?;
+            options.check(&view)?;
+            let with_users = options.users || options.table.is_none() && view.access().users.is_empty();
+            return Ok(Loaded { revision: view.revision(), with_users, expired: 0 });
+        }
+        if let Some(key) = key.as_ref().filter(|_| header.partial) {
+            // Apply only requires an empty cluster for a backup of all tables.
+            let view = latest().await?;
+            if view.revision_under(&key.key).map_err(read_error(self.group()))?.is_none() {
+                options.check(&view)?;
+            }
+        }
+        let count = tables.len() as u64 + if options.table.is_none() { header.views } else { 0 };
+        if let Some(plan) = &plan {
+            Box::pin(self.claim_names(plan)).await?;
+        }
+        match plan.filter(|plan| !plan.is_local()) {
+            Some(plan) => Box::pin(self.load_in_shards(file, (&plan, options, header), key)).await,
+            None => load(self, file, header, options, count, key).await,
+        }
     }
 }
 
@@ -152,7 +177,7 @@ async fn load(
     // If the key was used before, the tables exist already, and these are removed.
     staging.needs_cleanup = key.is_some();
     let key = key.unwrap_or_else(|| staging.key());
-    let merge_key = IdempotencyKey { key: format!("{}#users", key.key), digest: key.digest };
+    let merge_key = users_key(&key);
     let answer = session.propose(show, Some(key), Instant::now() + STEP_TIMEOUT).await;
     staging.needs_cleanup |= answer.is_err();
     let Applied { revision, effect } = answer?;

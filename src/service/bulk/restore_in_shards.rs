@@ -14,8 +14,8 @@ use super::restore_options::RestoreOptions;
 use crate::backup::Held;
 use crate::model::{
     AccessControl, AccessStep, Actor, Applied, BackupHeader, Code, Distribution, Failure, IdempotencyKey, MAIN,
-    MapChange, MoveKind, Reason, Refusal, RestoreStep, ShardId, ShardMap, ShardStep, Table, Write, move_restore,
-    placement_key,
+    MapChange, MoveKind, Reason, Refusal, RestoreStep, ShardId, ShardMap, ShardStep, Table, TableRows, Write,
+    move_restore, placement_key,
 };
 use crate::service::routing::HasAnswer;
 use crate::service::session::Session;
@@ -43,6 +43,11 @@ impl Plan {
     pub(super) fn is_local(&self) -> bool {
         self.targets.values().all(|shards| *shards == Distribution::default())
     }
+}
+
+/// The idempotency key of the write that restores the users.
+pub(super) fn users_key(key: &IdempotencyKey) -> IdempotencyKey {
+    IdempotencyKey { key: format!("{}#users", key.key), digest: key.digest }
 }
 
 fn across(table: &str, parent: &str) -> Failure {
@@ -169,6 +174,38 @@ impl Session {
         Ok(false)
     }
 
+    /// The revision of an earlier attempt that has taken effect. Its answer is in main, or has followed the tables: after a
+    /// move, that need not be where this attempt would commit.
+    pub(super) async fn restored_revision(
+        &self,
+        key: &IdempotencyKey,
+        tables: &[TableRows],
+        deadline: Instant,
+    ) -> Result<Option<u64>, Failure> {
+        let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
+        let Some(map) = view.shard().map(|local| &local.map) else { return Ok(None) };
+        let owners = tables.iter().flat_map(|own| map.distribution(&own.table).shards());
+        let candidates: BTreeSet<ShardId> = owners.filter(|shard| map.is_active(*shard)).chain([MAIN]).collect();
+        for shard in candidates {
+            // Only main commits in the name of the user.
+            for actor in [self.requester.actor.clone(), Actor::Trusted] {
+                let lookup = HasAnswer { key: key.key.clone(), actor };
+                if shards.call(shard, &lookup, deadline).await? == Some(true) {
+                    // This restore has no hidden table, so only the stored answer lets the step succeed.
+                    let step = RestoreStep::Show {
+                        restore: crate::world::random_uuid(),
+                        tables: 1,
+                        whole: false,
+                        replace: false,
+                    };
+                    let replay = Propose { actor: lookup.actor, write: Write::Restore(step), key: Some(key.clone()) };
+                    return Ok(Some(shards.call(shard, &replay, deadline).await?.revision));
+                }
+            }
+        }
+        Ok(None)
+    }
+
     /// Gives each shard the names of its tables.
     pub(super) async fn claim_names(&self, plan: &Plan) -> Result<(), Failure> {
         let (shards, deadline) = (&self.service.shards, Instant::now() + STEP_TIMEOUT);
@@ -218,6 +255,7 @@ impl Session {
                 }
             }
         }
+        let merge_key = key.as_ref().map(users_key);
         let revision = match staging.job {
             None => {
                 let (restore, tables, replace) = (staging.restore.clone(), plan.targets.len() as u64, options.replace);
@@ -233,18 +271,18 @@ impl Session {
         };
         drop(staging);
         let with_users = match users.filter(|_| options.users || self.group().access().users.is_empty()) {
-            Some(access) => self.restore_users(access).await.map(|()| true)?,
+            Some(access) => self.restore_users(access, merge_key).await.map(|()| true)?,
             None => false,
         };
         Ok(Loaded { revision, with_users, expired })
     }
 
-    async fn restore_users(&self, access: Arc<AccessControl>) -> Result<(), Failure> {
+    async fn restore_users(&self, access: Arc<AccessControl>, key: Option<IdempotencyKey>) -> Result<(), Failure> {
         let own = self.group().access();
         let mode = access.switch.mode.filter(|_| own.users.is_empty() && !own.is_on());
         let switch = mode.map(|mode| AccessStep::Switch { mode: Some(mode), peers: None });
-        for step in [AccessStep::Merge(access)].into_iter().chain(switch) {
-            self.propose(Write::Access(step), None, Instant::now() + STEP_TIMEOUT).await.map_err(|failure| {
+        for (step, key) in [(AccessStep::Merge(access), key)].into_iter().chain(switch.map(|step| (step, None))) {
+            self.propose(Write::Access(step), key, Instant::now() + STEP_TIMEOUT).await.map_err(|failure| {
                 let message = format!("the tables were restored, but not the users: {}", failure.message);
                 Failure { message, ..failure }.unknown()
             })?;
