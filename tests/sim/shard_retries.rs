@@ -344,16 +344,21 @@ fn a_retried_change_of_a_dropped_user_does_not_deny_its_effect() {
     });
 }
 
+async fn create_admin(user: &str, token: &str) {
+    let body = json!({"rights": ["admin"], "password": "correct horse battery"});
+    write(user, Request::new("PUT", format!("/v1/users/{user}")).json(body)).await;
+    let body =
+        json!({"name": user, "user": user, "rights": [format!("as:{user}")], "sha256": digest_text(&digest_of(token))});
+    write(&format!("token-{user}"), Request::new("POST", "/v1/tokens").json(body)).await;
+}
+
 #[test]
 fn users_have_their_own_keys_for_the_schemas_of_hashed_tables() {
     with_hashed_table(|scene| {
         scene.ask("the drops", async {
             let tokens = [1, 2].map(|byte| new_token([byte; 32]));
             for (user, token) in ["a", "b"].into_iter().zip(&tokens) {
-                let body = json!({"rights": ["admin"], "password": "correct horse battery"});
-                write(user, Request::new("PUT", format!("/v1/users/{user}")).json(body)).await;
-                let body = json!({"name": user, "user": user, "rights": [format!("as:{user}")], "sha256": digest_text(&digest_of(token))});
-                write(&format!("token-{user}"), Request::new("POST", "/v1/tokens").json(body)).await;
+                create_admin(user, token).await;
             }
             log_in(&tokens[0]);
             write("auth", Request::new("PUT", "/v1/auth").json(json!({"mode": "on"}))).await;
@@ -393,13 +398,13 @@ fn a_retried_restore_keeps_later_writes_after_a_move() {
 }
 
 #[test]
-fn concurrent_retries_of_a_restore_do_not_deny_its_effect() {
+fn concurrent_retries_of_a_restore_get_its_first_answer() {
     with_hashed_table(|scene| {
         scene.ask("the retries", async {
-            let table = [restore("table=t").await];
-            tokio::join!(assert_first_answers(&table), assert_first_answers(&table));
-            let whole = [restore("users=false").await];
-            tokio::join!(assert_not_denied(&whole), assert_not_denied(&whole));
+            for parameter in ["table=t", "users=false"] {
+                let first = [restore(parameter).await];
+                tokio::join!(assert_first_answers(&first), assert_first_answers(&first));
+            }
         });
     });
 }
@@ -413,6 +418,30 @@ fn a_retried_restore_does_not_bring_back_a_dropped_user() {
             write("drop", Request::new("DELETE", "/v1/users/a")).await;
             assert_first_answers(&[first]).await;
             assert_eq!(send(1, Request::new("DELETE", "/v1/users/a")).await.status, 404);
+        });
+    });
+}
+
+#[test]
+fn a_retried_restore_does_not_turn_on_logins_again() {
+    with_hashed_table(|scene| {
+        scene.ask("the retry", async {
+            let token = new_token([1; 32]);
+            let switch = |mode| Request::new("PUT", "/v1/auth").json(json!({"mode": mode}));
+            create_admin("a", &token).await;
+            log_in(&token);
+            write("on", switch("on")).await;
+            let file = send(1, Request::new("GET", "/v1/backup")).await.body;
+            let request = Request::new("POST", "/v1/restore?replace=true&yes=true");
+            let request = request.body("application/octet-stream", file);
+            for status in [401, 200] {
+                log_in(&token);
+                write(&format!("off-{status}"), switch("off")).await;
+                log_out();
+                write(&format!("drop-{status}"), Request::new("DELETE", "/v1/users/a")).await;
+                write("restore", request.clone()).await;
+                assert_eq!(send(1, Request::new("GET", "/v1/tables/t")).await.status, status);
+            }
         });
     });
 }

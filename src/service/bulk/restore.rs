@@ -6,7 +6,6 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT, receive};
-use super::earlier_attempt::denies_effect;
 use super::restore_in_shards::users_key;
 use super::restore_options::RestoreOptions;
 use super::upload::Upload;
@@ -43,20 +42,8 @@ impl Session {
         let (file, header) = receive(group, upload, idle_timeout).await?;
         let tables = options.tables(&header)?;
         let key = key.map(|key| commit_key(key, options, &tables)).transpose()?;
-        let earlier = match key.as_ref().filter(|_| self.is_sharded() && !request.dry_run) {
-            Some(key) => Box::pin(self.restored_revision(key, &tables, request.step_deadline())).await?,
-            None => None,
-        };
-        // A whole restore always finds its answer in main, and may still have to restore the users.
-        let Loaded { revision, with_users, expired } = match earlier.filter(|_| !options.is_whole(&header)) {
-            Some(revision) => Loaded { revision, with_users: false, expired: 0 },
-            None => match self.restore_file(file, (&header, &tables), options, key, request).await {
-                Err(failure) if earlier.is_some() && denies_effect(&failure) => {
-                    return Err(failure.after_earlier_attempt());
-                }
-                result => result?,
-            },
-        };
+        let Loaded { revision, with_users, expired } =
+            self.restore_file(file, (&header, &tables), options, key, request).await?;
         let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
         let mut warnings = Vec::from_iter((expired > 0).then(|| already_expired(expired, remedy)));
         let BackupHeader { cluster, revision: at, time, users, .. } = header;
@@ -87,13 +74,14 @@ impl Session {
         let (file, plan) = match options.shards.and_then(|shards| shards.shards().last()) {
             _ if self.is_sharded() => {
                 let (file, schemas) = file.schemas().await?;
-                (
-                    file,
-                    Some(
-                        Box::pin(self.plan_restore(&schemas, header, options, key.as_ref(), request.step_deadline()))
-                            .await?,
-                    ),
-                )
+                let plan = Box::pin(self.plan_restore(&schemas, header, options, request.step_deadline())).await;
+                // After the plan: an attempt that commits later does so where this one would, or a move outdates the plan.
+                if let Some(key) = key.as_ref().filter(|_| !request.dry_run)
+                    && let Some(answer) = Box::pin(self.stored_restore(key, tables, request.step_deadline())).await?
+                {
+                    return Box::pin(self.resume_restore(answer, file, (options, header), key)).await;
+                }
+                (file, Some(plan?))
             }
             Some(shard) if shard != MAIN => return Err(no_shard(shard)),
             _ => (file, None),

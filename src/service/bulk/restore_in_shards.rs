@@ -13,9 +13,9 @@ use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT};
 use super::restore_options::RestoreOptions;
 use crate::backup::Held;
 use crate::model::{
-    AccessControl, AccessStep, Actor, Applied, BackupHeader, Code, Distribution, Failure, IdempotencyKey, MAIN,
-    MapChange, MoveKind, Reason, Refusal, RestoreStep, ShardId, ShardMap, ShardStep, Table, TableRows, Write,
-    move_restore, placement_key,
+    AccessControl, AccessStep, Actor, Applied, BackupHeader, Code, Distribution, Effect, Failure, IdempotencyKey, MAIN,
+    MapChange, MoveKind, Reason, Refusal, RestoreStep, ShardId, ShardMap, ShardStep, Table, TableRows, Token, User,
+    Write, move_restore, placement_key,
 };
 use crate::service::routing::HasAnswer;
 use crate::service::session::Session;
@@ -94,7 +94,6 @@ impl Session {
         schemas: &[Arc<Table>],
         header: &BackupHeader,
         options: &RestoreOptions,
-        key: Option<&IdempotencyKey>,
         deadline: Instant,
     ) -> Result<Plan, Failure> {
         let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
@@ -103,8 +102,7 @@ impl Session {
             schemas.iter().filter_map(|own| Some((own, options.name(&own.name)?))).collect();
         let parents = restored.iter().flat_map(|(table, _)| table.foreign_keys().map(|key| key.table.clone()));
         let mut names: Vec<String> = restored.iter().map(|(_, name)| name.to_string()).chain(parents).collect();
-        let may_replace = options.replace || self.is_repeated(map, key, deadline).await?;
-        let needs_empty = options.table.is_none() && !options.beside && !may_replace;
+        let needs_empty = options.table.is_none() && !options.beside && !options.replace;
         names.extend(map.placements.values().filter(|_| needs_empty).map(|own| own.name.clone()));
         names.retain(|name| !map.is_lost(name));
         let found = shards.describe(map, &names, false, deadline).await?;
@@ -128,7 +126,7 @@ impl Session {
                 Failure::from(Refusal::from(reason))
                     .hint("name one shard with --shards, and first move a table that it replaces there")
             })?;
-            if !may_replace && found.iter().any(|own| own.name == *name) {
+            if !options.replace && found.iter().any(|own| own.name == *name) {
                 return Err(Refusal::from(Reason::RestoredExists { table: name.to_string() }).into());
             } else if let Err(failure) = check_active(map, shard) {
                 return Err(failure.hint(format!("choose another one for table \"{name}\" with --shards")));
@@ -157,31 +155,14 @@ impl Session {
         Ok(plan)
     }
 
-    /// Whether a restore with this key has taken effect. Its last write then gets the stored answer, and changes nothing.
-    async fn is_repeated(
-        &self,
-        map: &ShardMap,
-        key: Option<&IdempotencyKey>,
-        deadline: Instant,
-    ) -> Result<bool, Failure> {
-        let Some(key) = key else { return Ok(false) };
-        let call = HasAnswer { key: key.key.clone(), actor: self.requester.actor.clone() };
-        for shard in map.active() {
-            if self.service.shards.call(shard, &call, deadline).await == Ok(Some(true)) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// The revision of an earlier attempt that has taken effect. Its answer is in main, or has followed the tables: after a
+    /// The answer to an earlier attempt that has taken effect. It is in main, or has followed the tables: after a
     /// move, that need not be where this attempt would commit.
-    pub(super) async fn restored_revision(
+    pub(super) async fn stored_restore(
         &self,
         key: &IdempotencyKey,
         tables: &[TableRows],
         deadline: Instant,
-    ) -> Result<Option<u64>, Failure> {
+    ) -> Result<Option<Applied>, Failure> {
         let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
         let Some(map) = view.shard().map(|local| &local.map) else { return Ok(None) };
         let owners = tables.iter().flat_map(|own| map.distribution(&own.table).shards());
@@ -199,11 +180,34 @@ impl Session {
                         replace: false,
                     };
                     let replay = Propose { actor: lookup.actor, write: Write::Restore(step), key: Some(key.clone()) };
-                    return Ok(Some(shards.call(shard, &replay, deadline).await?.revision));
+                    return shards.call(shard, &replay, deadline).await.map(Some);
                 }
             }
         }
         Ok(None)
+    }
+
+    /// Finishes a restore whose tables are in place. The earlier attempt may have ended before the users.
+    pub(super) async fn resume_restore(
+        &self,
+        answer: Applied,
+        mut file: BackupFile,
+        (options, header): (&RestoreOptions, &BackupHeader),
+        key: &IdempotencyKey,
+    ) -> Result<Loaded, Failure> {
+        let mut with_users = matches!(answer.effect, Effect::Inserted(_));
+        let needs_users = options.is_whole(header) && header.users > 0 && self.restores_users(options);
+        while needs_users
+            && !with_users
+            && let Some((rest, parts)) = file.next().await?
+        {
+            file = rest;
+            if let Some(Held::Users(access)) = parts.into_iter().find(|part| matches!(part, Held::Users(_))) {
+                self.restore_users(access, Some(users_key(key))).await?;
+                with_users = true;
+            }
+        }
+        Ok(Loaded { revision: answer.revision, with_users, expired: 0 })
     }
 
     /// Gives each shard the names of its tables.
@@ -270,24 +274,33 @@ impl Session {
             }
         };
         drop(staging);
-        let with_users = match users.filter(|_| options.users || self.group().access().users.is_empty()) {
+        let with_users = match users.filter(|_| self.restores_users(options)) {
             Some(access) => self.restore_users(access, merge_key).await.map(|()| true)?,
             None => false,
         };
         Ok(Loaded { revision, with_users, expired })
     }
 
+    fn restores_users(&self, options: &RestoreOptions) -> bool {
+        options.users || self.group().access().users.is_empty()
+    }
+
+    /// The users and the mode of logins go in one write: either alone would leave the cluster open, or lock everyone out.
     async fn restore_users(&self, access: Arc<AccessControl>, key: Option<IdempotencyKey>) -> Result<(), Failure> {
         let own = self.group().access();
-        let mode = access.switch.mode.filter(|_| own.users.is_empty() && !own.is_on());
-        let switch = mode.map(|mode| AccessStep::Switch { mode: Some(mode), peers: None });
-        for (step, key) in [(AccessStep::Merge(access), key)].into_iter().chain(switch.map(|step| (step, None))) {
-            self.propose(Write::Access(step), key, Instant::now() + STEP_TIMEOUT).await.map_err(|failure| {
-                let message = format!("the tables were restored, but not the users: {}", failure.message);
-                Failure { message, ..failure }.unknown()
-            })?;
-        }
-        Ok(())
+        let step = if access.switch.mode.is_some() && own.users.is_empty() && !own.is_on() {
+            AccessStep::Restore {
+                switch: access.switch,
+                users: access.users.iter().map(|(name, user)| (name.clone(), User::clone(user))).collect(),
+                tokens: access.tokens.iter().map(|(digest, token)| (*digest, Token::clone(token))).collect(),
+            }
+        } else {
+            AccessStep::Merge(access)
+        };
+        self.propose(Write::Access(step), key, Instant::now() + STEP_TIMEOUT).await.map(drop).map_err(|failure| {
+            let message = format!("the tables were restored, but not the users: {}", failure.message);
+            Failure { message, ..failure }.unknown()
+        })
     }
 }
 
