@@ -74,9 +74,11 @@ mutants:
 		--ignored --exact --nocapture mutants::every_broken_promise_is_found_out
 
 # Creates the log of a release, with which later releases are tested (tests/data/formats). Run it once per release.
+format: export STORE_WRITES = $(TARGET)/store-writes
 format:
 	@test -n "$(RELEASE)" || { echo "name the release: make format RELEASE=0.2" >&2; exit 2; }
-	RELEASE=$(RELEASE) $(CARGO) test --locked --lib -- --ignored --exact replication::formats::writes_the_log_of_this_release
+	$(CARGO) test --locked -p ddb-store -- --ignored saves_the_writes_of_all_scripts
+	RELEASE=$(RELEASE) $(CARGO) test --locked -p ddb-replication -- --ignored writes_the_log_of_this_release
 
 doc:
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --no-deps --document-private-items

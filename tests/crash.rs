@@ -4,6 +4,8 @@
 //! The page cache survives these crashes; power failures are tested in `disk`, `store` and `replication` with a
 //! simulated disk.
 
+#![cfg(any(debug_assertions, feature = "failpoints"))]
+
 mod harness;
 mod workload;
 

@@ -1,5 +1,5 @@
-//! The rules for the code: dependencies between modules, which module may use which library, the size of files, and the
-//! first line of each.
+//! The rules for the code that the compiler does not check: what the manifest of each crate may name, the size of files,
+//! and the first line of each.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot read the sources has failed")]
 
@@ -7,30 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const ROOMS: [&str; 20] = [
-    "shards",
-    "backup",
-    "bench",
-    "ingest",
-    "model",
-    "mutants",
-    "secrets",
-    "tls",
-    "disk",
-    "watch",
-    "world",
-    "config",
-    "store",
-    "sql",
-    "replication",
-    "protocol",
-    "service",
-    "server",
-    "client",
-    "cli",
-];
-
-/// The modules that a module may use.
+/// The crates that a crate may depend on.
 fn below(room: &str) -> &'static [&'static str] {
     match room {
         "model" | "disk" | "mutants" => &[],
@@ -115,11 +92,29 @@ fn sources(dir: &str) -> Vec<(PathBuf, String)> {
     found
 }
 
-/// The module that a file in `src` belongs to; `None` for `main.rs` and `lib.rs`.
-fn room(path: &Path) -> Option<&'static str> {
-    let inside = path.strip_prefix(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap();
-    let first = inside.iter().next().unwrap().to_str().unwrap().trim_end_matches(".rs");
-    ROOMS.into_iter().find(|room| *room == first)
+fn read(path: &str) -> String {
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap()
+}
+
+/// The keys of a table in a manifest.
+fn manifest_keys(path: &str, table: &str) -> BTreeSet<String> {
+    let (manifest, header) = (read(path), format!("[{table}]"));
+    let lines = manifest.lines().skip_while(|line| *line != header).skip(1).take_while(|line| !line.starts_with('['));
+    lines.filter(|line| !line.starts_with('#')).filter_map(|line| Some(line.split_once(['.', ' '])?.0.into())).collect()
+}
+
+/// The folder of each crate of the program, and its dependencies outside tests.
+fn crates() -> Vec<(String, BTreeSet<String>)> {
+    let packages = manifest_keys("Cargo.toml", "workspace.dependencies");
+    let folders = packages.iter().filter_map(|package| package.strip_prefix("ddb-")).filter(|name| *name != "testing");
+    let crates: Vec<_> =
+        folders.map(|name| (name.into(), manifest_keys(&format!("src/{name}/Cargo.toml"), "dependencies"))).collect();
+    assert!(crates.iter().any(|(name, dependencies)| name == "store" && dependencies.contains("redb")));
+    crates
+}
+
+fn is_module_root(path: &Path) -> bool {
+    path.ends_with("mod.rs") || path.ends_with("lib.rs")
 }
 
 /// The lines of code, without comments.
@@ -129,38 +124,49 @@ fn code(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn arrows_between_rooms_go_down_only() {
-    let mut wrong = Vec::new();
-    for (path, text) in sources("src") {
-        // That test makes some writes of its log by SQL.
-        let Some(own) = room(&path).filter(|_| !path.ends_with("formats/writes.rs")) else { continue };
-        for other in ROOMS.into_iter().filter(|other| *other != own && !below(own).contains(other)) {
-            let names_it =
-                |line: &&str| line.contains(&format!("crate::{other}::")) || line.contains(&format!("crate::{other};"));
-            wrong.extend(code(&text).filter(names_it).map(|line| format!("{}: {}", path.display(), line.trim())));
+    for (name, dependencies) in crates() {
+        for other in dependencies.iter().filter_map(|dependency| dependency.strip_prefix("ddb-")) {
+            assert!(below(&name).contains(&other), "{name} depends on {other}");
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
 fn libraries_are_named_only_in_their_rooms() {
-    let mut wrong = Vec::new();
-    for (path, text) in sources("src") {
-        let Some(own) = room(&path) else { continue };
-        for (library, _) in LIBRARIES.iter().filter(|(_, rooms)| !rooms.contains(&own)) {
-            let names_it = |line: &&str| {
-                let uses = [
-                    format!("use {library}::"),
-                    format!(" {library}::"),
-                    format!("({library}::"),
-                    format!("<{library}::"),
-                ];
-                uses.iter().any(|u| line.contains(u))
-            };
-            wrong.extend(code(&text).filter(names_it).map(|line| format!("{}: {}", path.display(), line.trim())));
+    for (name, dependencies) in crates() {
+        for (library, _) in LIBRARIES.iter().filter(|(_, allowed)| !allowed.contains(&name.as_str())) {
+            let is_used = dependencies.iter().any(|dependency| dependency.replace('-', "_") == *library);
+            assert!(!is_used, "{name} depends on {library}");
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// `cargo test` silently skips the unit tests of other members.
+#[test]
+fn every_crate_is_a_default_member() {
+    for (name, _) in crates() {
+        assert!(read("Cargo.toml").contains(&format!("\n    \"src/{name}\",\n")), "{name}");
+    }
+}
+
+/// A missing library could get other features in `cargo test -p`, which would rebuild everything above it.
+#[test]
+fn the_testing_crate_lists_every_library() {
+    let listed = manifest_keys("src/testing/Cargo.toml", "dependencies");
+    for library in manifest_keys("Cargo.toml", "workspace.dependencies").difference(&listed) {
+        assert!(library.starts_with("ddb-"), "add {library} to src/testing/Cargo.toml");
+    }
+}
+
+/// `make test-slow` takes the name of a test from the line after its attribute.
+#[test]
+fn the_slow_attribute_precedes_its_function() {
+    for (path, text) in sources("src").into_iter().chain(sources("tests")) {
+        for rest in text.split("#[ignore = \"slow").skip(1) {
+            let next = rest.strip_prefix("\"]\n").and_then(|rest| rest.lines().next());
+            assert!(next.is_some_and(|line| line.contains("fn ")), "{}", path.display());
+        }
+    }
 }
 
 /// The code of the files in `dir` outside tests, by their paths in the project.
@@ -199,11 +205,11 @@ fn cyclic(mut imports: BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
 #[test]
 fn the_service_has_no_import_cycle() {
     let (mut files, mut directories) = (BTreeMap::new(), BTreeMap::<String, BTreeSet<String>>::new());
-    for (name, text) in product_code("src/service").into_iter().filter(|(name, _)| !name.ends_with("/mod.rs")) {
+    for (name, text) in product_code("src/service").into_iter().filter(|(name, _)| !is_module_root(Path::new(name))) {
         let module = name.trim_start_matches("src/service/").trim_end_matches(".rs").replace('/', "::");
         let parent = module.rsplit_once("::").map_or(String::new(), |(parent, _)| format!("{parent}::"));
-        let text = text.replace("super::", &format!("crate::service::{parent}"));
-        let used = text.split("crate::service::").skip(1).map(|path| {
+        let text = text.replace("super::", &format!("crate::{parent}"));
+        let used = text.split("crate::").skip(1).map(|path| {
             let is_module = |word: &&str| word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
             let words: Vec<&str> = path.split("::").take_while(is_module).collect();
             assert!(!words.is_empty(), "{name} must name the file that it imports from");
@@ -288,16 +294,15 @@ fn a_seed_of_the_simulation_repeats() {
 /// Only test builds include the code that breaks guarantees on purpose.
 #[test]
 fn no_release_breaks_promises_on_purpose() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let manifest = fs::read_to_string(root.join("Cargo.toml")).unwrap();
-    let features = manifest.split("\n[features]\n").nth(1).unwrap().split("\n[").next().unwrap();
-    let named: Vec<&str> = code(features).filter(|line| line.contains("mutants") && !line.starts_with('#')).collect();
-    assert_eq!(named, ["mutants = []"], "nothing else turns it on");
-    let own = fs::read_to_string(root.join("src/mutants.rs")).unwrap();
-    assert!(own.contains("#[cfg(all(feature = \"mutants\", not(debug_assertions)))]\ncompile_error!"));
-    if cfg!(not(feature = "mutants")) {
-        assert!(ddb::mutants::Mutant::ALL.iter().all(|(_, mutant)| !ddb::mutants::on(*mutant)));
-    }
+    let manifests = crates().into_iter().map(|(name, _)| format!("src/{name}/Cargo.toml")).chain(["Cargo.toml".into()]);
+    let manifests: String = manifests.map(|path| read(&path)).collect();
+    let named: Vec<&str> =
+        manifests.lines().filter(|line| line.contains("enabled\"") || line.contains("\"mutants\"")).collect();
+    assert_eq!(named, ["mutants = [\"ddb-mutants/enabled\"]"], "nothing else turns it on");
+    assert!(!manifest_keys("Cargo.toml", "dependencies").contains("ddb-testing"));
+    assert!(read("src/lib.rs").contains("#[cfg(all(feature = \"mutants\", not(debug_assertions)))]\ncompile_error!"));
+    assert!(read("src/mutants/lib.rs").contains("#[cfg(all(feature = \"enabled\", debug_assertions))]\npub fn on("));
+    assert!(ddb::mutants::Mutant::ALL.iter().all(|(_, mutant)| !ddb::mutants::on(*mutant)));
 }
 
 #[test]
@@ -311,7 +316,8 @@ fn files_are_short_and_say_what_they_own() {
         if !text.starts_with("//! ") {
             wrong.push(format!("{} does not begin with what it owns", path.display()));
         }
-        if path.file_name().is_some_and(|name| name == "mod.rs")
+        if is_module_root(&path)
+            && !path.ends_with("mutants/lib.rs")
             && path.starts_with(Path::new(env!("CARGO_MANIFEST_DIR")).join("src"))
             && !path.components().any(|part| part.as_os_str() == "tests")
             && code(&text)

@@ -1,7 +1,7 @@
 //! Why a backup file cannot be used.
 
-use crate::model::{Code, Failure};
-use crate::store::StoreError;
+use ddb_model::{Code, Failure};
+use ddb_store::StoreError;
 
 /// Why a file is not a complete backup that this release can read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

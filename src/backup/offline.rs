@@ -3,9 +3,9 @@
 use std::io::{self, ErrorKind, Read};
 
 use super::{BadBackup, Reader};
-use crate::disk::RealFile;
-use crate::model::{Failure, NEWEST_EDITION, Proposal, RestoreStep, Write};
-use crate::store::{RaftMetadata, Store, StoreError, View};
+use ddb_disk::RealFile;
+use ddb_model::{Failure, NEWEST_EDITION, Proposal, RestoreStep, Write};
+use ddb_store::{RaftMetadata, Store, StoreError, View};
 
 /// How much is read at a time.
 const READ_BYTES: usize = 256 << 10;

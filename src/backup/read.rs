@@ -3,8 +3,8 @@
 use xxhash_rust::xxh3::Xxh3;
 
 use super::{BadBackup, FORMAT};
-use crate::model::{BackupHeader, NEWEST_EDITION};
-use crate::store::{Contents, Held, LONGEST_FRAME};
+use ddb_model::{BackupHeader, NEWEST_EDITION};
+use ddb_store::{Contents, Held, LONGEST_FRAME};
 
 /// The longest first line: twice what ten thousand tables with the longest names need.
 const LONGEST_HEADER: usize = 4 << 20;
@@ -56,13 +56,15 @@ impl Reader {
     }
 
     /// As `take`, without the parts. A few bytes may unpack to very many rows.
-    pub(crate) fn check(&mut self, mut bytes: &[u8]) -> Result<(), BadBackup> {
+    #[doc(hidden)]
+    pub fn check(&mut self, mut bytes: &[u8]) -> Result<(), BadBackup> {
         while !self.take_some(std::mem::take(&mut bytes))?.is_empty() {}
         Ok(())
     }
 
     /// Adds the next bytes, and returns the first of the complete parts; none if it needs more bytes.
-    pub(crate) fn take_some(&mut self, bytes: &[u8]) -> Result<Vec<Held>, BadBackup> {
+    #[doc(hidden)]
+    pub fn take_some(&mut self, bytes: &[u8]) -> Result<Vec<Held>, BadBackup> {
         let mut waiting = std::mem::take(&mut self.waiting);
         waiting.extend_from_slice(bytes);
         let (mut used, mut held) = (0, Vec::new());

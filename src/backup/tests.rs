@@ -1,10 +1,10 @@
 //! Tests: a backup has everything that its header lists, and an incomplete one is refused.
 
 use super::{About, Backup, BadBackup, Held, Reader};
-use crate::model::{Alteration, BackupHeader, Cell, ColumnSpec, Precondition, Proposal, PutMode, Script, Value, Write};
-use crate::store::{RaftMetadata, Store};
+use ddb_model::{Alteration, BackupHeader, Cell, ColumnSpec, Precondition, Proposal, PutMode, Script, Value, Write};
+use ddb_store::{RaftMetadata, Store};
 
-const FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/formats");
+const FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/formats");
 
 fn store() -> Store {
     let store = Store::in_memory().unwrap();

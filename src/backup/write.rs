@@ -5,9 +5,9 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::FORMAT;
-use crate::model::{BackupHeader, NEWEST_EDITION, SECOND_EDITION, Table, TableRows};
-use crate::mutants::{Mutant, on};
-use crate::store::{Export, StoreError, View};
+use ddb_model::{BackupHeader, NEWEST_EDITION, SECOND_EDITION, Table, TableRows};
+use ddb_mutants::{Mutant, on};
+use ddb_store::{Export, StoreError, View};
 
 /// The origin of a backup, for its header.
 #[derive(Clone, Debug)]
@@ -22,7 +22,8 @@ pub struct About {
 
 impl About {
     /// The header for these tables and views at a revision and an edition. Only a backup of all tables has `users`.
-    pub(crate) fn header(
+    #[doc(hidden)]
+    pub fn header(
         self,
         (revision, edition): (u64, u32),
         tables: &[(Arc<Table>, u64)],
@@ -49,21 +50,22 @@ impl About {
 }
 
 /// Turns a header and frames into the bytes of a backup.
-pub(crate) struct Packer {
+pub struct Packer {
     /// The first line, until it was returned.
     head: Vec<u8>,
     hash: Xxh3,
 }
 
 impl Packer {
-    pub(crate) fn new(header: &BackupHeader) -> serde_json::Result<Packer> {
+    /// Begins a file with this header.
+    pub fn new(header: &BackupHeader) -> serde_json::Result<Packer> {
         let mut head = serde_json::to_vec(header)?;
         head.push(b'\n');
         Ok(Packer { head, hash: Xxh3::new() })
     }
 
     /// The bytes of the next frame, the first after the header.
-    pub(crate) fn pack(&mut self, frame: &[u8]) -> Vec<u8> {
+    pub fn pack(&mut self, frame: &[u8]) -> Vec<u8> {
         let (head, packed) = (std::mem::take(&mut self.head), lz4_flex::block::compress(frame));
         let piece =
             [&head[..], &(frame.len() as u32).to_le_bytes(), &(packed.len() as u32).to_le_bytes(), &packed].concat();
@@ -72,7 +74,7 @@ impl Packer {
     }
 
     /// The bytes after the last frame.
-    pub(crate) fn end(&mut self) -> Vec<u8> {
+    pub fn end(&mut self) -> Vec<u8> {
         let end = [0; 8];
         self.hash.update(&end);
         [end.as_slice(), &self.hash.digest128().to_le_bytes()].concat()

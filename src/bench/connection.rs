@@ -12,8 +12,8 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use crate::tls::Connector;
-use crate::world::Stream;
+use ddb_tls::Connector;
+use ddb_world::Stream;
 
 /// How a run reaches the nodes, and who it is to them.
 #[derive(Clone, Debug, Default)]

@@ -63,8 +63,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::bench::{Stop, Workload};
-    use crate::model::Level;
+    use crate::{Stop, Workload};
+    use ddb_model::Level;
 
     fn plan(spread: Spread, keys: u64, connections: usize) -> Plan {
         Plan {

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::connection::{Access, Connection, SharedConnection};
 use super::target::{Session, Target};
 use super::{Row, Via};
-use crate::model::{ClusterStatus, Level, without_scheme};
+use ddb_model::{ClusterStatus, Level, without_scheme};
 
 /// The nodes of a run and its table.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::model::Level;
+use ddb_model::Level;
 
 /// The kind of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::*;
-use crate::model::Level;
+use ddb_model::Level;
 
 /// The fault of the store.
 #[derive(Clone, Copy, PartialEq)]

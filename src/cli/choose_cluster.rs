@@ -14,9 +14,9 @@ use super::global::{Explicit, Global};
 use super::print::escape;
 use super::saved_contexts::{SavedContext, SavedContexts};
 use super::{local_socket, logins, output};
-use crate::client::Endpoint;
-use crate::config::{Config, ConfigError, LOCAL};
-use crate::model::without_scheme;
+use ddb_client::Endpoint;
+use ddb_config::{Config, ConfigError, LOCAL};
+use ddb_model::without_scheme;
 
 /// Everything that may name the cluster of one command.
 pub(super) struct ClusterChoice {

@@ -7,7 +7,7 @@ use super::context::Context;
 use super::error::{CliError, exit, usage};
 use super::output;
 use super::print::escape;
-use crate::client::read_only_failure;
+use ddb_client::read_only_failure;
 
 impl Context {
     /// Refuses a change of the cluster through a read-only context.

@@ -14,9 +14,9 @@ use super::pager::Pages;
 use super::print::{Format, Layout, Style, View, escape, plural};
 use super::saved_contexts::SavedContext;
 use super::{local_socket, logins, output};
-use crate::client::{Client, Credential, Endpoint};
-use crate::config::Config;
-use crate::model::{Level, Value};
+use ddb_client::{Client, Credential, Endpoint};
+use ddb_config::Config;
+use ddb_model::{Level, Value};
 
 /// The default timeout of a command.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);

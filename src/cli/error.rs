@@ -6,11 +6,11 @@ use std::path::Path;
 use serde_json::json;
 
 use super::print::{Format, escape};
-use crate::client::{ClientError, FailedAttempt};
-use crate::config::ConfigError;
-use crate::model::{Code, Failure, WriteOutcome, io_message, without_scheme};
-use crate::protocol::encode_failure;
-use crate::server::ServeError;
+use ddb_client::{ClientError, FailedAttempt};
+use ddb_config::ConfigError;
+use ddb_model::{Code, Failure, WriteOutcome, io_message, without_scheme};
+use ddb_protocol::encode_failure;
+use ddb_server::ServeError;
 
 /// The exit codes, as listed by `ddb help exit-codes`.
 pub(crate) mod exit {
@@ -309,7 +309,7 @@ fn encoded(failure: &Failure, write: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::Endpoint;
+    use ddb_client::Endpoint;
 
     fn failed(failure: Failure, write: bool) -> CliError {
         CliError::Client(ClientError::Failed { failure, write, tried: Vec::new() })

@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use super::error::CliError;
-use crate::model::{Failure, Filter, Naming, Op};
+use ddb_model::{Failure, Filter, Naming, Op};
 
 /// Operators of other languages, the longer ones first, and their equivalents.
 const ELSEWHERE: [(&str, &str); 8] = [

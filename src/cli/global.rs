@@ -8,9 +8,9 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches as _, ValueEnum};
 
 use super::print::Format;
-use crate::ingest::decimal;
-use crate::model::Level;
-use crate::protocol::{parse_duration, parse_level};
+use ddb_ingest::decimal;
+use ddb_model::Level;
+use ddb_protocol::{parse_duration, parse_level};
 
 /// When to use colours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -5,9 +5,9 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use super::error::{CliError, usage};
-use crate::client::{Endpoint, short_socket_path};
-use crate::config::Config;
-use crate::server::LOCAL_SOCKET;
+use ddb_client::{Endpoint, short_socket_path};
+use ddb_config::Config;
+use ddb_server::LOCAL_SOCKET;
 
 /// The data directory in `contrib/ddb@.service`.
 const SERVICES: &str = "/var/lib/ddb";

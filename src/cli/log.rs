@@ -19,7 +19,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 
 use super::error::{CliError, usage};
 use super::output;
-use crate::server::RecentLog;
+use ddb_server::RecentLog;
 
 /// The most lines waiting to be written.
 const MAX_QUEUED_LINES: usize = 4_096;
@@ -63,11 +63,16 @@ fn filter(option: Option<&str>, configured: &str) -> Result<EnvFilter, CliError>
     let wanted = option.filter(|_| !is_set).unwrap_or(configured);
     // A level alone applies to ddb; the log of libraries has to be requested by name.
     let bare = wanted.chars().all(|c| c.is_ascii_alphabetic());
-    let filter = if bare { format!("off,ddb={wanted}") } else { wanted.to_string() };
+    let filter = if bare { format!("off,ddb={wanted}") } else { with_crate_targets(wanted) };
     EnvFilter::try_new(filter).map_err(|error| {
         let name = if is_set { "DDB_LOG" } else { "log" };
         usage(format!("{name}: {error}"), "write info or debug, or name a library: info,openraft=info")
     })
+}
+
+/// Lets a directive for `ddb::store`, the public path of a module, also match `ddb_store`, the crate that logs.
+fn with_crate_targets(filter: &str) -> String {
+    if filter.contains("ddb::") { format!("{filter},{}", filter.replace("ddb::", "ddb_")) } else { filter.into() }
 }
 
 /// Starts logging for the whole process, with the filter of the options, else the configuration.
@@ -185,6 +190,16 @@ mod tests {
     use std::sync::mpsc::channel;
 
     use super::*;
+
+    #[test]
+    fn a_filter_by_module_path_matches_its_crate() {
+        let filter = filter(None, "warn,ddb::store=debug,ddb::audit=info").unwrap();
+        tracing::subscriber::with_default(tracing_subscriber::registry().with(filter), || {
+            assert!(tracing::enabled!(target: "ddb_store::engine", tracing::Level::DEBUG));
+            assert!(tracing::enabled!(target: "ddb::audit", tracing::Level::INFO));
+            assert!(!tracing::enabled!(target: "ddb_server", tracing::Level::INFO));
+        });
+    }
 
     #[test]
     fn a_panic_is_told_and_waits_for_no_reader() {

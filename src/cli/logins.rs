@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::error::{CliError, usage};
-use crate::client::{Credential, Endpoint};
+use ddb_client::{Credential, Endpoint};
 
 /// A login, and the endpoints to which it may be sent.
 #[derive(Clone, Serialize, Deserialize)]

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use super::context::Context;
 use super::error::{CliError, exit, unreadable};
-use crate::backup::{OpenError, open_backup};
-use crate::model::{Condition, Failure, Filter, SqlColumn, SqlQuery, Value};
-use crate::protocol::{LineFormat, write_csv_head, write_line};
-use crate::sql::{QueryCancellation, Sink, SqlError, run};
-use crate::store::{StoreError, View};
+use ddb_backup::{OpenError, open_backup};
+use ddb_model::{Condition, Failure, Filter, SqlColumn, SqlQuery, Value};
+use ddb_protocol::{LineFormat, write_csv_head, write_line};
+use ddb_sql::{QueryCancellation, Sink, SqlError, run};
+use ddb_store::{StoreError, View};
 
 /// The default timeout of a query: nobody else has to wait for it.
 const QUERY: Duration = Duration::from_secs(24 * 3600);

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::sql::unquoted_tokens;
+use ddb_sql::unquoted_tokens;
 
 /// The remark about curly quotes.
 pub(crate) const CURLY: &str = "curly quotes are kept as part of the text: only straight ones, ' and \", quote it";

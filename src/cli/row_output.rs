@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::error::CliError;
 use super::output::{self, STDOUT_IS_TERMINAL};
-use crate::ingest::INCOMPLETE_MARKER;
+use ddb_ingest::INCOMPLETE_MARKER;
 
 /// The most bytes that the marker has to wait for.
 const SLICE_BYTES: usize = 32 << 10;

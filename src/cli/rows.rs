@@ -1,9 +1,9 @@
 //! Flat rows: the columns in order, preceded by the row id if it is not a column.
 
 use super::print::{Format, number};
-use crate::client::{Client, ClientError};
-use crate::model::{ColumnType, Value};
-use crate::protocol::RowObject;
+use ddb_client::{Client, ClientError};
+use ddb_model::{ColumnType, Value};
+use ddb_protocol::RowObject;
 
 /// The name of the row id if the table has no column for it.
 pub(crate) const ROW_ID: &str = "row_id";

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::{CliError, unreadable, unwritable, usage};
 use super::logins;
-use crate::model::{excerpt, suggestion};
+use ddb_model::{excerpt, suggestion};
 
 /// A named cluster, and how to reach it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,8 +4,8 @@ use clap::ValueEnum;
 
 use super::error::{CliError, usage};
 use super::global::Global;
-use crate::model::suggestion;
-use crate::protocol::{format_duration, level_name};
+use ddb_model::suggestion;
+use ddb_protocol::{format_duration, level_name};
 
 /// The options for all statements of a session.
 pub(crate) struct Options {

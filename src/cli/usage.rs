@@ -11,7 +11,7 @@ use super::args::grammar;
 use super::complete::CursorContext;
 use super::error::{CliError, usage};
 use super::print::escape;
-use crate::model::{nearest, suggestion};
+use ddb_model::{nearest, suggestion};
 
 /// The names of commands in other tools, and their equivalents.
 const ELSEWHERE: [(&[&str], &str); 14] = [

@@ -3,11 +3,11 @@
 use super::error::{CliError, unreadable, usage};
 use super::print::escape;
 use super::text_file;
-use crate::client::{Client, Import, Piece};
-use crate::model::{
+use ddb_client::{Client, Import, Piece};
+use ddb_model::{
     Cell, Code, ColumnType, Failure, Naming, OnConflict, Value, check_name, encode_base64, io_message, normalize_name,
 };
-use crate::protocol::LineFormat;
+use ddb_protocol::LineFormat;
 
 /// The help of every command with values.
 pub(crate) const HELP: &str = "\

@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::Endpoint;
 use super::http::Http;
 use super::request::{Answer, Request};
-use crate::model::{Code, Failure, io_message};
-use crate::protocol::{decode_failure, format_duration};
-use crate::tls::explained;
+use ddb_model::{Code, Failure, io_message};
+use ddb_protocol::{decode_failure, format_duration};
+use ddb_tls::explained;
 
 /// The most time that a client reserves for a node's timeout answer to arrive.
 const ANSWER_MARGIN: Duration = Duration::from_millis(100);

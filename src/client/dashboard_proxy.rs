@@ -238,8 +238,8 @@ mod tests {
     use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
     use super::*;
-    use crate::client::Credential;
-    use crate::model::Level;
+    use crate::Credential;
+    use ddb_model::Level;
 
     #[tokio::test]
     async fn files_are_fetched_without_the_login() {

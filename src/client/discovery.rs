@@ -12,7 +12,7 @@ use super::endpoint::Endpoint;
 use super::http::Http;
 use super::methods::{Client, read};
 use super::request::Request;
-use crate::model::{Member, NodeStatus};
+use ddb_model::{Member, NodeStatus};
 
 /// How often a client asks for the members.
 const INTERVAL: Duration = Duration::from_secs(30);

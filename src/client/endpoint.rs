@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::Path;
 
-use crate::model::parse_address;
+use ddb_model::parse_address;
 
 /// The prefix of the path of a socket.
 const SOCKET: &str = "unix:";

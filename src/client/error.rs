@@ -1,7 +1,7 @@
 //! The errors of a call.
 
 use super::Endpoint;
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// An endpoint that was tried without success, with the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl From<Failure> for ClientError {
 }
 
 /// The refusal of a change by the client of a read-only context.
-pub(crate) fn read_only_failure(context: &str) -> Failure {
+pub fn read_only_failure(context: &str) -> Failure {
     Failure::new(Code::Forbidden, format!("context \"{context}\" is read-only; nothing was changed"))
         .hint("name the cluster with another context, or with -e")
 }

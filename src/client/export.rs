@@ -8,8 +8,8 @@ use tokio::time::timeout;
 use super::error::ClientError;
 use super::request::Request;
 use super::{Client, Endpoint};
-use crate::model::{Code, Failure};
-use crate::protocol::{LineFormat, table_path};
+use ddb_model::{Code, Failure};
+use ddb_protocol::{LineFormat, table_path};
 
 /// How long a stream may be without data.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -3,7 +3,7 @@
 use super::error::ClientError;
 use super::export::Stream;
 use super::{Client, Endpoint};
-use crate::protocol::table_path;
+use ddb_protocol::table_path;
 
 /// What to watch.
 #[derive(Clone, Debug, Default)]

@@ -5,8 +5,8 @@ use reqwest::Method;
 use super::Client;
 use super::error::ClientError;
 use super::request::Request;
-use crate::model::{Code, Failure, WriteOutcome};
-use crate::protocol::{
+use ddb_model::{Code, Failure, WriteOutcome};
+use ddb_protocol::{
     CommandList, HistoryInfo, TableInfo, Undo, UndoProgress, Undone, VersionList, decode, decode_failure,
     decode_versions, row_path, table_path,
 };
@@ -172,7 +172,8 @@ impl Client {
     }
 
     /// As `table_then`, for its schema.
-    pub(crate) async fn schema_then(&self, name: &str) -> Result<TableInfo, ClientError> {
+    #[doc(hidden)]
+    pub async fn schema_then(&self, name: &str) -> Result<TableInfo, ClientError> {
         self.describe_then(self.schema_request(name)?).await
     }
 

@@ -8,7 +8,7 @@ use reqwest::header::{AUTHORIZATION, HeaderValue};
 use reqwest::{Method, RequestBuilder};
 
 use super::Endpoint;
-use crate::tls::ClientConfig;
+use ddb_tls::ClientConfig;
 
 /// How long an idle connection is kept. Nodes close idle connections after 620 s at the earliest.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -99,7 +99,7 @@ impl Http {
 }
 
 /// A path that the system accepts for a socket whose own path is too long: through its open directory.
-pub(crate) fn short_socket_path(socket: &Path) -> PathBuf {
+pub fn short_socket_path(socket: &Path) -> PathBuf {
     if socket.as_os_str().len() <= LONGEST_SOCKET {
         return socket.into();
     }

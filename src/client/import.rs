@@ -11,9 +11,9 @@ use super::Client;
 use super::error::ClientError;
 use super::methods::read;
 use super::request::Request;
-use crate::ingest::{Reader, explain, worded};
-use crate::model::{Code, ColumnType, Detail, Failure, OnConflict};
-use crate::protocol::{Imported, LineFormat, table_path};
+use ddb_ingest::{Reader, explain, worded};
+use ddb_model::{Code, ColumnType, Detail, Failure, OnConflict};
+use ddb_protocol::{Imported, LineFormat, table_path};
 
 /// The approximate size of a piece.
 const PIECE_BYTES: usize = 4 << 20;
@@ -217,7 +217,7 @@ impl<R: Read> Pieces<R> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ingest::{Options, Target};
+    use ddb_ingest::{Options, Target};
 
     fn pieces(text: &str, size: usize) -> Vec<(u64, String)> {
         let target = Target::new("t", vec![("a".into(), ColumnType::Text), ("b".into(), ColumnType::Any)], Some("a"));

@@ -5,8 +5,8 @@ use reqwest::Method;
 use super::Client;
 use super::error::ClientError;
 use super::request::Request;
-use crate::model::{LeaderRequest, MembersAnswer, MembersRequest, NodeStatus};
-use crate::protocol::{Led, encode_request};
+use ddb_model::{LeaderRequest, MembersAnswer, MembersRequest, NodeStatus};
+use ddb_protocol::{Led, encode_request};
 
 /// A change of the members. It can be sent repeatedly and takes effect once.
 pub struct MembersChange(Request);

@@ -13,16 +13,16 @@ use super::discovery::Endpoints;
 use super::error::ClientError;
 use super::http::{Credential, Http};
 use super::request::{Answer, Request};
-use crate::model::{
+use ddb_model::{
     Alteration, Cell, ClusterStatus, Code, ColumnSpec, Failure, IndexSpec, Level, NodeVersion, Precondition, PutMode,
     Reloaded, Upgrade, VerifyReport, WriteOutcome,
 };
-use crate::protocol::{
+use ddb_protocol::{
     CreatedTable, RowObject, SlowRequests, TableInfo, TableList, Written, decode, encode_alter_table,
     encode_create_index, encode_create_table, encode_finish_upgrade, encode_insert, encode_row_body, index_path,
     level_name, row_path, table_path,
 };
-use crate::tls::client_config;
+use ddb_tls::client_config;
 
 /// The path of upgrades.
 const UPGRADE: &str = "/v1/upgrade";
@@ -122,7 +122,8 @@ impl Client {
 
     /// The same client, which refuses every change if the name of a read-only context is given.
     #[must_use]
-    pub(crate) fn read_only(self, context: Option<&str>) -> Client {
+    #[doc(hidden)]
+    pub fn read_only(self, context: Option<&str>) -> Client {
         Client { read_only: context.map(Arc::from), ..self }
     }
 
@@ -226,7 +227,8 @@ impl Client {
     }
 
     /// As `table`, for its schema. Of a hashed table it asks one shard only, and does not know the number of rows.
-    pub(crate) async fn schema(&self, name: &str) -> Result<TableInfo, ClientError> {
+    #[doc(hidden)]
+    pub async fn schema(&self, name: &str) -> Result<TableInfo, ClientError> {
         self.ask(&self.schema_request(name)?).await
     }
 
@@ -247,7 +249,7 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn rename_table(&self, name: &str, to: &str) -> Result<CreatedTable, ClientError> {
-        self.ask(&Request::write(Method::PATCH, table_path(name)?, crate::protocol::encode_rename_table(to))).await
+        self.ask(&Request::write(Method::PATCH, table_path(name)?, ddb_protocol::encode_rename_table(to))).await
     }
 
     /// Adds an index to a table; it is built in the background.
@@ -439,7 +441,7 @@ pub(super) fn read<T: DeserializeOwned>(request: &Request, answer: &Answer) -> R
 }
 
 fn internal(message: String, write: bool) -> ClientError {
-    let mut failure = crate::model::Failure::internal(message);
+    let mut failure = ddb_model::Failure::internal(message);
     if !write {
         failure.fate = WriteOutcome::NotApplied;
     }

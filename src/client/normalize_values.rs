@@ -6,8 +6,8 @@ use std::borrow::Cow;
 
 use super::Client;
 use super::error::ClientError;
-use crate::ingest::plain_word;
-use crate::model::{Cell, Code, ColumnType, Failure, WriteOutcome, excerpt};
+use ddb_ingest::plain_word;
+use ddb_model::{Cell, Code, ColumnType, Failure, WriteOutcome, excerpt};
 
 impl Client {
     /// Refuses integers that a column of floats would round. Nodes take them, as those of release 0.1 did.
@@ -39,7 +39,8 @@ impl Client {
     }
 
     /// A row id as nodes expect it: without leading zeros, if the table's ids are integers.
-    pub(crate) async fn canonical_id<'i>(&self, table: &str, row_id: &'i str) -> Cow<'i, str> {
+    #[doc(hidden)]
+    pub async fn canonical_id<'i>(&self, table: &str, row_id: &'i str) -> Cow<'i, str> {
         let has_zeros = row_id.len() > 1 && row_id.trim_start_matches('-').starts_with('0');
         let Some(number) = row_id.parse::<i64>().ok().filter(|_| has_zeros) else { return row_id.into() };
         // A missing table is reported by the request itself.

@@ -6,7 +6,7 @@ use reqwest::Method;
 use super::Client;
 use super::error::ClientError;
 use super::request::Request;
-use crate::protocol::{Replaced, replacement_path};
+use ddb_protocol::{Replaced, replacement_path};
 
 impl Client {
     /// Starts an empty replacement for the rows of a table and returns its name.

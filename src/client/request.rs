@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use reqwest::Method;
 
-use crate::protocol::encode_segment;
+use ddb_protocol::encode_segment;
 
 /// A request that is the same for every endpoint.
 #[derive(Clone, Debug)]

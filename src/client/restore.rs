@@ -20,7 +20,7 @@ use super::error::{ClientError, FailedAttempt};
 use super::methods::read;
 use super::request::Request;
 use super::{Client, Endpoint};
-use crate::model::{Code, Failure, Restored, WriteOutcome};
+use ddb_model::{Code, Failure, Restored, WriteOutcome};
 
 /// How much of the file is read at a time.
 const READ_BYTES: usize = 256 << 10;

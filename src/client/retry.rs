@@ -15,7 +15,7 @@ use super::attempt::{AttemptResult, attempt, open};
 use super::error::{ClientError, FailedAttempt, read_only_failure};
 use super::request::{Answer, Request};
 use super::{Client, Endpoint};
-use crate::model::{Code, Failure, WriteOutcome};
+use ddb_model::{Code, Failure, WriteOutcome};
 
 /// The first pause after every endpoint was tried; it doubles up to `LONGEST_PAUSE`.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);

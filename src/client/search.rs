@@ -6,8 +6,8 @@ use tokio::time::Instant;
 
 use super::Client;
 use super::error::ClientError;
-use crate::model::Filter;
-use crate::protocol::{Page, table_path};
+use ddb_model::Filter;
+use ddb_protocol::{Page, table_path};
 
 /// The most rows of the first page.
 const FIRST_PAGE: u64 = 250;

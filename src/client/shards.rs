@@ -5,8 +5,8 @@ use reqwest::Method;
 use super::Client;
 use super::error::ClientError;
 use super::request::Request;
-use crate::model::{ColumnSpec, ShardList};
-use crate::protocol::{CreatedTable, MoveRequest, NewShard, ShardsChanged, encode_create_table_in, encode_request};
+use ddb_model::{ColumnSpec, ShardList};
+use ddb_protocol::{CreatedTable, MoveRequest, NewShard, ShardsChanged, encode_create_table_in, encode_request};
 
 impl Client {
     /// The same client, whose searches, exports, queries, feeds and bulk changes find only the rows in one shard.

@@ -8,8 +8,8 @@ use super::Client;
 use super::error::ClientError;
 use super::export::Stream;
 use super::request::Request;
-use crate::model::{Code, Failure, SqlQuery, Value};
-use crate::protocol::{SqlLine, SqlResults, decode_sql_line, decode_sql_results, encode_sql};
+use ddb_model::{Code, Failure, SqlQuery, Value};
+use ddb_protocol::{SqlLine, SqlResults, decode_sql_line, decode_sql_results, encode_sql};
 
 /// The hint for a query that takes too long.
 const MORE_TIME: &str = "ask for less, or give it more time: --timeout 60s";

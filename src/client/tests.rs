@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::model::{Cell, Code, Configured, Level, Member, NodeStatus, Precondition, PutMode, WriteOutcome};
+use ddb_model::{Cell, Code, Configured, Level, Member, NodeStatus, Precondition, PutMode, WriteOutcome};
 
 const WRITTEN: &str = r#"{"table":"t","row_id":"1","revision":7}"#;
 const NO_LEADER: &str =
@@ -215,7 +215,7 @@ async fn an_undo_that_has_reverted_rows_never_ends_as_not_applied() {
     const REFUSED: &[Step] = &[Step::Answer(200, PARTIAL), Step::Answer(503, NO_LEADER)];
     const REFUSED_IN_STREAM: &[Step] = &[Step::Answer(200, PARTIAL), Step::Answer(200, EXISTS)];
     for steps in [REFUSED, REFUSED_IN_STREAM] {
-        let undo = crate::protocol::Undo { revision: Some(1), ..Default::default() };
+        let undo = ddb_protocol::Undo { revision: Some(1), ..Default::default() };
         let error = client(&[node(steps).await.0], 500).undo_reporting(&undo, drop).await.unwrap_err();
         let failure = error.failure().unwrap();
         assert_eq!(failure.fate, WriteOutcome::Unknown);

@@ -7,8 +7,8 @@ use reqwest::Method;
 use super::Client;
 use super::error::ClientError;
 use super::request::Request;
-use crate::model::{Change, Check, Filter, Operation};
-use crate::protocol::{Changed, Page, Transacted, encode_row_body, encode_transaction, table_path};
+use ddb_model::{Change, Check, Filter, Operation};
+use ddb_protocol::{Changed, Page, Transacted, encode_row_body, encode_transaction, table_path};
 
 /// How long an endpoint may be silent before another is tried in parallel: longer than for one write, as a bulk change
 /// may concern a million rows.

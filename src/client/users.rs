@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::Client;
 use super::error::ClientError;
 use super::request::Request;
-use crate::protocol::{
+use ddb_protocol::{
     AuthBody, AuthInfo, CreatedToken, LoggedIn, Login, TokenBody, TokenList, UserBody, UserInfo, UserList, Whoami,
     encode_body, encode_segment,
 };

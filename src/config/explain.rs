@@ -5,7 +5,7 @@ use std::path::Path;
 use super::file::File;
 use super::settings::{Origin, SETTINGS, choose, environment};
 use super::{Config, ConfigError};
-use crate::model::Configured;
+use ddb_model::Configured;
 
 /// A value of the configuration with its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]

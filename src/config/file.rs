@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::ConfigError;
-use crate::model::{file_text, with_line_ends};
+use ddb_model::{file_text, with_line_ends};
 
 /// A configuration file with its text.
 pub(super) struct File {

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 use super::file::File;
 use super::{Config, ConfigError};
-use crate::model::{Configured, MAX_SHARD, NODES_PER_SHARD, ShardId, parse_address, without_scheme};
+use ddb_model::{Configured, MAX_SHARD, NODES_PER_SHARD, ShardId, parse_address, without_scheme};
 
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

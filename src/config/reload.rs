@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::Config;
 use super::settings::SETTINGS;
-use crate::model::ConfigChange;
+use ddb_model::ConfigChange;
 
 impl Config {
     /// Applies `new` to the running configuration. Returns the result, the changes in effect, and the changes that

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::file::{Entry, File};
 use super::{ConfigError, NodeConfig, nodes};
-use crate::model::{Configured, ShardId, parse_site, suggestion};
+use ddb_model::{Configured, ShardId, parse_site, suggestion};
 
 /// A checked configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]

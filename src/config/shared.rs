@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Config;
-use crate::model::{Configured, without_scheme};
+use ddb_model::{Configured, without_scheme};
 
 /// The text of the nodes among the settings, as `Config::shared` writes it.
 pub const NODES: &str = "nodes";

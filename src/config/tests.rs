@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::Config;
-use crate::model::Configured;
+use ddb_model::Configured;
 
 const NODES: &str = r#""nodes": [{"id": 1, "address": "http://a:1"}]"#;
 
@@ -121,31 +121,4 @@ fn origins_are_sites_separated_by_commas() {
 fn a_missing_file_is_named() {
     let error = Config::load_with(Some(Path::new("/nowhere/c.json")), &|_| None, &[]).unwrap_err();
     assert!(error.to_string().starts_with("cannot read /nowhere/c.json: "), "{error}");
-}
-
-impl super::Config {
-    /// The configuration of nodes that a test runs in its own process.
-    pub(crate) fn for_test(data_dir: &std::path::Path, nodes: Vec<super::NodeConfig>) -> super::Config {
-        super::Config {
-            shard: 0,
-            cluster: "trial".into(),
-            data_dir: data_dir.into(),
-            nodes,
-            heartbeat_ms: 50,
-            election_timeout_ms: 300,
-            snapshot_entries: 10_000,
-            max_connections: 4_096,
-            threads: 0,
-            memory_mb: 0,
-            drain_ms: 0,
-            slow_ms: 1_000,
-            join: None,
-            origins: vec![],
-            cluster_key: None,
-            tls_cert: None,
-            tls_key: None,
-            audit: "changes".into(),
-            log: "info".into(),
-        }
-    }
 }

@@ -7,7 +7,7 @@ use std::io;
 ///
 /// # Errors
 /// The one requested by `FAILPOINTS`.
-#[cfg(feature = "failpoints")]
+#[cfg(any(feature = "failpoints", all(feature = "debug-failpoints", debug_assertions)))]
 pub fn fail_point(point: &str) -> io::Result<()> {
     static SETUP: std::sync::Once = std::sync::Once::new();
     SETUP.call_once(|| std::mem::forget(fail::FailScenario::setup()));
@@ -27,7 +27,7 @@ pub fn fail_point(point: &str) -> io::Result<()> {
 ///
 /// # Errors
 /// None.
-#[cfg(not(feature = "failpoints"))]
+#[cfg(not(any(feature = "failpoints", all(feature = "debug-failpoints", debug_assertions))))]
 #[inline]
 pub fn fail_point(_point: &str) -> io::Result<()> {
     Ok(())

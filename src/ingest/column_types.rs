@@ -8,7 +8,7 @@ use super::convert_cell::{Word, may_mean_null, null_option, spelled};
 use super::decimal::{Decimal, has_thousands};
 use super::options::Options;
 use super::timestamps::{is_day, moment};
-use crate::model::{ColumnType, Value, instant, is_date, value_from_text};
+use ddb_model::{ColumnType, Value, instant, is_date, value_from_text};
 
 /// The most digits that a float can represent.
 const DIGITS: usize = 17;

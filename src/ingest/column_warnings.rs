@@ -3,7 +3,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 
-use crate::model::{ColumnType, excerpt};
+use ddb_model::{ColumnType, excerpt};
 
 /// How many distinct numbers of a column are remembered. Versions and codes have few.
 const MAX_NUMBERS: usize = 1_500;

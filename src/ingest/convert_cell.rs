@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::decimal::{Decimal, check_whole, number};
 use super::options::Options;
 use super::timestamps::{day, moment};
-use crate::model::{ColumnType, relative_time, value_from_text};
+use ddb_model::{ColumnType, relative_time, value_from_text};
 
 /// Words that often stand for no value.
 const NULL_WORDS: [&str; 21] = [

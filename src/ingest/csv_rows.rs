@@ -11,8 +11,8 @@ use super::detect_format::{Begin, line_length, without_line_end};
 use super::header::{Column, ColumnPlace, Plan};
 use super::options::{Options, Target};
 use super::output::Output;
-use crate::model::{Cell, Code, ColumnType, Failure, Value, excerpt};
-use crate::protocol::write_csv_text;
+use ddb_model::{Cell, Code, ColumnType, Failure, Value, excerpt};
+use ddb_protocol::write_csv_text;
 
 /// Reads the records after the header.
 pub(super) struct Rows {

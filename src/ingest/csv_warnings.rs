@@ -6,7 +6,7 @@ use super::column_warnings::amount;
 use super::csv_fields::{Dialect, Field};
 use super::detect_format::{Begin, HEADER_SEARCH_LINES, looks_like_row, record};
 use super::timestamps::{is_day, moment};
-use crate::model::{Code, Failure, excerpt};
+use ddb_model::{Code, Failure, excerpt};
 
 /// Compares the header with the rows below it. Returns a warning if an amount stands above amounts.
 ///

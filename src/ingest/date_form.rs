@@ -1,7 +1,7 @@
 //! Date formats: those given by the user, and those that a text may have.
 
 use super::timestamps::iso;
-use crate::model::instant;
+use ddb_model::instant;
 
 /// A date format: `%d/%m/%Y`, `%m/%d/%Y %I:%M %p`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::options::Options;
-use crate::model::excerpt;
+use ddb_model::excerpt;
 
 /// Other marks between thousands: spaces, and the apostrophes of Switzerland.
 const MARKS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '’'];

@@ -4,8 +4,8 @@ use super::csv_fields::{Dialect, Field, Scan};
 use super::header::Names;
 use super::options::Options;
 use super::timestamps::moment;
-use crate::model::{Code, Failure, excerpt};
-use crate::protocol::LineFormat;
+use ddb_model::{Code, Failure, excerpt};
+use ddb_protocol::LineFormat;
 
 /// The separators to try, the most likely first.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
@@ -256,7 +256,7 @@ pub(super) fn advice(text: &[u8], begin: &Begin, names: &Names) -> Option<String
 mod tests {
     use super::super::options::Target;
     use super::*;
-    use crate::model::ColumnType;
+    use ddb_model::ColumnType;
 
     fn begin(text: &str, options: &Options) -> (Begin, Option<String>) {
         let columns = ["id", "name", "city"].map(|name| (name.to_string(), ColumnType::Text));

@@ -11,8 +11,8 @@ use super::json_entries::entries;
 use super::options::{Options, Target};
 use super::output::worded;
 use super::reader::Reader;
-use crate::model::{Code, ColumnSpec, ColumnType, Failure, MAX_COLUMNS, excerpt};
-use crate::protocol::{LineFormat, check_object};
+use ddb_model::{Code, ColumnSpec, ColumnType, Failure, MAX_COLUMNS, excerpt};
+use ddb_protocol::{LineFormat, check_object};
 
 /// The most bytes that a row may have.
 const MAX_ROW_BYTES: usize = 1 << 20;

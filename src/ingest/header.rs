@@ -6,8 +6,8 @@ use icu_normalizer::DecomposingNormalizerBorrowed;
 
 use super::decimal::Decimal;
 use super::options::{Options, Target};
-use crate::model::{Code, ColumnType, Failure, MAX_COLUMNS, check_name, excerpt, nearest, normalize_name};
-use crate::protocol::{missing_row_id, write_csv_text};
+use ddb_model::{Code, ColumnType, Failure, MAX_COLUMNS, check_name, excerpt, nearest, normalize_name};
+use ddb_protocol::{missing_row_id, write_csv_text};
 
 /// The target of a column of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]

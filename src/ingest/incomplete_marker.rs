@@ -1,7 +1,7 @@
 //! Finds the end of the rows of a command that has failed, also if the rows of another one follow.
 
 /// It comes after a whole line, or after the byte 0xff. It is neither JSON nor CSV, and `max_errors` does not leave it out.
-pub(crate) const INCOMPLETE_MARKER: &[u8] = b"\n\"error: these rows are incomplete\n";
+pub const INCOMPLETE_MARKER: &[u8] = b"\n\"error: these rows are incomplete\n";
 
 #[derive(Default)]
 pub(super) struct MarkerScanner {

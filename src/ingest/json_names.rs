@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::header::{Found, Names, folded, free_name};
 use super::json_entries::entries;
 use super::options::{Options, Target};
-use crate::model::{Code, Failure, MAX_COLUMNS};
+use ddb_model::{Code, Failure, MAX_COLUMNS};
 
 /// The most names that are remembered, and the most bytes of one.
 const MAX_NAMES: usize = 10 * MAX_COLUMNS;

@@ -11,7 +11,7 @@ use super::json_names::{Meaning, ObjectNames};
 use super::json_pages::{Pages, Skipped};
 use super::options::{Options, Target};
 use super::output::Output;
-use crate::model::{Code, ColumnType, Failure, excerpt};
+use ddb_model::{Code, ColumnType, Failure, excerpt};
 
 /// The layout of the objects in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

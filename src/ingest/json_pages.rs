@@ -2,7 +2,7 @@
 //! is around it.
 
 use super::json_entries::{Entry, value_end};
-use crate::model::{Code, Failure, excerpt};
+use ddb_model::{Code, Failure, excerpt};
 
 /// The position of a reader among the pages of a file.
 pub(super) struct Pages {

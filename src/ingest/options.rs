@@ -3,8 +3,8 @@
 use encoding_rs::Encoding;
 
 use super::DateForm;
-use crate::model::{ColumnType, excerpt};
-use crate::protocol::LineFormat;
+use ddb_model::{ColumnType, excerpt};
+use ddb_protocol::LineFormat;
 
 /// Options for reading a file; whatever is not set is detected.
 #[derive(Clone, Debug)]

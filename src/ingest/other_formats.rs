@@ -1,7 +1,7 @@
 //! Recognition of files that are neither CSV nor JSON, and what to do with them.
 
 use super::detect_format::line_length;
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// The first bytes of binary formats, and a hint for each.
 const BINARY: [(&[u8], &str); 15] = [

@@ -1,7 +1,7 @@
 //! The output of reading a file: clean lines with their line numbers, and the errors of the others.
 
-use crate::model::Failure;
-use crate::protocol::{BadLine, LineFormat};
+use ddb_model::Failure;
+use ddb_protocol::{BadLine, LineFormat};
 
 /// Clean lines for a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +96,7 @@ pub fn worded(mut failure: Failure, refused: &[(u64, Failure)], unit: &str) -> F
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Code;
+    use ddb_model::Code;
 
     #[test]
     fn lines_keep_their_numbers_and_reasons() {

@@ -12,8 +12,8 @@ use super::json_objects::Objects;
 use super::options::{Options, Target};
 use super::other_formats::check_is_text;
 use super::output::{Clean, MOST_BAD, Output};
-use crate::model::{Code, Failure, excerpt};
-use crate::protocol::LineFormat;
+use ddb_model::{Code, Failure, excerpt};
+use ddb_protocol::LineFormat;
 
 /// How many bytes are examined to detect the format.
 const DETECTION_BYTES: usize = 64 << 10;
@@ -243,8 +243,7 @@ impl Reader {
                     remarks.push(format!("NULL in column \"{column}\" is text: --null NULL reads it as null"));
                 }
                 if let Some(id) = rows.padded_id.take() {
-                    remarks
-                        .push(format!("spaces around row ids are kept, as in \"{}\"", crate::model::excerpt(&id, 60)));
+                    remarks.push(format!("spaces around row ids are kept, as in \"{}\"", ddb_model::excerpt(&id, 60)));
                 }
                 remarks.extend(decimal_remark(&rows.decimals()));
             }

@@ -1,8 +1,8 @@
 //! Tests that convert whole files.
 
 use super::{Options, Reader, Surveyor, Target};
-use crate::model::{Cell, ColumnSpec, ColumnType, Failure, RowKey, Table};
-use crate::protocol::{LineFormat, RecordEnds, RowReader};
+use ddb_model::{Cell, ColumnSpec, ColumnType, Failure, RowKey, Table};
+use ddb_protocol::{LineFormat, RecordEnds, RowReader};
 
 /// The clean file with its header, and the errors of refused lines.
 fn read(
@@ -296,7 +296,7 @@ fn hostile_files_become_lines_that_a_node_takes_or_refuses_as_told() {
     let seeds: Vec<Vec<u8>> = seeds.iter().map(|text| text.as_bytes().to_vec()).collect();
     let specs = PEOPLE.iter().map(|(name, kind)| ColumnSpec::plain(name, *kind)).collect::<Vec<_>>();
     let table = Table::declare(1, "t", &specs, 1).unwrap();
-    crate::fuzz::altered(&seeds, |file| {
+    ddb_testing::fuzz::altered(&seeds, |file| {
         let columns = PEOPLE.iter().map(|(name, kind)| (name.to_string(), *kind)).collect();
         let mut reader = Reader::new(Target::new("t", columns, None), Options::default());
         if reader.push(file).and_then(|()| if file.is_empty() { Ok(()) } else { reader.push(&[]) }).is_err() {

@@ -1,7 +1,7 @@
 //! Parsing of dates and timestamps: unambiguous spellings, and formats given by the user.
 
 use super::DateForm;
-use crate::model::{instant, is_date, value_from_text};
+use ddb_model::{instant, is_date, value_from_text};
 
 /// Converts a timestamp that begins with the year to RFC 3339. Beyond what the store accepts, it allows a space before
 /// the time zone, `UTC` as a time zone, hours of one digit, and AM and PM.

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use calamine::{Data, DataRef, Reader as _, SheetVisible, Sheets, XlsxError, open_workbook_auto_from_rs};
 
 use super::workbook_cells::write_cell;
-use crate::model::{Code, Failure, excerpt};
+use ddb_model::{Code, Failure, excerpt};
 
 /// The largest workbook that is read: its sheet is held in memory.
 const MAX_WORKBOOK_BYTES: usize = 256 << 20;

@@ -270,7 +270,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::model::{AccessStep, Failure, TableRight};
+    use crate::{AccessStep, Failure, TableRight};
 
     const USERS: [&str; 4] = ["a", "b", "c", "d"];
     const TABLES: [&str; 3] = ["t", "log_a", "log_b"];
@@ -339,7 +339,7 @@ mod tests {
     #[test]
     fn the_last_admin_stays_and_rights_go_in_no_circle() {
         let code = |result: Result<AccessControl, Reason>| {
-            result.map(drop).map_err(|reason| Failure::from(crate::model::Refusal::from(reason)).code.as_str())
+            result.map(drop).map_err(|reason| Failure::from(crate::Refusal::from(reason)).code.as_str())
         };
         let access = put(&AccessControl::default(), "a", &["admin"]).unwrap();
         let on = AccessStep::Switch { mode: Some(AuthMode::On), peers: None };

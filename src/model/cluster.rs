@@ -351,7 +351,8 @@ pub struct NodeDigest {
 
 impl NodeDigest {
     /// The answer for a node without a hash.
-    pub(crate) fn failed(id: u64, error: String) -> NodeDigest {
+    #[doc(hidden)]
+    pub fn failed(id: u64, error: String) -> NodeDigest {
         NodeDigest { id, hash: None, tables: None, rows: None, error: Some(error) }
     }
 }

@@ -213,7 +213,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::model::{Code, ColumnSpec, Failure, RowKey};
+    use crate::{Code, ColumnSpec, Failure, RowKey};
 
     fn table() -> Table {
         let columns = ["id", "a", "x:text", "n:int", "f:float", "b:bool", "t:timestamp", "j:json", "d:date"];

@@ -150,7 +150,7 @@ fn newest(editions: impl Iterator<Item = u32>) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Choice, RowKey, Script};
+    use crate::{Choice, RowKey, Script};
 
     #[test]
     fn nested_writes_raise_the_required_edition() {
@@ -164,11 +164,11 @@ mod tests {
 
     #[test]
     fn increments_need_the_third_edition_in_every_write() {
-        let cells = vec![("n".to_string(), Cell::Increment(crate::model::Value::Int(1)))];
-        let (table, row_id, mode) = (String::new, String::new, crate::model::PutMode::Update);
+        let cells = vec![("n".to_string(), Cell::Increment(crate::Value::Int(1)))];
+        let (table, row_id, mode) = (String::new, String::new, crate::PutMode::Update);
         let change = || Change::Update(cells.clone());
         let operations = vec![Operation::Put { table: table(), row_id: row_id(), cells: cells.clone(), mode }];
-        let when = crate::model::Precondition::Always;
+        let when = crate::Precondition::Always;
         for write in [
             Write::Put { table: table(), row_id: row_id(), cells: cells.clone(), mode, when },
             Write::Transaction { checks: vec![], operations },

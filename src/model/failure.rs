@@ -13,7 +13,7 @@ mod message;
 mod stored;
 
 pub use detail::{Detail, Position, SqlErrorKind};
-pub(crate) use stored::StoredFailure;
+pub use stored::StoredFailure;
 
 macro_rules! codes {
     ($($(#[$doc:meta])* $name:ident = $text:literal,)*) => {

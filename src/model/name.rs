@@ -101,7 +101,7 @@ fn check_ascii_name(what: &str, name: &str) -> Result<(), Refusal> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Code, Failure};
+    use crate::{Code, Failure};
 
     #[test]
     fn a_message_of_the_system_loses_its_numbers_only() {

@@ -170,7 +170,7 @@ impl SortPosition {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::ColumnSpec;
+    use crate::ColumnSpec;
 
     fn table() -> Table {
         let columns = ["a", "n:int", "t:timestamp", "x:text", "b:bool"];

@@ -180,7 +180,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::model::{ColumnSpec, Filter, Row, Value};
+    use crate::{ColumnSpec, Filter, Row, Value};
 
     fn table(id: &str) -> Table {
         Table::declare(1, "t", &[ColumnSpec::parse(id).unwrap(), ColumnSpec::parse("a").unwrap()], 1).unwrap()

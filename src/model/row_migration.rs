@@ -142,7 +142,7 @@ fn match_retyped(before: &Table, after: &Table, lineages: &mut [Lineage]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Alteration, ColumnSpec};
+    use crate::{Alteration, ColumnSpec};
 
     fn migrate(rows: u64, commands: &[&[Alteration]], values: [Value; 2]) -> Result<Vec<Value>, MigrationError> {
         let specs = ["a:text", "b:int"].map(|spec| ColumnSpec::parse(spec).unwrap());

@@ -97,7 +97,7 @@ impl Upgrade {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Configured;
+    use crate::Configured;
 
     fn node(id: u64, editions: Option<u32>) -> NodeStatus {
         let silent = NodeStatus::silent(id, format!("http://n{id}:1"), Configured::Slave, None);

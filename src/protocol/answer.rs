@@ -11,7 +11,7 @@ use super::constraints::{ForeignKeyInfo, NamedSql, checks, primary_key};
 use super::json::{write_number, write_text, write_value};
 use super::row_json::Exact;
 use super::schema::{IndexInfo, TypeChange};
-use crate::model::{Code, ColumnSpec, Counts, Failure, ShardId, Table, Value};
+use ddb_model::{Code, ColumnSpec, Counts, Failure, ShardId, Table, Value};
 
 /// The answer to a write of a row or the drop of a table: `{"table","row_id","revision"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -224,7 +224,7 @@ impl TableInfo {
     pub const UNKNOWN_ROWS: u64 = u64::MAX;
 
     /// All that is known of a table whose shard does not answer.
-    pub fn unavailable(name: &str, distribution: crate::model::Distribution) -> TableInfo {
+    pub fn unavailable(name: &str, distribution: ddb_model::Distribution) -> TableInfo {
         let (columns, indexes, primary_key, checks, foreign_keys, type_change, ttl, bytes) = Default::default();
         let (name, shards, rows) = (name.into(), distribution.shards().collect(), TableInfo::UNKNOWN_ROWS);
         TableInfo {
@@ -327,7 +327,7 @@ pub fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::ColumnType;
+    use ddb_model::ColumnType;
 
     #[test]
     fn answers_to_writes_come_back() {

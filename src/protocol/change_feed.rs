@@ -7,7 +7,7 @@ use super::error::encode_failure;
 use super::json::{write_number, write_text, write_value};
 use super::row_json::{Answered, Columns};
 use super::rows::{RowObject, write_row};
-use crate::model::{
+use ddb_model::{
     Code, ColumnType, Failure, RevisionChanges, Row, RowMigration, SchemaChange, Table, Value, WriteOutcome, utc_ms,
 };
 
@@ -340,7 +340,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::model::ColumnSpec;
+    use ddb_model::ColumnSpec;
 
     #[test]
     fn a_record_reads_as_the_manual_says_and_comes_back() {

@@ -7,7 +7,7 @@ use serde::ser::Serializer;
 use serde_json::value::RawValue;
 
 use super::row_json::{Answered, Exact};
-use crate::model::{
+use ddb_model::{
     Action, Cell, Code, ColumnOptions, ColumnSpec, ColumnType, Failure, NowForm, Table, Value, check_name, excerpt,
     new_name,
 };

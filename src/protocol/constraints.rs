@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{ForeignKey, Table};
+use ddb_model::{ForeignKey, Table};
 
 /// A check or a view: `{"name","sql"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-use crate::model::{Code, Failure, Order, RowKey, SortPosition};
+use ddb_model::{Code, Failure, Order, RowKey, SortPosition};
 
 /// The bytes before a cursor's content: table id, checksum, kind.
 const HEAD: usize = 9;
@@ -85,7 +85,7 @@ fn checksum(table_id: u32, kind: u8, held: &[u8]) -> [u8; 4] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ColumnSpec, Row, Table, Value};
+    use ddb_model::{ColumnSpec, Row, Table, Value};
 
     #[test]
     fn only_the_same_table_takes_an_unchanged_cursor() {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Code, Failure, WriteOutcome};
+use ddb_model::{Code, Failure, WriteOutcome};
 
 #[derive(Serialize, Deserialize)]
 struct Body {

@@ -5,7 +5,7 @@
 #![expect(clippy::unwrap_used, reason = "a violated property must panic")]
 
 use super::*;
-use crate::model::{
+use ddb_model::{
     Cell, ColumnSpec, Condition, Filter, IndexPlan, IndexSpec, Order, Row, RowIdPlan, RowKey, Table, Value, Write,
 };
 
@@ -209,7 +209,7 @@ fn same(given: &[Value], back: &[Value]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fuzz::altered;
+    use ddb_testing::fuzz::altered;
 
     #[test]
     fn no_body_of_a_request_brings_a_node_down() {

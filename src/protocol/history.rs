@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::json::read_object;
 use super::row_json::{Answered, Columns};
-use crate::model::{Code, Failure, HistoryLimits, Value, span_ms, utc_ms};
+use ddb_model::{Code, Failure, HistoryLimits, Value, span_ms, utc_ms};
 
 /// One command that changed a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

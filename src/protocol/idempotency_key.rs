@@ -1,7 +1,7 @@
 //! Idempotency keys: their syntax, and the digest that tells a retry from a reuse.
 
 use super::encode_sql;
-use crate::model::{Code, Failure, IdempotencyKey, SqlQuery, Write};
+use ddb_model::{Code, Failure, IdempotencyKey, SqlQuery, Write};
 
 /// The longest key, in bytes.
 const MAX_KEY_BYTES: usize = 200;

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::model::{Code, Failure, Value, encode_base64};
+use ddb_model::{Code, Failure, Value, encode_base64};
 
 /// Parses `body`, which must be a JSON object, as a `T`.
 pub(super) fn read_object<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Failure> {

@@ -1,7 +1,7 @@
 //! The JSON of requests that change the members or the leader.
 
 use super::json::read_object;
-use crate::model::{Failure, LeaderRequest, MembersRequest};
+use ddb_model::{Failure, LeaderRequest, MembersRequest};
 
 /// Parses a change of the members.
 ///
@@ -37,7 +37,7 @@ pub fn encode_request(request: &impl serde::Serialize) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{AddedNode, Code, Member};
+    use ddb_model::{AddedNode, Code, Member};
 
     #[test]
     fn a_change_names_nodes_and_what_becomes_of_them() {

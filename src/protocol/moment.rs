@@ -1,6 +1,6 @@
 //! Moments of the past, in the format of all commands and parameters.
 
-use crate::model::{Code, Failure, excerpt, instant, span_ms};
+use ddb_model::{Code, Failure, excerpt, instant, span_ms};
 
 /// A moment of the past.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

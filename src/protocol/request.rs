@@ -6,7 +6,7 @@ use super::column_json;
 use super::column_json::Declared;
 use super::json::{bad_json, read_object, write_text, write_value};
 use super::row_json::{Columns, Exact, RowId};
-use crate::model::{
+use ddb_model::{
     Cell, ColumnSpec, Distribution, Failure, Naming, Precondition, PutMode, Table, Write, check_name, check_row_id,
     excerpt, new_name,
 };
@@ -258,7 +258,7 @@ pub(super) fn write_cells(out: &mut Vec<u8>, cells: &[(String, Cell)]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Code, Value};
+    use ddb_model::{Code, Value};
 
     fn refused<T: std::fmt::Debug>(parse: fn(&[u8]) -> Result<T, Failure>, body: &str, code: Code, said: &str) {
         let failure = parse(body.as_bytes()).unwrap_err();

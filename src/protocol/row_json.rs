@@ -8,7 +8,7 @@ use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::json::without_place;
-use crate::model::{Decimal, Value, normalize_name};
+use ddb_model::{Decimal, Value, normalize_name};
 
 /// Up to this many columns, repeated names are found by linear search.
 const MAX_LINEAR_SEARCH: usize = 16;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::json::{read_line, write_number, write_text, write_value};
 use super::row_json::{Answered, Columns};
-use crate::model::{Failure, Row, Table, Value};
+use ddb_model::{Failure, Row, Table, Value};
 
 /// One row: `{"row_id","data":{…},"revision"}`.
 #[derive(Clone, Debug, PartialEq)]
@@ -166,7 +166,7 @@ impl RowShape {
 mod tests {
     use super::super::decode;
     use super::*;
-    use crate::model::ColumnSpec;
+    use ddb_model::ColumnSpec;
 
     fn table(columns: &[&str]) -> Table {
         let specs: Vec<_> = columns.iter().map(|column| ColumnSpec::parse(column).unwrap()).collect();

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::column_json::Declared;
 use super::json::read_object;
-use crate::model::{
+use ddb_model::{
     Alteration, Code, ColumnSpec, Constraint, Definition, Failure, Index, IndexSpec, IndexState, NEWEST_EDITION, Table,
     Write, check_name, new_name,
 };

@@ -3,9 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::json::read_object;
-use crate::model::{
-    Code, Distribution, Failure, MAX_SHARD, ShardId, check_name, excerpt, normalize_name, parse_address,
-};
+use ddb_model::{Code, Distribution, Failure, MAX_SHARD, ShardId, check_name, excerpt, normalize_name, parse_address};
 
 /// The most tables of a move.
 const MAX_MOVED_TABLES: usize = 1_000;

@@ -11,7 +11,7 @@ use super::error::{decode_failure, encode_failure};
 use super::json::{read_object, write_number, write_text, write_value};
 use super::lines::{LineFormat, write_csv_field, write_csv_text, write_excel_head, write_excel_row};
 use super::row_json::{Answered, Columns, Exact};
-use crate::model::{Code, Failure, SqlColumn, SqlParams, SqlQuery, Value, encode_base64};
+use ddb_model::{Code, Failure, SqlColumn, SqlParams, SqlQuery, Value, encode_base64};
 
 #[derive(serde::Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -292,7 +292,7 @@ pub fn decode_sql_line(line: &[u8]) -> Result<SqlLine, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::ColumnType;
+    use ddb_model::ColumnType;
 
     #[test]
     fn a_query_and_its_parameters_come_over_exactly() {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::json::{write_number, write_text};
 use super::row_json::Answered;
 use super::sql::{SqlShape, write_array};
-use crate::model::{Failure, SqlAction, SqlResult, Value};
+use ddb_model::{Failure, SqlAction, SqlResult, Value};
 
 /// Encodes the results of statements, and the `actions` of a dry run. Only a single statement can have the format CSV.
 pub fn encode_sql_results(results: &[SqlResult], actions: &[SqlAction], revision: u64, shape: SqlShape) -> Vec<u8> {
@@ -142,7 +142,7 @@ pub fn decode_sql_results(body: &[u8]) -> Result<SqlResults, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ColumnType, SqlColumn};
+    use ddb_model::{ColumnType, SqlColumn};
 
     #[test]
     fn what_is_written_comes_back() {

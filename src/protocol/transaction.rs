@@ -7,7 +7,7 @@ use super::RowObject;
 use super::json::{read_line, read_object, write_number, write_text, write_value};
 use super::request::{join, write_cells};
 use super::row_json::{Columns, Exact, RowId};
-use crate::model::{
+use ddb_model::{
     Check, Code, Failure, Filter, Operation, OperationEffect, OperationResult, Part, PutMode, ReadRow, Value, Write,
     check_name, check_row_id, check_transaction,
 };
@@ -330,7 +330,7 @@ pub fn encode_taken(table: &str, rows: &[ReadRow], revision: u64) -> Vec<u8> {
 mod tests {
     use super::super::decode;
     use super::*;
-    use crate::model::{Cell, Ids, MAX_OPERATIONS};
+    use ddb_model::{Cell, Ids, MAX_OPERATIONS};
 
     fn check(exists: Option<bool>, revision: Option<u64>, filters: &[&str]) -> Check {
         let filters = filters.iter().map(|filter| Filter::parse(filter).unwrap()).collect();

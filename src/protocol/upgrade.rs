@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::json::read_object;
-use crate::model::Failure;
+use ddb_model::Failure;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -28,7 +28,7 @@ pub fn encode_finish_upgrade(without: &[u64]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Code;
+    use ddb_model::Code;
 
     #[test]
     fn nodes_are_named_or_none() {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use crate::model::{Code, Failure, Level, Naming, check_name, check_row_id, excerpt};
+use ddb_model::{Code, Failure, Level, Naming, check_name, check_row_id, excerpt};
 
 /// The characters that need no encoding in a path segment or a query value.
 const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');

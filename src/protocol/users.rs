@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::json::{bad_json, parse_object, without_place};
-use crate::model::{AuthMode, Code, Failure, Right, Token, TokenDigest, User, excerpt, instant, utc};
+use ddb_model::{AuthMode, Code, Failure, Right, Token, TokenDigest, User, excerpt, instant, utc};
 
 /// The default lifetime of a login and of a token.
 const LOGIN: &str = "30d";

@@ -10,8 +10,8 @@ use super::group_state::GroupState;
 use super::health::progress::{mark_stalled, stall_alarm};
 use super::peer::addresses::NonMember;
 use super::report::tolerates;
-use crate::config::{NODES, master, outdated_nodes};
-use crate::model::{Alarm, Contact, FILES_LOST, NodeStatus, OTHER_CLUSTER, utc};
+use ddb_config::{NODES, master, outdated_nodes};
+use ddb_model::{Alarm, Contact, FILES_LOST, NodeStatus, OTHER_CLUSTER, utc};
 
 /// How long an upgrade may stay unfinished before there is an alarm, in milliseconds: seven days.
 const UPGRADE_TIME: u64 = 7 * 24 * 3_600_000;

@@ -18,11 +18,11 @@ use super::encoding::Encoded;
 use super::log::io_error;
 use super::snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, snapshot_of};
 use super::types::{Answers, Item, LogId, Membership, SnapshotMeta, TypeConfig, is_newer};
-use crate::disk::{fail_point, try_nonblocking};
-use crate::model::{Actor, Answer, Applied, Effect, Proposal};
-use crate::mutants::{Mutant, on};
-use crate::store::{RaftMetadata, Store, StoreError};
-use crate::world::spawn_blocking;
+use ddb_disk::{fail_point, try_nonblocking};
+use ddb_model::{Actor, Answer, Applied, Effect, Proposal};
+use ddb_mutants::{Mutant, on};
+use ddb_store::{RaftMetadata, Store, StoreError};
+use ddb_world::spawn_blocking;
 
 /// The most items in a store batch.
 const MAX_ITEMS: usize = 4096;
@@ -291,13 +291,13 @@ impl RaftStateMachine<TypeConfig> for Applier {
 
 #[cfg(test)]
 mod tests {
-    use crate::store::View;
+    use ddb_store::View;
     use futures::stream;
     use openraft::entry::RaftEntry as _;
 
     use super::super::types::{Batch, Entry};
     use super::*;
-    use crate::model::{ColumnSpec, IdempotencyKey, KeyRange, Precondition, PutMode, Script, Seen, SeenPart, Write};
+    use ddb_model::{ColumnSpec, IdempotencyKey, KeyRange, Precondition, PutMode, Script, Seen, SeenPart, Write};
 
     /// Applies entries with these writes in one call, as a node does that catches up; returns the row ids of `t`.
     async fn catch_up(entries: Vec<Vec<Write>>) -> Vec<String> {

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::batcher::yield_to_ready_tasks;
 use super::timer::Timer;
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// The most reads that may arrive before the queue is read again.
 const QUEUE: usize = 16_384;

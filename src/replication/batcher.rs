@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::peer::wire::Refusal;
 use super::timer::Timer;
 use super::types::{Answers, Batch};
-use crate::model::{Answer, Code, Failure};
+use ddb_model::{Answer, Code, Failure};
 
 /// The maximum size of a batch in bytes.
 const BATCH_BYTES: usize = 1 << 20;
@@ -56,7 +56,7 @@ struct Submission<A> {
 
 /// The queue of items for one way of delivery.
 #[derive(Clone)]
-pub(crate) struct Batcher<A = Answer> {
+pub struct Batcher<A = Answer> {
     queue: mpsc::Sender<Submission<A>>,
     state: Arc<State>,
 }
@@ -80,7 +80,7 @@ impl<A: Send + 'static> Batcher<A> {
     }
 
     /// As `start`, with the time for which a batch waits for the previous one.
-    pub(crate) fn with_max_wait<D, F>(max_wait: Duration, paced: bool, deliver: D) -> Batcher<A>
+    pub fn with_max_wait<D, F>(max_wait: Duration, paced: bool, deliver: D) -> Batcher<A>
     where
         D: Fn(Batch, usize, InFlightPermit) -> F + Send + Sync + 'static,
         F: Future<Output = Result<Answers<A>, Refusal>> + Send + 'static,
@@ -101,7 +101,7 @@ impl<A: Send + 'static> Batcher<A> {
     }
 
     /// Submits items and waits for their answers.
-    pub(crate) async fn submit(&self, items: Bytes, count: usize) -> Result<Answers<A>, Refusal> {
+    pub async fn submit(&self, items: Bytes, count: usize) -> Result<Answers<A>, Refusal> {
         let (reply, answers) = oneshot::channel();
         if let Err(e) = self.queue.try_send(Submission { items, count, reply }) {
             let full = matches!(e, mpsc::error::TrySendError::Full(_));

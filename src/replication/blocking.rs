@@ -1,21 +1,21 @@
 //! Reading the store on threads that may block, and the errors of such reads.
 
 use super::group::Group;
-use crate::model::Failure;
-use crate::store::StoreError;
+use ddb_model::Failure;
+use ddb_store::StoreError;
 
 /// Runs work that may block on a thread for that.
-pub(crate) async fn blocking<T: Send + 'static>(
+pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
-    match crate::world::spawn_blocking(work).await {
+    match ddb_world::spawn_blocking(work).await {
         Ok(result) => result,
         Err(error) => Err(Failure::internal(format!("the read was interrupted: {error}"))),
     }
 }
 
 /// The error of a read that failed in the store; it is also reported to the group.
-pub(crate) fn read_error(group: &Group) -> impl Fn(StoreError) -> Failure + '_ {
+pub fn read_error(group: &Group) -> impl Fn(StoreError) -> Failure + '_ {
     |error| {
         group.note(&error);
         store_failure(error)
@@ -23,7 +23,7 @@ pub(crate) fn read_error(group: &Group) -> impl Fn(StoreError) -> Failure + '_ {
 }
 
 /// The error of a read that failed in the store.
-pub(crate) fn store_failure(error: StoreError) -> Failure {
+pub fn store_failure(error: StoreError) -> Failure {
     if !error.would_block() {
         tracing::error!(%error, "the store could not be read");
     }
@@ -32,7 +32,8 @@ pub(crate) fn store_failure(error: StoreError) -> Failure {
 
 impl Group {
     /// Reads the store on a thread that may block.
-    pub(crate) async fn read_blocking<T: Send + 'static>(
+    #[doc(hidden)]
+    pub async fn read_blocking<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, Failure> {

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 
 use super::group_state::GroupState;
 use super::log_compaction::{compact_log, purge_first_entry};
-use crate::world::{spawn_blocking, spawn_low_priority};
+use ddb_world::{spawn_blocking, spawn_low_priority};
 
 /// The interval of the task, and the shorter one used when part of a checkpoint's bytes has accumulated, because an
 /// import will soon bring the rest.

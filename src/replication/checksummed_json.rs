@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::disk::{Disk, fail_point};
+use ddb_disk::{Disk, fail_point};
 
 /// The suffix of a file that is being written.
 const NEW: &str = ".tmp";

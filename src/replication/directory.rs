@@ -10,10 +10,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use super::checksummed_json::{Checksummed, read_checksummed, write_json};
-use crate::disk::{Disk, RealDisk};
-use crate::model::{FIRST_EDITION, NEWEST_EDITION};
-use crate::mutants::{Mutant, on};
-use crate::world::{World, random_uuid};
+use ddb_disk::{Disk, RealDisk};
+use ddb_model::{FIRST_EDITION, NEWEST_EDITION};
+use ddb_mutants::{Mutant, on};
+use ddb_world::{World, random_uuid};
 
 /// The file that identifies the owner of the directory.
 pub(super) const STAMP: &str = "node.json";

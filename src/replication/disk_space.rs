@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::types::Item;
-use crate::disk::Disk;
-use crate::model::{Change, NodeStatus, Operation, RestoreStep, ShardStep, Write};
+use ddb_disk::Disk;
+use ddb_model::{Change, NodeStatus, Operation, RestoreStep, ShardStep, Write};
 
 /// The space that must stay free on a disk, unless it is small.
 const LEAST_FREE: u64 = 64 << 20;
@@ -256,8 +256,8 @@ impl DiskSpace {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::SimDisk;
-    use crate::model::{Configured, Script};
+    use ddb_disk::SimDisk;
+    use ddb_model::{Configured, Script};
 
     #[test]
     fn a_small_disk_keeps_an_eighth_free() {
@@ -273,7 +273,7 @@ mod tests {
                 table: "t".into(),
                 row_id: "1".into(),
                 cells: vec![],
-                mode: crate::model::PutMode::Replace,
+                mode: ddb_model::PutMode::Replace,
             },
             false => Operation::Delete { table: "t".into(), row_id: "1".into(), if_exists: true },
         };
@@ -288,7 +288,7 @@ mod tests {
             change,
             last: true,
         };
-        let delete = Write::Delete { table: "t".into(), row_id: "1".into(), when: crate::model::Precondition::Always };
+        let delete = Write::Delete { table: "t".into(), row_id: "1".into(), when: ddb_model::Precondition::Always };
         let script = |steps: &[&Write]| {
             let steps = steps.iter().copied().cloned().collect();
             Write::Script(Box::new(Script { revision: 1, seen: vec![], steps, choices: vec![], answer: None }))
@@ -308,7 +308,7 @@ mod tests {
             (change(Change::Delete), true),
             (change(Change::Update(vec![])), false),
         ] {
-            let item = Item::Write(crate::model::Proposal { write, key: None, at_ms: 0 });
+            let item = Item::Write(ddb_model::Proposal { write, key: None, at_ms: 0 });
             assert_eq!(frees(&item), freeing, "{item:?}");
         }
     }

@@ -19,7 +19,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::types;
 use super::types::{Batch, TypeConfig};
-use crate::model::{Configured, NodeStatus, Role};
+use ddb_model::{Configured, NodeStatus, Role};
 
 /// A type that is written and read as a struct of this module.
 pub(crate) trait Encode: Sized {

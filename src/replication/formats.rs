@@ -32,20 +32,19 @@ use super::members::join::Invitation;
 use super::peer::wire::{FrameReader, ReadIndex, Refusal, Request, Response, encode};
 use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
 use super::write_gate::HoldScope;
-use crate::disk::{Disk as _, RealDisk};
-use crate::model::{
+use ddb_disk::{Disk as _, RealDisk};
+use ddb_model::{
     Applied, Cell, Change, Choice, Code, ColumnSpec, ColumnType, Configured, Detail, Effect, Failure, Filter,
     IdempotencyKey, Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Part, Precondition, Proposal, ReadRow,
     Reason, Role, RowKey, Script, ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
 };
-use crate::store::Store;
-use crate::store::tests::goldens;
+use ddb_store::Store;
 
 /// Scripts with more writes test quantities, not kinds of writes.
 const MOST_WRITES: usize = 10_000;
 
 fn formats() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/data/formats")
 }
 
 fn open(dir: &Path) -> LogStore {
@@ -72,7 +71,7 @@ fn part(name: &str, batches: Vec<Vec<Proposal>>, now_ms: &mut u64) -> Vec<Vec<It
     let mut parts = Vec::new();
     for batch in batches {
         let batch: Vec<Proposal> = batch.into_iter().map(&mut keyed).collect();
-        store.apply(&batch, crate::store::RaftMetadata::default()).unwrap();
+        store.apply(&batch, ddb_store::RaftMetadata::default()).unwrap();
         parts.push(batch.into_iter().map(Item::Write).collect());
     }
     parts.push(vec![Item::Digest(place as u64)]);
@@ -139,7 +138,9 @@ async fn writes_the_log_of_this_release() {
         ("keys and expressions", constraint_writes()),
         ("shards", writes::shard_writes()),
     ];
-    for (name, batches) in goldens::writes().into_iter().chain(own) {
+    let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();
+    let scripts: Vec<(&str, Vec<Vec<Proposal>>)> = postcard::from_bytes(&scripts).unwrap();
+    for (name, batches) in scripts.into_iter().chain(own) {
         if batches.iter().map(Vec::len).sum::<usize>() <= MOST_WRITES {
             names.push(name);
             payloads.extend(part(name, batches, &mut now_ms).iter().map(|items| batch(items)));
@@ -256,7 +257,7 @@ fn later_responses() -> Vec<Response> {
 
 fn refused_forward() -> Response {
     let reason = Reason::RowExists { table: "t".into(), row_id: "1".into() };
-    let refused = crate::model::Refusal::from(reason).of(Part::Operation(2));
+    let refused = ddb_model::Refusal::from(reason).of(Part::Operation(2));
     Response::Forward(Ok(Answers(vec![Ok(Applied { revision: 12, effect: Effect::Dropped }), Err(refused.into())])))
 }
 

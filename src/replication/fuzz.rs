@@ -9,11 +9,11 @@ use openraft::raft::{AppendEntriesRequest, VoteRequest};
 
 use super::peer::wire::{FrameReader, ReadIndex, Request, Response, encode};
 use super::types::{Batch, Entry, Item, LogId, TypeConfig, Vote};
-use crate::model::{
+use ddb_model::{
     Alteration, Cell, ColumnSpec, IdempotencyKey, IndexSpec, Operation, Precondition, Proposal, PutMode, RestoreStep,
     Write,
 };
-use crate::store::{RaftMetadata, Store};
+use ddb_store::{RaftMetadata, Store};
 
 pub use super::log::fuzz::{log, records, segment, segments};
 
@@ -119,7 +119,7 @@ pub fn entry(bytes: &[u8]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fuzz::{altered, altered_some};
+    use ddb_testing::fuzz::{altered, altered_some};
 
     #[test]
     fn no_bytes_on_a_peer_connection_bring_a_node_down() {

@@ -13,10 +13,10 @@ use super::batcher::Batcher;
 use super::group_state::{GroupState, Health};
 use super::members::disk_ids::node_of;
 use super::peer::dial::{Dialer, Greeted};
-use crate::config::Config;
-use crate::model::{AccessControl, AccessStep, Actor, AuthMode, Code, Failure, Level, Requester, Write};
-use crate::mutants::{Mutant, on};
-use crate::store::{StoreError, View};
+use ddb_config::Config;
+use ddb_model::{AccessControl, AccessStep, Actor, AuthMode, Code, Failure, Level, Requester, Write};
+use ddb_mutants::{Mutant, on};
+use ddb_store::{StoreError, View};
 
 /// How long a request waits for a leader with a quorum. With the time to notice the loss, a minority refuses requests
 /// within two seconds.
@@ -94,7 +94,8 @@ impl Group {
     }
 
     /// This node's time, or a majority's if that agrees on another one: milliseconds since 1970, UTC.
-    pub(crate) fn majority_time_ms(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn majority_time_ms(&self) -> u64 {
         self.now_ms().saturating_add_signed(self.core.clocks.correction_ms())
     }
 
@@ -186,7 +187,8 @@ impl Group {
 
     /// Whether this is a new cluster with a cluster key, in which logins have to be turned on before anything else. A
     /// node that joins a cluster counts as such until it has the cluster's data.
-    pub(crate) fn must_enable_logins(&self) -> bool {
+    #[doc(hidden)]
+    pub fn must_enable_logins(&self) -> bool {
         let core = &self.core;
         let is_new = core.config.cluster_key.is_some() && core.directory.is_keyed() && core.store.auth_mode().is_none();
         is_new && (core.directory.joined().is_none() || core.stored_members.borrow().version == 0)
@@ -196,7 +198,8 @@ impl Group {
     ///
     /// # Errors
     /// As for `read` and `propose`.
-    pub(crate) async fn enable_logins(&self) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub async fn enable_logins(&self) -> Result<(), Failure> {
         let deadline = Instant::now() + ENABLE_LOGINS_TIMEOUT;
         // A new node of an old cluster has no data yet either. The barrier waits until it has.
         self.read(&Requester::trusted(), ReadWant::default(), deadline).await?;
@@ -343,7 +346,8 @@ impl Group {
     }
 
     /// Refuses a copy of a running peer; call it before `check_peer`.
-    pub(crate) async fn check_peer_address(&self, headers: &http::HeaderMap) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub async fn check_peer_address(&self, headers: &http::HeaderMap) -> Result<(), Failure> {
         self.dialer.check_address(headers).await
     }
 
@@ -400,7 +404,7 @@ impl Group {
             return;
         }
         let store = self.core.store.clone();
-        match crate::world::spawn_blocking(move || store.checkpoint()).await {
+        match ddb_world::spawn_blocking(move || store.checkpoint()).await {
             Ok(Ok(_)) => {}
             Ok(Err(e)) => tracing::warn!("the last checkpoint failed, the log has what it lacks: {e}"),
             Err(e) => tracing::warn!("the last checkpoint failed: {e}"),

@@ -34,11 +34,11 @@ use super::peer::network::Network;
 use super::peer::wire::Refusal;
 use super::types::{Answers, Batch, Item, Raft, RaftMetrics};
 use super::write_gate::WriteGate;
-use crate::config::Config;
-use crate::disk::fail_point;
-use crate::model::{Code, Configured, Failure, NodeStatus, Role, editions_up_to};
-use crate::store::{Store, StoreError};
-use crate::world::World;
+use ddb_config::Config;
+use ddb_disk::fail_point;
+use ddb_model::{Code, Configured, Failure, NodeStatus, Role, editions_up_to};
+use ddb_store::{Store, StoreError};
+use ddb_world::World;
 
 /// The most bytes of log that may wait for the disk; above this, writes are refused.
 const MOST_UNSYNCED: u64 = 64 << 20;

@@ -16,8 +16,8 @@ use super::group::Group;
 use super::group_state::GroupState;
 use super::peer::wire::{Request, Response};
 use super::write_gate::HoldScope;
-use crate::model::THIRD_EDITION;
-use crate::world::random_u64;
+use ddb_model::THIRD_EDITION;
+use ddb_world::random_u64;
 
 /// How often a hold is renewed, well within its lease, and how long a node waits before it answers that the hold is not granted yet.
 const INTERVAL: Duration = Duration::from_millis(250);

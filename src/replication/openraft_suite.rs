@@ -6,8 +6,8 @@ use super::applier::Applier;
 use super::consistency::hashes::ReplicaHashes;
 use super::log::LogStore;
 use super::types::TypeConfig;
-use crate::disk::{Disk as _, RealDisk};
-use crate::store::Store;
+use ddb_disk::{Disk as _, RealDisk};
+use ddb_store::Store;
 
 struct Builder;
 

@@ -13,11 +13,11 @@ use super::group::{Group, LEADER_CHECK_INTERVAL, LEADER_WAIT};
 use super::hold_writes::is_holder;
 use super::peer::wire::Refusal;
 use super::types::Item;
-use crate::disk::fail_point;
-use crate::model::{
+use ddb_disk::fail_point;
+use ddb_model::{
     Actor, Answer, Code, FIRST_EDITION, Failure, IdempotencyKey, Proposal, ShardStep, Write, WriteOutcome,
 };
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 /// How long a proposed write still waits after the quorum seems lost, because a change of leader looks the same at
 /// first.
@@ -43,7 +43,8 @@ impl Group {
     }
 
     /// Lets a batch that is ready leave first, so that it is replicated while the caller prepares its write.
-    pub(crate) async fn yield_to_batch(&self) {
+    #[doc(hidden)]
+    pub async fn yield_to_batch(&self) {
         self.local.yield_to_batch().await;
     }
 

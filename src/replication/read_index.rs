@@ -17,8 +17,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::group_state::GroupState;
 use super::peer::wire::{ReadIndex, Request, Response};
 use super::types::{LogId, Vote};
-use crate::model::{Code, Failure};
-use crate::mutants::{Mutant, on};
+use ddb_model::{Code, Failure};
+use ddb_mutants::{Mutant, on};
 
 /// The timeout of a round between nearby nodes.
 const ROUND_TIMEOUT: Duration = Duration::from_millis(500);

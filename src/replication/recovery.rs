@@ -23,10 +23,10 @@ use super::peer::copies::COPY_FILE;
 use super::snapshot::read_marks;
 use super::start::{StartError, open_files};
 use super::types::{LogId, Membership};
-use crate::config::Config;
-use crate::model::{Members, NEWEST_EDITION, Proposal, RestoreStep, ShardStep, Write};
-use crate::store::{RaftMetadata, Store};
-use crate::world::{World, random_uuid};
+use ddb_config::Config;
+use ddb_model::{Members, NEWEST_EDITION, Proposal, RestoreStep, ShardStep, Write};
+use ddb_store::{RaftMetadata, Store};
+use ddb_world::{World, random_uuid};
 
 /// The suffix of the copy until it replaces the original directory.
 const COPY: &str = "recovering";
@@ -66,7 +66,8 @@ impl Recovery {
     }
 
     /// As `prepare`; with `fork`, the result is an unrelated cluster of that name.
-    pub(crate) async fn prepare_as(config: &Config, id: u64, fork: Option<&str>) -> Result<Recovery, StartError> {
+    #[doc(hidden)]
+    pub async fn prepare_as(config: &Config, id: u64, fork: Option<&str>) -> Result<Recovery, StartError> {
         let world = World::default();
         let name = format!("node-{id}");
         let path = config.data_dir.join(&name);

@@ -12,9 +12,9 @@ use super::consistency::hashes::ReplicaHashes;
 use super::log::LogStore;
 use super::start::LOG;
 use super::types::Entry;
-use crate::disk::Disk;
-use crate::model::{Answer, Write};
-use crate::store::Store;
+use ddb_disk::Disk;
+use ddb_model::{Answer, Write};
+use ddb_store::Store;
 
 /// The entries of a log.
 pub struct Replay(Vec<Entry>);

@@ -13,11 +13,11 @@ use super::members::disk_ids::node_of;
 use super::peer::handshake::FIRST_PROTOCOL;
 use super::peer::wire::{Request, Response};
 use super::read_index::missing;
-use crate::model::{
+use ddb_model::{
     ClusterStatus, Code, Failure, HistoryStatus, Leader, Member, NodeStatus, OTHER_CLUSTER, REPLICAS_DIFFER, Role,
     editions_up_to, utc_ms,
 };
-use crate::store::View;
+use ddb_store::View;
 
 /// The timeout of a peer's status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(300);

@@ -7,7 +7,7 @@ use openraft::OptionalSend;
 use openraft::async_runtime::AsyncRuntime;
 use openraft::impls::TokioRuntime;
 
-use crate::world::Chance;
+use ddb_world::Chance;
 
 /// The least timeout that openraft gives a message to a peer. By default a heartbeat would have the time until the next
 /// one, and a vote less than an election timeout, which is too short for a distant peer; `network` has its own

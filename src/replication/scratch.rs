@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 
 use super::group::Group;
-use crate::disk::{Disk, File};
-use crate::world::random_uuid;
+use ddb_disk::{Disk, File};
+use ddb_world::random_uuid;
 
 /// The space that such a file leaves free, as a multiple of what must stay free: it never causes writes to be refused.
 const LEAVES: u64 = 2;
@@ -73,7 +73,7 @@ impl Group {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::SimDisk;
+    use ddb_disk::SimDisk;
 
     #[test]
     fn what_was_written_is_read_and_no_name_is_left() {

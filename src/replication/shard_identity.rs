@@ -3,34 +3,39 @@
 use std::sync::Arc;
 
 use super::group::Group;
-use crate::model::ShardNodes;
-use crate::world::Network;
+use ddb_model::ShardNodes;
+use ddb_world::Network;
 
 impl Group {
     /// The network, whose connections have the cluster key if this node has one.
-    pub(crate) fn network(&self) -> Arc<dyn Network> {
+    #[doc(hidden)]
+    pub fn network(&self) -> Arc<dyn Network> {
         self.core.world.network.clone()
     }
 
     /// The random id of this group; `None` until it is formed.
-    pub(crate) fn random_id(&self) -> Option<String> {
+    #[doc(hidden)]
+    pub fn random_id(&self) -> Option<String> {
         self.core.network.book().cluster()
     }
 
     /// The id and the members of this group; `None` until it is formed.
-    pub(crate) fn shard_nodes(&self) -> Option<ShardNodes> {
+    #[doc(hidden)]
+    pub fn shard_nodes(&self) -> Option<ShardNodes> {
         let book = self.core.network.book();
         let addresses = book.nodes().into_iter().filter_map(|(node, disk)| Some((node, book.address(disk)?)));
         Some(ShardNodes { addresses: addresses.collect(), cluster: book.cluster()? })
     }
 
     /// The size of this node's store in bytes.
-    pub(crate) fn store_bytes(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn store_bytes(&self) -> u64 {
         self.core.store.disk_bytes() + self.core.store.pending_bytes() as u64
     }
 
     /// Ends this node, as if its disk had been removed from the group.
-    pub(crate) fn leave(&self, why: String) {
+    #[doc(hidden)]
+    pub fn leave(&self, why: String) {
         self.dialer.removed.send_replace(Some(why));
     }
 }

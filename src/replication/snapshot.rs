@@ -7,7 +7,7 @@ use openraft::storage::RaftSnapshotBuilder;
 use super::encoding::Encoded;
 use super::log::io_error;
 use super::types::{LogId, Membership, SnapshotMeta, TypeConfig};
-use crate::store::{RaftMetadata, Received, Store, StoreError, View};
+use ddb_store::{RaftMetadata, Received, Store, StoreError, View};
 
 /// openraft's snapshot: a view to be sent, or a snapshot that was received.
 pub(crate) enum SnapshotData {
@@ -63,7 +63,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Checkpointer {
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let store = self.0.clone();
-        let marks = match crate::world::spawn_low_priority(move || store.checkpoint()).await.map_err(io_error)? {
+        let marks = match ddb_world::spawn_low_priority(move || store.checkpoint()).await.map_err(io_error)? {
             Ok(marks) => marks,
             // A full disk is not fatal: the log cannot be purged until there is space.
             Err(full @ StoreError::NoSpace { .. }) => {

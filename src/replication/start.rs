@@ -31,12 +31,12 @@ use super::peer::network::{Factory, Network};
 use super::snapshot::read_marks;
 use super::types::{Entry, Raft};
 use super::write_gate::WriteGate;
-use crate::config::Config;
-use crate::disk::Disk;
-use crate::model::{NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
-use crate::mutants::{Mutant, on};
-use crate::store::{RaftMetadata, Store, StoreError};
-use crate::world::{World, spawn_blocking};
+use ddb_config::Config;
+use ddb_disk::Disk;
+use ddb_model::{NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
+use ddb_mutants::{Mutant, on};
+use ddb_store::{RaftMetadata, Store, StoreError};
+use ddb_world::{World, spawn_blocking};
 
 /// The directory of the log.
 pub(super) const LOG: &str = "log";

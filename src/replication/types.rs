@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut, Bytes};
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Actor, Answer, FIRST_EDITION, NEWEST_EDITION, Proposal, SECOND_EDITION, Write};
+use ddb_model::{Actor, Answer, FIRST_EDITION, NEWEST_EDITION, Proposal, SECOND_EDITION, Write};
 
 openraft::declare_raft_types!(
     /// The types of a group's Raft.
@@ -44,15 +44,16 @@ pub(crate) enum Item {
 /// The items of a log entry, encoded once by the node that received them: the log, the peers and the applier use the
 /// same bytes. Each item is a little-endian `u32` length and its postcard bytes.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(crate) struct Batch {
-    pub(crate) items: Bytes,
+pub struct Batch {
+    /// The encoded items.
+    pub items: Bytes,
     /// The leader's time, which replaces the items' own times; edition 1 has none.
     pub(crate) at_ms: Option<u64>,
 }
 
 /// The answers to a batch, one per item. A digest is answered like a write that changed nothing.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Answers<A = Answer>(pub(crate) Vec<A>);
+pub struct Answers<A = Answer>(pub Vec<A>);
 
 impl Item {
     /// A write of `actor`, in a cluster that uses `edition`.

@@ -20,11 +20,11 @@ use super::peer::client::CallError;
 use super::peer::handshake::Knows;
 use super::peer::wire::{Refusal, Request, Response};
 use super::types::{Entry, Item, is_newer};
-use crate::model::{
+use ddb_model::{
     Actor, Code, FIRST_EDITION, Failure, NEWEST_EDITION, NodeStatus, Proposal, Requester, SECOND_EDITION, Upgrade,
     Write, editions_up_to,
 };
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 /// How long a node may take to report its editions before it counts as down.
 const ASK_TIME: Duration = Duration::from_secs(1);
@@ -134,7 +134,7 @@ impl GroupState {
 }
 
 /// What prevents the cluster from using `next`: a node that does not know it, or is down and not named.
-pub(crate) fn upgrade_obstacle(nodes: &[NodeStatus], next: u32, without: &[u64]) -> Option<Failure> {
+pub fn upgrade_obstacle(nodes: &[NodeStatus], next: u32, without: &[u64]) -> Option<Failure> {
     let refuse = |message: String, hint: String| {
         Some(Failure::new(Code::NeedsUpgrade, format!("{message}; nothing was changed")).hint(hint))
     };

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use crate::model::{Code, Failure, Need, TableRight, Write};
+use ddb_model::{Code, Failure, Need, TableRight, Write};
 
 /// How long a hold lasts after its last renewal.
 const LEASE: Duration = Duration::from_secs(1);

@@ -3,7 +3,7 @@
 use argon2::{Algorithm, Argon2, Params, Version};
 use subtle::ConstantTimeEq as _;
 
-use crate::model::PasswordHash;
+use ddb_model::PasswordHash;
 
 const MEMORY_KIB: u32 = Params::DEFAULT_M_COST;
 const PASSES: u32 = Params::DEFAULT_T_COST;

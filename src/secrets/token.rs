@@ -3,7 +3,7 @@
 
 use ring::{digest, hmac};
 
-use crate::model::TokenDigest;
+use ddb_model::TokenDigest;
 
 const PREFIX: &str = "ddb_";
 /// The number of characters of the secret, and of its checksum.

@@ -10,9 +10,9 @@ use super::http_metrics::HttpMetrics;
 use super::live_settings::LiveSettings;
 use super::load_history::Load;
 use super::{Limits, body};
-use crate::model::Failure;
-use crate::replication::Group;
-use crate::service::Service;
+use ddb_model::Failure;
+use ddb_replication::Group;
+use ddb_service::Service;
 
 /// The shared state of all requests of a server.
 pub(super) struct App {

@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::etags::EntityTags;
 use super::reply;
-use crate::model::{Code, Failure, excerpt};
+use ddb_model::{Code, Failure, excerpt};
 
 /// What the page may do: load its own files, and call the node that it came from.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
@@ -104,7 +104,7 @@ impl Asset {
 
     #[cfg(debug_assertions)]
     fn body(&self) -> Cow<'static, [u8]> {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/server/dashboard");
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/dashboard");
         std::fs::read(format!("{folder}/{}", self.name)).map_or(Cow::Borrowed(self.body), Cow::Owned)
     }
 }
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn the_list_names_the_files_of_the_folder() {
-        let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/server/dashboard")).unwrap();
+        let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/dashboard")).unwrap();
         let files: BTreeSet<String> = folder.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
         // Only the type checker reads `types.js`.
         assert_eq!(files, ASSETS.iter().map(|asset| asset.name).chain(["types.js"]).map(String::from).collect());

@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 
-use crate::model::{Code, Failure};
-use crate::service::Credentials;
+use ddb_model::{Code, Failure};
+use ddb_service::Credentials;
 
 pub(super) fn credentials(headers: &HeaderMap) -> Credentials {
     let mut values = headers.get_all(AUTHORIZATION).iter();

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Limits;
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// How long the rest of a refused body is still read, so that its sender receives the error.
 const LINGER: Duration = Duration::from_secs(5);
@@ -192,7 +192,7 @@ mod tests {
         let large = Arc::new(Semaphore::new(1));
         let mut never = stream::pending::<Result<Bytes, Infallible>>();
         let failure = receive(&mut never, &HeaderMap::new(), &limits, &large).await.unwrap_err();
-        assert_eq!((failure.code, failure.fate), (Code::Timeout, crate::model::WriteOutcome::NotApplied));
+        assert_eq!((failure.code, failure.fate), (Code::Timeout, ddb_model::WriteOutcome::NotApplied));
         let mut beat = tokio::time::interval(Duration::from_millis(2));
         let drip =
             stream::poll_fn(move |cx| beat.poll_tick(cx).map(|_| Some(Ok::<_, Infallible>(Bytes::from_static(b"x")))));

@@ -30,10 +30,10 @@ use super::request::{RequestContext, check_headers, host, is_encoded};
 use super::routes::{BodyKind, Endpoint, Found, Route, find};
 use super::shard_dispatch::forward_upload;
 use super::{Limits, assets, openapi, reply};
-use crate::model::{Code, Failure, PutMode, check_name, check_row_id, excerpt, normalize_name};
-use crate::protocol::{decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
-use crate::service::{Disconnected, Outcome, SHARD_HEADER, Session};
-use crate::tls::Shown;
+use ddb_model::{Code, Failure, PutMode, check_name, check_row_id, excerpt, normalize_name};
+use ddb_protocol::{decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
+use ddb_service::{Disconnected, Outcome, SHARD_HEADER, Session};
+use ddb_tls::Shown;
 
 /// The parts of a request.
 pub(super) struct Request<S> {
@@ -427,7 +427,7 @@ fn admit(route: &Route, connection: ConnectionInfo) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::WriteOutcome;
+    use ddb_model::WriteOutcome;
 
     #[tokio::test]
     async fn a_panic_is_a_failure_with_an_unknown_outcome() {

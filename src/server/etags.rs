@@ -7,7 +7,7 @@ use hyper::HeaderMap;
 use hyper::header::HeaderName;
 
 use super::request::bad;
-use crate::model::Failure;
+use ddb_model::Failure;
 
 /// The tags of a header.
 #[derive(Debug, PartialEq, Eq)]

@@ -15,9 +15,9 @@ use warp::reply::Response;
 
 use super::reply;
 use super::request::{DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext};
-use crate::model::{Code, Distribution, Failure, ShardId, WriteOutcome};
-use crate::protocol::{Changed, decode_failure};
-use crate::service::{Body, BulkError, Exchange, Head, Session, Upload};
+use ddb_model::{Code, Distribution, Failure, ShardId, WriteOutcome};
+use ddb_protocol::{Changed, decode_failure};
+use ddb_service::{Body, BulkError, Exchange, Head, Session, Upload};
 
 /// Within this time, a request that has met a node which has just ended is sent to another one.
 const RESEND_TIME: Duration = Duration::from_millis(300);

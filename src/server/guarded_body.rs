@@ -12,9 +12,9 @@ use warp::reply::Response;
 
 use super::connection::in_flight::Watching;
 use super::reply;
-use crate::model::Failure;
-use crate::protocol::feed_end;
-use crate::service::{RevocationCheck, Session};
+use ddb_model::Failure;
+use ddb_protocol::feed_end;
+use ddb_service::{RevocationCheck, Session};
 
 /// How often the rights are checked while nothing is sent.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -7,10 +7,10 @@ use std::time::Duration;
 use super::Limits;
 use super::connection::files;
 use super::origin_policy::OriginPolicy;
-use crate::config::Config;
-use crate::model::{Code, Failure, Reloaded};
-use crate::replication::Group;
-use crate::service::Service;
+use ddb_config::Config;
+use ddb_model::{Code, Failure, Reloaded};
+use ddb_replication::Group;
+use ddb_service::Service;
 
 /// Reloads the configuration, as it was read at startup; the error is a sentence.
 pub type Reader = Box<dyn Fn() -> Result<Config, String> + Send + Sync>;

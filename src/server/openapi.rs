@@ -13,7 +13,7 @@ use warp::reply::Response;
 use super::reply;
 use super::routes::{BodyKind, RELEASED, ROUTES, Route};
 use super::status_codes::status;
-use crate::model::{Code, ColumnType, Failure};
+use ddb_model::{Code, ColumnType, Failure};
 
 /// The document, made once.
 static DOCUMENT: LazyLock<Result<Bytes, String>> = LazyLock::new(|| {

@@ -12,8 +12,8 @@ use hyper::header::{
 use hyper::{HeaderMap, Method, StatusCode};
 use warp::reply::Response;
 
-use crate::config::Config;
-use crate::model::{Code, Failure, excerpt};
+use ddb_config::Config;
+use ddb_model::{Code, Failure, excerpt};
 
 /// The header in which a browser names the relation to the requesting page's site.
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");

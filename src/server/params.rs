@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 
-use crate::model::{Code, Failure, Filter, excerpt, suggestion};
-use crate::protocol::{parse_duration, parse_level};
-use crate::replication::ReadWant;
+use ddb_model::{Code, Failure, Filter, excerpt, suggestion};
+use ddb_protocol::{parse_duration, parse_level};
+use ddb_replication::ReadWant;
 
 /// The default timeout of a request.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -154,7 +154,7 @@ fn decode(text: &str) -> Result<String, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Level;
+    use ddb_model::Level;
 
     const OWN: &[&str] = &["filter", "limit", "cursor"];
 

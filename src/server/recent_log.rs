@@ -10,8 +10,8 @@ use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
-use crate::model::utc;
-use crate::world::{Clock as _, WallClock};
+use ddb_model::utc;
+use ddb_world::{Clock as _, WallClock};
 
 /// The number of lines that are kept.
 const MAX_LINES: usize = 1_000;

@@ -11,9 +11,9 @@ use warp::Reply as _;
 use warp::reply::Response;
 
 use super::status_codes::status;
-use crate::model::{Code, Detail, Failure, Level, excerpt};
-use crate::protocol::encode_failure;
-use crate::service::{BulkError, ByteStream, Payload, Revisioned};
+use ddb_model::{Code, Detail, Failure, Level, excerpt};
+use ddb_protocol::encode_failure;
+use ddb_service::{BulkError, ByteStream, Payload, Revisioned};
 
 /// The revision of an answer.
 pub(super) const DDB_REVISION: HeaderName = HeaderName::from_static("ddb-revision");

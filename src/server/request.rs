@@ -10,10 +10,10 @@ use warp::reply::Response;
 use super::params::Params;
 use super::reply::{at_level, at_revision};
 use super::routes::{BodyKind, Endpoint, Route};
-use crate::model::{Code, Failure, excerpt};
-use crate::protocol::key_text;
-use crate::service::RequestOptions;
-use crate::tls::Shown;
+use ddb_model::{Code, Failure, excerpt};
+use ddb_protocol::key_text;
+use ddb_service::RequestOptions;
+use ddb_tls::Shown;
 
 /// The header with a unique key for a write, which makes it safe to send again.
 pub(super) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");

@@ -1,7 +1,7 @@
 //! The table of routes: paths, methods, parameters and bodies.
 
-use crate::model::{MAX_TRANSACTION_BYTES, TableRight};
-use crate::service::{Access, AuditLevel, Operation};
+use ddb_model::{MAX_TRANSACTION_BYTES, TableRight};
+use ddb_service::{Access, AuditLevel, Operation};
 
 /// The purpose of a request; also the index of its route in `ROUTES`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,10 +22,10 @@ use super::connection::listen::ConnectionInfo;
 use super::dispatch::Request;
 use super::live_settings::LiveSettings;
 use super::{Limits, http_metrics};
-use crate::replication::Group;
-use crate::service::Service;
-use crate::tls::Acceptor;
-use crate::world::Listener;
+use ddb_replication::Group;
+use ddb_service::Service;
+use ddb_tls::Acceptor;
+use ddb_world::Listener;
 
 /// The most connections to the local socket.
 const LOCAL_CONNECTIONS: usize = 64;

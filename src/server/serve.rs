@@ -14,11 +14,11 @@ use super::run::run_by;
 use super::systemd::{notify, tell_leader};
 use super::tls_files::TlsFiles;
 use super::{Limits, Reader};
-use crate::config::Config;
-use crate::model::without_scheme;
-use crate::replication::{DirectoryError, Group, StartError};
-use crate::service::Service;
-use crate::world::{Listener as _, spawn_blocking};
+use ddb_config::Config;
+use ddb_model::without_scheme;
+use ddb_replication::{DirectoryError, Group, StartError};
+use ddb_service::Service;
+use ddb_world::{Listener as _, spawn_blocking};
 
 /// Why a node does not run.
 #[derive(Debug, thiserror::Error)]

@@ -8,9 +8,9 @@ use super::request::{DDB_COMMAND, RequestContext};
 use super::routes::{Endpoint, Route};
 use super::shard_target::target;
 use super::{forward, reply};
-use crate::model::{Code, Failure, WriteOutcome};
-use crate::protocol::Written;
-use crate::service::{Head, Route as Destination, Session, Target, Upload};
+use ddb_model::{Code, Failure, WriteOutcome};
+use ddb_protocol::Written;
+use ddb_service::{Head, Route as Destination, Session, Target, Upload};
 
 /// The most bytes of a write that is sent to its shard in a batch.
 const MAX_PLAIN_BYTES: usize = 64 << 10;

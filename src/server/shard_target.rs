@@ -3,17 +3,17 @@
 use super::handlers::write::given_id;
 use super::request::{PREFER, RequestContext};
 use super::routes::Endpoint;
-use crate::model::{Distribution, Failure, Need, Write};
-use crate::protocol::{
+use ddb_model::{Distribution, Failure, Need, Write};
+use ddb_protocol::{
     Moment, Undo, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
     parse_leader_request, parse_members_request, parse_row_body, parse_sql, parse_sql_params, parse_table_shards,
     parse_transaction, parse_update,
 };
-use crate::service::{TableUse, Target};
+use ddb_service::{TableUse, Target};
 
 /// The tables that a write needs, in their order. The new name of a table follows its shard.
 fn tables(write: &Write) -> Vec<String> {
-    if let Write::Define(crate::model::Definition::RenameTable { name, .. }) = write {
+    if let Write::Define(ddb_model::Definition::RenameTable { name, .. }) = write {
         return vec![name.clone()];
     }
     let mut names: Vec<String> = Vec::new();

@@ -1,6 +1,6 @@
 //! The HTTP status of each error code.
 
-use crate::model::Code;
+use ddb_model::Code;
 
 /// Every status that this server uses.
 pub(super) const STATUSES: [u16; 23] =

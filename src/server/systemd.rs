@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-use crate::replication::Group;
+use ddb_replication::Group;
 
 /// Notifies the service manager, if there is one.
 pub(super) fn notify(state: &str) {

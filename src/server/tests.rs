@@ -17,9 +17,9 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use super::{Limits, run};
-use crate::config::{Config, NodeConfig};
-use crate::model::Configured;
-use crate::replication::Group;
+use ddb_config::{Config, NodeConfig};
+use ddb_model::Configured;
+use ddb_replication::Group;
 
 mod readers;
 mod rights;
@@ -76,7 +76,7 @@ impl Server {
     async fn node(id: u64, listener: TcpListener, nodes: Vec<NodeConfig>, limits: Limits) -> Server {
         let dir = tempfile::tempdir().unwrap();
         let address = listener.local_addr().unwrap();
-        let config = Config { max_connections: limits.connections, ..Config::for_test(dir.path(), nodes) };
+        let config = Config { max_connections: limits.connections, ..ddb_config::test_config(dir.path(), nodes) };
         let group = Group::start(config, id).await.unwrap();
         let (stop, stopped) = oneshot::channel::<()>();
         let serving = tokio::spawn(run(listener, group.clone(), limits, async { drop(stopped.await) }));

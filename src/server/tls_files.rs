@@ -11,11 +11,11 @@ use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::ServeError;
-use crate::config::Config;
-use crate::model::{AuthMode, without_scheme};
-use crate::replication::Group;
-use crate::tls::{Acceptor, CertificateIssuer, ClusterKeys, KeyedNetwork, OwnCertificate, ResolvesServerCert};
-use crate::world::{Network, Tcp, World, spawn_blocking};
+use ddb_config::Config;
+use ddb_model::{AuthMode, without_scheme};
+use ddb_replication::Group;
+use ddb_tls::{Acceptor, CertificateIssuer, ClusterKeys, KeyedNetwork, OwnCertificate, ResolvesServerCert};
+use ddb_world::{Network, Tcp, World, spawn_blocking};
 
 /// How often the files are checked for changes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -187,7 +187,7 @@ impl TlsFiles {
             }
             let reminds = !is_loopback && look.is_multiple_of(CHECKS_PER_REMINDER);
             if reminds && is_closed && !group.peers_need_key() {
-                tracing::warn!("{}", crate::model::PEERS_OPEN);
+                tracing::warn!("{}", ddb_model::PEERS_OPEN);
             } else if reminds && !is_closed {
                 tracing::warn!(
                     "anyone who can reach this node can do everything; docs/security.md explains how to turn logins on"

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// Answers up to this size are not counted, as the number of requests is limited.
 const UNCOUNTED_BYTES: usize = 16 << 10;

@@ -5,8 +5,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
-use crate::model::{Actor, SqlAction, check_account, excerpt, utc};
-use crate::world::Origin;
+use ddb_model::{Actor, SqlAction, check_account, excerpt, utc};
+use ddb_world::Origin;
 
 /// Their target in the log; they are written regardless of the log filter.
 const TARGET: &str = "ddb::audit";

@@ -9,15 +9,16 @@ use super::blocking::{blocking, read_error, store_failure};
 use super::output::{ByteStream, Revisioned};
 use super::session::Session;
 use super::time_slice::run_slice;
-use crate::backup::{About, Backup};
-use crate::model::{Failure, Level, Need, Table, utc};
-use crate::mutants::{Mutant, on};
-use crate::sql::Dump;
-use crate::world::spawn_low_priority;
+use ddb_backup::{About, Backup};
+use ddb_model::{Failure, Level, Need, Table, utc};
+use ddb_mutants::{Mutant, on};
+use ddb_sql::Dump;
+use ddb_world::spawn_low_priority;
 
 impl Session {
     /// The tables with these names as SQL, or all tables and views that the client may read.
-    pub(crate) async fn dump(
+    #[doc(hidden)]
+    pub async fn dump(
         &self,
         names: Vec<String>,
         schema_only: bool,
@@ -50,11 +51,8 @@ impl Session {
     }
 
     /// A backup of the tables with these names, or of all tables and the users.
-    pub(crate) async fn backup(
-        &self,
-        names: Vec<String>,
-        deadline: Instant,
-    ) -> Result<Revisioned<ByteStream>, Failure> {
+    #[doc(hidden)]
+    pub async fn backup(&self, names: Vec<String>, deadline: Instant) -> Result<Revisioned<ByteStream>, Failure> {
         if self.is_sharded() {
             return Box::pin(self.backup_shards(&names, deadline)).await;
         }

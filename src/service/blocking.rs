@@ -2,8 +2,8 @@
 
 use tokio::time::Instant;
 
-use crate::model::{Code, Failure};
-pub(super) use crate::replication::blocking::{blocking, read_error, store_failure};
+use ddb_model::{Code, Failure};
+pub(super) use ddb_replication::blocking::{blocking, read_error, store_failure};
 
 pub(super) fn check_deadline(deadline: Instant) -> Result<(), Failure> {
     if Instant::now() < deadline { Ok(()) } else { Err(timed_out()) }

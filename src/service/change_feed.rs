@@ -11,10 +11,10 @@ use tokio::time::{Instant, sleep};
 use super::output::Revisioned;
 use super::session::Session;
 use super::state::Service;
-use crate::model::{Actor, Code, Failure, Need, TableRight};
-use crate::protocol::{Moment, feed_end};
-use crate::store::View;
-use crate::watch::{Feed, MergedFeed, Selection, Start, Terms};
+use ddb_model::{Actor, Code, Failure, Need, TableRight};
+use ddb_protocol::{Moment, feed_end};
+use ddb_store::View;
+use ddb_watch::{Feed, MergedFeed, Selection, Start, Terms};
 
 /// An error, and the revision after which the history begins if that is the reason.
 type FeedError = (Failure, Option<u64>);
@@ -47,7 +47,8 @@ async fn continue_in_shards(
 
 impl Session {
     /// A feed of the changes after the revision or time `since`, else after now.
-    pub(crate) async fn watch(
+    #[doc(hidden)]
+    pub async fn watch(
         &self,
         mut selection: Selection,
         since: Option<&str>,

@@ -6,16 +6,17 @@ use tokio::time::Instant;
 
 use super::request_options::RequestOptions;
 use super::session::Session;
-use crate::model::{
+use ddb_model::{
     AuthMode, ClusterStatus, Code, Failure, LeaderRequest, MembersAnswer, MembersRequest, NodeStatus, Upgrade,
     VerifyReport, utc,
 };
-use crate::protocol::{Led, parse_duration};
-use crate::replication::ChangeOrder;
+use ddb_protocol::{Led, parse_duration};
+use ddb_replication::ChangeOrder;
 
 impl Session {
     /// The status of all nodes. `is_loopback` says that only this machine can reach this one.
-    pub(crate) async fn cluster_status(&self, is_loopback: bool) -> ClusterStatus {
+    #[doc(hidden)]
+    pub async fn cluster_status(&self, is_loopback: bool) -> ClusterStatus {
         let group = self.group();
         let needs_login = group.auth_mode() == AuthMode::On;
         let open = !(is_loopback || needs_login && group.peers_need_key());
@@ -25,14 +26,16 @@ impl Session {
     }
 
     /// Compares the data of all nodes.
-    pub(crate) async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
+    #[doc(hidden)]
+    pub async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
         match self.service.shards.local() {
             Some(local) => Box::pin(self.verify_shards(&local.map, deadline)).await,
             None => self.group().verify(deadline).await,
         }
     }
 
-    pub(crate) async fn upgrade_status(&self, deadline: Instant) -> Result<Upgrade, Failure> {
+    #[doc(hidden)]
+    pub async fn upgrade_status(&self, deadline: Instant) -> Result<Upgrade, Failure> {
         match self.service.shards.local() {
             Some(_) => Box::pin(self.upgrade_of_shards(deadline)).await,
             None => Ok(self.group().upgrade().await),
@@ -40,18 +43,21 @@ impl Session {
     }
 
     /// Raises the edition, without waiting for the nodes in `without`.
-    pub(crate) async fn finish_upgrade(&self, without: Vec<u64>, deadline: Instant) -> Result<Upgrade, Failure> {
+    #[doc(hidden)]
+    pub async fn finish_upgrade(&self, without: Vec<u64>, deadline: Instant) -> Result<Upgrade, Failure> {
         match self.service.shards.local() {
             Some(_) => Box::pin(self.finish_upgrade_of_shards(&without, deadline)).await,
             None => self.group().finish_upgrade(without, deadline).await,
         }
     }
 
-    pub(crate) async fn members(&self) -> Vec<NodeStatus> {
+    #[doc(hidden)]
+    pub async fn members(&self) -> Vec<NodeStatus> {
         self.group().nodes().await
     }
 
-    pub(crate) async fn change_members(
+    #[doc(hidden)]
+    pub async fn change_members(
         &self,
         request: MembersRequest,
         is_confirmed: bool,
@@ -63,7 +69,8 @@ impl Session {
     }
 
     /// Transfers leadership, or changes the preferred leader.
-    pub(crate) async fn set_leader(&self, request: LeaderRequest, deadline: Instant) -> Result<Led, Failure> {
+    #[doc(hidden)]
+    pub async fn set_leader(&self, request: LeaderRequest, deadline: Instant) -> Result<Led, Failure> {
         let LeaderRequest { id, time, prefer } = request;
         let led = match prefer {
             Some(_) if id.is_some() || time.is_some() => {

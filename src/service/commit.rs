@@ -7,8 +7,8 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::session::Session;
-use crate::model::{Applied, Code, Effect, Failure, IdempotencyKey, MAX_KEPT_ANSWER, Script, SqlResult, Write};
-use crate::sql::{Reservation, ScriptOutput};
+use ddb_model::{Applied, Code, Effect, Failure, IdempotencyKey, MAX_KEPT_ANSWER, Script, SqlResult, Write};
+use ddb_sql::{Reservation, ScriptOutput};
 
 /// The end of a transaction that has succeeded.
 #[derive(Debug, Default)]
@@ -118,7 +118,8 @@ impl Prepared {
 
 impl Committed {
     /// The encoded answer, which counts as memory for SQL in place of the results, until it is dropped.
-    pub(crate) fn into_answer(mut self, bytes: Vec<u8>) -> Bytes {
+    #[doc(hidden)]
+    pub fn into_answer(mut self, bytes: Vec<u8>) -> Bytes {
         self.memory.iter_mut().for_each(|memory| memory.shrink_to(bytes.len()));
         Bytes::from_owner(EncodedAnswer { bytes, _memory: self.memory })
     }

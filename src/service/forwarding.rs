@@ -4,8 +4,8 @@ use futures::StreamExt as _;
 use tokio::time::Instant;
 
 use super::session::Session;
-use crate::model::{Failure, ShardId};
-use crate::shards::{Body, Caller, Exchange, Freshness, Head};
+use ddb_model::{Failure, ShardId};
+use ddb_shards::{Body, Caller, Exchange, Freshness, Head};
 
 /// Larger answers are passed on as they arrive. An error that lists 1,000 columns is smaller.
 const MAX_WHOLE_BYTES: u64 = 96 << 10;
@@ -18,7 +18,8 @@ impl Session {
     ///
     /// # Errors
     /// `no_leader`; its outcome is unknown once the request was sent. `overloaded`.
-    pub(crate) async fn forward(
+    #[doc(hidden)]
+    pub async fn forward(
         &self,
         shard: ShardId,
         mut head: Head,

@@ -8,13 +8,11 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::commit::is_stored_error;
 use super::routing::{HasAnswer, Needed, Route, TableUse, Target};
 use super::session::Session;
-use crate::model::{
-    Code, Distribution, Failure, Filter, IdempotencyKey, Reason, Refusal, ShardId, Write, not_for_hashed,
-};
-use crate::mutants::{Mutant, on};
-use crate::shards::Propose;
-use crate::store::LocalShard;
-use crate::world::random_u64;
+use ddb_model::{Code, Distribution, Failure, Filter, IdempotencyKey, Reason, Refusal, ShardId, Write, not_for_hashed};
+use ddb_mutants::{Mutant, on};
+use ddb_shards::Propose;
+use ddb_store::LocalShard;
+use ddb_world::random_u64;
 
 /// How long the error of a statement waits for the other shards of its table.
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(2);

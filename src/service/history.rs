@@ -9,9 +9,9 @@ use super::blocking::{blocking, check_deadline, read_error};
 use super::output::Revisioned;
 use super::request_options::RequestOptions;
 use super::session::Session;
-use crate::model::{Changed, Code, Failure, HistoryLimits, RowKey, SchemaChange, Write, utc_ms};
-use crate::protocol::{Command, CommandList, HistoryInfo, write_version};
-use crate::store::{StoreError, VersionCursor, View};
+use ddb_model::{Changed, Code, Failure, HistoryLimits, RowKey, SchemaChange, Write, utc_ms};
+use ddb_protocol::{Command, CommandList, HistoryInfo, write_version};
+use ddb_store::{StoreError, VersionCursor, View};
 
 /// A page of versions ends after this many bytes.
 const PAGE_BYTES: usize = 4 << 20;
@@ -20,17 +20,19 @@ const PAGE_BYTES: usize = 4 << 20;
 const FIRST_SEARCH_BYTES: u64 = 1 << 20;
 
 /// A page of the history, newest first.
-pub(crate) struct PageRequest<'a, Cursor> {
+pub struct PageRequest<'a, Cursor> {
     /// The revision or time after which entries are listed.
-    pub(crate) since: Option<&'a str>,
-    pub(crate) limit: u64,
+    pub since: Option<&'a str>,
+    /// The most entries of the page.
+    pub limit: u64,
     /// Where the previous page ended.
-    pub(crate) cursor: Option<Cursor>,
+    pub cursor: Option<Cursor>,
 }
 
 impl Session {
     /// The commands that changed a table.
-    pub(crate) async fn table_history(
+    #[doc(hidden)]
+    pub async fn table_history(
         &self,
         table: &str,
         page: PageRequest<'_, u64>,
@@ -70,7 +72,8 @@ impl Session {
     }
 
     /// The versions of a row, as JSON.
-    pub(crate) async fn row_history(
+    #[doc(hidden)]
+    pub async fn row_history(
         &self,
         table: &str,
         row_id: &str,
@@ -134,7 +137,8 @@ impl Session {
     }
 
     /// The size and the limits of the history, and the revision and time of the moment in `options`.
-    pub(crate) async fn history_info(&self, options: &RequestOptions<'_>) -> Result<Revisioned<HistoryInfo>, Failure> {
+    #[doc(hidden)]
+    pub async fn history_info(&self, options: &RequestOptions<'_>) -> Result<Revisioned<HistoryInfo>, Failure> {
         self.require_history(options.deadline).await?;
         let view = self.read(self.consistency, options.deadline).await?;
         let revision = options.as_of.map_or(Ok(view.revision()), |moment| self.revision_of(&view, moment))?;
@@ -153,7 +157,8 @@ impl Session {
     }
 
     /// Changes how much history is kept.
-    pub(crate) async fn limit_history(
+    #[doc(hidden)]
+    pub async fn limit_history(
         &self,
         change: impl FnOnce(HistoryLimits) -> Result<HistoryLimits, Failure>,
         options: &RequestOptions<'_>,

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::model::{SqlQuery, Value};
-use crate::sql::QueryCancellation;
-use crate::store::try_nonblocking;
-use crate::world::{random_u64, simulated};
+use ddb_model::{SqlQuery, Value};
+use ddb_sql::QueryCancellation;
+use ddb_store::try_nonblocking;
+use ddb_world::{random_u64, simulated};
 
 /// The most CPU time for inline SQL. A build without optimizations needs more for the same work.
 const TIME_LIMIT: Duration = Duration::from_millis(if cfg!(debug_assertions) { 20 } else { 2 });

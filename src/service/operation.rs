@@ -1,7 +1,7 @@
 //! The kinds of things that clients ask for, as far as access control, the audit log and the slow log tell them apart.
 
 use super::audit_log::AuditLevel;
-use crate::model::{Need, TableRight};
+use ddb_model::{Need, TableRight};
 
 /// The right that an operation requires if logins are on. What it reads and writes is checked as well: by its view, and
 /// when its write is applied.

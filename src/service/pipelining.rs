@@ -9,10 +9,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::commit::Prepared;
 use super::inline_sql::{Behavior, TextHash};
 use super::session::Session;
-use crate::model::IdempotencyKey;
-use crate::sql::{ExecutionContext, NewIds, QueryCancellation, ReservedIds, ScriptOutput, Statements, Transaction};
-use crate::store::{Pipeline, Ticket, View, try_nonblocking};
-use crate::world::time_uuids;
+use ddb_model::IdempotencyKey;
+use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ReservedIds, ScriptOutput, Statements, Transaction};
+use ddb_store::{Pipeline, Ticket, View, try_nonblocking};
+use ddb_world::time_uuids;
 
 fn lock(pipeline: &Mutex<Pipeline>) -> MutexGuard<'_, Pipeline> {
     pipeline.lock().unwrap_or_else(PoisonError::into_inner)

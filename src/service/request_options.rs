@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::blocking::store_failure;
-use crate::model::{Failure, IdempotencyKey, Write};
-use crate::protocol::idempotency_key;
-use crate::store::View;
+use ddb_model::{Failure, IdempotencyKey, Write};
+use ddb_protocol::idempotency_key;
+use ddb_store::View;
 
 /// How a request is carried out. A method ignores the fields that mean nothing to it.
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +57,6 @@ impl RequestOptions<'_> {
 
     /// The idempotency key, else a new one, so that the steps of a request can be retried.
     pub(super) fn key_or_new(&self) -> String {
-        self.key.map_or_else(crate::world::random_uuid, String::from)
+        self.key.map_or_else(ddb_world::random_uuid, String::from)
     }
 }

@@ -11,9 +11,9 @@ use super::auth::{Credentials, LOGIN_TIMEOUT, missing_right};
 use super::operation::Access;
 use super::session::Session;
 use super::state::Service;
-use crate::model::{AccessControl, Actor, AuthMode, Code, Failure, Need, Reason, Refusal, TableRight, TokenDigest};
-use crate::secrets::digest_of;
-use crate::world::Origin;
+use ddb_model::{AccessControl, Actor, AuthMode, Code, Failure, Need, Reason, Refusal, TableRight, TokenDigest};
+use ddb_secrets::digest_of;
+use ddb_world::Origin;
 
 /// The name that only a right for all tables covers.
 const ALL_TABLES: &str = "%";
@@ -27,7 +27,7 @@ enum Proof {
 }
 
 /// Repeats the checks of an operation.
-pub(crate) struct RevocationCheck {
+pub struct RevocationCheck {
     service: Arc<Service>,
     need: Option<Need<'static>>,
     /// The tables that the operation reads.
@@ -39,7 +39,8 @@ pub(crate) struct RevocationCheck {
 impl Session {
     /// The check for the stream that the operation has returned; `None` if it needs none. `named` finds the tables in
     /// the operation's arguments.
-    pub(crate) fn stream_check(&self, named: impl FnOnce() -> Vec<String>) -> Option<RevocationCheck> {
+    #[doc(hidden)]
+    pub fn stream_check(&self, named: impl FnOnce() -> Vec<String>) -> Option<RevocationCheck> {
         let operation = &self.trace.operation;
         // The progress of a write has no rows. Each of its steps is checked, and its last line must tell the outcome.
         if operation.access == Access::Anybody || operation.is_write {
@@ -114,7 +115,7 @@ impl RevocationCheck {
     }
 
     /// Fails if the operation would be refused now.
-    pub(crate) async fn check(&mut self) -> Result<(), Failure> {
+    pub async fn check(&mut self) -> Result<(), Failure> {
         let access = self.service.group.access();
         if access.switch.mode == Some(AuthMode::Trial) {
             self.count_in_trial(&access).await;

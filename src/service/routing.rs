@@ -10,13 +10,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::session::Session;
-use crate::model::{
+use ddb_model::{
     AuthMode, Code, Detail, Distribution, Failure, Filter, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap,
     SqlParams, TableRight, WriteOutcome, not_for_hashed,
 };
-use crate::shards::{calls, no_shard};
-use crate::sql::TableReferences;
-use crate::store::{LocalShard, View};
+use ddb_shards::{calls, no_shard};
+use ddb_sql::TableReferences;
+use ddb_store::{LocalShard, View};
 
 /// How long a request waits for a table to be switched. It takes less unless a leader has failed.
 const SWITCH_WAIT: Duration = Duration::from_millis(1_800);
@@ -26,11 +26,11 @@ const REROUTE_PAUSE: Duration = Duration::from_millis(10);
 
 calls! {
     /// Asks whether the write under an idempotency key was successful; `None` if the shard has no answer to it.
-    HasAnswer = "has-answer" { key: String, actor: crate::model::Actor } -> Option<bool>;
+    pub(crate) HasAnswer = "has-answer" { key: String, actor: ddb_model::Actor } -> Option<bool>;
 }
 
 /// What a request does with one table.
-pub(crate) enum TableUse {
+pub enum TableUse {
     /// It reads the rows that pass these filters.
     Read(Vec<Filter>),
     /// It changes them.
@@ -50,7 +50,7 @@ pub(crate) enum TableUse {
 }
 
 /// What a request needs.
-pub(crate) enum Target {
+pub enum Target {
     /// Only the node that gets it.
     Node,
     /// Any shards, which this node asks itself.
@@ -81,7 +81,7 @@ pub(crate) enum Target {
 
 impl Target {
     /// That of SQL.
-    pub(crate) fn sql(text: &str, params: Option<&SqlParams>) -> Result<Target, Failure> {
+    pub fn sql(text: &str, params: Option<&SqlParams>) -> Result<Target, Failure> {
         let references = TableReferences::of(text)?;
         let filters = references.id_filters(params);
         Ok(Target::Sql(references, filters))
@@ -89,8 +89,10 @@ impl Target {
 }
 
 /// Where a request goes.
-pub(crate) enum Route {
+pub enum Route {
+    /// To this node's shard.
     Here,
+    /// To one other shard.
     Forward(ShardId),
     /// To each of these shards in turn, while the table has this `split_id`.
     Each(Distribution, u64),
@@ -157,7 +159,8 @@ fn expand_views(view: &View, references: &TableReferences) -> Result<Vec<String>
 
 impl Session {
     /// Whether requests have to be routed.
-    pub(crate) fn is_sharded(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_sharded(&self) -> bool {
         self.service.is_sharded()
     }
 
@@ -165,7 +168,8 @@ impl Session {
     ///
     /// # Errors
     /// `shard_not_found`.
-    pub(crate) async fn limit_to_shard(&mut self, shard: u64, deadline: Instant) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub async fn limit_to_shard(&mut self, shard: u64, deadline: Instant) -> Result<(), Failure> {
         let shards = &self.service.shards;
         let is_known = |id: &ShardId| *id == MAIN || shards.local().is_some_and(|local| local.map.is_active(*id));
         let known = || ShardId::try_from(shard).ok().filter(is_known);
@@ -178,7 +182,8 @@ impl Session {
     }
 
     /// The shard to which the operation is limited.
-    pub(crate) fn shard_filter(&self) -> Option<ShardId> {
+    #[doc(hidden)]
+    pub fn shard_filter(&self) -> Option<ShardId> {
         self.shard_filter
     }
 
@@ -187,12 +192,8 @@ impl Session {
     ///
     /// # Errors
     /// `cross_shard`, `shard_lost`, `shard_not_found`; `no_leader` while a shard or a switch has none.
-    pub(crate) async fn route(
-        &mut self,
-        target: &Target,
-        key: Option<&str>,
-        deadline: Instant,
-    ) -> Result<Route, Failure> {
+    #[doc(hidden)]
+    pub async fn route(&mut self, target: &Target, key: Option<&str>, deadline: Instant) -> Result<Route, Failure> {
         let (shards, until) = (self.service.shards.clone(), deadline.min(Instant::now() + SWITCH_WAIT));
         let (sender_version, mut is_current) = (self.caller.map_or(0, |caller| caller.version), false);
         self.catalog_version = shards.version();
@@ -260,7 +261,7 @@ impl Session {
 
     async fn drop_lost_table(&self, name: &str, deadline: Instant) -> Result<u64, Failure> {
         self.check_right(Need::Table(TableRight::Schema, name)).await?;
-        self.service.shards.change_map(&crate::model::Actor::Trusted, MapChange::Forget(name.into()), deadline).await
+        self.service.shards.change_map(&ddb_model::Actor::Trusted, MapChange::Forget(name.into()), deadline).await
     }
 
     fn needed(&self, target: &Target, local: &LocalShard, key: Option<&str>) -> Result<Needed, Failure> {
@@ -403,7 +404,8 @@ impl Session {
     }
 
     /// Whether a request that has failed here has to be routed and run again, because its catalog was outdated.
-    pub(crate) async fn is_outdated(&self, failure: &Failure, deadline: Instant) -> bool {
+    #[doc(hidden)]
+    pub async fn is_outdated(&self, failure: &Failure, deadline: Instant) -> bool {
         let (shards, version) = (&self.service.shards, self.catalog_version);
         if self.trace.has_written()
             || failure.fate == WriteOutcome::Unknown
@@ -432,7 +434,8 @@ impl Session {
     }
 
     /// Whether SQL that has failed here has to be routed again, because it needs the rows of another shard.
-    pub(crate) fn is_redirected(&mut self, failure: &Failure, deadline: Instant) -> bool {
+    #[doc(hidden)]
+    pub fn is_redirected(&mut self, failure: &Failure, deadline: Instant) -> bool {
         self.redirect = match failure.detail() {
             Some(Detail::Refusal(Reason::OtherShard { shard })) => ShardId::try_from(*shard).ok(),
             _ => None,

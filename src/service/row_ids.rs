@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Answer, Applied, Effect, Write};
-use crate::sql::ReservedIds;
+use ddb_model::{Answer, Applied, Effect, Write};
+use ddb_sql::ReservedIds;
 
 /// How long a table counts as contested after two transactions have used the same integers.
 const CONTESTED_TIME: Duration = Duration::from_secs(1);

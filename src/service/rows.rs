@@ -13,30 +13,30 @@ use super::session::Session;
 use super::time_travel::Scope;
 use super::trace::Wait;
 use super::warnings::history_lost;
-use crate::model::{
+use ddb_model::{
     Actor, Answer, Applied, Cell, Code, Effect, Failure, Level, Operation, Principal, Requester, Row, RowKey,
     SECOND_EDITION, ShardId, Table, Value, Write,
 };
-use crate::protocol::{Transacted, write_row};
-use crate::replication::ReadWant;
-use crate::shards::{Freshness, calls};
-use crate::store::{StoreError, View, try_nonblocking};
+use ddb_protocol::{Transacted, write_row};
+use ddb_replication::ReadWant;
+use ddb_shards::{Freshness, calls};
+use ddb_store::{StoreError, View, try_nonblocking};
 
 /// Larger rows are not sent in a batch, whose memory no limit counts.
 const MAX_RELAYED_BYTES: usize = 16 << 10;
 
 calls! {
     /// Asks for a row, in a batch of such calls. Without a reply, the whole request has to be forwarded.
-    GetRow = "get-row" { actor: Actor, table: String, row_id: String, is_stale: bool } -> Option<(EncodedRow, u64)>;
+    pub(crate) GetRow = "get-row" { actor: Actor, table: String, row_id: String, is_stale: bool } -> Option<(EncodedRow, u64)>;
 }
 
 /// A row as JSON.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct EncodedRow {
-    pub(crate) json: Bytes,
-    pub(crate) revision: u64,
+pub struct EncodedRow {
+    pub json: Bytes,
+    pub revision: u64,
     /// That of its table's schema.
-    pub(crate) schema_revision: u64,
+    pub schema_revision: u64,
 }
 
 impl EncodedRow {
@@ -74,7 +74,8 @@ fn find_row(view: &View, GetRow { actor, table, row_id, .. }: &GetRow) -> Result
 }
 
 impl Session {
-    pub(crate) async fn get_row(
+    #[doc(hidden)]
+    pub async fn get_row(
         &self,
         table: &str,
         row_id: &str,
@@ -122,12 +123,8 @@ impl Session {
     }
 
     /// The current revision of a row, if it exists.
-    pub(crate) async fn row_revision(
-        &self,
-        table: &str,
-        row_id: &str,
-        deadline: Instant,
-    ) -> Result<Option<u64>, Failure> {
+    #[doc(hidden)]
+    pub async fn row_revision(&self, table: &str, row_id: &str, deadline: Instant) -> Result<Option<u64>, Failure> {
         let view = self.read_latest(deadline).await?;
         let table = view.table(table)?;
         let row = self.read_row(&view, &table, RowKey::new(&table, row_id)?).await?;
@@ -144,7 +141,8 @@ impl Session {
     }
 
     /// Replicates a single write.
-    pub(crate) async fn write(&self, write: Write, options: &RequestOptions<'_>) -> Answer {
+    #[doc(hidden)]
+    pub async fn write(&self, write: Write, options: &RequestOptions<'_>) -> Answer {
         let key = options.key_for(&write)?;
         let changes_rows = matches!(write, Write::Put { .. } | Write::Delete { .. } | Write::Transaction { .. });
         let write = match self.continued_command(options)?.filter(|_| changes_rows) {
@@ -169,7 +167,8 @@ impl Session {
     }
 
     /// Inserts a row with a generated id, and returns that.
-    pub(crate) async fn insert_with_new_id(
+    #[doc(hidden)]
+    pub async fn insert_with_new_id(
         &self,
         table: &str,
         cells: Vec<(String, Cell)>,
@@ -179,9 +178,8 @@ impl Session {
         let key =
             options.key_for(&Write::InsertNew { table: table.into(), row_id: String::new(), cells: cells.clone() })?;
         let (view, now_ms) = (self.group().local(), self.group().now_ms());
-        let row_id = view
-            .distribution(table)
-            .text_id_in(self.relay.unwrap_or(view.shard_id()), || crate::world::time_uuid(now_ms));
+        let row_id =
+            view.distribution(table).text_id_in(self.relay.unwrap_or(view.shard_id()), || ddb_world::time_uuid(now_ms));
         drop(view);
         let write = Write::InsertNew { table: table.into(), row_id, cells };
         match self.propose(write, key, options.deadline).await? {
@@ -191,7 +189,8 @@ impl Session {
     }
 
     /// Applies the operations of a `Write::Transaction` if its conditions hold. Returns their results, and a warning.
-    pub(crate) async fn transact(
+    #[doc(hidden)]
+    pub async fn transact(
         &self,
         write: Write,
         options: &RequestOptions<'_>,

@@ -11,14 +11,14 @@ use super::blocking::store_failure;
 use super::operation::Operation;
 use super::state::Service;
 use super::trace::{Trace, Wait};
-use crate::model::{
+use ddb_model::{
     Actor, Answer, AuthMode, Code, Detail, Distribution, Failure, IdempotencyKey, Requester, ShardId, Token, Write,
 };
-use crate::replication::{Group, ReadWant};
-use crate::secrets::digest_of;
-use crate::shards::{Caller, Freshness, Propose};
-use crate::store::View;
-use crate::world::Origin;
+use ddb_replication::{Group, ReadWant};
+use ddb_secrets::digest_of;
+use ddb_shards::{Caller, Freshness, Propose};
+use ddb_store::View;
+use ddb_world::Origin;
 
 /// A client. For each of its operations a front end calls `new` and `authenticate`, or `start` for a later one; then
 /// one method that does the work; then `finish`.
@@ -52,7 +52,8 @@ pub struct Session {
     /// The shards of its first hashed table when it was routed.
     pub(super) hashed_over: Option<Distribution>,
     /// The shard that has its row, if that is another one and this node answers nevertheless.
-    pub(crate) relay: Option<ShardId>,
+    #[doc(hidden)]
+    pub relay: Option<ShardId>,
 }
 
 /// How an operation has ended.
@@ -125,12 +126,14 @@ impl Session {
     }
 
     /// Waits for the rest of a request; the slow log tells that time apart.
-    pub(crate) async fn receive<T>(&self, receive: impl Future<Output = T>) -> T {
+    #[doc(hidden)]
+    pub async fn receive<T>(&self, receive: impl Future<Output = T>) -> T {
         self.trace.measure(Wait::Body, receive).await
     }
 
     /// Checks the operation's right again, because it may have been revoked while the request was on its way.
-    pub(crate) async fn reauthorize(&self) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub async fn reauthorize(&self) -> Result<(), Failure> {
         let need = self.trace.operation.need();
         if need.is_some() && self.group().auth_mode() == AuthMode::On {
             Box::pin(self.service.auth.check(&self.requester, need)).await?;
@@ -147,17 +150,20 @@ impl Session {
     }
 
     /// An error about a table, without the names of its columns if the client may not read it.
-    pub(crate) fn redact(&self, table: &str, failure: Failure) -> Failure {
+    #[doc(hidden)]
+    pub fn redact(&self, table: &str, failure: Failure) -> Failure {
         self.service.auth.redact(&self.requester, table, failure)
     }
 
     /// Counts a request that could have used TLS and did not.
-    pub(crate) fn record_plaintext(&self) {
+    #[doc(hidden)]
+    pub fn record_plaintext(&self) {
         self.service.auth.plaintext.record(self.origin, self.group().now_ms());
     }
 
     /// Names the table of the operation in the slow log.
-    pub(crate) fn record_table(&self, table: impl FnOnce() -> Option<String>) {
+    #[doc(hidden)]
+    pub fn record_table(&self, table: impl FnOnce() -> Option<String>) {
         self.trace.record_table(table);
     }
 
@@ -174,13 +180,14 @@ impl Session {
     }
 
     /// Whether it is served whatever rights it lacks, which are recorded.
-    pub(crate) fn is_on_trial(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_on_trial(&self) -> bool {
         self.requester.trial.is_some()
     }
 
     /// Whether its reads need no quorum.
     pub(super) fn is_stale(&self) -> bool {
-        self.consistency.level == crate::model::Level::Stale && self.consistency.min_revision.is_none()
+        self.consistency.level == ddb_model::Level::Stale && self.consistency.min_revision.is_none()
     }
 
     pub(super) fn group(&self) -> &Group {

@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::session::Session;
-use crate::model::{
+use ddb_model::{
     Code, Distribution, Failure, MAIN, MAX_SHARD, MapChange, Move, MoveKind, Reason, Refusal, ShardId, ShardMap,
     placement_key,
 };
-use crate::shards::{check_active, no_shard};
+use ddb_shards::{check_active, no_shard};
 
 /// A request for a move answers this long before its deadline.
 const ANSWER_MARGIN: Duration = Duration::from_millis(100);
@@ -41,12 +41,14 @@ fn keep_separator(map: &ShardMap, tables: &[String], target: Distribution) -> Re
 
 impl Session {
     /// Adds the nodes at `address` as a shard; returns the revision.
-    pub(crate) async fn add_shard(&self, id: ShardId, address: String, deadline: Instant) -> Result<u64, Failure> {
+    #[doc(hidden)]
+    pub async fn add_shard(&self, id: ShardId, address: String, deadline: Instant) -> Result<u64, Failure> {
         self.service.shards.add(&self.requester.actor, id, address, deadline).await
     }
 
     /// Removes a shard; returns the revision.
-    pub(crate) async fn remove_shard(
+    #[doc(hidden)]
+    pub async fn remove_shard(
         &self,
         id: u64,
         is_lost: bool,
@@ -74,7 +76,8 @@ impl Session {
     }
 
     /// Moves tables, or waits for the same move. Returns its revision, or `None` if it goes on.
-    pub(crate) async fn move_tables(
+    #[doc(hidden)]
+    pub async fn move_tables(
         &self,
         tables: Vec<String>,
         target: Distribution,
@@ -171,7 +174,8 @@ impl Session {
     }
 
     /// Cancels the move of tables; returns the revision.
-    pub(crate) async fn cancel_move(&self, deadline: Instant) -> Result<u64, Failure> {
+    #[doc(hidden)]
+    pub async fn cancel_move(&self, deadline: Instant) -> Result<u64, Failure> {
         let none = || Failure::new(Code::ConditionFailed, "no tables are being moved; nothing was changed");
         let view = self.read_latest(deadline).await?;
         let (job, _) = view.shard().and_then(|local| local.map.table_move()).ok_or_else(none)?;

@@ -11,17 +11,17 @@ use tokio::time::Instant;
 use super::blocking::{blocking, store_failure};
 use super::output::{ByteStream, Revisioned};
 use super::session::Session;
-use crate::backup::{About, Packer};
-use crate::model::{
+use ddb_backup::{About, Packer};
+use ddb_model::{
     Actor, Distribution, Failure, Level, MAIN, Need, Refusal, Requester, ShardId, ShardMap, THIRD_EDITION, Table, utc,
 };
-use crate::shards::{Chunks, Snapshot, calls};
-use crate::sql::Dump;
-use crate::store::{FrameMerger, Merged, View, decode_schema, encode_schema};
+use ddb_shards::{Chunks, Snapshot, calls};
+use ddb_sql::Dump;
+use ddb_store::{FrameMerger, Merged, View, decode_schema, encode_schema};
 
 calls! {
     /// Begins to read tables from a snapshot; all without `names`.
-    OpenTables = "open-tables" { token: u64, actor: Actor, names: Vec<String>, form: Form } -> OpenedTables;
+    pub(crate) OpenTables = "open-tables" { token: u64, actor: Actor, names: Vec<String>, form: Form } -> OpenedTables;
 }
 
 /// How the rows are sent.

@@ -9,8 +9,8 @@ use super::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, Sear
 use super::session::Session;
 use super::shard_backup::OpenTables;
 use super::shard_reports::ListTables;
-use crate::model::{Code, Failure, Level};
-use crate::shards::{Call, is_batch_of, serve, serve_batch};
+use ddb_model::{Code, Failure, Level};
+use ddb_shards::{Call, is_batch_of, serve, serve_batch};
 
 impl Session {
     /// Admits a request if it comes from another shard; it is then that of the client who has sent it there. `has_key`
@@ -18,12 +18,8 @@ impl Session {
     ///
     /// # Errors
     /// `forbidden`; with `is_required` also if it comes from a client.
-    pub(crate) fn admit_shard(
-        &mut self,
-        header: Option<&[u8]>,
-        has_key: bool,
-        is_required: bool,
-    ) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub fn admit_shard(&mut self, header: Option<&[u8]>, has_key: bool, is_required: bool) -> Result<(), Failure> {
         self.caller = self.service.shards.admit(header.filter(|_| self.is_sharded()), has_key)?;
         match self.caller {
             Some(caller) => self.origin = caller.origin,
@@ -36,17 +32,20 @@ impl Session {
     }
 
     /// Brings the catalog up to date if this node has just started.
-    pub(crate) async fn await_catalog(&self) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub async fn await_catalog(&self) -> Result<(), Failure> {
         if self.service.shards.has_fetched() { Ok(()) } else { Box::pin(self.service.shards.fetch_once()).await }
     }
 
     /// Why this node's shard serves nothing after a recovery.
-    pub(crate) fn recovery_failure(&self) -> Option<Failure> {
+    #[doc(hidden)]
+    pub fn recovery_failure(&self) -> Option<Failure> {
         self.service.shards.recovery_failure()
     }
 
     /// The encoded reply to a call.
-    pub(crate) async fn answer_call(&self, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
+    #[doc(hidden)]
+    pub async fn answer_call(&self, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
         let shards = &self.service.shards;
         shards.check_recovered(name)?;
         match name {
@@ -60,7 +59,7 @@ impl Session {
             DescribeParts::NAME => serve(body, |call| self.describe_parts(call)).await,
             OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,
             ListTables::NAME => serve(body, |call| self.list_own_tables(call, deadline)).await,
-            _ => match crate::watch::answer_call((shards, &self.service.feeds), name, body, deadline).await {
+            _ => match ddb_watch::answer_call((shards, &self.service.feeds), name, body, deadline).await {
                 Some(reply) => reply,
                 None => shards.answer(name, body, deadline).await,
             },

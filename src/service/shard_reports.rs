@@ -7,11 +7,11 @@ use tokio::time::{Instant, sleep};
 
 use super::scatter::merge_parts;
 use super::session::Session;
-use crate::model::{
+use ddb_model::{
     Actor, ClusterStatus, Code, Failure, Level, MAIN, ShardId, ShardList, ShardMap, ShardStatus, VerifyReport,
 };
-use crate::protocol::{TableInfo, TableList};
-use crate::shards::{AskNodes, Freshness, GetProgress, Summarize, Verify, calls, check_catalog_size, parse};
+use ddb_protocol::{TableInfo, TableList};
+use ddb_shards::{AskNodes, Freshness, GetProgress, Summarize, Verify, calls, check_catalog_size, parse};
 
 /// The timeout of a report that needs no quorum.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -21,7 +21,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 calls! {
     /// Asks for the tables of a shard that a user may see: the layout of its map, and the JSON of their list.
-    ListTables = "tables" { actor: Actor, with_sizes: bool, is_stale: bool } -> (u64, String);
+    pub(crate) ListTables = "tables" { actor: Actor, with_sizes: bool, is_stale: bool } -> (u64, String);
 }
 
 fn shard_status(id: ShardId, map: Option<&ShardMap>, status: Option<&ClusterStatus>) -> ShardStatus {
@@ -95,7 +95,8 @@ impl Session {
     }
 
     /// All shards, and the move of tables. A cluster without shards has one.
-    pub(crate) async fn list_shards(&self) -> Result<ShardList, Failure> {
+    #[doc(hidden)]
+    pub async fn list_shards(&self) -> Result<ShardList, Failure> {
         let shards = &self.service.shards;
         if !self.is_sharded() {
             let own = shards.summarize().await?;
@@ -110,7 +111,7 @@ impl Session {
             shards.call_any(MAIN, Freshness::Any, &GetProgress {}, deadline).await.map(|(moving, _)| moving)
         };
         let moving = progress.await.unwrap_or_else(|failure| {
-            shards.move_status().map(|own| crate::model::MoveStatus { problem: Some(failure.message), ..own })
+            shards.move_status().map(|own| ddb_model::MoveStatus { problem: Some(failure.message), ..own })
         });
         let summaries = self.summaries(&shards.local().unwrap_or(local).map).await;
         Ok(ShardList { shards: summaries.into_iter().map(|(shard, _)| shard).collect(), moving })
@@ -163,7 +164,8 @@ impl Session {
 
 impl super::state::Service {
     /// The answers of the nodes of the other shards that give one.
-    pub(crate) async fn ask_other_shards(&self, question: &str) -> Vec<String> {
+    #[doc(hidden)]
+    pub async fn ask_other_shards(&self, question: &str) -> Vec<String> {
         let Some(local) = self.shards.local() else { return Vec::new() };
         let (call, deadline) = (AskNodes { question: question.into() }, Instant::now() + REPORT_TIMEOUT);
         let others = local.map.active().filter(|shard| *shard != local.id);

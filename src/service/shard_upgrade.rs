@@ -4,9 +4,9 @@ use futures::future::try_join_all;
 use tokio::time::Instant;
 
 use super::session::Session;
-use crate::model::{Code, Failure, NodeStatus, ShardId, Upgrade};
-use crate::replication::upgrade_obstacle;
-use crate::shards::{FinishUpgrade, Freshness, GetUpgrade, parse};
+use ddb_model::{Code, Failure, NodeStatus, ShardId, Upgrade};
+use ddb_replication::upgrade_obstacle;
+use ddb_shards::{FinishUpgrade, Freshness, GetUpgrade, parse};
 
 /// A shard with its edition and its nodes.
 type ShardEdition = (ShardId, u32, Vec<NodeStatus>);

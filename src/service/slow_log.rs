@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::protocol::{SlowRequest, SlowRequests};
+use ddb_protocol::{SlowRequest, SlowRequests};
 
 /// How many are remembered.
 const MAX_REQUESTS: usize = 100;
 
 /// The latest slow requests of a node.
-pub(crate) struct SlowLog {
+pub struct SlowLog {
     pub(super) node: u64,
     /// The duration in milliseconds from which a request is slow; 0 turns this off.
     limit: AtomicU64,
@@ -32,7 +32,7 @@ impl SlowLog {
     }
 
     /// The wall clock, in milliseconds since 1970.
-    pub(crate) fn now_ms(&self) -> u64 {
+    pub fn now_ms(&self) -> u64 {
         (self.now_ms)()
     }
 
@@ -42,7 +42,7 @@ impl SlowLog {
     }
 
     /// The remembered requests.
-    pub(crate) fn latest(&self) -> SlowRequests {
+    pub fn latest(&self) -> SlowRequests {
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let requests = last.iter().rev().cloned().collect();
         SlowRequests { node: self.node, slow_ms: self.limit.load(Ordering::Relaxed), requests }

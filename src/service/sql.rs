@@ -17,12 +17,12 @@ use super::session::Session;
 use super::state::{MAX_SQL_THREADS, Service};
 use super::time_travel::Scope;
 use super::trace::Trace;
-use crate::model::{Code, Failure, SqlColumn, SqlQuery, Value};
-use crate::replication::Group;
-use crate::sql::{
+use ddb_model::{Code, Failure, SqlColumn, SqlQuery, Value};
+use ddb_replication::Group;
+use ddb_sql::{
     Answered, QueryCancellation, RemoteTables, Sink, SqlError, Statements, late, run, run_remote, thread_cpu_time,
 };
-use crate::store::View;
+use ddb_store::View;
 
 /// How many chunks of an answer can wait for the client.
 const BUFFERED_CHUNKS: usize = 2;
@@ -40,9 +40,12 @@ type ThreadPermit = [Option<OwnedSemaphorePermit>; 2];
 const MEMORY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Writes the answer to a query in the format of a front end.
-pub(crate) trait RowEncoder: Copy + Send + 'static {
+pub trait RowEncoder: Copy + Send + 'static {
+    /// Writes what precedes the rows.
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64);
+    /// Writes one row.
     fn row(&self, out: &mut Vec<u8>, row: &[Value], is_first: bool);
+    /// Writes what follows the last row.
     fn end(&self, out: &mut Vec<u8>, rows: u64, revision: u64, warnings: &[String]);
     /// The end of an answer that failed after some rows; `None` if the format cannot tell that.
     fn error(&self, failure: &Failure) -> Option<Vec<u8>>;
@@ -75,7 +78,7 @@ impl Session {
         loop {
             let (permit, cancellation) = self.admit_statements(query.text.len(), deadline).await?;
             let (query, shared) = (query.clone(), cancellation.0.clone());
-            let parsed = crate::world::spawn_blocking(move || {
+            let parsed = ddb_world::spawn_blocking(move || {
                 let _permit = permit;
                 Statements::parse_until(&query, &shared)
             });
@@ -111,7 +114,8 @@ impl Session {
     }
 
     /// Runs a query that only reads. The deadline is that of its first rows.
-    pub(crate) async fn query(
+    #[doc(hidden)]
+    pub async fn query(
         &self,
         query: Arc<SqlQuery>,
         encoder: impl RowEncoder,
@@ -175,7 +179,7 @@ impl Session {
         let (trace, shared) = (self.trace.clone(), cancellation.0.clone());
         let buffer = BufferSink { encoder, revision, out: Vec::new(), rows: 0 };
         let sink = ChunkSink { buffer, has_sent: false, chunks, cancellation: shared, trace };
-        let is_simulated = crate::world::simulated() && remote.is_none();
+        let is_simulated = ddb_world::simulated() && remote.is_none();
         let thread = tokio::task::spawn_blocking(move || {
             sink.run((view, remote), (text, query), &service);
             drop(permit);

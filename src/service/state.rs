@@ -17,15 +17,15 @@ use super::row_ids::ContestedTables;
 use super::slow_log::SlowLog;
 use super::table_locks::TableLocks;
 use super::table_sizes::SizeCache;
-use crate::config::Config;
-use crate::model::{
+use ddb_config::Config;
+use ddb_model::{
     Answer, AuthMode, Code, ColumnType, Detail, Failure, IdempotencyKey, Requester, SECOND_EDITION, Write,
     relative_time,
 };
-use crate::replication::{Group, ReadWant};
-use crate::shards::Shards;
-use crate::store::{Pipeline, View};
-use crate::watch::Feeds;
+use ddb_replication::{Group, ReadWant};
+use ddb_shards::Shards;
+use ddb_store::{Pipeline, View};
+use ddb_watch::Feeds;
 
 /// The most concurrent searches that sort.
 const MAX_SORTS: usize = 8;
@@ -118,12 +118,14 @@ impl Service {
         self.group.config().shard > 0 || self.group.local().shard().is_some()
     }
 
-    pub(crate) fn slow_log(&self) -> &Arc<SlowLog> {
+    #[doc(hidden)]
+    pub fn slow_log(&self) -> &Arc<SlowLog> {
         &self.slow_log
     }
 
     /// The revision after which the history begins on this node; `None` if there is none.
-    pub(crate) fn history_start(&self) -> Option<u64> {
+    #[doc(hidden)]
+    pub fn history_start(&self) -> Option<u64> {
         self.group.local().history().map(|history| history.oldest)
     }
 

@@ -12,10 +12,10 @@ use futures::future::{BoxFuture, Shared};
 use tokio::time::{Instant, timeout_at};
 
 use super::blocking::read_error;
-use crate::model::{Code, Failure, Table};
-use crate::protocol::TableList;
-use crate::replication::Group;
-use crate::store::{TableSize, View};
+use ddb_model::{Code, Failure, Table};
+use ddb_protocol::TableList;
+use ddb_replication::Group;
+use ddb_store::{TableSize, View};
 
 /// The longest time that sizes are cached.
 const MAX_CACHE_TIME: Duration = Duration::from_secs(60);
@@ -89,7 +89,7 @@ impl SizeCache {
 /// Counts in the background, whether or not anybody waits.
 fn count(group: Group, view: View, tables: Vec<Arc<Table>>) -> Counting {
     let began = Instant::now();
-    let work = crate::world::spawn_low_priority(move || {
+    let work = ddb_world::spawn_low_priority(move || {
         let size = |table: &Arc<Table>| Ok((table.id, view.size(table).map_err(read_error(&group))?));
         tables.iter().map(size).collect::<Result<_, Failure>>()
     });

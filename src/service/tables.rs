@@ -10,13 +10,14 @@ use super::request_options::RequestOptions;
 use super::session::Session;
 use super::time_travel::Scope;
 use super::warnings::expires_at_once;
-use crate::model::{Alteration, Applied, Definition, Distribution, Effect, Failure, Need, THIRD_EDITION, Table, Write};
-use crate::protocol::{CreatedTable, NamedSql, TableInfo, TableList, TypeChange};
-use crate::store::{Build, StoreError, View};
+use ddb_model::{Alteration, Applied, Definition, Distribution, Effect, Failure, Need, THIRD_EDITION, Table, Write};
+use ddb_protocol::{CreatedTable, NamedSql, TableInfo, TableList, TypeChange};
+use ddb_store::{Build, StoreError, View};
 
 impl Session {
     /// The tables that the client may see, on request with their sizes.
-    pub(crate) async fn list_tables(&self, with_sizes: bool, deadline: Instant) -> Result<TableList, Failure> {
+    #[doc(hidden)]
+    pub async fn list_tables(&self, with_sizes: bool, deadline: Instant) -> Result<TableList, Failure> {
         if self.is_sharded() {
             return Box::pin(self.list_all_tables(with_sizes, deadline)).await;
         }
@@ -44,7 +45,8 @@ impl Session {
         Ok(list)
     }
 
-    pub(crate) async fn describe_table(
+    #[doc(hidden)]
+    pub async fn describe_table(
         &self,
         name: &str,
         options: &RequestOptions<'_>,
@@ -62,7 +64,8 @@ impl Session {
 
     /// Creates or alters a table, or creates or drops an index. Returns the new schema, and a warning. If types change,
     /// the old schema stays until all rows are checked.
-    pub(crate) async fn change_schema(
+    #[doc(hidden)]
+    pub async fn change_schema(
         &self,
         write: Write,
         options: &RequestOptions<'_>,
@@ -93,7 +96,8 @@ impl Session {
     }
 
     /// Creates a hashed table, in main.
-    pub(crate) async fn create_hashed(
+    #[doc(hidden)]
+    pub async fn create_hashed(
         &self,
         write: Write,
         target: Distribution,

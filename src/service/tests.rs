@@ -10,13 +10,13 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::*;
-use crate::config::{Config, NodeConfig};
-use crate::model::{
+use ddb_config::{Config, NodeConfig};
+use ddb_model::{
     AuthMode, Code, Configured, Detail, Failure, OnConflict, Right, SqlErrorKind, SqlParams, SqlQuery, SqlResult, Value,
 };
-use crate::protocol::{LineFormat, Login};
-use crate::replication::Group;
-use crate::world::Origin;
+use ddb_protocol::{LineFormat, Login};
+use ddb_replication::Group;
+use ddb_world::Origin;
 
 const PASSWORD: &str = "correct horse battery";
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,7 +40,7 @@ impl Node {
     async fn start() -> Node {
         let directory = tempfile::tempdir().unwrap();
         let nodes = vec![NodeConfig { id: 1, address: "http://127.0.0.1:0".into(), role: Configured::Master }];
-        let group = Group::start(Config::for_test(directory.path(), nodes), 1).await.unwrap();
+        let group = Group::start(ddb_config::test_config(directory.path(), nodes), 1).await.unwrap();
         while group.known_leader().is_none() {
             group.another_leader(None).await;
         }
@@ -85,7 +85,7 @@ fn query(text: &str) -> Arc<SqlQuery> {
 
 async fn execute(session: &Session, text: &str) -> Result<Committed, Failure> {
     let query = query(text);
-    let options = RequestOptions { key: Some(&crate::world::random_uuid()), ..RequestOptions::new(TIMEOUT) };
+    let options = RequestOptions { key: Some(&ddb_world::random_uuid()), ..RequestOptions::new(TIMEOUT) };
     session.execute(&query, &session.parse(&query, deadline()).await?, &options).await
 }
 
@@ -219,7 +219,7 @@ async fn sql_errors_have_a_kind_and_a_position() {
             execute(&node.root, &format!("DELETE FROM accounts WHERE id = 1;\n\n{statement}")).await.unwrap_err();
         let (part, line) = (failure.position().part, failure.position().line);
         assert_eq!((failure.code, failure.detail()), (Code::BadSql, Some(&Detail::Sql(kind))), "{failure}");
-        assert_eq!((part, line), (Some(crate::model::Part::Statement(1)), Some(3)), "{failure}");
+        assert_eq!((part, line), (Some(ddb_model::Part::Statement(1)), Some(3)), "{failure}");
     }
 }
 

@@ -7,7 +7,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::blocking::blocking;
-use crate::model::Failure;
+use ddb_model::Failure;
 
 /// The length of a time slice; then others have their turn, and the deadline is checked.
 const SLICE: Duration = Duration::from_millis(20);

@@ -7,9 +7,9 @@ use tokio::time::Instant;
 use super::blocking::{blocking, read_error};
 use super::request_options::RequestOptions;
 use super::session::Session;
-use crate::model::{Code, Failure, RowKey, SECOND_EDITION};
-use crate::protocol::Moment;
-use crate::store::{PastScope, View};
+use ddb_model::{Code, Failure, RowKey, SECOND_EDITION};
+use ddb_protocol::Moment;
+use ddb_store::{PastScope, View};
 
 /// What a read needs of the past; only that is reconstructed.
 #[derive(Clone, Copy)]

@@ -14,9 +14,9 @@ use tokio::time::Instant;
 use super::audit_log::AuditNotes;
 use super::operation::Operation;
 use super::slow_log::SlowLog;
-use crate::model::{Filter, Table, utc};
-use crate::protocol::SlowRequest;
-use crate::sql::Scan;
+use ddb_model::{Filter, Table, utc};
+use ddb_protocol::SlowRequest;
+use ddb_sql::Scan;
 
 /// What a request waits for besides its own work.
 #[derive(Clone, Copy)]

@@ -15,12 +15,12 @@ use super::commit::{Committed, Prepared, changed_rows, is_stored_error};
 use super::session::Session;
 use super::sql::{sql_failure, wait_for_memory};
 use super::warnings::history_lost;
-use crate::model::{
-    Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, SqlAction, SqlErrorKind, SqlResult,
+use ddb_model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, SqlAction, SqlErrorKind, SqlResult};
+use ddb_sql::{
+    self as sql, ExecutionContext, NewIds, QueryCancellation, ReservedIds, ScriptOutput, SqlError, Statements,
 };
-use crate::sql::{self, ExecutionContext, NewIds, QueryCancellation, ReservedIds, ScriptOutput, SqlError, Statements};
-use crate::store::View;
-use crate::world::time_uuids;
+use ddb_store::View;
+use ddb_world::time_uuids;
 
 /// How many rows of a queue are offered per concurrent request that takes one. Other nodes have as many requests, and
 /// few of them should find all of their rows taken.
@@ -76,7 +76,8 @@ impl Session {
     }
 
     /// Tells the audit log what the statements of the operation were, and whether they took effect.
-    pub(crate) fn audit_statements(&self, statements: &Statements, is_committed: bool) {
+    #[doc(hidden)]
+    pub fn audit_statements(&self, statements: &Statements, is_committed: bool) {
         self.audit_actions(|| statements.actions(), statements.declare(), is_committed);
     }
 
@@ -258,7 +259,7 @@ async fn run_blocking<T: Send + 'static>(
 ) -> Result<T, Failure> {
     let (permit, cancellation) = session.admit_statements(text_bytes, deadline).await?;
     let shared = cancellation.0.clone();
-    let result = crate::world::spawn_blocking(move || {
+    let result = ddb_world::spawn_blocking(move || {
         let _permit = permit;
         work(&shared)
     });

@@ -17,10 +17,10 @@ use super::table_locks::TableGuards;
 use super::wait_for_constraints::wait_for_constraints;
 use super::wait_for_index::wait_for_index;
 use super::warnings::history_lost;
-use crate::model::{Code, Detail, Failure, IdempotencyKey, Principal, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
-use crate::protocol::sql_key;
-use crate::replication::HoldScope;
-use crate::sql::Statements;
+use ddb_model::{Code, Detail, Failure, IdempotencyKey, Principal, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
+use ddb_protocol::sql_key;
+use ddb_replication::HoldScope;
+use ddb_sql::Statements;
 
 /// After a conflict, nothing is proposed any more this long before the deadline.
 const COMMIT_MARGIN: Duration = Duration::from_millis(100);

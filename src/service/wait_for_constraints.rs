@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::session::Session;
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// The pause between two looks at a table whose rows are being checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

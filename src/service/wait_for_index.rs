@@ -6,8 +6,8 @@ use tokio::time::{Instant, sleep};
 
 use super::blocking::read_error;
 use super::session::Session;
-use crate::model::{Code, Failure, IndexState, Write};
-use crate::protocol::IndexInfo;
+use ddb_model::{Code, Failure, IndexState, Write};
+use ddb_protocol::IndexInfo;
 
 /// The pause between two looks at an index that is being built.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -4,8 +4,8 @@ use tokio::time::Instant;
 
 use super::blocking::{blocking, read_error};
 use super::session::Session;
-use crate::model::{AlterContext, Alteration, Failure, Level, Naming, RowMigration};
-use crate::replication::ReadWant;
+use ddb_model::{AlterContext, Alteration, Failure, Level, Naming, RowMigration};
+use ddb_replication::ReadWant;
 
 /// The most that a change of one row adds to the history: the largest row, before and after.
 const MAX_CHANGE_BYTES: u64 = (2 << 20) + 1_024;

@@ -11,7 +11,7 @@ use super::call::{Describe, Described, GetUpgrade, Introduce, Introduction, Move
 use super::catalog_limit::check_catalog_size;
 use super::link::{Node, lock};
 use super::node::{Shards, UNKNOWN_GROUP, no_shard};
-use crate::model::{
+use ddb_model::{
     Actor, Code, Distribution, Failure, MAIN, MapChange, MoveKind, NodeStatus, Reason, Refusal, ShardId, ShardMap,
     ShardNodes, THIRD_EDITION, placement_key,
 };
@@ -28,13 +28,7 @@ fn unfit(shard: ShardId, why: impl std::fmt::Display) -> Failure {
 
 impl Shards {
     /// Adds the group with a node at `address` as a shard; returns the revision.
-    pub(crate) async fn add(
-        &self,
-        actor: &Actor,
-        id: ShardId,
-        address: String,
-        deadline: Instant,
-    ) -> Result<u64, Failure> {
+    pub async fn add(&self, actor: &Actor, id: ShardId, address: String, deadline: Instant) -> Result<u64, Failure> {
         self.group.await_edition(THIRD_EDITION, deadline).await?;
         check_catalog_size(&self.read(deadline).await?, 0)?;
         let forming = || Failure::new(Code::NoLeader, "the cluster is still forming; nothing was changed");
@@ -56,13 +50,7 @@ impl Shards {
     }
 
     /// Removes a shard, whose nodes then end; returns the revision.
-    pub(crate) async fn remove(
-        &self,
-        actor: &Actor,
-        id: ShardId,
-        is_lost: bool,
-        deadline: Instant,
-    ) -> Result<u64, Failure> {
+    pub async fn remove(&self, actor: &Actor, id: ShardId, is_lost: bool, deadline: Instant) -> Result<u64, Failure> {
         let local = self.read(deadline).await?.shard().cloned().filter(|local| local.map.is_active(id));
         let local = local.ok_or_else(|| no_shard(id))?;
         let names: Vec<String> = local
@@ -99,7 +87,7 @@ impl Shards {
     }
 
     /// The tables and views with these names in any case, from their shards; a hashed one once for each.
-    pub(crate) async fn describe(
+    pub async fn describe(
         &self,
         map: &ShardMap,
         names: &[String],
@@ -122,7 +110,7 @@ impl Shards {
     }
 
     /// Refuses a move of this many bytes if the target has an earlier edition, or a node of it too little space.
-    pub(crate) async fn check_target(&self, target: ShardId, bytes: u64, deadline: Instant) -> Result<(), Failure> {
+    pub async fn check_target(&self, target: ShardId, bytes: u64, deadline: Instant) -> Result<(), Failure> {
         let (edition, nodes) = self.call(target, &GetUpgrade {}, deadline).await?;
         // Main is the first to get a new one.
         if edition < self.group.local().edition() {
@@ -145,7 +133,7 @@ impl Shards {
     ///
     /// # Errors
     /// It was cancelled.
-    pub(crate) async fn await_move(&self, job: u64, name: &str, deadline: Instant) -> Result<Option<u64>, Failure> {
+    pub async fn await_move(&self, job: u64, name: &str, deadline: Instant) -> Result<Option<u64>, Failure> {
         loop {
             let local = self.required()?;
             let placement = local.map.placement(name);
@@ -185,7 +173,7 @@ impl Shards {
     ///
     /// # Errors
     /// `table_exists` if one has; `cross_shard` if a foreign key refers to one.
-    pub(crate) async fn move_names(
+    pub async fn move_names(
         &self,
         mut names: Vec<String>,
         target: Distribution,
@@ -217,7 +205,7 @@ impl Shards {
                     return Err(Failure::new(Code::Timeout, format!("{target} did not get \"{first}\" in time")));
                 }
                 Err(_) if self.version() > map.version && Instant::now() < deadline => {}
-                Err(failure) => return Err(Failure { fate: crate::model::WriteOutcome::NotApplied, ..failure }),
+                Err(failure) => return Err(Failure { fate: ddb_model::WriteOutcome::NotApplied, ..failure }),
             }
         }
     }
@@ -230,7 +218,7 @@ impl Shards {
 }
 
 /// Refuses shards that are not a part of the cluster.
-pub(crate) fn check_active(map: &ShardMap, shards: Distribution) -> Result<(), Failure> {
+pub fn check_active(map: &ShardMap, shards: Distribution) -> Result<(), Failure> {
     shards.shards().find(|shard| *shard != MAIN && !map.is_active(*shard)).map_or(Ok(()), |shard| Err(no_shard(shard)))
 }
 

@@ -14,9 +14,9 @@ use super::call::{
 };
 use super::link::{PING, Pong, lock};
 use super::node::Shards;
-use crate::model::{Code, Distribution, Failure, MAIN, NodeStatus, Refusal, ShardStep, move_restore, placement_key};
-use crate::replication::blocking::read_error;
-use crate::store::View;
+use ddb_model::{Code, Distribution, Failure, MAIN, NodeStatus, Refusal, ShardStep, move_restore, placement_key};
+use ddb_replication::blocking::read_error;
+use ddb_store::View;
 
 /// The timeout for the nodes of this shard to answer a question about themselves.
 const ASK_TIMEOUT: Duration = Duration::from_millis(500);
@@ -27,7 +27,7 @@ fn json(value: &impl serde::Serialize) -> Result<String, Failure> {
 
 impl Shards {
     /// Refuses a call that needs the catalog, while that may be old after a recovery.
-    pub(crate) fn check_recovered(&self, call: &str) -> Result<(), Failure> {
+    pub fn check_recovered(&self, call: &str) -> Result<(), Failure> {
         let is_needed = ![PING, Raise::NAME, FollowMain::NAME, Summarize::NAME, AskNodes::NAME].contains(&call);
         self.recovery_failure().filter(|_| is_needed).map_or(Ok(()), Err)
     }
@@ -36,12 +36,7 @@ impl Shards {
     ///
     /// # Errors
     /// The call is unknown or invalid.
-    pub(crate) async fn answer(
-        self: &Arc<Self>,
-        name: &str,
-        body: &[u8],
-        deadline: Instant,
-    ) -> Result<Vec<u8>, Failure> {
+    pub async fn answer(self: &Arc<Self>, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
         let group = &self.group;
         match name {
             PING => {
@@ -194,7 +189,7 @@ impl Shards {
             let message = format!("table \"{}\" is being replaced or restored; nothing was changed", table.name);
             return Err(Failure::new(Code::ChangeInProgress, message));
         }
-        let describe = move |table: std::sync::Arc<crate::model::Table>| {
+        let describe = move |table: std::sync::Arc<ddb_model::Table>| {
             let (rows, is_view) = (view.rows(&table)?, table.view().is_some());
             let unhashable = table.check_hashable().err().map(|reason| Refusal::from(reason).into());
             let (first_id, bytes) = (view.cursor_id(&table), view.bytes(&table, rows)?);
@@ -203,7 +198,8 @@ impl Shards {
         self.group.read_blocking(move || tables.into_iter().map(describe).collect()).await
     }
 
-    pub(crate) async fn summarize(&self) -> Result<Summary, Failure> {
+    /// This shard's reply to `Summarize`.
+    pub async fn summarize(&self) -> Result<Summary, Failure> {
         let (mut status, view) = (self.group.status().await, self.group.local());
         if let Some(failure) = self.recovery_failure() {
             status.problems.push(failure.message);

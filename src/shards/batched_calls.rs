@@ -11,8 +11,8 @@ use tokio::time::{Instant, timeout_at};
 use super::call::{Call, decode_reply, encode_reply, invalid_call};
 use super::link::{Freshness, lock};
 use super::node::{Shards, late};
-use crate::model::{Code, Failure, ShardId};
-use crate::replication::{Answers, Batch, BatchRefusal, Batcher};
+use ddb_model::{Code, Failure, ShardId};
+use ddb_replication::{Answers, Batch, BatchRefusal, Batcher};
 
 /// The prefix of the name of a call that is sent in batches.
 const BATCH: &str = "batch-";
@@ -49,7 +49,7 @@ impl Shards {
     ///
     /// # Errors
     /// As `call`.
-    pub(crate) async fn call_batched<C: Call>(
+    pub async fn call_batched<C: Call>(
         self: &Arc<Self>,
         (shard, freshness): (ShardId, Freshness),
         call: &C,
@@ -81,7 +81,7 @@ impl Shards {
 }
 
 /// Whether a request with this name has a batch of such calls.
-pub(crate) fn is_batch_of<C: Call>(name: &str) -> bool {
+pub fn is_batch_of<C: Call>(name: &str) -> bool {
     name.strip_prefix(BATCH) == Some(C::NAME)
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn is_batch_of<C: Call>(name: &str) -> bool {
 ///
 /// # Errors
 /// The request is invalid.
-pub(crate) async fn serve_batch<C: Call, F: Future<Output = Result<Vec<Result<C::Reply, Failure>>, Failure>>>(
+pub async fn serve_batch<C: Call, F: Future<Output = Result<Vec<Result<C::Reply, Failure>>, Failure>>>(
     mut body: &[u8],
     answer: impl FnOnce(Vec<(C, Instant)>) -> F,
 ) -> Result<Vec<u8>, Failure> {

@@ -8,14 +8,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::link::Node;
-use crate::model::{
+use ddb_model::{
     Actor, Applied, Code, CopyPosition, DefineAction, Distribution, Failure, IdempotencyKey, MoveStatus, Piece,
     RecoveredShard, ShardCatalog, ShardId, ShardNodes, Write,
 };
-use crate::replication::DetailedFailure;
+use ddb_replication::DetailedFailure;
 
 /// A request to a shard.
-pub(crate) trait Call: Serialize + DeserializeOwned + Send + Sync {
+pub trait Call: Serialize + DeserializeOwned + Send + Sync {
     /// Its name in the query.
     const NAME: &'static str;
     /// What a node answers.
@@ -23,73 +23,74 @@ pub(crate) trait Call: Serialize + DeserializeOwned + Send + Sync {
 }
 
 /// Declares calls: the type of the request, its name, its fields, and the type of the reply.
+#[macro_export]
 macro_rules! calls {
-    ($($(#[$doc:meta])* $call:ident = $name:literal { $($field:ident: $kind:ty),* } -> $reply:ty;)*) => {$(
+    ($($(#[$doc:meta])* $vis:vis $call:ident = $name:literal { $($field:ident: $kind:ty),* } -> $reply:ty;)*) => {$(
         $(#[$doc])*
         #[derive(serde::Serialize, serde::Deserialize)]
-        pub(crate) struct $call { $(pub(crate) $field: $kind),* }
+        #[allow(missing_docs, reason = "a call is documented as a whole")]
+        $vis struct $call { $($vis $field: $kind),* }
 
-        impl $crate::shards::Call for $call {
+        impl $crate::Call for $call {
             const NAME: &'static str = $name;
             type Reply = $reply;
         }
     )*};
 }
-pub(crate) use calls;
 
 calls! {
     /// Asks a node that is to become a shard who it is.
-    Introduce = "introduce" {} -> Introduction;
+    pub(crate) Introduce = "introduce" {} -> Introduction;
     /// Main's leader asks how far a shard is, and tells it the highest revision of all.
-    Poll = "poll" { highest: u64, lists_vacant: bool } -> Report;
+    pub(crate) Poll = "poll" { highest: u64, lists_vacant: bool } -> Report;
     /// Makes a shard adopt a catalog, unless it has that version or a later one.
-    Adopt = "adopt" { shard: ShardId, catalog: ShardCatalog } -> ();
+    pub(crate) Adopt = "adopt" { shard: ShardId, catalog: ShardCatalog } -> ();
     /// Asks main for its catalog, if that is newer.
-    Fetch = "fetch" { known: u64 } -> Option<ShardCatalog>;
+    pub(crate) Fetch = "fetch" { known: u64 } -> Option<ShardCatalog>;
     /// Makes a shard skip to a revision unless it is there; it replies with its revision, as of a default read.
-    Raise = "raise" { to: u64 } -> u64;
+    pub Raise = "raise" { to: u64 } -> u64;
     /// Proposes a write.
-    Propose = "propose" { actor: Actor, write: Write, key: Option<IdempotencyKey> } -> Applied;
+    pub Propose = "propose" { actor: Actor, write: Write, key: Option<IdempotencyKey> } -> Applied;
     /// Asks what a write would do.
-    DryRun = "dry-run" { actor: Actor, write: Write } -> Applied;
+    pub DryRun = "dry-run" { actor: Actor, write: Write } -> Applied;
     /// Asks main to create, alter, rename or drop a hashed table; it replies with the revision.
-    Define = "define" { name: String, action: DefineAction, epoch: u64, update: Bytes } -> u64;
+    pub(crate) Define = "define" { name: String, action: DefineAction, epoch: u64, update: Bytes } -> u64;
     /// Asks for the tables that have these names in any case. With `alone`, keys to other tables are an error.
-    Describe = "describe" { names: BTreeSet<String>, alone: bool } -> Vec<Described>;
+    pub(crate) Describe = "describe" { names: BTreeSet<String>, alone: bool } -> Vec<Described>;
     /// Asks main to move names without tables; it replies when they are there.
-    MoveNames = "move-names" { names: Vec<String>, target: Distribution } -> ();
+    pub(crate) MoveNames = "move-names" { names: Vec<String>, target: Distribution } -> ();
     /// Asks main's leader about the move of tables.
-    GetProgress = "progress" {} -> Option<MoveStatus>;
+    pub GetProgress = "progress" {} -> Option<MoveStatus>;
     /// Makes the target of a move copy the next piece of each source; it replies with its positions.
-    Pull = "pull" { job: u64 } -> Vec<CopyPosition>;
+    pub(crate) Pull = "pull" { job: u64 } -> Vec<CopyPosition>;
     /// Asks a source for a piece.
-    ReadPiece = "piece" { job: u64, target: ShardId, from: Option<CopyPosition> } -> Piece;
+    pub(crate) ReadPiece = "piece" { job: u64, target: ShardId, from: Option<CopyPosition> } -> Piece;
     /// Asks how many tables and rows a restore over several shards has put into this one.
-    CountRestored = "restored" { job: u64 } -> u64;
+    pub(crate) CountRestored = "restored" { job: u64 } -> u64;
     /// The first round of a snapshot: keeps a view under the token, and holds writes back for that long.
-    Hold = "hold" { token: u64, hold_ms: u64, is_stale: bool } -> Held;
+    pub(crate) Hold = "hold" { token: u64, hold_ms: u64, is_stale: bool } -> Held;
     /// The second round: raises the revision to that of the snapshot; the reply is false if it has changed.
-    Confirm = "confirm" { token: u64, revision: u64 } -> bool;
+    pub(crate) Confirm = "confirm" { token: u64, revision: u64 } -> bool;
     /// Asks for a shared snapshot of these shards, which the node keeps under the lease.
-    Borrow = "borrow" { shards: BTreeSet<ShardId>, lease: u64 } -> Loan;
+    pub(crate) Borrow = "borrow" { shards: BTreeSet<ShardId>, lease: u64 } -> Loan;
     /// Asks for the next chunk of what is read from a snapshot.
-    NextChunk = "chunk" { token: u64, stream: u64, number: u64 } -> Option<Bytes>;
+    pub(crate) NextChunk = "chunk" { token: u64, stream: u64, number: u64 } -> Option<Bytes>;
     /// Keeps the view of a snapshot for longer, or gives it up.
-    Renew = "renew" { token: u64, is_needed: bool } -> ();
+    pub(crate) Renew = "renew" { token: u64, is_needed: bool } -> ();
     /// Asks for the status of a shard, which needs no quorum.
-    Summarize = "status" {} -> Summary;
+    pub Summarize = "status" {} -> Summary;
     /// Compares the replicas of a shard; the reply is the JSON of the report.
-    Verify = "verify" {} -> String;
+    pub Verify = "verify" {} -> String;
     /// Asks all nodes of a shard a question about themselves.
-    AskNodes = "ask" { question: String } -> Vec<String>;
+    pub AskNodes = "ask" { question: String } -> Vec<String>;
     /// Makes a shard follow a main that was recovered; it replies with its catalog.
-    FollowMain = "follow-main" { nodes: ShardNodes, former_ids: BTreeSet<String> } -> Option<ShardCatalog>;
+    pub(crate) FollowMain = "follow-main" { nodes: ShardNodes, former_ids: BTreeSet<String> } -> Option<ShardCatalog>;
     /// Asks main to take a recovered shard back; it replies with its catalog.
-    Rejoin = "rejoin" { recovered: RecoveredShard } -> ShardCatalog;
+    pub(crate) Rejoin = "rejoin" { recovered: RecoveredShard } -> ShardCatalog;
     /// Asks for the edition of a shard, and the JSON of the status of its nodes.
-    GetUpgrade = "upgrade" {} -> (u32, String);
+    pub GetUpgrade = "upgrade" {} -> (u32, String);
     /// Switches a shard to the newest edition that its nodes know.
-    FinishUpgrade = "finish-upgrade" { without: Vec<u64> } -> ();
+    pub FinishUpgrade = "finish-upgrade" { without: Vec<u64> } -> ();
 }
 
 /// A group that is to become a shard.
@@ -119,16 +120,16 @@ pub(crate) struct Report {
 
 /// A table or view.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Described {
-    pub(crate) name: String,
+pub struct Described {
+    pub name: String,
     /// Its id before it ever moved.
-    pub(crate) first_id: u32,
-    pub(crate) is_view: bool,
-    pub(crate) rows: u64,
+    pub first_id: u32,
+    pub is_view: bool,
+    pub rows: u64,
     /// An estimate.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// Why it cannot be hashed.
-    pub(crate) unhashable: Option<Failure>,
+    pub unhashable: Option<Failure>,
 }
 
 /// A view that is kept for a snapshot.
@@ -154,19 +155,19 @@ pub(crate) struct Loan {
 
 /// The status of a shard.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Summary {
+pub struct Summary {
     /// The JSON of a `ClusterStatus`.
-    pub(crate) status: String,
-    pub(crate) tables: u64,
-    pub(crate) rows: u64,
-    pub(crate) bytes: u64,
+    pub status: String,
+    pub tables: u64,
+    pub rows: u64,
+    pub bytes: u64,
 }
 
 /// Decodes a request, answers it, and encodes the reply or the error.
 ///
 /// # Errors
 /// The request is invalid.
-pub(crate) async fn serve<C: Call, F: Future<Output = Result<C::Reply, Failure>>>(
+pub async fn serve<C: Call, F: Future<Output = Result<C::Reply, Failure>>>(
     body: &[u8],
     answer: impl FnOnce(C) -> F,
 ) -> Result<Vec<u8>, Failure> {
@@ -187,6 +188,6 @@ pub(super) fn decode_reply<R: DeserializeOwned>(bytes: &[u8]) -> Result<R, Failu
 }
 
 /// Decodes a reply that is JSON.
-pub(crate) fn parse<T: DeserializeOwned>(json: &str) -> Result<T, Failure> {
+pub fn parse<T: DeserializeOwned>(json: &str) -> Result<T, Failure> {
     serde_json::from_str(json).map_err(|error| Failure::internal(format!("a shard sent an invalid report: {error}")))
 }

@@ -11,8 +11,8 @@ use super::call::{Adopt, Fetch, Raise};
 use super::link::lock;
 use super::node::{Shards, late, no_shard};
 use super::rollback::has_missed_move;
-use crate::model::{Code, Failure, MAIN, ShardCatalog, ShardId, ShardStep};
-use crate::mutants::{Mutant, on};
+use ddb_model::{Code, Failure, MAIN, ShardCatalog, ShardId, ShardStep};
+use ddb_mutants::{Mutant, on};
 
 /// How often an adoption is tried while others come in between.
 const ADOPT_ATTEMPTS: u32 = 5;
@@ -82,13 +82,13 @@ impl Shards {
     ///
     /// # Errors
     /// That of the first shard that does not.
-    pub(crate) async fn publish(&self, deadline: Instant) -> Result<(), Failure> {
+    pub async fn publish(&self, deadline: Instant) -> Result<(), Failure> {
         let Some(local) = self.read(deadline).await?.shard().cloned() else { return Ok(()) };
         self.publish_to(local.map.active().collect::<Vec<_>>(), deadline).await
     }
 
     /// Makes these shards adopt this node's catalog, in main.
-    pub(crate) async fn publish_to(
+    pub async fn publish_to(
         &self,
         shards: impl IntoIterator<Item = ShardId>,
         deadline: Instant,
@@ -98,7 +98,7 @@ impl Shards {
     }
 
     /// Fetches the catalog unless this node's map has this layout, which another shard has shown.
-    pub(crate) async fn await_layout(&self, layout: u64, deadline: Instant) -> Result<(), Failure> {
+    pub async fn await_layout(&self, layout: u64, deadline: Instant) -> Result<(), Failure> {
         if self.required()?.map.layout < layout { self.refresh(deadline).await } else { Ok(()) }
     }
 
@@ -106,7 +106,7 @@ impl Shards {
     ///
     /// # Errors
     /// Main or this shard has no leader.
-    pub(crate) async fn refresh(&self, deadline: Instant) -> Result<(), Failure> {
+    pub async fn refresh(&self, deadline: Instant) -> Result<(), Failure> {
         let (Some(local), asked) = (self.local(), Instant::now()) else { return Ok(()) };
         if local.id == MAIN {
             return self.read(deadline).await.map(drop);
@@ -130,7 +130,7 @@ impl Shards {
     ///
     /// # Errors
     /// There is a newer catalog, and this shard has no leader to adopt it.
-    pub(crate) async fn fetch_once(&self) -> Result<(), Failure> {
+    pub async fn fetch_once(&self) -> Result<(), Failure> {
         let Some(local) = self
             .local()
             .filter(|local| local.id != MAIN && local.recovered_as.is_none() && !self.has_fetched.load(Relaxed))
@@ -146,7 +146,7 @@ impl Shards {
     }
 
     /// Skips to a revision, unless this shard is there; returns its revision.
-    pub(crate) async fn raise(&self, to: u64, deadline: Instant) -> Result<u64, Failure> {
+    pub async fn raise(&self, to: u64, deadline: Instant) -> Result<u64, Failure> {
         if self.group.local().revision() < to {
             self.propose(ShardStep::Raise { to, if_at: None }, deadline).await?;
         }
@@ -154,7 +154,7 @@ impl Shards {
     }
 
     /// Skips to a revision that another shard has reached, so that this one's state as of then is final.
-    pub(crate) async fn catch_up(&self, revision: u64, deadline: Instant) -> Result<(), Failure> {
+    pub async fn catch_up(&self, revision: u64, deadline: Instant) -> Result<(), Failure> {
         if self.group.local().revision() < revision && self.is_reached(revision).await {
             self.raise(revision, deadline).await?;
         }
@@ -162,7 +162,7 @@ impl Shards {
     }
 
     /// Whether any shard has reached a revision, as far as they answer.
-    pub(crate) async fn is_reached(&self, revision: u64) -> bool {
+    pub async fn is_reached(&self, revision: u64) -> bool {
         let (Some(local), deadline) = (self.local(), Instant::now() + REVISION_TIMEOUT) else { return false };
         let writer = local.map.shard_of_revision(revision);
         let has_reached =

@@ -6,8 +6,8 @@ use tokio::sync::MutexGuard;
 use tokio::time::{Instant, timeout_at};
 
 use super::node::Shards;
-use crate::model::{AccessControl, AccessStep, Code, Definition, Failure, Write};
-use crate::store::View;
+use ddb_model::{AccessControl, AccessStep, Code, Definition, Failure, Write};
+use ddb_store::View;
 
 const MAX_CATALOG_BYTES: usize = 8 << 20;
 
@@ -32,7 +32,7 @@ pub(super) fn growth(write: &Write, access: &AccessControl) -> usize {
 }
 
 /// Refuses a catalog that is too large with this many bytes more.
-pub(crate) fn check_catalog_size(view: &View, added: usize) -> Result<(), Failure> {
+pub fn check_catalog_size(view: &View, added: usize) -> Result<(), Failure> {
     let limit = if (1..=SMALL_WRITE_BYTES).contains(&added) { 2 * MAX_CATALOG_BYTES } else { MAX_CATALOG_BYTES };
     if encoded_size(&view.shard_catalog()) + added <= limit {
         return Ok(());

@@ -13,8 +13,8 @@ use super::call::{Poll, Report};
 use super::link::lock;
 use super::node::Shards;
 use super::rollback::ROLLED_BACK;
-use crate::model::{Actor, Distribution, Failure, MAIN, MapChange, ShardId, ShardNodes};
-use crate::store::LocalShard;
+use ddb_model::{Actor, Distribution, Failure, MAIN, MapChange, ShardId, ShardNodes};
+use ddb_store::LocalShard;
 
 /// How often the shards are polled, and how often a node without shards looks whether it has got some.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

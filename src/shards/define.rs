@@ -11,11 +11,11 @@ use tokio::time::{Instant, sleep};
 use super::admin::check_active;
 use super::call::Define;
 use super::node::Shards;
-use crate::model::{
+use ddb_model::{
     Actor, Answer, Applied, Code, DefineAction, Distribution, Effect, Failure, IdempotencyKey, MAIN, MapChange,
     MoveKind, Principal, Reason, Refusal, Requester, SchemaUpdate, Write,
 };
-use crate::replication::blocking::read_error;
+use ddb_replication::blocking::read_error;
 
 /// The pause before a change is tried again after another one.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -32,7 +32,7 @@ impl Shards {
     }
 
     /// Changes the schema of the hashed table `name`, in one of its shards; or creates it in `target`, in main.
-    pub(crate) async fn define(
+    pub async fn define(
         &self,
         actor: &Actor,
         (name, target): (&str, Option<Distribution>),
@@ -54,7 +54,7 @@ impl Shards {
             if !(is_busy || was_changed)
                 || answer
                     .as_ref()
-                    .is_err_and(|failure| failure.fate == crate::model::WriteOutcome::Unknown && key.is_none())
+                    .is_err_and(|failure| failure.fate == ddb_model::WriteOutcome::Unknown && key.is_none())
             {
                 return answer;
             }

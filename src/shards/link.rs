@@ -19,13 +19,13 @@ use hyper_util::rt::TokioIo;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::call::decode_reply;
-use crate::model::{Code, Failure, ShardId, ShardNodes, io_message, without_scheme};
-use crate::mutants::{Mutant, on};
-use crate::world::{Network, Origin};
+use ddb_model::{Code, Failure, ShardId, ShardNodes, io_message, without_scheme};
+use ddb_mutants::{Mutant, on};
+use ddb_world::{Network, Origin};
 
 /// The header of a request from another shard: the id of the receiver's group, the version of the sender's catalog, the
 /// origin of the client, the move by which it was split, the sender's fencing token, and the cluster's name.
-pub(crate) const HEADER: HeaderName = HeaderName::from_static("ddb-shard");
+pub const HEADER: HeaderName = HeaderName::from_static("ddb-shard");
 
 /// The request for a node's `Pong`.
 pub(super) const PING: &str = "ping";
@@ -51,7 +51,7 @@ type Sender = SendRequest<UnsyncBoxBody<Bytes, io::Error>>;
 
 /// Which node of a shard may answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Freshness {
+pub enum Freshness {
     /// One that has a leader.
     Current,
     /// The same if there is one, else any.
@@ -60,15 +60,15 @@ pub(crate) enum Freshness {
 
 /// What a request tells about its sender.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Caller {
+pub struct Caller {
     /// The version of the sender's catalog.
-    pub(crate) version: u64,
+    pub version: u64,
     /// Where its client is.
-    pub(crate) origin: Origin,
+    pub origin: Origin,
     /// If it is one of several for the shards of a hashed table: that table's `split_id`.
-    pub(crate) split_id: Option<u64>,
+    pub split_id: Option<u64>,
     /// If the sender is in main: the hash of its group's id, which a recovery changes.
-    pub(crate) fencing_token: Option<u64>,
+    pub fencing_token: Option<u64>,
 }
 
 impl Caller {
@@ -87,12 +87,15 @@ impl Caller {
 
 /// A request without its body.
 #[derive(Clone)]
-pub(crate) struct Head {
-    pub(crate) method: Method,
+pub struct Head {
+    /// The HTTP method.
+    pub method: Method,
     /// With the query.
-    pub(crate) path: String,
-    pub(crate) headers: HeaderMap,
-    pub(crate) caller: Caller,
+    pub path: String,
+    /// The HTTP headers.
+    pub headers: HeaderMap,
+    /// For whom the request is sent.
+    pub caller: Caller,
 }
 
 impl Head {
@@ -104,21 +107,26 @@ impl Head {
 }
 
 /// The body of a request or of an answer.
-pub(crate) enum Body {
+pub enum Body {
+    /// All bytes at once.
     Whole(Bytes),
+    /// The bytes in chunks.
     Stream(BoxStream<'static, Result<Bytes, Failure>>),
 }
 
 /// An answer.
-pub(crate) struct Exchange {
-    pub(crate) status: StatusCode,
-    pub(crate) headers: HeaderMap,
-    pub(crate) body: Body,
+pub struct Exchange {
+    /// The HTTP status.
+    pub status: StatusCode,
+    /// The HTTP headers.
+    pub headers: HeaderMap,
+    /// The body, which may still be arriving.
+    pub body: Body,
 }
 
 /// A node of a shard.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Node {
+pub struct Node {
     pub(super) shard: ShardId,
     /// The random id of its group.
     pub(super) group: String,
@@ -126,7 +134,7 @@ pub(crate) struct Node {
 }
 
 /// A connection on which nothing has been sent yet.
-pub(crate) struct Connection {
+pub struct Connection {
     pub(super) node: Node,
     sender: Sender,
 }
@@ -138,7 +146,7 @@ type Latest<T> = Arc<tokio::sync::Mutex<Option<(Instant, T)>>>;
 type Found = (Option<Node>, Option<Node>);
 
 /// The connections of this node to other shards.
-pub(crate) struct Links {
+pub struct Links {
     network: Arc<dyn Network>,
     /// The cluster's name.
     cluster: String,
@@ -306,7 +314,7 @@ impl Links {
     ///
     /// # Errors
     /// `no_leader`, with an unknown outcome.
-    pub(crate) async fn send(
+    pub async fn send(
         self: &Arc<Self>,
         mut connection: Connection,
         head: Head,

@@ -13,11 +13,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::call::{CountRestored, Pull, Raise, ReadPiece};
 use super::link::lock;
 use super::node::{Progress, Shards};
-use crate::model::{
+use ddb_model::{
     Actor, Code, CopyPosition, Failure, MapChange, Move, MoveKind, MoveStatus, MoveStep, Reason, Refusal, ShardId,
     ShardStep,
 };
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 /// How long tables stay closed at the first attempt; twice as long at each further one, up to this many times.
 const CLOSED_TIME: Duration = Duration::from_millis(700);
@@ -92,7 +92,7 @@ impl Shards {
     }
 
     /// The move of tables, as far as this node knows it.
-    pub(crate) fn move_status(&self) -> Option<MoveStatus> {
+    pub fn move_status(&self) -> Option<MoveStatus> {
         let local = self.local()?;
         let (job, own) = local.map.table_move()?;
         let Progress { rows, total, problem } = lock(&self.progress).get(&job).cloned().unwrap_or_default();
@@ -300,7 +300,7 @@ impl Shards {
     }
 
     /// Makes the tables of a restore appear in all their shards at once; returns the write that does.
-    pub(crate) async fn close_restore(&self, job: u64, deadline: Instant) -> Result<MapChange, Failure> {
+    pub async fn close_restore(&self, job: u64, deadline: Instant) -> Result<MapChange, Failure> {
         self.change_map(&Actor::Trusted, MapChange::Advance { job, attempt: 0, step: MoveStep::Close }, deadline)
             .await?;
         self.closed_commit(job, deadline).await

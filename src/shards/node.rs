@@ -15,13 +15,13 @@ use super::call::{Call, decode_reply, invalid_call};
 use super::link::{Body, Caller, Connection, Exchange, Freshness, HEADER, Head, Links, Node};
 use super::shared_snapshot::SharedSnapshots;
 use super::snapshot::KeptViews;
-use crate::model::{
+use ddb_model::{
     Actor, Answer, Code, Failure, MAIN, MAX_SHARD, MapChange, Reason, Refusal, Requester, ShardId, ShardNodes,
     ShardState, ShardStep, Write, WriteOutcome,
 };
-use crate::protocol::decode_failure;
-use crate::replication::{Group, ReadWant};
-use crate::store::{LocalShard, View};
+use ddb_protocol::decode_failure;
+use ddb_replication::{Group, ReadWant};
+use ddb_store::{LocalShard, View};
 
 /// Stands for the id of a group that the sender does not know yet.
 pub(super) const UNKNOWN_GROUP: &str = "-";
@@ -36,9 +36,10 @@ pub(super) struct Progress {
 }
 
 /// The shards, as one node sees them.
-pub(crate) struct Shards {
+pub struct Shards {
     pub(super) group: Group,
-    pub(crate) links: Arc<Links>,
+    /// The connections to other shards.
+    pub links: Arc<Links>,
     /// Wakes the coordinator.
     pub(super) changed: Notify,
     /// Locked while this node adopts a catalog, and while it fetches one; with the time at which the last fetch began.
@@ -64,7 +65,7 @@ pub(crate) struct Shards {
 }
 
 /// The error for a number that no shard has.
-pub(crate) fn no_shard(shard: impl Into<u64>) -> Failure {
+pub fn no_shard(shard: impl Into<u64>) -> Failure {
     Refusal::from(Reason::NoSuchShard { shard: shard.into() }).into()
 }
 
@@ -74,7 +75,7 @@ pub(super) fn late(shard: ShardId) -> Failure {
 
 impl Shards {
     /// Starts the tasks of this node.
-    pub(crate) fn start(group: Group) -> Arc<Shards> {
+    pub fn start(group: Group) -> Arc<Shards> {
         let patience = Duration::from_millis(group.config().election_timeout_ms);
         let shards = Arc::new(Shards {
             links: Links::new(group.network(), group.config().cluster.clone(), patience),
@@ -98,7 +99,7 @@ impl Shards {
     }
 
     /// The state of this shard, as this node has it now.
-    pub(crate) fn local(&self) -> Option<Arc<LocalShard>> {
+    pub fn local(&self) -> Option<Arc<LocalShard>> {
         self.group.local().shard().cloned()
     }
 
@@ -106,7 +107,7 @@ impl Shards {
     ///
     /// # Errors
     /// `no_leader`, so that clients try again, or another node.
-    pub(crate) fn required(&self) -> Result<Arc<LocalShard>, Failure> {
+    pub fn required(&self) -> Result<Arc<LocalShard>, Failure> {
         let local = self.added()?;
         local.recovered_as.as_ref().and_then(|_| self.recovery_failure()).map_or(Ok(local), Err)
     }
@@ -121,22 +122,22 @@ impl Shards {
     }
 
     /// Whether this node is in main, or has asked that for the catalog since it started.
-    pub(crate) fn has_fetched(&self) -> bool {
+    pub fn has_fetched(&self) -> bool {
         self.group.config().shard == MAIN || self.has_fetched.load(std::sync::atomic::Ordering::Relaxed)
     }
 
     /// The number of this node's shard.
-    pub(crate) fn id(&self) -> ShardId {
+    pub fn id(&self) -> ShardId {
         self.local().map_or(self.group.config().shard, |local| local.id)
     }
 
     /// The version of this node's catalog; 0 without one.
-    pub(crate) fn version(&self) -> u64 {
+    pub fn version(&self) -> u64 {
         self.local().map_or(0, |local| local.map.version)
     }
 
     /// Waits until this node's catalog is newer than `version`. False if it is not by then.
-    pub(crate) async fn await_newer(&self, version: u64, until: Instant) -> bool {
+    pub async fn await_newer(&self, version: u64, until: Instant) -> bool {
         let newer = async {
             while let view = self.group.local()
                 && view.shard().is_none_or(|local| local.map.version <= version)
@@ -150,7 +151,7 @@ impl Shards {
     }
 
     /// All tables of this shard, by a default read.
-    pub(crate) async fn read(&self, deadline: Instant) -> Result<View, Failure> {
+    pub async fn read(&self, deadline: Instant) -> Result<View, Failure> {
         self.group.read(&Requester::trusted(), ReadWant::default(), deadline).await
     }
 
@@ -159,7 +160,7 @@ impl Shards {
     }
 
     /// Changes the map, in main; returns the revision, which this node has applied unless the time is up.
-    pub(crate) async fn change_map(&self, actor: &Actor, change: MapChange, deadline: Instant) -> Result<u64, Failure> {
+    pub async fn change_map(&self, actor: &Actor, change: MapChange, deadline: Instant) -> Result<u64, Failure> {
         let revision =
             self.group.propose(actor, Write::Shard(ShardStep::Change(change)), None, deadline).await?.revision;
         // The change is made in any case.
@@ -172,7 +173,7 @@ impl Shards {
     ///
     /// # Errors
     /// `forbidden` if it is not admitted, as a peer would not be.
-    pub(crate) fn admit(&self, header: Option<&[u8]>, has_key: bool) -> Result<Option<Caller>, Failure> {
+    pub fn admit(&self, header: Option<&[u8]>, has_key: bool) -> Result<Option<Caller>, Failure> {
         let Some(value) = header else { return Ok(None) };
         let refuse = |why: String| Err(Failure::new(Code::Forbidden, why));
         let Some((caller, group, cluster)) = Caller::parse(value) else {
@@ -198,7 +199,7 @@ impl Shards {
     ///
     /// # Errors
     /// `no_leader`, `shard_not_found`.
-    pub(crate) async fn connect(
+    pub async fn connect(
         &self,
         shard: ShardId,
         freshness: Freshness,
@@ -213,12 +214,12 @@ impl Shards {
     ///
     /// # Errors
     /// That of the call; `no_leader` or `timeout` without a reply.
-    pub(crate) async fn call<C: Call>(&self, shard: ShardId, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
+    pub async fn call<C: Call>(&self, shard: ShardId, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
         Ok(self.call_any(shard, Freshness::Current, call, deadline).await?.0)
     }
 
     /// As `call`; also returns the node that has replied.
-    pub(crate) async fn call_any<C: Call>(
+    pub async fn call_any<C: Call>(
         &self,
         shard: ShardId,
         freshness: Freshness,

@@ -8,12 +8,12 @@ use tokio::time::Instant;
 use super::call::{Propose, Raise};
 use super::catalog_limit::growth;
 use super::node::Shards;
-use crate::model::{
+use ddb_model::{
     AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, Reason, Refusal,
     Requester, TableRight, Write, WriteOutcome,
 };
-use crate::mutants::{Mutant, on};
-use crate::replication::blocking::read_error;
+use ddb_mutants::{Mutant, on};
+use ddb_replication::blocking::read_error;
 
 /// How long a write waits for a step that would follow later anyway.
 const FOLLOW_UP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -35,7 +35,7 @@ fn revokes(write: &Write) -> bool {
         Write::Access(AccessStep::PutUser { create, .. }) => !create,
         Write::Access(AccessStep::ChangeUser { revoke, password, .. }) => !revoke.is_empty() || password.is_some(),
         Write::Access(step) => !matches!(step, AccessStep::PutToken { .. } | AccessStep::Merge(_)),
-        write => matches!(write, Write::Restore(crate::model::RestoreStep::ShowAll { .. })),
+        write => matches!(write, Write::Restore(ddb_model::RestoreStep::ShowAll { .. })),
     }
 }
 
@@ -67,7 +67,7 @@ impl Shards {
     }
 
     /// What this shard has stored under an idempotency key: the digest of the request, and its answer.
-    pub(crate) async fn stored_answer(
+    pub async fn stored_answer(
         &self,
         actor: &Actor,
         key: Option<String>,
@@ -78,13 +78,7 @@ impl Shards {
     }
 
     /// Replicates a write in this shard.
-    pub(crate) async fn write(
-        &self,
-        actor: &Actor,
-        write: Write,
-        key: Option<IdempotencyKey>,
-        deadline: Instant,
-    ) -> Answer {
+    pub async fn write(&self, actor: &Actor, write: Write, key: Option<IdempotencyKey>, deadline: Instant) -> Answer {
         let (local, mut defined, mut new_names) = (self.required()?, Vec::new(), Vec::new());
         // It refuses nothing.
         let _ = write.each_need(&mut |need| {

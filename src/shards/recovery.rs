@@ -13,12 +13,12 @@ use super::call::{FollowMain, Rejoin};
 use super::link::{Caller, lock};
 use super::node::Shards;
 use super::rollback::{ROLLED_BACK, rolled_back};
-use crate::model::{
+use ddb_model::{
     Actor, Code, Failure, MAIN, MapChange, Placement, RecoveredShard, Refusal, ShardCatalog, ShardId, ShardNodes,
     ShardStep, Write, next_revision,
 };
-use crate::mutants::{Mutant, on};
-use crate::store::LocalShard;
+use ddb_mutants::{Mutant, on};
+use ddb_store::LocalShard;
 
 /// The timeout of an attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -29,7 +29,7 @@ fn token_of_main(local: &LocalShard) -> Option<u64> {
 
 impl Shards {
     /// What tells this node's requests from those of another main. One that is being recovered serves no client, and has none.
-    pub(crate) fn fencing_token(&self) -> Option<u64> {
+    pub fn fencing_token(&self) -> Option<u64> {
         self.local()
             .filter(|local| local.id == MAIN && local.recovered_as.is_none())
             .and_then(|local| token_of_main(&local))
@@ -46,7 +46,7 @@ impl Shards {
     }
 
     /// Why this shard serves nothing, if it was recovered and is not back yet.
-    pub(crate) fn recovery_failure(&self) -> Option<Failure> {
+    pub fn recovery_failure(&self) -> Option<Failure> {
         let local = self.local()?;
         let shard = local.id;
         if local.recovered_as.as_deref()? == ROLLED_BACK {
@@ -158,7 +158,7 @@ impl Shards {
     }
 
     /// Lets a recovered main go on without a shard; returns the revision.
-    pub(crate) async fn give_up(&self, actor: &Actor, id: ShardId, deadline: Instant) -> Result<u64, Failure> {
+    pub async fn give_up(&self, actor: &Actor, id: ShardId, deadline: Instant) -> Result<u64, Failure> {
         self.check_silent(id, deadline).await?;
         Ok(self.group.propose(actor, Write::Shard(ShardStep::GiveUp(id)), None, deadline).await?.revision)
     }

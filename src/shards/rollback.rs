@@ -4,8 +4,8 @@
 use tokio::time::Instant;
 
 use super::node::Shards;
-use crate::model::{Code, Failure, Placement, ShardId, ShardMap, ShardStep};
-use crate::store::LocalShard;
+use ddb_model::{Code, Failure, Placement, ShardId, ShardMap, ShardStep};
+use ddb_store::LocalShard;
 
 /// Takes the place of a recovered group's id. No catalog has it, so the shard adopts none.
 pub(super) const ROLLED_BACK: &str = "rolled-back";

@@ -11,8 +11,8 @@ use super::call::{Borrow, Loan};
 use super::link::lock;
 use super::node::Shards;
 use super::snapshot::Snapshot;
-use crate::model::{Code, Failure, ShardId, ShardMap};
-use crate::mutants::{Mutant, on};
+use ddb_model::{Code, Failure, ShardId, ShardMap};
+use ddb_mutants::{Mutant, on};
 
 /// Under writes, the pause after a snapshot is this many times as long as it took, up to the longest.
 const PAUSE_FACTOR: u32 = 4;
@@ -36,7 +36,7 @@ pub(super) struct SharedSnapshots(Mutex<BTreeMap<BTreeSet<ShardId>, Turn>>);
 
 impl Shards {
     /// As `snapshot`, for a read that may share it.
-    pub(crate) async fn shared_snapshot(
+    pub async fn shared_snapshot(
         self: &Arc<Self>,
         select: impl Fn(&ShardMap) -> Result<BTreeSet<ShardId>, Failure>,
         is_stale: bool,

@@ -17,12 +17,12 @@ use tokio::time::{Instant, sleep, timeout};
 use super::call::{Borrow, Call, Confirm, Held, Hold, Loan, NextChunk, Renew};
 use super::link::{Freshness, Node, lock};
 use super::node::Shards;
-use crate::model::{Code, Failure, ShardId, ShardMap, ShardStep};
-use crate::mutants::{Mutant, on};
-use crate::replication::HoldScope;
-use crate::replication::blocking::blocking;
-use crate::store::{LocalShard, View};
-use crate::world::{random_u64, spawn_low_priority};
+use ddb_model::{Code, Failure, ShardId, ShardMap, ShardStep};
+use ddb_mutants::{Mutant, on};
+use ddb_replication::HoldScope;
+use ddb_replication::blocking::blocking;
+use ddb_store::{LocalShard, View};
+use ddb_world::{random_u64, spawn_low_priority};
 
 /// How long a view is kept after it was last renewed, and how often it is renewed.
 const LEASE: Duration = Duration::from_secs(30);
@@ -41,7 +41,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What is read from a view, piece by piece.
-pub(crate) type Chunks = Box<dyn Iterator<Item = Result<Vec<u8>, Failure>> + Send>;
+pub type Chunks = Box<dyn Iterator<Item = Result<Vec<u8>, Failure>> + Send>;
 
 struct KeptView {
     view: View,
@@ -104,23 +104,25 @@ impl KeptViews {
 }
 
 /// The view of one shard in a snapshot.
-pub(crate) struct Part {
-    pub(crate) shard: ShardId,
+pub struct Part {
+    pub shard: ShardId,
     /// Its changes up to this revision are in the snapshot.
-    pub(crate) revision: u64,
+    pub revision: u64,
     node: Node,
     next_chunk: u64,
 }
 
 /// The views of several shards at one instant. They are kept until this is dropped.
-pub(crate) struct Snapshot {
+pub struct Snapshot {
     shards: Arc<Shards>,
-    pub(crate) token: u64,
+    /// Identifies the snapshot in calls to its shards.
+    pub token: u64,
     /// All writes up to this revision are in it, and no later one.
-    pub(crate) revision: u64,
-    pub(crate) parts: Vec<Part>,
+    pub revision: u64,
+    /// One part for each shard.
+    pub parts: Vec<Part>,
     /// Where its tables are.
-    pub(crate) local: Arc<LocalShard>,
+    pub local: Arc<LocalShard>,
     /// If it is borrowed: from which node, and under which lease.
     lender: Option<(Node, u64)>,
     renewal: Option<JoinHandle<()>>,
@@ -128,12 +130,12 @@ pub(crate) struct Snapshot {
 
 impl Snapshot {
     /// Calls the node that keeps a part.
-    pub(crate) async fn call<C: Call>(&self, part: usize, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
+    pub async fn call<C: Call>(&self, part: usize, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
         self.shards.call_node(&self.parts[part].node, call, deadline).await
     }
 
     /// The next chunk of what is read from a part.
-    pub(crate) async fn next_chunk(&mut self, part: usize) -> Result<Option<Bytes>, Failure> {
+    pub async fn next_chunk(&mut self, part: usize) -> Result<Option<Bytes>, Failure> {
         let call = NextChunk { token: self.token, stream: 0, number: self.parts[part].next_chunk };
         self.parts[part].next_chunk += 1;
         self.call(part, &call, Instant::now() + CHUNK_TIMEOUT).await
@@ -159,19 +161,20 @@ impl Snapshot {
 }
 
 /// Reads one of several streams from a part of a snapshot.
-pub(crate) struct ChunkReader {
+pub struct ChunkReader {
     snapshot: Arc<Snapshot>,
     part: usize,
     call: NextChunk,
 }
 
 impl ChunkReader {
-    pub(crate) fn new(snapshot: &Arc<Snapshot>, part: usize, stream: u64) -> ChunkReader {
+    /// Reads a stream of the part with this index.
+    pub fn new(snapshot: &Arc<Snapshot>, part: usize, stream: u64) -> ChunkReader {
         ChunkReader { snapshot: snapshot.clone(), part, call: NextChunk { token: snapshot.token, stream, number: 0 } }
     }
 
     /// The next chunk, which there must be.
-    pub(crate) async fn next(&mut self) -> Result<Bytes, Failure> {
+    pub async fn next(&mut self) -> Result<Bytes, Failure> {
         let chunk = self.snapshot.call(self.part, &self.call, Instant::now() + CHUNK_TIMEOUT).await?;
         self.call.number += 1;
         chunk.ok_or_else(|| Failure::internal("a shard ended early"))
@@ -193,7 +196,7 @@ impl Shards {
     ///
     /// # Errors
     /// That of `select`; one of the shards has no leader; `timeout`.
-    pub(crate) async fn snapshot(
+    pub async fn snapshot(
         self: &Arc<Self>,
         select: impl Fn(&ShardMap) -> Result<BTreeSet<ShardId>, Failure>,
         is_stale: bool,
@@ -338,7 +341,7 @@ impl Shards {
     }
 
     /// Begins to read the view under a token: `open` makes the chunks, and the reply to the call.
-    pub(crate) async fn open_view<T: Send + 'static>(
+    pub async fn open_view<T: Send + 'static>(
         &self,
         token: u64,
         open: impl FnOnce(View) -> Result<(Chunks, T), Failure> + Send + 'static,
@@ -349,12 +352,12 @@ impl Shards {
     }
 
     /// The view under a token.
-    pub(crate) fn kept_view(&self, token: u64) -> Result<View, Failure> {
+    pub fn kept_view(&self, token: u64) -> Result<View, Failure> {
         Ok(lock(&self.views.0).get(&token).ok_or_else(expired)?.view.clone())
     }
 
     /// Keeps chunks for a `ChunkReader`, instead of those that the stream had.
-    pub(crate) fn keep_stream(&self, token: u64, stream: u64, chunks: Chunks) -> Result<(), Failure> {
+    pub fn keep_stream(&self, token: u64, stream: u64, chunks: Chunks) -> Result<(), Failure> {
         lock(&self.views.0).get_mut(&token).ok_or_else(expired)?.streams.insert(stream, (chunks, 0));
         Ok(())
     }

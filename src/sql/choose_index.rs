@@ -5,7 +5,7 @@
 use std::cmp::Ordering;
 use std::ffi::c_int;
 
-use crate::model::{ColumnType, IndexState, Table};
+use ddb_model::{ColumnType, IndexState, Table};
 
 /// A column of a virtual table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

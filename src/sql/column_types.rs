@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sqlite3_parser::dialect::TokenType::{TK_AS, TK_DOT, TK_ID, TK_LP};
 
 use super::lexer::Tokens;
-use crate::model::{ColumnType, Table};
+use ddb_model::{ColumnType, Table};
 
 /// A qualifier that stands for more tables than this says nothing.
 const MAX_TABLES_PER_ALIAS: usize = 8;

@@ -15,8 +15,8 @@ use super::hints::PlanHints;
 use super::moment;
 use super::notes::Notes;
 use super::parameters::Parameters;
-use crate::model::{SqlColumn, Table};
-use crate::store::{AllSchemas, View};
+use ddb_model::{SqlColumn, Table};
+use ddb_store::{AllSchemas, View};
 
 /// The most statements that stay prepared in a connection.
 pub(super) const MAX_STATEMENTS: usize = 16;

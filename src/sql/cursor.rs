@@ -22,8 +22,8 @@ use super::rows_to_read::{BYTES_PER_VALUE, RowsToRead, Sought, combined_bytes, r
 use super::value;
 use super::vtab::Source;
 use super::watchdog::spare_next_allocation;
-use crate::model::{ColumnType, Failure};
-use crate::store::{RowCursor, StoreError, View};
+use ddb_model::{ColumnType, Failure};
+use ddb_store::{RowCursor, StoreError, View};
 
 /// The number of skipped rows between checks whether the query has to end: SQLite does not check while it gets no rows.
 const LOOK: u32 = 1_000;

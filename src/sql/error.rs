@@ -8,8 +8,8 @@ use super::authorizer;
 use super::authorizer::{Denied, SCHEMA};
 use super::cancellation::{Ended, QueryCancellation};
 use super::notes::Notes;
-use crate::model::{Code, Detail, Failure, Position, SqlErrorKind, Table, suggestion};
-use crate::store::{StoreError, View};
+use ddb_model::{Code, Detail, Failure, Position, SqlErrorKind, Table, suggestion};
+use ddb_store::{StoreError, View};
 
 /// Why a query has no complete answer.
 #[derive(Debug, thiserror::Error)]

@@ -7,8 +7,8 @@ use sqlite3_parser::dialect::TokenType::{TK_EOF, TK_EQ, TK_LP, TK_PRAGMA, TK_RP,
 use super::cancellation::QueryCancellation;
 use super::error::{SqlError, ended};
 use super::lexer::Tokens;
-use crate::model::{ColumnType, Failure, Need, SqlColumn, TableRight, Value};
-use crate::store::View;
+use ddb_model::{ColumnType, Failure, Need, SqlColumn, TableRight, Value};
+use ddb_store::View;
 
 /// The statement.
 #[derive(Debug)]

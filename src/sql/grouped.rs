@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use super::choose_index::VtabColumn;
 use super::memory::Reservation;
 use super::value;
-use crate::model::{ColumnType, Table, ValueRef};
-use crate::store::{RowCursor, StoreError, read_value, write_value};
+use ddb_model::{ColumnType, Table, ValueRef};
+use ddb_store::{RowCursor, StoreError, read_value, write_value};
 
 /// The most memory for grouped rows, for all queries of this process together.
 const MEMORY: usize = if cfg!(test) { 1 << 20 } else { 64 << 20 };

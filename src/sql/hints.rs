@@ -11,7 +11,7 @@ use sqlite3_parser::dialect::TokenType::{
 };
 
 use super::lexer::Tokens;
-use crate::model::Table;
+use ddb_model::Table;
 
 /// Facts about the text of a statement.
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use rusqlite::Connection;
 
 use super::tests::{QUERIES, Spec, TABLES, ask, same, tables_of};
-use crate::store::View;
+use ddb_store::View;
 
 /// Two tables with all kinds of columns, and values that are easily confused.
 const MIXED: [Spec; 2] = [("t", COLUMNS, ROWS), ("u", COLUMNS, ROWS)];

@@ -17,7 +17,7 @@ use sqlite3_parser::dialect::TokenType::{
 use super::column_types::ColumnTypes;
 use super::lexer::Tokens;
 use super::moment::{COLLATION, is_relative};
-use crate::model::{ColumnType, Table};
+use ddb_model::{ColumnType, Table};
 
 /// What is added after a token. It is removed from the names of result columns.
 pub(super) const COLLATE: &str = " COLLATE [INSTANT]";

@@ -9,7 +9,7 @@ use sqlite3_parser::lexer::Splitter as _;
 use sqlite3_parser::lexer::sql::{Error, Tokenizer};
 
 use super::memory::{Budget, Reservation};
-use crate::model::{Failure, normalize_name};
+use ddb_model::{Failure, normalize_name};
 
 /// The tokens of a longer text are counted first, so that no more memory is taken than they need.
 const SHORT_TEXT_BYTES: usize = 8 << 10;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::tests::{Collected, LONG, ask, ask_within};
 use super::{QueryCancellation, run};
-use crate::model::{Cell, Code, ColumnSpec, Precondition, Proposal, PutMode, SqlParams, SqlQuery, Value, Write};
-use crate::store::{RaftMetadata, Store, View};
+use ddb_model::{Cell, Code, ColumnSpec, Precondition, Proposal, PutMode, SqlParams, SqlQuery, Value, Write};
+use ddb_store::{RaftMetadata, Store, View};
 
 const ROWS: i64 = 12_000;
 

@@ -4,8 +4,8 @@ use rusqlite::Connection;
 
 use super::QueryCancellation;
 use super::tests::{LONG, Spec, ask, ask_within, tables_of};
-use crate::model::{Failure, SqlParams, Value};
-use crate::store::View;
+use ddb_model::{Failure, SqlParams, Value};
+use ddb_store::View;
 
 const EVENTS: Spec = (
     "events",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicIsize, AtomicUsize};
 
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// The most memory for all SQL of this process.
 const POOL_BYTES: usize = 256 << 20;
@@ -106,7 +106,8 @@ impl Reservation {
     }
 
     /// Grows to this size, if it is smaller.
-    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub fn grow_to(&mut self, bytes: usize) -> Result<(), Failure> {
         if bytes > self.bytes { self.grow(bytes - self.bytes) } else { Ok(()) }
     }
 

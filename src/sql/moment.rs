@@ -12,7 +12,7 @@ use rusqlite::{Connection, Result};
 
 use super::connection::Shared;
 use super::parameters::any_text;
-use crate::model::{SqlParams, instant, is_date, relative_time, span_ms, utc};
+use ddb_model::{SqlParams, instant, is_date, relative_time, span_ms, utc};
 
 /// The collation of columns with the type timestamp.
 pub(super) const COLLATION: &str = "INSTANT";

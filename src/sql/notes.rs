@@ -10,8 +10,8 @@ use super::read_set::ReadSet;
 use super::remote::Remote;
 use super::script::LastWrite;
 use super::type_probe::TypeProbe;
-use crate::model::Failure;
-use crate::store::StoreError;
+use ddb_model::Failure;
+use ddb_store::StoreError;
 
 /// The most warnings for a request.
 const MAX_WARNINGS: usize = 100;

@@ -7,7 +7,7 @@ use rusqlite::Statement;
 use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
 
 use super::lexer::Tokens;
-use crate::model::{SqlParams, Value};
+use ddb_model::{SqlParams, Value};
 
 /// Up to this many uses, parameters stay as they are written.
 const MAX_KEPT: usize = 500;

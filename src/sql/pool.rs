@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
 use super::connection::SqlConnection;
-use crate::store::View;
+use ddb_store::View;
 
 /// The most idle connections, and the longest text for which one is kept.
 const MAX_IDLE: usize = 128;

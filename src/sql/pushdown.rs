@@ -6,8 +6,8 @@
 use super::choose_index::{Asked, Sign, VtabColumn};
 use super::read_plan::Comparison;
 use super::rows_to_read::{Sought, filter};
-use crate::model::{ColumnType, Filter, Table, Value, ValueRef, compare_numbers};
-use crate::store::{RowCursor, StoreError};
+use ddb_model::{ColumnType, Filter, Table, Value, ValueRef, compare_numbers};
+use ddb_store::{RowCursor, StoreError};
 
 /// The conditions to test on each row, except those that the plan already ensures.
 pub(super) fn tested(table: &Table, asked: &[Asked], taken: &[Asked]) -> Vec<Asked> {

@@ -4,7 +4,7 @@
 //! the plan is found again; it is never parsed.
 
 use super::choose_index::{Sign, VtabColumn};
-use crate::model::Table;
+use ddb_model::Table;
 
 /// A comparison of a column with a value that is known when the cursor starts.
 pub(super) type Comparison = (VtabColumn, Sign);

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::rows_to_read::apart;
-use crate::model::{Filter, KeyRange, RangeRead, Thresholds};
+use ddb_model::{Filter, KeyRange, RangeRead, Thresholds};
 
 /// The size that the ranges are reduced to once they have twice as much.
 const MAX_BYTES: usize = 512 << 10;
@@ -82,7 +82,7 @@ impl ReadRanges {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Op, RowKey};
+    use ddb_model::{Op, RowKey};
 
     #[test]
     fn many_ranges_and_filters_are_merged_into_few_that_cover_them() {

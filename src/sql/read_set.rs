@@ -8,11 +8,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::read_ranges::ReadRanges;
 use super::rows_to_read::RowsToRead;
 use super::shard_keys::ShardKeys;
-use crate::model::{
+use ddb_model::{
     Filter, Guard, KeyRange, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION, Table,
     Thresholds,
 };
-use crate::store::{RowState, StoreError, View};
+use ddb_store::{RowState, StoreError, View};
 
 /// The reads of a script so far, by table name.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags};
 
-use crate::model::{Code, ColumnType, Failure, excerpt, nearest};
+use ddb_model::{Code, ColumnType, Failure, excerpt, nearest};
 
 /// The size of the pieces, and how many of them are produced in advance.
 const PIECE_BYTES: usize = 64 << 10;
@@ -226,7 +226,7 @@ mod tests {
     fn a_table_is_read_with_its_types_and_a_missing_one_is_named() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("school.db");
-        crate::sql::allocator::install();
+        crate::allocator::install();
         let made = Connection::open(&path).unwrap();
         made.execute_batch(
             "CREATE TABLE pupils (id INTEGER PRIMARY KEY, name TEXT, grade REAL, photo BLOB);

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::memory::{Budget, Reservation};
 use super::pushdown::Test;
 use super::rows_to_read::RowsToRead;
-use crate::model::{Failure, KeyRange, Row, RowIdPlan, RowKey, SqlQuery, Table, Value};
-use crate::store::{Examined, RowCursor, StoreError, View};
+use ddb_model::{Failure, KeyRange, Row, RowIdPlan, RowKey, SqlQuery, Table, Value};
+use ddb_store::{Examined, RowCursor, StoreError, View};
 
 /// A table is fetched whole once it was asked for this often, and once more for each this many of its rows.
 const LOOKUPS_BEFORE_COPY: u64 = 2;

@@ -11,8 +11,8 @@ use super::remote::{Fetch, Groups, RemoteRows, RemoteTables};
 use super::run::{Answered, Sink, run, run_with};
 use super::simple_select::SimpleSelect;
 use super::split_aggregates::{PARTIAL, Split};
-use crate::model::{Code, ColumnType, Failure, Row, RowKey, SqlColumn, SqlQuery, Table, Value};
-use crate::store::View;
+use ddb_model::{Code, ColumnType, Failure, Row, RowKey, SqlColumn, SqlQuery, Table, Value};
+use ddb_store::View;
 
 /// The memory for a group besides its values.
 const BYTES_PER_GROUP: usize = 32;

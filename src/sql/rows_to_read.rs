@@ -6,10 +6,10 @@
 use super::choose_index::Sign;
 use super::moment;
 use super::read_plan::{Comparison, ReadPlan};
-use crate::model::{
+use ddb_model::{
     ColumnType, Condition, Filter, IndexPlan, KeyRange, Op, RowIdPlan, RowKey, Table, Value, encode_base64,
 };
-use crate::store::{RowCursor, StoreError, View};
+use ddb_store::{RowCursor, StoreError, View};
 
 /// The most combinations of values from several lists that are looked up one by one.
 const MOST_CHOICES: usize = 100_000;
@@ -255,8 +255,8 @@ fn by_number(sign: Sign, value: &Value) -> Narrowed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ColumnSpec, IndexSpec};
-    use crate::sql::choose_index::VtabColumn;
+    use crate::choose_index::VtabColumn;
+    use ddb_model::{ColumnSpec, IndexSpec};
 
     #[test]
     fn conditions_on_the_row_id_say_what_to_read() {

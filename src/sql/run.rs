@@ -19,8 +19,8 @@ use super::session::{Query, Session};
 use super::text_cache::TextCache;
 use super::watchdog::supervise;
 use super::{shortcut, value, words};
-use crate::model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
-use crate::store::View;
+use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
+use ddb_store::View;
 
 /// Receives an answer. Each method returns whether to continue.
 pub trait Sink {

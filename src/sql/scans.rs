@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use super::read_plan::ReadPlan;
-use crate::model::Table;
+use ddb_model::Table;
 
 /// How a query reads a table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -27,8 +27,8 @@ use super::parameters::Parameters;
 use super::pool::{self, PoolKey};
 use super::vtab::Registration;
 use super::{instants, value_limit, vtab};
-use crate::model::{ColumnType, SqlColumn, Table};
-use crate::store::View;
+use ddb_model::{ColumnType, SqlColumn, Table};
+use ddb_store::View;
 
 /// The tables of a statement, the hints for their plans, and whether it is complex.
 type Registered = (Vec<Arc<Table>>, Arc<PlanHints>, bool);

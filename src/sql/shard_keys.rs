@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::rows_to_read::RowsToRead;
-use crate::model::{Code, Distribution, Failure, KeyRange, Reason, Refusal, RowIdPlan, RowKey, Table};
-use crate::store::LocalShard;
+use ddb_model::{Code, Distribution, Failure, KeyRange, Reason, Refusal, RowIdPlan, RowKey, Table};
+use ddb_store::LocalShard;
 
 #[derive(Default)]
 struct Used {
@@ -71,7 +71,7 @@ impl ShardKeys {
         let Some(distribution) = self.hashed(table) else { return };
         match reach {
             RowsToRead::Rows(RowIdPlan::Point(keys)) => keys.iter().for_each(|key| self.note_row(table, key)),
-            RowsToRead::Rows(RowIdPlan::Range(range)) if table.ids() == crate::model::Ids::Text => {
+            RowsToRead::Rows(RowIdPlan::Range(range)) if table.ids() == ddb_model::Ids::Text => {
                 self.note_key(table, distribution, key_of_range(distribution, range).as_deref());
             }
             _ => self.note_key(table, distribution, None),

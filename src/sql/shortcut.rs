@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::lexer::Tokens;
 use super::words::word;
-use crate::model::{ColumnType, IndexPlan, KeyRange, MAX_INDEXED_BYTES, Order, Table, Value};
-use crate::store::{StoreError, View};
+use ddb_model::{ColumnType, IndexPlan, KeyRange, MAX_INDEXED_BYTES, Order, Table, Value};
+use ddb_store::{StoreError, View};
 
 /// A value that a query asks for.
 #[derive(Debug, PartialEq)]

@@ -6,7 +6,7 @@ use std::ops::Range;
 use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::lexer::Tokens;
-use crate::model::{Filter, Op, SqlParams, Value};
+use ddb_model::{Filter, Op, SqlParams, Value};
 
 /// Longer queries are not looked at.
 const MAX_TOKENS: usize = 5_000;
@@ -150,8 +150,8 @@ pub(super) fn parameters(tokens: &Tokens<'_>) -> Vec<Parameter> {
 
 #[cfg(test)]
 mod tests {
-    use crate::model::{SqlParams, Value};
-    use crate::sql::TableReferences;
+    use crate::TableReferences;
+    use ddb_model::{SqlParams, Value};
 
     #[test]
     fn an_id_counts_only_if_all_rows_must_have_it() {

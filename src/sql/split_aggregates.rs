@@ -9,7 +9,7 @@ use sqlite3_parser::dialect::TokenType::*;
 use super::functions::PARTIAL_SUM;
 use super::lexer::Tokens;
 use super::simple_select::{Parameter, SimpleSelect, parameters};
-use crate::model::{Column, ColumnType, SqlParams, SqlQuery, Table, Value};
+use ddb_model::{Column, ColumnType, SqlParams, SqlQuery, Table, Value};
 
 /// The beginning of the names of partial aggregates.
 pub(super) const PARTIAL: &str = "_partial";

@@ -10,7 +10,7 @@ use super::lexer::{Tokens, with_normalized_names};
 use super::memory::Budget;
 use super::simple_select::{IdCondition, SimpleSelect};
 use super::text_cache::TextCache;
-use crate::model::{Failure, Filter, SqlParams, placement_key};
+use ddb_model::{Failure, Filter, SqlParams, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
 const MAX_DEPTH: usize = 2_000;

@@ -7,11 +7,11 @@ use rusqlite::Connection;
 
 use super::session::columns;
 use super::{QueryCancellation, Sink, SqlError, moment, run, value};
-use crate::model::{
+use ddb_model::{
     Cell, Code, ColumnSpec, Failure, IndexSpec, Precondition, Proposal, PutMode, SqlColumn, SqlParams, SqlQuery, Value,
     Write,
 };
-use crate::store::{RaftMetadata, Store, View};
+use ddb_store::{RaftMetadata, Store, View};
 
 /// A table, its columns, and its rows as JSON: the row id, then a value a column.
 pub(super) type Spec = (&'static str, &'static [&'static str], &'static [&'static str]);
@@ -293,8 +293,8 @@ fn columns_have_their_names_and_types_and_rows_their_revision() {
     assert_eq!(ask(&view, "SELECT * FROM teachers").unwrap().columns[0].name, "row_id");
 }
 
-fn key(view: &View, table: &str, id: &str) -> crate::model::RowKey {
-    crate::model::RowKey::new(&view.table(table).unwrap(), id).unwrap()
+fn key(view: &View, table: &str, id: &str) -> ddb_model::RowKey {
+    ddb_model::RowKey::new(&view.table(table).unwrap(), id).unwrap()
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 use rusqlite::types::{ToSqlOutput, Value as Owned};
 
 use super::value;
-use crate::model::{ColumnType, Value, ValueRef};
+use ddb_model::{ColumnType, Value, ValueRef};
 
 /// Follows an array or object in `Marking::Equivalent`. It is a space for JSON.
 const JSON_MARK: char = '\t';

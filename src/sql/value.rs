@@ -7,9 +7,9 @@ use rusqlite::types::{ToSqlOutput, Value as Owned, ValueRef};
 
 use super::choose_index::VtabColumn;
 use super::moment;
-use crate::model;
-use crate::model::{ColumnType, Decimal, Value};
-use crate::store::{RowCursor, StoreError};
+use ddb_model as model;
+use ddb_model::{ColumnType, Decimal, Value};
+use ddb_store::{RowCursor, StoreError};
 
 /// Converts a value of a column of type `kind` for SQLite.
 pub(super) fn shown<'v>(kind: ColumnType, value: impl Into<model::ValueRef<'v>>) -> ToSqlOutput<'v> {

@@ -10,7 +10,7 @@ use sqlite3_parser::dialect::TokenType::{
 
 use super::authorizer::LENGTH;
 use super::lexer::Tokens;
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// The most for the number of operations times the length of a value.
 const MAX_WORK_BYTES: u64 = 16 << 30;

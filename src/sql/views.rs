@@ -8,7 +8,7 @@ use super::instants::{COLLATE, collate};
 use super::lexer::Tokens;
 use super::read_sqlite_file::quoted;
 use super::session::Session;
-use crate::model::{Table, ViewDefinition};
+use ddb_model::{Table, ViewDefinition};
 
 /// The statement that creates a view with this query.
 pub(super) fn create_view(name: &str, view: &ViewDefinition, select: &str) -> String {

@@ -25,7 +25,7 @@ use super::notes::Notes;
 use super::read_plan::ReadPlan;
 use super::watchdog::spare_next_allocation;
 use super::{grouped, moment, pushdown};
-use crate::model::{ColumnType, Table};
+use ddb_model::{ColumnType, Table};
 
 /// A table in a connection.
 pub(super) struct Registration {

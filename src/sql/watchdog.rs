@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::cancellation::QueryCancellation;
 use super::error::{bad, ended};
 use super::memory::{Budget, heap_has_room};
-use crate::model::Failure;
+use ddb_model::Failure;
 
 /// Allocations fail this deep in the stack.
 const MAX_DEPTH_BYTES: usize = 1 << 20;

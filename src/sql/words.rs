@@ -7,7 +7,7 @@ use sqlite3_parser::dialect::TokenType::{TK_IN, TK_LP, TK_RP, TK_STRING, TK_VARI
 
 use super::lexer::{Tokens, is_word, lex, unquote};
 use super::memory::Reservation;
-use crate::model::{Failure, SqlParams, Value};
+use ddb_model::{Failure, SqlParams, Value};
 
 const BOUNDS: [&str; 5] = ["<", "<=", ">", ">=", "between"];
 const EQUALS: [&str; 4] = ["=", "==", "<>", "!="];
@@ -119,7 +119,7 @@ pub(super) fn spelled(text: &str, memory: &mut Reservation) -> Result<HashSet<St
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sql::memory::Budget;
+    use crate::memory::Budget;
 
     fn tokens(query: &str) -> Tokens<'_> {
         Tokens::new(query, &Budget::default()).unwrap()

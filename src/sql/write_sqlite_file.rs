@@ -9,7 +9,7 @@ use rusqlite::types::ToSqlOutput;
 use rusqlite::{Connection, params_from_iter};
 
 use super::read_sqlite_file::quoted;
-use crate::model::{Code, ColumnType, Failure, Value, decode_base64};
+use ddb_model::{Code, ColumnType, Failure, Value, decode_base64};
 
 /// How long to wait for a lock that another program holds on the file.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);

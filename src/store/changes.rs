@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::model::{Changed, RevisionChanges, Row, RowChange, RowKey, SchemaChange, Table, Value};
+use ddb_model::{Changed, RevisionChanges, Row, RowChange, RowKey, SchemaChange, Table, Value};
 
 use super::StoreError;
 use super::engine::change_log::{Chunk, ChunkScan};
@@ -144,7 +144,8 @@ pub struct Changes {
 
 impl Changes {
     /// The same with rows that have no values.
-    pub(crate) fn without_values(self) -> Changes {
+    #[doc(hidden)]
+    pub fn without_values(self) -> Changes {
         Changes { has_values: false, ..self }
     }
 

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use crate::model::{Condition, Ids, KeyRange, Row, RowKey, Table, ValueRef};
+use ddb_model::{Condition, Ids, KeyRange, Row, RowKey, Table, ValueRef};
 
 use super::StoreError;
 use super::engine::snapshot::{Merge, Snapshot};

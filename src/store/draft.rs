@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Need, Refusal, RowKey, Table, Write};
+use ddb_model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Need, Refusal, RowKey, Table, Write};
 
 use super::StoreError;
 use super::engine::snapshot::Snapshot;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{Condition, KeyRange, Row, RowKey, Table};
+use ddb_model::{Condition, KeyRange, Row, RowKey, Table};
 
 use super::StoreError;
 use super::cursor::RowCursor;

@@ -6,7 +6,7 @@
 
 use super::transfer::stream::{FrameWriter, end_frame, parse};
 use super::{RaftMetadata, Store, StoreError, View};
-use crate::model::{Cell, ColumnSpec, IndexSpec, Precondition, Proposal, PutMode, RowKey, Write};
+use ddb_model::{Cell, ColumnSpec, IndexSpec, Precondition, Proposal, PutMode, RowKey, Write};
 
 /// A store with a table, an index, and some rows.
 fn source() -> Store {
@@ -112,7 +112,7 @@ fn read_all(view: &View) -> Result<(), StoreError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fuzz::{altered, altered_some};
+    use ddb_testing::fuzz::{altered, altered_some};
 
     #[test]
     fn no_altered_stream_becomes_a_store() {

@@ -9,8 +9,8 @@ use std::time::Duration;
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
-use crate::disk::{File, RealFile, check_completed, fail_point};
-use crate::model::{AccessControl, Actor, Answer, AuthMode, Proposal, Write};
+use ddb_disk::{File, RealFile, check_completed, fail_point};
+use ddb_model::{AccessControl, Actor, Answer, AuthMode, Proposal, Write};
 
 use super::StoreError;
 use super::engine::backend::Backend;
@@ -86,7 +86,7 @@ impl Store {
     /// # Errors
     /// The file cannot be written.
     pub fn temporary(file: std::fs::File) -> Result<Store, StoreError> {
-        Store::in_file(Box::new(crate::disk::RealFile(file)))
+        Store::in_file(Box::new(ddb_disk::RealFile(file)))
     }
 
     fn with_backend(backend: impl StorageBackend) -> Result<Store, StoreError> {
@@ -123,7 +123,8 @@ impl Store {
     }
 
     /// As `apply_for`; also returns the running checksum before the first proposal and after each.
-    pub(crate) fn apply_checksummed<'p>(
+    #[doc(hidden)]
+    pub fn apply_checksummed<'p>(
         &self,
         proposals: impl Iterator<Item = (&'p Actor, &'p Proposal)> + Clone,
         marks: RaftMetadata,

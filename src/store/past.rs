@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::model::{Code, Failure, RowKey, Table, is_hidden};
+use ddb_model::{Code, Failure, RowKey, Table, is_hidden};
 
 use super::StoreError;
 use super::changes::Records;

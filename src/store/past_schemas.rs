@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::{Need, Principal, RowMigration, SchemaChange, Table, is_hidden};
+use ddb_model::{Need, Principal, RowMigration, SchemaChange, Table, is_hidden};
 
 use super::StoreError;
 use super::changes::Records;
@@ -98,7 +98,8 @@ impl View {
     }
 
     /// Whether the history has an earlier schema of this table.
-    pub(crate) fn was_altered(&self, table: &Table) -> Result<bool, StoreError> {
+    #[doc(hidden)]
+    pub fn was_altered(&self, table: &Table) -> Result<bool, StoreError> {
         Ok(schemas_after(self.snapshot(), table.id, 0)?.next().is_some())
     }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::tables::keys;
 use super::tables::records::digest_if_later;
 use super::{Draft, StoreError, View};
-use crate::model::{Guard, RowKey, Table, Write};
+use ddb_model::{Guard, RowKey, Table, Write};
 
 /// The most scripts; they are all applied to a new draft after each batch.
 const MAX_SCRIPTS: usize = 512;

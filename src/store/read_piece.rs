@@ -14,11 +14,11 @@ use super::tables::existing_keys::ExistingKeyCache;
 use super::tables::records::{decode, encode_table};
 use super::tables::{idempotency, keys};
 use super::{StoreError, View};
-use crate::model::{
+use ddb_model::{
     Code, CopyPosition, Failure, Ids, IndexState, Move, MoveKind, Piece, Reason, Refusal, RowKey, ShardId, Table,
     TablePiece, Thresholds, placement_key,
 };
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 /// A piece has the next rows up to this size, and answers up to as much.
 const ROW_BYTES: usize = 512 << 10;

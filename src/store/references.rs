@@ -11,7 +11,7 @@ use super::tables::keys;
 use super::tables::links::Links;
 use super::tables::records::decode;
 use super::view::View;
-use crate::model::{Entry, ForeignKey, Index, Link, RowKey, Table};
+use ddb_model::{Entry, ForeignKey, Index, Link, RowKey, Table};
 
 impl View {
     /// A key of `child`, bound to its parent even if the reader may not read that.

@@ -10,11 +10,11 @@ use super::tables::catalog_summary::CatalogSummary;
 use super::tables::keys;
 use super::tables::records::{decode_table, encode, encode_table};
 use super::{LocalShard, StoreError, View};
-use crate::model::{
+use ddb_model::{
     Code, Distribution, Failure, MAIN, Reason, RecoveredShard, Refusal, ShardCatalog, ShardId, ShardNodes, Table,
     hidden_parts, move_job, next_revision, placement_key,
 };
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 /// The name of a schema from another shard in messages.
 const REMOTE: &str = "a schema of another shard";

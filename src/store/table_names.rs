@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::engine::snapshot::Schemas;
 use super::{StoreError, View};
-use crate::model::{Failure, Need, Table, TableRight, is_hidden};
+use ddb_model::{Failure, Need, Table, TableRight, is_hidden};
 
 /// Tables with their numbers of rows.
 type CountedTables = Vec<(Arc<Table>, u64)>;
@@ -127,8 +127,8 @@ fn next_spelling(name: &[u8], key: &[u8]) -> Option<String> {
 mod tests {
     use proptest::collection::btree_set;
 
-    use crate::model::{ColumnSpec, Proposal, Write};
-    use crate::store::{RaftMetadata, Store};
+    use crate::{RaftMetadata, Store};
+    use ddb_model::{ColumnSpec, Proposal, Write};
 
     proptest::proptest! {
         #[test]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{Row, RowKey, Table};
+use ddb_model::{Row, RowKey, Table};
 
 use super::StoreError;
 use super::changes::Records;

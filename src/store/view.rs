@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::model::{
+use ddb_model::{
     Answer, Failure, History, Index, IndexPlan, IndexState, KeyRange, Need, Reason, Refusal, Restoring, Row, RowKey,
     Table, TableRight, Walk, Write, hidden_name, hidden_parts, is_hidden,
 };
 
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 use super::StoreError;
 use super::cursor::RowCursor;
@@ -160,10 +160,8 @@ impl View {
     }
 
     /// The digest under each of these idempotency keys, if it has an answer.
-    pub(crate) fn stored_digests(
-        &self,
-        keys: impl IntoIterator<Item = String>,
-    ) -> Result<Vec<Option<u128>>, StoreError> {
+    #[doc(hidden)]
+    pub fn stored_digests(&self, keys: impl IntoIterator<Item = String>) -> Result<Vec<Option<u128>>, StoreError> {
         let (mut catalog, mut known) = (Catalog::without_tables(&self.snapshot)?, ExistingKeyCache::default());
         catalog.asks = self.viewer.as_ref().and_then(|viewer| viewer.principal());
         let batch = Batch::new(&self.snapshot, &mut known, 0);
@@ -317,7 +315,7 @@ impl View {
     pub fn size(&self, table: &Table) -> Result<TableSize, StoreError> {
         let bytes = |prefix: Vec<u8>| {
             self.snapshot.range(prefix.clone(), keys::end(&prefix))?.try_fold(0, |bytes, pair| {
-                crate::world::throttle();
+                ddb_world::throttle();
                 pair.map(|(key, value)| bytes + (key.len() + value.len()) as u64)
             })
         };
@@ -358,7 +356,7 @@ impl View {
         let own = [keys::format(), keys::applied(), keys::membership()];
         for pair in ReplicatedPairs::new(&self.snapshot) {
             let (key, value) = pair?;
-            crate::world::throttle();
+            ddb_world::throttle();
             if own.contains(&key) {
                 continue;
             }

@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, PoisonError};
 
-use crate::model::{AccessControl, Failure, Lacks, Need, Principal, Reason, Refusal, Requester, TableRight, Write};
+use ddb_model::{AccessControl, Failure, Lacks, Need, Principal, Reason, Refusal, Requester, TableRight, Write};
 
 use super::View;
 

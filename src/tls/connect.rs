@@ -8,7 +8,7 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 
-use crate::world::Stream;
+use ddb_world::Stream;
 
 /// Opens TLS connections.
 #[derive(Clone)]

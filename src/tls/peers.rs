@@ -17,7 +17,7 @@ use rustls::{
 use tokio_rustls::TlsConnector;
 
 use super::cluster_key::{ClusterKeys, KeyError, provider};
-use crate::world::{Dialled, Network, Stream};
+use ddb_world::{Dialled, Network, Stream};
 
 /// The ALPN protocol of peers, which tells them from clients.
 pub(super) const PROTOCOL: &[u8] = b"ddb-peer";

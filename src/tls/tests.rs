@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
 use tokio_rustls::TlsConnector;
 
 use super::*;
-use crate::world::{Dialled, Network, Stream};
+use ddb_world::{Dialled, Network, Stream};
 
 fn key() -> (ClusterKeys, String) {
     let (key, certificate) = new_cluster_key().unwrap();

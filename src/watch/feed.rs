@@ -11,10 +11,10 @@ use super::rows::Rows;
 use super::selection::Selection;
 use super::shared::{Shared, read, unreadable};
 use super::wake_watchers::{Feeds, Watcher};
-use crate::model::Failure;
-use crate::mutants::{Mutant, on};
-use crate::protocol::{bookmark, feed_end};
-use crate::store::View;
+use ddb_model::Failure;
+use ddb_mutants::{Mutant, on};
+use ddb_protocol::{bookmark, feed_end};
+use ddb_store::View;
 
 /// After this time without a record, a bookmark is sent.
 pub(super) const BOOKMARK_INTERVAL: Duration = Duration::from_secs(10);
@@ -141,7 +141,8 @@ impl Feed {
     }
 
     /// If the cluster has got shards: the selection, position and terms with which a merged feed has to go on.
-    pub(crate) fn into_rest(self) -> Option<(Selection, u64, Terms)> {
+    #[doc(hidden)]
+    pub fn into_rest(self) -> Option<(Selection, u64, Terms)> {
         let terms = Terms { limit: self.terms.limit.map(|limit| limit - self.sent), ..self.terms };
         self.is_handed_over.then(|| (Selection::clone(&self.shared.selection), self.position, terms))
     }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::model::{Code, Failure};
+use ddb_model::{Code, Failure};
 
 /// Pieces up to this size are not counted.
 pub(super) const UNCOUNTED_BYTES: usize = 128 << 10;

@@ -18,10 +18,10 @@ use super::read_changes::{End, compacted};
 use super::remote::{Changes, LONG_POLL, OpenFeed, OpenRows, ReadChanges, layout};
 use super::selection::Selection;
 use super::wake_watchers::{Feeds, LEADERLESS_TIMEOUT};
-use crate::model::{Actor, Code, Failure, Placement, Refusal, ShardId, ShardMap};
-use crate::mutants::{Mutant, on};
-use crate::protocol::{Moment, bookmark, feed_end};
-use crate::shards::{Freshness, Raise, Shards, Snapshot, no_shard};
+use ddb_model::{Actor, Code, Failure, Placement, Refusal, ShardId, ShardMap};
+use ddb_mutants::{Mutant, on};
+use ddb_protocol::{Moment, bookmark, feed_end};
+use ddb_shards::{Freshness, Raise, Shards, Snapshot, no_shard};
 
 /// The timeout of a call, besides its wait for changes.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,7 +40,7 @@ struct Source {
 }
 
 /// The feed of one watcher.
-pub(crate) struct MergedFeed {
+pub struct MergedFeed {
     shards: Arc<Shards>,
     feeds: Arc<Feeds>,
     selection: Selection,
@@ -50,7 +50,7 @@ pub(crate) struct MergedFeed {
     /// All changes up to this revision were sent.
     position: u64,
     /// The highest revision of its shards when it began.
-    pub(crate) opened_at: u64,
+    pub opened_at: u64,
     /// The revisions after which shards begin, where that is later than the position.
     starts: BTreeMap<ShardId, u64>,
     /// The layout by which it reads, and where its tables are in that.
@@ -108,7 +108,7 @@ impl MergedFeed {
     ///
     /// # Errors
     /// Those of the selection and of its shards; `compacted`, with the revision after which the history begins.
-    pub(crate) async fn open(
+    pub async fn open(
         (shards, feeds): (&Arc<Shards>, &Arc<Feeds>),
         (selection, actor): (Selection, Actor),
         since: Option<Moment>,
@@ -230,7 +230,7 @@ impl MergedFeed {
     }
 
     /// The next lines; `None` at the end.
-    pub(crate) async fn next(&mut self) -> Option<Bytes> {
+    pub async fn next(&mut self) -> Option<Bytes> {
         while !self.ended {
             let step = match self.feeds.ending() {
                 Some(failure) => Err(failure.into()),

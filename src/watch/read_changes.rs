@@ -7,8 +7,8 @@ use bytes::Bytes;
 use tokio::time::{Duration, Instant};
 
 use super::selection::{Selection, Stop, Writer};
-use crate::model::{Changed, Code, Failure, SchemaChange};
-use crate::store::{StoreError, View};
+use ddb_model::{Changed, Code, Failure, SchemaChange};
+use ddb_store::{StoreError, View};
 
 /// The most bytes of lines encoded at a time, and the longest time for it.
 const MAX_PIECE: usize = 64 << 10;

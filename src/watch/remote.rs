@@ -12,25 +12,25 @@ use super::rows::Rows;
 use super::selection::Selection;
 use super::shared::unreadable;
 use super::wake_watchers::Feeds;
-use crate::model::{Actor, Failure, Level, Need, Requester, ShardMap, Table, TableRight};
-use crate::mutants::{Mutant, on};
-use crate::replication::{Group, ReadWant};
-use crate::shards::{Call, Chunks, Shards, calls, serve};
-use crate::store::{View, decode_schema, encode_schema};
+use ddb_model::{Actor, Failure, Level, Need, Requester, ShardMap, Table, TableRight};
+use ddb_mutants::{Mutant, on};
+use ddb_replication::{Group, ReadWant};
+use ddb_shards::{Call, Chunks, Shards, calls, serve};
+use ddb_store::{View, decode_schema, encode_schema};
 
 /// How long a shard waits for a new revision before it answers.
 pub(super) const LONG_POLL: Duration = Duration::from_secs(1);
 
 calls! {
     /// Checks a selection of tables in this shard, and finds a revision or a time in its history.
-    OpenFeed = "open-feed" { selection: Selection, actor: Actor, since: Option<u64>, since_ms: Option<u64>, is_stale: bool } -> Opened;
+    pub(crate) OpenFeed = "open-feed" { selection: Selection, actor: Actor, since: Option<u64>, since_ms: Option<u64>, is_stale: bool } -> Opened;
     /// Asks for the changes after a revision, by a map with this `layout`. The shard first skips to `raise_to`. If it has
     /// had a table before, it checks that `reader` could read that one.
-    ReadChanges = "changes" {
+    pub(crate) ReadChanges = "changes" {
         selection: Selection, anchor: Option<Bytes>, after: u64, layout: u64, raise_to: u64, reader: Option<Actor>, max_bytes: usize
     } -> Changes;
     /// Begins to read the selected rows of a snapshot as lines.
-    OpenRows = "open-rows" { token: u64, selection: Selection, is_first: bool } -> ();
+    pub(crate) OpenRows = "open-rows" { token: u64, selection: Selection, is_first: bool } -> ();
 }
 
 /// Where a feed can begin in a shard.
@@ -67,7 +67,7 @@ pub(super) fn layout(map: &ShardMap, selection: &Selection) -> u64 {
 }
 
 /// The encoded reply to a call; `None` if it is none of a feed.
-pub(crate) async fn answer_call(
+pub async fn answer_call(
     (shards, feeds): (&Shards, &Feeds),
     name: &str,
     body: &[u8],

@@ -7,9 +7,9 @@ use tokio::time::{Duration, Instant};
 
 use super::selection::{Bound, Selection};
 use super::shared::unreadable;
-use crate::model::{Code, Failure, RowKey, Table};
-use crate::protocol::{close_rows, open_rows, write_table_row};
-use crate::store::{StoreError, View};
+use ddb_model::{Code, Failure, RowKey, Table};
+use ddb_protocol::{close_rows, open_rows, write_table_row};
+use ddb_store::{StoreError, View};
 
 /// The most rows of a line, and the size in bytes at which it is closed.
 const LINE_ROWS: u64 = 1_000;
@@ -54,7 +54,7 @@ impl Rows {
             let line = self.line(&selection)?;
             Ok((self, line))
         };
-        let done = crate::world::spawn_blocking(work).await;
+        let done = ddb_world::spawn_blocking(work).await;
         done.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?
     }
 

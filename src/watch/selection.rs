@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::shared::unreadable;
-use crate::model::{
+use ddb_model::{
     Changed, Code, Condition, Failure, Filter, RevisionChanges, Row, RowChange, RowMigration, SchemaChange, ShardId,
     Table, Value,
 };
-use crate::protocol::{
+use ddb_protocol::{
     ToldRow, Why, close_changes, open_changes, write_altered_table, write_changed_row, write_changed_table,
 };
-use crate::store::View;
+use ddb_store::View;
 
 /// The selection of a feed, and its format.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use super::memory::{FeedMemory, ReservedLines, UNCOUNTED_BYTES};
 use super::read_changes::{Piece, encode_changes};
 use super::selection::Selection;
-use crate::model::Failure;
-use crate::store::{StoreError, View};
+use ddb_model::Failure;
+use ddb_store::{StoreError, View};
 
 /// The most bytes of lines that a node caches for its watchers, over all selections.
 const CACHE_BYTES: usize = 8 << 20;
@@ -111,7 +111,7 @@ pub(super) async fn read(
     let encode = async |upto| {
         let (view, selection, _encoder) = (view.clone(), selection.clone(), memory.encoders.acquire().await);
         let work = move || encode_changes(&view, &selection, after..upto, most, |_, _| ());
-        let encoded = crate::world::spawn_blocking(work).await;
+        let encoded = ddb_world::spawn_blocking(work).await;
         encoded.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?.map_err(unreadable)
     };
     let mut piece = encode(upto).await?;

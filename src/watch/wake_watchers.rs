@@ -9,8 +9,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::memory::FeedMemory;
 use super::shared::Selections;
-use crate::model::{Code, Failure};
-use crate::replication::Group;
+use ddb_model::{Code, Failure};
+use ddb_replication::Group;
 
 /// How often the node's state is checked while nothing is written.
 const IDLE_INTERVAL: Duration = Duration::from_millis(100);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Clock, Network, Tcp, WallClock};
-use crate::disk::Disk;
+use ddb_disk::Disk;
 
 /// The environment of one node; clones are cheap.
 #[derive(Clone)]

@@ -131,7 +131,7 @@ pub(crate) fn watch_panics(seed: Option<u64>) {
             if let Some(seed) = SEED.get() {
                 eprintln!("it was seed {seed} that panicked");
                 let panic = info.to_string().replacen(":\n", ": ", 1);
-                #[cfg(feature = "mutants")]
+                #[cfg(debug_assertions)]
                 crate::mutants::found(seed, &panic);
                 PANICS.with_borrow_mut(|panics| panics.push(panic));
             }

@@ -39,7 +39,7 @@ mod members;
 mod mistakes;
 mod mixed;
 mod money;
-#[cfg(feature = "mutants")]
+#[cfg(debug_assertions)]
 mod mutants;
 mod nemesis;
 mod operator;

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
-use ddb::mutants::{Mutant, chosen};
+use ddb_mutants::{Mutant, chosen};
 
 use crate::extra::Extra;
 use crate::left_out::a_node_that_was_left_out_is_refused_until_it_has_the_new_release;

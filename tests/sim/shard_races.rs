@@ -24,7 +24,7 @@ const SOURCE: &[u64] = &[4, 5, 6];
 const TARGET: &[u64] = &[7, 8, 9];
 
 /// All scenarios, for the search for mutants.
-#[cfg(feature = "mutants")]
+#[cfg(debug_assertions)]
 pub(crate) const ALL: [fn(); 12] = [
     a_source_that_misses_the_commit_neither_reads_nor_writes_nor_bookmarks,
     a_refusal_during_a_switch_is_not_stored_under_its_key,

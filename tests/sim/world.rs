@@ -120,7 +120,7 @@ impl Shared {
 
     pub(crate) fn problem(&self, what: impl Into<String>) {
         let what: String = what.into();
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         crate::mutants::found(crate::log::seed(), &what);
         self.problems.borrow_mut().push(what);
     }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::each_node;
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::print::{Layout, View, number, text};
-use crate::model::Value;
-use crate::protocol::{AuthBody, AuthInfo, PlainInfo, RefusalInfo};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::print::{Layout, View, number, text};
+use ddb_model::Value;
+use ddb_protocol::{AuthBody, AuthInfo, PlainInfo, RefusalInfo};
 
 const EXAMPLES: &str = "\
 To close a running cluster without interruption, create an admin and log in. Run

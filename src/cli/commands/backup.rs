@@ -6,14 +6,14 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::backup::Reader;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, unreadable, unwritable, usage};
-use crate::cli::output;
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::cli::signals::Unfinished;
-use crate::client::Export;
-use crate::model::BackupHeader;
+use crate::context::Context;
+use crate::error::{CliError, exit, unreadable, unwritable, usage};
+use crate::output;
+use crate::print::{Layout, View, number, plural, text};
+use crate::signals::Unfinished;
+use ddb_backup::Reader;
+use ddb_client::Export;
+use ddb_model::BackupHeader;
 
 /// How long the stream may be without data, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -10,18 +10,18 @@ use clap::builder::TypedValueParser as _;
 use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use crate::bench;
-use crate::bench::{Access, Nodes, Outcome, Plan, Process, Progress, Spread, Stop, Via, Workload};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::global::timeout;
-use crate::cli::output;
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::cli::runtime;
-use crate::cli::signals::Signals;
-use crate::client::{Client, Endpoint};
-use crate::model::{ClusterStatus, Code, ColumnSpec, IndexSpec, Value};
-use crate::tls::{Connector, client_config};
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::global::timeout;
+use crate::output;
+use crate::print::{Layout, View, number, plural, text};
+use crate::runtime;
+use crate::signals::Signals;
+use ddb_bench as bench;
+use ddb_bench::{Access, Nodes, Outcome, Plan, Process, Progress, Spread, Stop, Via, Workload};
+use ddb_client::{Client, Endpoint};
+use ddb_model::{ClusterStatus, Code, ColumnSpec, IndexSpec, Value};
+use ddb_tls::{Connector, client_config};
 
 /// The timeout of requests besides the load, such as creating the table.
 const CALL_TIME: Duration = Duration::from_secs(30);
@@ -298,7 +298,7 @@ fn view(args: &Args, plan: &Plan, outcome: &Outcome, nodes_cpu: Option<f64>) -> 
         "streams": args.streams,
         "rate": plan.rate,
         "to": args.to.as_str(),
-        "level": crate::protocol::level_name(plan.level),
+        "level": ddb_protocol::level_name(plan.level),
         "keys": plan.keys,
         "spread": plan.spread.as_str(),
         "value_bytes": plan.value_bytes,

@@ -5,13 +5,13 @@ use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::global::Global;
-use crate::cli::print::{Format, Layout, View, text};
-use crate::config::Config;
-use crate::secrets::sha256;
-use crate::tls::{fingerprint, new_cluster_key};
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::global::Global;
+use crate::print::{Format, Layout, View, text};
+use ddb_config::Config;
+use ddb_secrets::sha256;
+use ddb_tls::{fingerprint, new_cluster_key};
 
 const EXAMPLES: &str = "\
 cluster.key is secret and the same on the machine of every node. cluster.crt is

@@ -1,8 +1,8 @@
 //! `ddb completions`: prints the completion script of a shell.
 
-use crate::cli::complete::{Shell, script};
-use crate::cli::error::CliError;
-use crate::cli::output;
+use crate::complete::{Shell, script};
+use crate::error::CliError;
+use crate::output;
 
 const EXAMPLES: &str = "\
 Table and column names are completed as well; they come from the cluster.

@@ -4,15 +4,15 @@ use clap::ArgMatches;
 use clap::parser::ValueSource;
 
 use super::each_node;
-use crate::cli::args::{deepest, grammar};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::global::Global;
-use crate::cli::print::{Layout, View, number, text};
-use crate::cli::signals;
-use crate::client::Endpoint;
-use crate::config::{Config, Explained, NodeConfig};
-use crate::model::{ConfigChange, Configured, Member, NodeStatus};
+use crate::args::{deepest, grammar};
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::global::Global;
+use crate::print::{Layout, View, number, text};
+use crate::signals;
+use ddb_client::Endpoint;
+use ddb_config::{Config, Explained, NodeConfig};
+use ddb_model::{ConfigChange, Configured, Member, NodeStatus};
 
 const EXAMPLES: &str = "\
 Examples:

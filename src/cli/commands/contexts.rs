@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::cli::choose_cluster::parse_endpoints;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, unreadable, usage};
-use crate::cli::global::Global;
-use crate::cli::print::{Layout, View, text};
-use crate::cli::saved_contexts::{SavedContext, SavedContexts};
-use crate::model::{Value, excerpt};
+use crate::choose_cluster::parse_endpoints;
+use crate::context::Context;
+use crate::error::{CliError, exit, unreadable, usage};
+use crate::global::Global;
+use crate::print::{Layout, View, text};
+use crate::saved_contexts::{SavedContext, SavedContexts};
+use ddb_model::{Value, excerpt};
 
 const EXAMPLES: &str = "\
 A context is a name for the nodes of a cluster, with its certificates and token.

@@ -6,11 +6,11 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::output;
-use crate::cli::signals::Unfinished;
-use crate::client::DashboardProxy;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::output;
+use crate::signals::Unfinished;
+use ddb_client::DashboardProxy;
 
 const EXAMPLES: &str = "\
 This command serves the page on this machine and forwards its requests to the

@@ -11,11 +11,11 @@ use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, unmet};
 use super::rows::written;
 use super::rows::written::meant_by;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::client::ClientError;
-use crate::model::{Change, Code, MAX_OPERATIONS, Operation, WriteOutcome};
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::print::{Layout, View, number, plural, text};
+use ddb_client::ClientError;
+use ddb_model::{Change, Code, MAX_OPERATIONS, Operation, WriteOutcome};
 
 /// The number of concurrent deletes.
 const CONCURRENT_DELETES: usize = 32;
@@ -106,7 +106,7 @@ async fn each(table: &str, row_ids: &[String], if_exists: bool, context: &Contex
             (rest.split_off(..if command.is_some() { rest.len() } else { 1 }), client.continuing(command));
         let mut answers = stream::iter(next.unwrap_or_default())
             .take_while(|_| std::future::ready(!stop.get()))
-            .map(async |row_id| (row_id, client.delete(table, row_id, crate::model::Precondition::Always).await))
+            .map(async |row_id| (row_id, client.delete(table, row_id, ddb_model::Precondition::Always).await))
             .buffered(CONCURRENT_DELETES);
         while let Some((row_id, answer)) = answers.next().await {
             match answer {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::output;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::output;
 
 /// How long the node may send nothing, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::client::{Client, ClientError, Endpoint};
-use crate::model::Level;
+use crate::context::Context;
+use crate::error::CliError;
+use ddb_client::{Client, ClientError, Endpoint};
+use ddb_model::Level;
 
 /// The default timeout of a node.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,19 +3,19 @@
 use std::path::Path;
 
 use super::history::as_of;
-use crate::cli::confirm::confirm_locally;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::filter_hints::filters;
-use crate::cli::offline_backup;
-use crate::cli::output;
-use crate::cli::print::{Format, Layout, Printer, View, escape, number, plural, text};
-use crate::cli::row_output::RowOutput;
-use crate::cli::rows::{ROW_ID, Shape};
-use crate::client::{Client, Export};
-use crate::model::{ColumnType, Failure, Value};
-use crate::protocol::{LineFormat, TableInfo, parse_exported};
-use crate::sql::{SqliteFile, SqliteTable};
+use crate::confirm::confirm_locally;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::filter_hints::filters;
+use crate::offline_backup;
+use crate::output;
+use crate::print::{Format, Layout, Printer, View, escape, number, plural, text};
+use crate::row_output::RowOutput;
+use crate::rows::{ROW_ID, Shape};
+use ddb_client::{Client, Export};
+use ddb_model::{ColumnType, Failure, Value};
+use ddb_protocol::{LineFormat, TableInfo, parse_exported};
+use ddb_sql::{SqliteFile, SqliteTable};
 
 const EXAMPLES: &str = "\
 Formats:

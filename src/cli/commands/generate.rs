@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use clap::CommandFactory as _;
 
-use crate::cli::args::Cli;
-use crate::cli::error::CliError;
-use crate::cli::help::pages;
+use crate::args::Cli;
+use crate::error::CliError;
+use crate::help::pages;
 
 const EXAMPLES: &str = "\
 Examples:

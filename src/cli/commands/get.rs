@@ -3,8 +3,8 @@
 use super::history::as_of;
 use super::rows::show::{check_columns, show_rows};
 use super::rows::written::meant_by;
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
+use crate::context::Context;
+use crate::error::CliError;
 
 const EXAMPLES: &str = "\
 Examples:

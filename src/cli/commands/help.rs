@@ -2,12 +2,12 @@
 
 use clap::Command;
 
-use crate::cli::args::grammar;
-use crate::cli::error::{CliError, usage};
-use crate::cli::help::{TOPICS, topic};
-use crate::cli::output;
-use crate::cli::print::escape;
-use crate::model::nearest;
+use crate::args::grammar;
+use crate::error::{CliError, usage};
+use crate::help::{TOPICS, topic};
+use crate::output;
+use crate::print::escape;
+use ddb_model::nearest;
 
 const EXAMPLES: &str = "\
 Topics: exit-codes, environment, filters, values, output, config, consistency,

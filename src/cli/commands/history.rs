@@ -1,12 +1,12 @@
 //! `ddb history`: shows the commands that changed a table or the versions of a row, and how much history is kept.
 
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::local_time::{local, moment};
-use crate::cli::print::{Format, Layout, View, bytes, escape, number, plural, text};
-use crate::client::Client;
-use crate::model::Value;
-use crate::protocol::{Command, HistoryInfo, RowVersion};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::local_time::{local, moment};
+use crate::print::{Format, Layout, View, bytes, escape, number, plural, text};
+use ddb_client::Client;
+use ddb_model::Value;
+use ddb_protocol::{Command, HistoryInfo, RowVersion};
 
 /// The most entries of one request.
 const PAGE: u64 = 1_000;

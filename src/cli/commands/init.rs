@@ -8,12 +8,12 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
 use super::cert;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::global::Global;
-use crate::cli::print::{View, number, text};
-use crate::model::{MAX_SHARD, NODES_PER_SHARD, ShardId, parse_address, without_scheme};
-use crate::server::inspect;
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::global::Global;
+use crate::print::{View, number, text};
+use ddb_model::{MAX_SHARD, NODES_PER_SHARD, ShardId, parse_address, without_scheme};
+use ddb_server::inspect;
 
 const EXAMPLES: &str = "\
 A node listens on port 8080 unless its HOST includes a port. The file is
@@ -179,7 +179,7 @@ fn document(addresses: &[String], shard: Option<ShardId>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use ddb_config::Config;
 
     #[test]
     fn the_command_that_is_named_starts_the_nodes() {

@@ -3,13 +3,13 @@
 use uuid::Uuid;
 
 use super::rows::written;
-use crate::cli::complete::escape;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::print::{Layout, value_text};
-use crate::cli::values;
-use crate::model::{Code, ColumnType, Precondition, PutMode, Value, nearest};
-use crate::protocol::TableInfo;
+use crate::complete::escape;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::print::{Layout, value_text};
+use crate::values;
+use ddb_model::{Code, ColumnType, Precondition, PutMode, Value, nearest};
+use ddb_protocol::TableInfo;
 
 const EXAMPLES: &str = "\
 Examples:

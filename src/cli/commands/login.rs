@@ -1,14 +1,14 @@
 //! `ddb login`, `ddb logout` and `ddb whoami`.
 
-use crate::cli::confirm::confirm_locally;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::logins::{self, SavedLogin};
-use crate::cli::password;
-use crate::cli::print::{Layout, View, text};
-use crate::client::Endpoint;
-use crate::model::{Value, without_scheme};
-use crate::protocol::Login;
+use crate::confirm::confirm_locally;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::logins::{self, SavedLogin};
+use crate::password;
+use crate::print::{Layout, View, text};
+use ddb_client::Endpoint;
+use ddb_model::{Value, without_scheme};
+use ddb_protocol::Login;
 
 const EXAMPLES: &str = "\
 The login is kept in ~/.config/ddb/credentials for 30 days, and sent only to the
@@ -57,7 +57,7 @@ pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError>
     let made = client.login(&Login { user, password, expires: None }).await?;
     // The node that accepted the password names the other nodes of the cluster.
     let mut known: Vec<String> = endpoints.iter().map(|endpoint| endpoint.as_str().into()).collect();
-    let own = crate::client::Credential::new(&made.token, Some(&endpoints));
+    let own = ddb_client::Credential::new(&made.token, Some(&endpoints));
     if let Ok(status) = client.with_login(own).status().await {
         // A token that was received over TLS is never sent without it.
         let over_tls = endpoints.iter().all(Endpoint::is_tls);
@@ -100,7 +100,7 @@ pub(crate) async fn logout(context: &Context) -> Result<(), CliError> {
     let Some(login) = logins::find(&endpoints) else {
         return Err(usage("there is no login for this cluster", "ddb whoami shows how you are identified"));
     };
-    let own = crate::client::Credential::new(&login.token, Some(&endpoints));
+    let own = ddb_client::Credential::new(&login.token, Some(&endpoints));
     let ended = context.client()?.with_login(own).logout().await;
     // The login is removed here in any case; a node that cannot be reached keeps it until it expires.
     logins::save(&login.endpoints, None)?;

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::global::timeout;
-use crate::cli::print::{Layout, View, number, text};
-use crate::client::{Client, Endpoint, MembersChange};
-use crate::model::{
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::global::timeout;
+use crate::print::{Layout, View, number, text};
+use ddb_client::{Client, Endpoint, MembersChange};
+use ddb_model::{
     AddedNode, Code, LeaderRequest, Member, MembersAnswer, MembersRequest, NodeStatus, REPLICAS_DIFFER, ReplacedNode,
     SetNode, Value, Voters,
 };
@@ -181,7 +181,7 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
         Command::Demote { id, how } => change(set(id, Member::Replica), how, context).await,
         Command::Prefer { id } => set_leader(&LeaderRequest { prefer: Some(id), ..Default::default() }, context).await,
         Command::Transfer { id, time } => {
-            let time = Some(crate::protocol::format_duration(time));
+            let time = Some(ddb_protocol::format_duration(time));
             set_leader(&LeaderRequest { id, time, prefer: None }, context).await
         }
     }

@@ -1,8 +1,8 @@
 //! Creates the ordinary tables in which `ddb lock` and `ddb migrate` keep their state, on first use.
 
-use crate::cli::error::CliError;
-use crate::client::Client;
-use crate::model::{Code, ColumnSpec};
+use crate::error::CliError;
+use ddb_client::Client;
+use ddb_model::{Code, ColumnSpec};
 
 /// Creates a table with these declarations, unless another process was faster.
 pub(super) async fn create_if_missing(

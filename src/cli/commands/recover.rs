@@ -7,16 +7,16 @@ use futures::future::try_join_all;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::cli::confirm::confirm_locally;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::global::Global;
-use crate::cli::print::{Layout, View, number, text};
-use crate::cli::runtime;
-use crate::client::{BadEndpoint, ClientError, Endpoint};
-use crate::config::{Config, NodeConfig};
-use crate::model::{ClusterStatus, Code, Level, NodeStatus, utc, without_scheme};
-use crate::server::{Recovery, ServeError, StartError, inspect};
+use crate::confirm::confirm_locally;
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::global::Global;
+use crate::print::{Layout, View, number, text};
+use crate::runtime;
+use ddb_client::{BadEndpoint, ClientError, Endpoint};
+use ddb_config::{Config, NodeConfig};
+use ddb_model::{ClusterStatus, Code, Level, NodeStatus, utc, without_scheme};
+use ddb_server::{Recovery, ServeError, StartError, inspect};
 
 const EXAMPLES: &str = "\
 Run this on the machine of a remaining node, which must be stopped. Its data
@@ -158,7 +158,7 @@ async fn recover(args: &Args, config: &Config, name: &str, context: &Context) ->
         let kept = recovery.finish().map_err(CliError::Output)?;
         format!("node {} is a cluster of one; start it. Its old data is kept in {}", args.id, kept.display())
     };
-    let row = vec![number(revision), time.map_or(crate::model::Value::Null, text)];
+    let row = vec![number(revision), time.map_or(ddb_model::Value::Null, text)];
     context.done(&View::single(&["revision", "time"], row).layout(Layout::Sentence(said)))
 }
 
@@ -242,7 +242,7 @@ fn check(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Configured;
+    use ddb_model::Configured;
 
     #[test]
     fn a_survivor_with_a_later_term_has_more_data_even_if_its_log_is_shorter() {

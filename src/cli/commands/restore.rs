@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::backup::Reader;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, unreadable};
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::cli::progress::Progress;
-use crate::client::Restore;
-use crate::model::{BackupHeader, Failure, Restored};
+use crate::context::Context;
+use crate::error::{CliError, unreadable};
+use crate::print::{Layout, View, number, plural, text};
+use crate::progress::Progress;
+use ddb_backup::Reader;
+use ddb_client::Restore;
+use ddb_model::{BackupHeader, Failure, Restored};
 
 /// How long the node may accept no data, or not respond, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -161,6 +161,6 @@ fn result_view(restored: &Restored, dry_run: bool) -> View {
     } else {
         format!("restored {what}, as of {} (revision {revision})", from.time)
     };
-    let row = |table: &crate::model::TableRows| vec![text(&table.table), number(table.rows)];
+    let row = |table: &ddb_model::TableRows| vec![text(&table.table), number(table.rows)];
     View::list(&["table", "rows"], tables.iter().map(row).collect()).layout(Layout::Sentence(sentence)).json(restored)
 }

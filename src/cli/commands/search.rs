@@ -1,16 +1,16 @@
 //! `ddb search`: shows the rows that pass all filters, as they arrive.
 
 use super::history::as_of;
-use crate::cli::assertions::Assertions;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::filter_hints::filters;
-use crate::cli::pager::Pages;
-use crate::cli::print::{Format, Layout, Printer, View, number, text};
-use crate::cli::rows::{JsonColumns, REVISION, ROW_ID, Shape};
-use crate::client::{Client, Search};
-use crate::model::Value;
-use crate::protocol::Explain;
+use crate::assertions::Assertions;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::filter_hints::filters;
+use crate::pager::Pages;
+use crate::print::{Format, Layout, Printer, View, number, text};
+use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
+use ddb_client::{Client, Search};
+use ddb_model::Value;
+use ddb_protocol::Explain;
 
 const AFTER: &str = "\
 Filters (a row has to pass all of them):

@@ -5,14 +5,14 @@ use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::global::Global;
-use crate::cli::{log, output, runtime};
-use crate::client::{BadEndpoint, ClientError, Endpoint};
-use crate::config::{Config, ConfigError};
-use crate::model::{Level, without_scheme};
-use crate::server::{Ended, ServeError, StartError, inspect, serve};
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::global::Global;
+use crate::{log, output, runtime};
+use ddb_client::{BadEndpoint, ClientError, Endpoint};
+use ddb_config::{Config, ConfigError};
+use ddb_model::{Level, without_scheme};
+use ddb_server::{Ended, ServeError, StartError, inspect, serve};
 
 /// The timeout for getting the name of the cluster to join.
 const JOIN_TIME: Duration = Duration::from_secs(30);

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::node::address;
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::print::{Format, Layout, View, bytes, escape, number, text};
-use crate::model::{MoveStatus, ShardStatus, Value};
-use crate::protocol::{NewShard, ShardsChanged};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::print::{Format, Layout, View, bytes, escape, number, text};
+use ddb_model::{MoveStatus, ShardStatus, Value};
+use ddb_protocol::{NewShard, ShardsChanged};
 
 const EXAMPLES: &str = "\
 A shard is a set of nodes with its own leader and tables. The first nodes of a

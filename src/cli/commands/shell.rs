@@ -2,11 +2,11 @@
 
 use std::io::{IsTerminal as _, stdin};
 
-use crate::cli::error::CliError;
-use crate::cli::global::Global;
-use crate::cli::shell::{Session, Source, interact, play};
-use crate::cli::signals;
-use crate::cli::signals::Interrupts;
+use crate::error::CliError;
+use crate::global::Global;
+use crate::shell::{Session, Source, interact, play};
+use crate::signals;
+use crate::signals::Interrupts;
 
 const AFTER: &str = "\
 Statements are commands without ddb, each on its own line or ended by a

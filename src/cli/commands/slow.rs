@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 
 use super::each_node;
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::print::{Layout, View, number, text};
-use crate::model::Value;
-use crate::protocol::SlowRequest;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::print::{Layout, View, number, text};
+use ddb_model::Value;
+use ddb_protocol::SlowRequest;
 
 const EXAMPLES: &str = "\
 Each node remembers its last 100 requests that took longer than slow_ms in its

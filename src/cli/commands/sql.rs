@@ -4,17 +4,17 @@ use std::collections::HashSet;
 
 use super::history::as_of;
 use super::sql_write;
-use crate::cli::assertions::Assertions;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::offline_backup;
-use crate::cli::offline_backup::Rows;
-use crate::cli::pager::Pages;
-use crate::cli::pasted::{CURLY, plain_query};
-use crate::cli::print::{Format, Printer};
-use crate::cli::{text_file, values};
-use crate::model::{Cell, SqlParams, SqlQuery, Value};
-use crate::sql::Statements;
+use crate::assertions::Assertions;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::offline_backup;
+use crate::offline_backup::Rows;
+use crate::pager::Pages;
+use crate::pasted::{CURLY, plain_query};
+use crate::print::{Format, Printer};
+use crate::{text_file, values};
+use ddb_model::{Cell, SqlParams, SqlQuery, Value};
+use ddb_sql::Statements;
 
 const AFTER: &str = "\
 A query (SELECT, WITH, VALUES or EXPLAIN) is in the SQL of SQLite, with joins,

@@ -1,12 +1,12 @@
 //! `ddb sql --write`: runs statements that write, and shows their results.
 
 use super::sql::tell_apart;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::print::{Layout, View, number, plural};
-use crate::model::SqlQuery;
-use crate::protocol::{SqlResults, StatementResult};
-use crate::sql::Statements;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::print::{Layout, View, number, plural};
+use ddb_model::SqlQuery;
+use ddb_protocol::{SqlResults, StatementResult};
+use ddb_sql::Statements;
 
 /// Runs the statements, after a confirmation if they require one, and shows their results. `flags` are --yes and
 /// --dry-run. Returns the number of rows that were shown, or else changed.

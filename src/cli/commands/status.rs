@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::global::timeout;
-use crate::cli::output;
-use crate::cli::pager::height;
-use crate::cli::print::{Format, Layout, View, bytes, escape, number, text};
-use crate::model::{ClusterStatus, NodeStatus, Role, Value, without_scheme};
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::global::timeout;
+use crate::output;
+use crate::pager::height;
+use crate::print::{Format, Layout, View, bytes, escape, number, text};
+use ddb_model::{ClusterStatus, NodeStatus, Role, Value, without_scheme};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -164,7 +164,7 @@ fn title(status: &ClusterStatus) -> String {
         title += &format!("\n  - {}", escape(problem));
     }
     if status.open_to_peers {
-        title += &format!("\n{}", crate::model::PEERS_OPEN);
+        title += &format!("\n{}", ddb_model::PEERS_OPEN);
     } else if status.open {
         title +=
             "\nanyone who can reach these nodes can do everything; docs/security.md explains how to turn logins on";
@@ -229,8 +229,8 @@ fn row(node: &NodeStatus, led: bool) -> Vec<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::print::Style;
-    use crate::model::{Alarm, Configured, Leader};
+    use crate::print::Style;
+    use ddb_model::{Alarm, Configured, Leader};
 
     fn cluster() -> ClusterStatus {
         let up = NodeStatus {

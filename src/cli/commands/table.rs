@@ -7,11 +7,11 @@ mod move_tables;
 use std::time::Duration;
 
 use super::shard::{joined, shards_in_words};
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
-use crate::model::{Code, ColumnSpec, ColumnType, Value};
-use crate::protocol::{CreatedTable, ForeignKeyInfo, TableInfo, Written};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
+use ddb_model::{Code, ColumnSpec, ColumnType, Value};
+use ddb_protocol::{CreatedTable, ForeignKeyInfo, TableInfo, Written};
 
 const EXAMPLES: &str = "\
 Examples:

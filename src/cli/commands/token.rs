@@ -1,12 +1,12 @@
 //! `ddb token`: manages tokens for programs.
 
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::output;
-use crate::cli::print::{Format, Layout, View, text};
-use crate::model::Value;
-use crate::protocol::{CreatedToken, TokenBody, TokenInfo, digest_text};
-use crate::secrets::{digest_of, new_token};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::output;
+use crate::print::{Format, Layout, View, text};
+use ddb_model::Value;
+use ddb_protocol::{CreatedToken, TokenBody, TokenInfo, digest_text};
+use ddb_secrets::{digest_of, new_token};
 
 const EXAMPLES: &str = "\
 A token has at most the rights of its user, and expires after 90 days unless

@@ -1,12 +1,12 @@
 //! `ddb txn`: runs operations from a JSON Lines file, all or none.
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::print::{Layout, View, plural, text};
-use crate::cli::text_file;
-use crate::client::ClientError;
-use crate::model::{Part, Value, check_transaction};
-use crate::protocol::{Outcome, Step, Transacted, parse_transaction_line};
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::print::{Layout, View, plural, text};
+use crate::text_file;
+use ddb_client::ClientError;
+use ddb_model::{Part, Value, check_transaction};
+use ddb_protocol::{Outcome, Step, Transacted, parse_transaction_line};
 
 const EXAMPLES: &str = "\
 The file has one condition or operation per line; empty lines are ignored:

@@ -2,12 +2,12 @@
 
 use std::cell::Cell;
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::print::{Layout, View, number, plural};
-use crate::cli::progress::Progress;
-use crate::cli::signals::Signals;
-use crate::protocol::{Undo, UndoProgress, Undone};
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::print::{Layout, View, number, plural};
+use crate::progress::Progress;
+use crate::signals::Signals;
+use ddb_protocol::{Undo, UndoProgress, Undone};
 
 const EXAMPLES: &str = "\
 Rows get back the values that they had before the command. If one has changed

@@ -4,11 +4,11 @@ use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, unmet};
 use super::rows::written;
 use super::rows::written::meant_by;
-use crate::cli::complete::escape;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::values;
-use crate::model::{Cell, Change, ColumnType, Operation, PutMode};
+use crate::complete::escape;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::values;
+use ddb_model::{Cell, Change, ColumnType, Operation, PutMode};
 
 const EXAMPLES: &str = "\
   n+=1, n-=1     adds to a number in one step; null counts as 0

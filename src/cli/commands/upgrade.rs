@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::model::{Upgrade, UpgradeNode, Value, instant};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::print::{Layout, View, number, plural, text};
+use ddb_model::{Upgrade, UpgradeNode, Value, instant};
 
 pub(crate) const EXAMPLES: &str = "\
 A cluster uses one edition of its rules. New programs keep using the current

@@ -1,11 +1,11 @@
 //! `ddb user`: manages users with their rights and passwords.
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::password;
-use crate::cli::print::{Layout, View, text};
-use crate::model::Value;
-use crate::protocol::{UserBody, UserInfo};
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::password;
+use crate::print::{Layout, View, text};
+use ddb_model::Value;
+use ddb_protocol::{UserBody, UserInfo};
 
 const EXAMPLES: &str = "\
 The rights read, insert, write and schema apply to all tables, or to some:

@@ -1,9 +1,9 @@
 //! `ddb verify`: checks that all nodes have the same tables.
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::print::{Layout, View, escape, number, text};
-use crate::model::{NodeDigest, Value, VerifyReport};
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::print::{Layout, View, escape, number, text};
+use ddb_model::{NodeDigest, Value, VerifyReport};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -5,10 +5,10 @@ use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout_at};
 
 use super::watch::wait_for_row;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::client::{Client, ClientError};
-use crate::model::{ClusterStatus, Code, NodeStatus, check_name};
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use ddb_client::{Client, ClientError};
+use ddb_model::{ClusterStatus, Code, NodeStatus, check_name};
 
 /// The default timeout.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -176,7 +176,7 @@ async fn first_unmet(client: &Client, conditions: &[Condition]) -> Option<String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Configured;
+    use ddb_model::Configured;
 
     #[test]
     fn conditions_are_read_and_others_refused() {

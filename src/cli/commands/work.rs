@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout_at};
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::output;
-use crate::client::Client;
-use crate::protocol::TableInfo;
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::output;
+use ddb_client::Client;
+use ddb_protocol::TableInfo;
 
 /// The timeout, unless one is given.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(24 * 3600);

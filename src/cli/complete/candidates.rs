@@ -6,9 +6,9 @@ use clap::{Arg, Command};
 
 use super::cluster_names::ClusterNames;
 use super::cursor_context::{CursorContext, takes_value};
-use crate::cli::help::TOPICS;
-use crate::cli::saved_contexts::SavedContexts;
-use crate::model::{ColumnType, OnConflict};
+use crate::help::TOPICS;
+use crate::saved_contexts::SavedContexts;
+use ddb_model::{ColumnType, OnConflict};
 
 /// The operators of filters that follow a dot.
 const OPERATORS: [(&str, &str); 8] = [

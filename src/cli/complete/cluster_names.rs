@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::line::expand;
-use crate::cli::context::Context;
-use crate::cli::global::Global;
-use crate::cli::print::value_text;
-use crate::client::{Client, ClientError, Search};
-use crate::config::Config;
-use crate::model::{ColumnType, Filter, Level, Op};
+use crate::context::Context;
+use crate::global::Global;
+use crate::print::value_text;
+use ddb_client::{Client, ClientError, Search};
+use ddb_config::Config;
+use ddb_model::{ColumnType, Filter, Level, Op};
 
 /// The timeout: the user is waiting for the completion.
 const TIMEOUT: Duration = Duration::from_millis(250);

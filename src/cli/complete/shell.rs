@@ -9,8 +9,8 @@ use super::candidates::{Candidate, offers};
 use super::cluster_names::Cluster;
 use super::cursor_context::CursorContext;
 use super::line::{Line, escape, split};
-use crate::cli::args::grammar;
-use crate::cli::output;
+use crate::args::grammar;
+use crate::output;
 
 /// The supported shells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -6,9 +6,9 @@ use super::candidates::offers;
 use super::cluster_names::ClusterNames;
 use super::cursor_context::CursorContext;
 use super::line::split;
-use crate::cli::args::Cli;
-use crate::cli::help::{TOPICS, Topic};
-use crate::model::ColumnType;
+use crate::args::Cli;
+use crate::help::{TOPICS, Topic};
+use ddb_model::ColumnType;
 
 struct Said;
 

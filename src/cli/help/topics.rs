@@ -1,6 +1,6 @@
 //! The help topics.
 
-use crate::model::ColumnType;
+use ddb_model::ColumnType;
 
 /// A help topic.
 pub(crate) struct Topic {

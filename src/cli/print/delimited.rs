@@ -3,8 +3,8 @@
 use super::Style;
 use super::escape;
 use super::view::value_text;
-use crate::model::Value;
-use crate::protocol::{EXCEL_MARK, excel_text, write_csv_field};
+use ddb_model::Value;
+use ddb_protocol::{EXCEL_MARK, excel_text, write_csv_field};
 
 /// The header of a CSV file.
 pub(super) fn csv_head(columns: &[String]) -> String {

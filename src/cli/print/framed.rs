@@ -5,7 +5,7 @@ use comfy_table::{Attribute, Cell, CellAlignment, ColumnConstraint, ContentArran
 
 use super::view::value_text;
 use super::{Style, escape, prose};
-use crate::model::Value;
+use ddb_model::Value;
 
 /// With fewer characters per column a table is unreadable.
 const NARROWEST: usize = 8;

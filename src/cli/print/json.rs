@@ -1,7 +1,7 @@
 //! JSON output: flat objects with the columns in order, and numbers with all their digits.
 
 use super::escape::escape_json;
-use crate::model::Value;
+use ddb_model::Value;
 
 /// Appends the rows as elements of an array, which begins before the first.
 pub(super) fn items(out: &mut String, columns: &[String], rows: &[Vec<Value>], mut first: bool) {

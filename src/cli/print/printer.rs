@@ -1,7 +1,7 @@
 //! Printing of rows as they arrive, with the text before and after them.
 
 use super::{Format, Style, delimited, framed, json, prose};
-use crate::model::Value;
+use ddb_model::Value;
 
 /// Prints rows in one format. Only a framed table has to wait for the last row.
 pub(crate) struct Printer {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::escape;
 use super::view::value_text;
-use crate::model::Value;
+use ddb_model::Value;
 
 /// Appends rows with one line per column, and an empty line between rows.
 pub(super) fn lines(out: &mut String, columns: &[String], rows: &[Vec<Value>], null: &str, mut first: bool) {

@@ -1,7 +1,7 @@
 //! Tests of a result in every format.
 
 use super::*;
-use crate::model::Value;
+use ddb_model::Value;
 
 fn people() -> View {
     let rows = vec![

@@ -1,7 +1,7 @@
 //! The result of a command: columns and rows, with options for their presentation.
 
 use super::{Format, Printer, Style, escape, framed};
-use crate::model::Value;
+use ddb_model::Value;
 
 /// A whole result.
 #[derive(Clone, Debug, Default)]

@@ -21,8 +21,8 @@ use super::prompt::Prompt;
 use super::session::{After, Session};
 use super::statement::{Next, command_in_transaction, is_sql, next};
 use super::{complete_sql, meta};
-use crate::cli::complete::{Candidate, candidates, escape, split};
-use crate::cli::error::{CliError, usage};
+use crate::complete::{Candidate, candidates, escape, split};
+use crate::error::{CliError, usage};
 
 /// The size of the history.
 const HISTORY_LINES: usize = 10_000;

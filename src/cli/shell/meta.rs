@@ -1,12 +1,12 @@
 //! The shell's own commands, such as `\q`, `\timing` and `\set`, and their list.
 
 use super::session::{After, Session};
-use crate::cli::args::grammar;
-use crate::cli::error::{exit, usage};
-use crate::cli::output;
-use crate::cli::print::{View, text};
-use crate::cli::session_options::Options;
-use crate::model::nearest;
+use crate::args::grammar;
+use crate::error::{exit, usage};
+use crate::output;
+use crate::print::{View, text};
+use crate::session_options::Options;
+use ddb_model::nearest;
 
 /// The commands and their descriptions.
 pub(super) const WORDS: [(&str, &str); 6] = [

@@ -3,11 +3,11 @@
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
-use crate::cli::context::{Context, Pool};
-use crate::cli::global::Global;
-use crate::cli::print::escape;
-use crate::client::ClientError;
-use crate::model::ClusterStatus;
+use crate::context::{Context, Pool};
+use crate::global::Global;
+use crate::print::escape;
+use ddb_client::ClientError;
+use ddb_model::ClusterStatus;
 
 /// How long a prompt waits for an answer; a late one is used for the next prompt.
 const PROMPT_WAIT: Duration = Duration::from_millis(150);

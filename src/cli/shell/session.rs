@@ -5,16 +5,16 @@ use std::time::Instant;
 use tokio::runtime::Runtime;
 
 use super::statement::{Statement, first_word};
-use crate::cli::args::{Command, parse};
-use crate::cli::context::{Context, Pool};
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::global::Global;
-use crate::cli::output;
-use crate::cli::run::{ask, local, report_usage_error};
-use crate::cli::session_options::Options;
-use crate::cli::signals::Interrupts;
-use crate::model::{SqlParams, SqlQuery};
-use crate::sql::Statements;
+use crate::args::{Command, parse};
+use crate::context::{Context, Pool};
+use crate::error::{CliError, exit, usage};
+use crate::global::Global;
+use crate::output;
+use crate::run::{ask, local, report_usage_error};
+use crate::session_options::Options;
+use crate::signals::Interrupts;
+use ddb_model::{SqlParams, SqlQuery};
+use ddb_sql::Statements;
 
 /// What happens after a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

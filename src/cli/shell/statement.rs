@@ -3,10 +3,10 @@
 use std::iter::Peekable;
 use std::str::CharIndices;
 
-use crate::cli::args::grammar;
-use crate::cli::complete::split;
-use crate::cli::pasted::{is_curly, is_no_break};
-use crate::sql::{Unterminated, find_semicolon};
+use crate::args::grammar;
+use crate::complete::split;
+use crate::pasted::{is_curly, is_no_break};
+use ddb_sql::{Unterminated, find_semicolon};
 
 /// The words that SQL begins with; no command is called like one of them.
 const SQL: [&str; 10] =

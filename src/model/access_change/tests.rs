@@ -1,7 +1,7 @@
 //! Tests of the steps, in the editions whose rules differ.
 
 use super::*;
-use crate::model::{Actor, AuthMode, Principal, SECOND_EDITION, Write};
+use crate::{Actor, AuthMode, Principal, SECOND_EDITION, Write};
 
 fn state(edition: u32, steps: impl IntoIterator<Item = AccessStep>) -> AccessControl {
     let mut access = AccessControl::default();

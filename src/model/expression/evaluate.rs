@@ -4,14 +4,14 @@ use std::cmp::Ordering;
 
 use super::operand::Operand;
 use super::tree::{Comparison, Expression, Function, Node, Operator, Rule};
-use crate::model::{ColumnType, RowKey, Table, Value};
+use crate::{ColumnType, RowKey, Table, Value};
 
 /// The most bytes that the operators of an expression may read, and the most steps of its patterns.
 const MAX_WORK: usize = 32 << 20;
 
 /// An expression takes too much work for a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::model) struct TooMuchWork;
+pub(crate) struct TooMuchWork;
 
 /// The work that is left.
 struct Budget(usize);
@@ -25,17 +25,12 @@ impl Budget {
 
 impl Expression {
     /// Whether it is true for a row with these values, in column order; `None` if it is null.
-    pub(in crate::model) fn truth(
-        &self,
-        table: &Table,
-        key: &RowKey,
-        values: &[Value],
-    ) -> Result<Option<bool>, TooMuchWork> {
+    pub(crate) fn truth(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Option<bool>, TooMuchWork> {
         self.evaluate(table, key, values, |result| result.truth())
     }
 
     /// Its value for such a row.
-    pub(in crate::model) fn value(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Value, TooMuchWork> {
+    pub(crate) fn value(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Value, TooMuchWork> {
         self.evaluate(table, key, values, |result| match result {
             Operand::Null => Value::Null,
             Operand::Int(number) => Value::Int(number),

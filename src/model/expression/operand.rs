@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use super::tree::{Affinity, Collation, Rule};
-use crate::model::{ColumnType, Decimal, Value, ValueRef, compare_numbers, instant, utc, value_from_text};
+use crate::{ColumnType, Decimal, Value, ValueRef, compare_numbers, instant, utc, value_from_text};
 
 /// A value in an expression.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 use super::tree::{Comparison, Expression, Function, Node, Operator};
-use crate::model::{Table, Value};
+use crate::{Table, Value};
 
 /// How tightly operators bind, as in SQLite.
 const OR: u8 = 1;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::Value;
+use crate::Value;
 
 /// The most nodes of an expression.
 const MAX_NODES: usize = 2_000;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{ColumnType, Part, Reason};
+use crate::{ColumnType, Part, Reason};
 
 /// What exactly went wrong.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@
 //! A layer that knows more about the request replaces a section, and never searches the text itself.
 
 use super::{Failure, Position, WriteOutcome};
-use crate::model::{Code, ColumnType, Part};
+use crate::{Code, ColumnType, Part};
 
 /// The beginnings of the consequences.
 const NOT_IMPORTED: &str = "; lines from ";
@@ -62,12 +62,14 @@ impl Failure {
     }
 
     /// The error of a retry, which says nothing about the attempts before it.
-    pub(crate) fn after_earlier_attempt(self) -> Failure {
+    #[doc(hidden)]
+    pub fn after_earlier_attempt(self) -> Failure {
         self.with_consequence("an earlier attempt may have been applied").unknown()
     }
 
     /// The error of a batch, after earlier ones have changed this many rows.
-    pub(crate) fn after_changing(mut self, rows: u64) -> Failure {
+    #[doc(hidden)]
+    pub fn after_changing(mut self, rows: u64) -> Failure {
         self.message = format!("{}{CHANGED_BEFORE}{rows} rows were changed", self.cause());
         self
     }
@@ -110,7 +112,7 @@ impl Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Code;
+    use crate::Code;
 
     #[test]
     fn each_section_is_replaced_on_its_own() {

@@ -4,11 +4,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Code, Detail, Failure, Position, UNKNOWN_PATH, WriteOutcome};
-use crate::model::{ColumnType, Part};
+use crate::{ColumnType, Part};
 
 /// The fields of an error in release 0.1. They are frozen.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct StoredFailure {
+pub struct StoredFailure {
     code: Code,
     message: String,
     hint: Option<String>,
@@ -30,7 +30,7 @@ impl From<StoredFailure> for Failure {
 
 impl StoredFailure {
     /// The error, whose other fields have arrived beside it.
-    pub(crate) fn with_fields(self, detail: Option<Box<Detail>>, position: Option<Box<Position>>) -> Failure {
+    pub fn with_fields(self, detail: Option<Box<Detail>>, position: Option<Box<Position>>) -> Failure {
         let StoredFailure { code, message, hint, fate, retryable } = self;
         Failure { code, message, hint, fate, retryable, detail, position }
     }
@@ -38,7 +38,8 @@ impl StoredFailure {
 
 impl Failure {
     /// An error of which only the code and the message have arrived.
-    pub(crate) fn from_message(code: Code, message: String) -> Failure {
+    #[doc(hidden)]
+    pub fn from_message(code: Code, message: String) -> Failure {
         let detail = parse_detail(code, &message).map(Box::new);
         let position =
             Part::of_message(&message).map(|(part, _)| Box::new(Position { part: Some(part), ..Position::default() }));
@@ -74,7 +75,7 @@ fn parse_detail(code: Code, message: &str) -> Option<Detail> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Cell, FIRST_EDITION, NEWEST_EDITION, Reason, Refusal, Value};
+    use crate::{Cell, FIRST_EDITION, NEWEST_EDITION, Reason, Refusal, Value};
 
     #[test]
     fn the_fields_that_code_acts_on_survive_in_the_message() {

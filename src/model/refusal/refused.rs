@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{Reason, Words};
-use crate::model::{Code, ColumnType, Detail, Failure, NEWEST_EDITION, Part, SECOND_EDITION};
+use crate::{Code, ColumnType, Detail, Failure, NEWEST_EDITION, Part, SECOND_EDITION};
 
 /// A refused write, or a part of one. It becomes a `Failure` when it is answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::*;
-use crate::model::{Cell, FIRST_EDITION, Failure, NEWEST_EDITION, Part, Value};
+use crate::{Cell, FIRST_EDITION, Failure, NEWEST_EDITION, Part, Value};
 
 /// A sample value of a fact; for a text, the name of the fact.
 pub(super) trait Sample {
@@ -52,7 +52,7 @@ impl Sample for Misfit {
     }
 }
 
-const FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/formats");
+const FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/formats");
 
 fn hex(refusal: &Refusal) -> String {
     postcard::to_allocvec(refusal).unwrap().iter().map(|byte| format!("{byte:02x}")).collect()

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::table::check_id_column;
-use crate::model::{
+use crate::{
     Code, Column, ColumnSpec, ColumnType, Constraint, FIRST_EDITION, Failure, IndexSpec, MAX_COLUMNS, Naming, Reason,
     Refusal, SECOND_EDITION, THIRD_EDITION, Table, TableOption, Unchecked, Value, excerpt,
 };
@@ -61,7 +61,7 @@ impl Alteration {
     }
 
     /// The first edition that can apply it.
-    pub(in crate::model) fn needs(&self) -> u32 {
+    pub(crate) fn needs(&self) -> u32 {
         match self {
             Alteration::Add(spec) => spec.kind.edition(),
             Alteration::Rename { .. } | Alteration::Drop { .. } => FIRST_EDITION,

@@ -4,9 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::compare::shown;
-use crate::model::value::Misfit;
-use crate::model::{Action, Cell, Code, ColumnType, Failure, NowForm, Value, excerpt, new_name, normalize_name};
+use crate::compare::shown;
+use crate::value::Misfit;
+use crate::{Action, Cell, Code, ColumnType, Failure, NowForm, Value, excerpt, new_name, normalize_name};
 
 /// A column as declared in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -180,7 +180,7 @@ pub struct Column {
 
 impl Column {
     /// A column added at revision `since`.
-    pub(in crate::model) fn new(id: u32, spec: &ColumnSpec, since: u64) -> Column {
+    pub(crate) fn new(id: u32, spec: &ColumnSpec, since: u64) -> Column {
         let ColumnSpec { name, kind, not_null, default, .. } = spec.clone();
         Column { id, name, kind, not_null, default, since }
     }

@@ -7,7 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{FIRST_EDITION, Precision, SECOND_EDITION, THIRD_EDITION};
+use crate::{FIRST_EDITION, Precision, SECOND_EDITION, THIRD_EDITION};
 
 /// Each entry is the type, its name, and a description.
 macro_rules! column_types {
@@ -111,7 +111,7 @@ impl ColumnType {
     }
 
     /// The first edition that has it.
-    pub(in crate::model) fn edition(self) -> u32 {
+    pub(crate) fn edition(self) -> u32 {
         match self {
             ColumnType::Any
             | ColumnType::Text
@@ -126,7 +126,7 @@ impl ColumnType {
     }
 
     /// Whether the filters `.prefix` and `.contains` work on it.
-    pub(in crate::model) fn is_searched_as_text(self) -> bool {
+    pub(crate) fn is_searched_as_text(self) -> bool {
         match self {
             ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Timestamp | ColumnType::Date => true,
             ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Bytes | ColumnType::Decimal(_) => {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{
+use crate::{
     AlterContext, Cell, CheckConstraint, ColumnDefault, ColumnSpec, ColumnType, ForeignKey, IndexExpression, IndexSpec,
     MAX_INDEX_COLUMNS, Naming, NowForm, Reason, Refusal, Table, TableOption, Unchecked, Value,
 };
@@ -243,11 +243,9 @@ impl Table {
         } else if let Some(place) = self.indexes.iter().position(|index| index.unique && is_named(&index.name)) {
             self.remove_index(place);
         } else {
-            return Err(Reason::ConstraintNotFound {
-                table: self.name.clone(),
-                constraint: crate::model::excerpt(name, 128),
-            }
-            .into());
+            return Err(
+                Reason::ConstraintNotFound { table: self.name.clone(), constraint: crate::excerpt(name, 128) }.into()
+            );
         }
         Ok(())
     }

@@ -3,16 +3,16 @@
 //! Only the spelling may be lost: a value that the other type cannot represent does not fit. Texts are parsed as in
 //! files (`value_from_text`): ` 3.0` is an int, `yes` a bool, `2001-02-03` a timestamp.
 
-use crate::model::compare::shown;
-use crate::model::value::{Misfit, exact_float};
-use crate::model::{ColumnType, Decimal, Value, json, value_from_text};
+use crate::compare::shown;
+use crate::value::{Misfit, exact_float};
+use crate::{ColumnType, Decimal, Value, json, value_from_text};
 
 impl Value {
     /// Converts the value of a column of type `from` to type `to`.
     ///
     /// # Errors
     /// The value, for a message.
-    pub(in crate::model) fn converted(self, from: ColumnType, to: ColumnType) -> Result<Value, Misfit> {
+    pub(crate) fn converted(self, from: ColumnType, to: ColumnType) -> Result<Value, Misfit> {
         let text = match &self {
             Value::Null => return Ok(self),
             Value::Text(text) => Some(text.trim()),

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Expression, Index, IndexExpression, IndexState, IndexTerm, Node, Refusal, Table, TableOption};
+use crate::{Expression, Index, IndexExpression, IndexState, IndexTerm, Node, Refusal, Table, TableOption};
 
 /// What happens to the children of a row that is deleted, or whose key changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

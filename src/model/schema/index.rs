@@ -9,8 +9,8 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::compare::{Number, SortKey, TextOrder};
-use crate::model::{Column, ColumnType, Ids, Naming, Reason, Refusal, RowKey, Table, Value, excerpt, nearest};
+use crate::compare::{Number, SortKey, TextOrder};
+use crate::{Column, ColumnType, Ids, Naming, Reason, Refusal, RowKey, Table, Value, excerpt, nearest};
 
 /// The most columns of an index.
 pub const MAX_INDEX_COLUMNS: usize = 8;
@@ -21,9 +21,9 @@ pub const MAX_INDEXED_BYTES: usize = SortKey::TEXT;
 
 const BOOL: u8 = 0x10;
 const INSTANT: u8 = 0x20;
-pub(in crate::model) const NUMBER: u8 = 0x30;
-pub(in crate::model) const TEXT: u8 = 0x40;
-pub(in crate::model) const NULL: u8 = 0xfe;
+pub(crate) const NUMBER: u8 = 0x30;
+pub(crate) const TEXT: u8 = 0x40;
+pub(crate) const NULL: u8 = 0xfe;
 
 /// An index as declared in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -246,7 +246,7 @@ pub(super) fn encode_value(kind: ColumnType, nocase: bool, value: &Value, out: &
 
 impl SortKey {
     /// Appends bytes that sort as the value does.
-    pub(in crate::model) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         match self {
             SortKey::Bool(truth) => out.extend_from_slice(&[BOOL, u8::from(*truth)]),
             SortKey::Instant(nanos) => {
@@ -265,7 +265,7 @@ impl SortKey {
 }
 
 /// Appends the bytes of a text without its terminator: the prefix of all texts that begin with it.
-pub(in crate::model) fn begin_text(text: &[u8], out: &mut Vec<u8>) {
+pub(crate) fn begin_text(text: &[u8], out: &mut Vec<u8>) {
     out.push(TEXT);
     for byte in text {
         out.push(*byte);
@@ -319,7 +319,7 @@ mod tests {
         #[test]
         fn bytes_sort_as_values_do(a in value(), b in value(), kind in 0..6_usize) {
             let kind = ColumnType::NAMES[kind].1;
-            let (Ok(a), Ok(b)) = (crate::model::Cell::Exact(a).fit(kind), crate::model::Cell::Exact(b).fit(kind)) else {
+            let (Ok(a), Ok(b)) = (crate::Cell::Exact(a).fit(kind), crate::Cell::Exact(b).fit(kind)) else {
                 return Ok(());
             };
             // Nulls come last.

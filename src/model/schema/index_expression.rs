@@ -3,9 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::index::{encode_value, indexed_value};
-use crate::model::{
-    ColumnType, Expression, Index, IndexSpec, Naming, Reason, Refusal, RowKey, Table, TableOption, Value,
-};
+use crate::{ColumnType, Expression, Index, IndexSpec, Naming, Reason, Refusal, RowKey, Table, TableOption, Value};
 
 /// Marks a blob among the results of an expression, which differs from the text with the same bytes.
 const BLOB: u8 = 0x50;

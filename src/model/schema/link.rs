@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::index::encode_value;
-use crate::model::{
+use crate::{
     Action, ColumnType, ForeignKey, Ids, Index, IndexState, Names, Reason, Refusal, RowKey, Table, Unchecked, Value,
 };
 

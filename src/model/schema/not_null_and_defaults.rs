@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Cell, Column, ColumnType, Reason, Refusal, Table, TableOption, Value, utc_ms};
+use crate::{Cell, Column, ColumnType, Reason, Refusal, Table, TableOption, Value, utc_ms};
 
 /// What new rows get in a column that they leave out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

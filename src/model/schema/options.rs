@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{
+use crate::{
     ColumnDefault, Expression, ForeignKey, Index, IndexExpression, Naming, Reason, Refusal, RowKey, Table, Value,
 };
 
@@ -167,7 +167,7 @@ impl Table {
     }
 
     /// Whether the options satisfy the invariants that other code relies on.
-    pub(in crate::model) fn options_are_sound(&self) -> bool {
+    pub(crate) fn options_are_sound(&self) -> bool {
         let is_known = |id: u32| self.place_of(id).is_some();
         let is_sound = |expression: &Expression| expression.is_sound() && expression.columns().all(is_known);
         self.options.iter().all(|option| match option {

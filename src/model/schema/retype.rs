@@ -6,8 +6,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::value::Misfit;
-use crate::model::{
+use crate::value::Misfit;
+use crate::{
     Column, ColumnType, Index, IndexState, Naming, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Value,
     hidden_parts,
 };
@@ -17,7 +17,7 @@ const MOST_CHANGES: usize = 100;
 
 /// A change of type that stored values went through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::model) struct Conversion {
+pub(crate) struct Conversion {
     /// The column id under which rows store the values.
     was: u32,
     /// The column id after the change.
@@ -71,7 +71,7 @@ pub struct Unfit {
 
 impl Table {
     /// Changes a column's type; `empty` says that the table has no rows.
-    pub(in crate::model) fn retype_column(&mut self, name: &str, kind: ColumnType, empty: bool) -> Result<(), Refusal> {
+    pub(crate) fn retype_column(&mut self, name: &str, kind: ColumnType, empty: bool) -> Result<(), Refusal> {
         let place = self.column(name)?;
         let old = self.columns[place].clone();
         if old.kind == kind {
@@ -124,13 +124,13 @@ impl Table {
     }
 
     /// The id that column `id` had before its last change of type, with the types before and after.
-    pub(in crate::model) fn converted_from(&self, id: u32) -> Option<(u32, (ColumnType, ColumnType))> {
+    pub(crate) fn converted_from(&self, id: u32) -> Option<(u32, (ColumnType, ColumnType))> {
         let conversion = self.retype.conversions.iter().find(|own| own.is == id)?;
         Some((conversion.was, (conversion.from, conversion.to)))
     }
 
     /// Forgets the changes of type of column `id`, which is dropped.
-    pub(in crate::model) fn forget_history(&mut self, id: u32) {
+    pub(crate) fn forget_history(&mut self, id: u32) {
         let mut places = self.history(id);
         places.sort_unstable();
         for at in places.into_iter().rev() {
@@ -139,19 +139,19 @@ impl Table {
     }
 
     /// Whether the recorded changes of type satisfy the invariants that reading relies on.
-    pub(in crate::model) fn history_is_sound(&self) -> bool {
+    pub(crate) fn history_is_sound(&self) -> bool {
         let conversions = &self.retype.conversions;
         conversions.is_sorted_by(|a, b| a.was < b.was)
             && conversions.iter().all(|own| own.was < own.is && own.is < self.next_column)
     }
 
     /// Forgets all changes of type, when the table has no rows.
-    pub(in crate::model) fn forget_values(&mut self) {
+    pub(crate) fn forget_values(&mut self) {
         self.retype.conversions.clear();
     }
 
     /// Whether column `id` changed its type while there were rows.
-    pub(in crate::model) fn was_retyped(&self, id: u32) -> bool {
+    pub(crate) fn was_retyped(&self, id: u32) -> bool {
         self.retype.conversions.iter().any(|own| own.is == id)
     }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{
+use crate::{
     Cell, Column, ColumnDefault, ColumnOptions, ColumnSpec, ColumnType, Ids, Index, IndexSpec, Naming, Reason, Refusal,
     Retype, TableOption, Value, excerpt, increment, instant, nearest,
 };
@@ -22,20 +22,20 @@ pub struct Table {
     /// Its secondary indexes, the oldest first.
     pub indexes: Vec<Index>,
     /// The id of the next column.
-    pub(in crate::model) next_column: u32,
+    pub(crate) next_column: u32,
     /// The id of the next index.
-    pub(in crate::model) next_index: u32,
+    pub(crate) next_index: u32,
     /// The revision of the last change to the schema.
     pub revision: u64,
     /// The separately stored part of the schema, for the store only.
     #[serde(skip)]
-    pub(in crate::model) retype: Retype,
+    pub(crate) retype: Retype,
     /// The id of the column with the expiry time of rows. The store keeps it separately, too.
     #[serde(skip)]
     pub ttl: Option<u32>,
     /// Constraints and the like, which the store keeps separately as well.
     #[serde(skip)]
-    pub(in crate::model) options: Vec<TableOption>,
+    pub(crate) options: Vec<TableOption>,
 }
 
 impl Table {
@@ -90,12 +90,7 @@ impl Table {
     }
 
     /// Adds a checked column, and the index that enforces `unique`; in an empty table that is ready at once.
-    pub(in crate::model) fn put_column(
-        &mut self,
-        spec: &ColumnSpec,
-        revision: u64,
-        empty: bool,
-    ) -> Result<(), Refusal> {
+    pub(crate) fn put_column(&mut self, spec: &ColumnSpec, revision: u64, empty: bool) -> Result<(), Refusal> {
         self.columns.push(Column::new(self.next_column, spec, revision));
         self.next_column += 1;
         // The row id is always unique.
@@ -228,7 +223,7 @@ impl Table {
 }
 
 /// Checks the declaration of a column called `id` or `row_id`.
-pub(in crate::model) fn check_id_column(spec: &ColumnSpec) -> Result<(), Refusal> {
+pub(crate) fn check_id_column(spec: &ColumnSpec) -> Result<(), Refusal> {
     if spec.name == "row_id" {
         return Err(Reason::ColumnRowId {}.into());
     }

@@ -1,6 +1,6 @@
 //! The two line formats, JSON Lines and CSV, and how to find the end of a record in a stream.
 
-use crate::model::{Code, Failure, excerpt};
+use ddb_model::{Code, Failure, excerpt};
 
 /// The format of rows in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

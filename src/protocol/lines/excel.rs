@@ -1,7 +1,7 @@
 //! CSV for spreadsheets: no text is taken for a formula. Unlike plain CSV it is not exact.
 
 use super::write_csv_field;
-use crate::model::{Value, encode_base64};
+use ddb_model::{Value, encode_base64};
 
 /// The byte-order mark by which spreadsheets recognize UTF-8.
 pub const EXCEL_MARK: &str = "\u{feff}";

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::super::json::read_line;
 use super::super::row_json::{Columns, Exact};
 use super::LineFormat;
-use crate::model::{Cell, Code, ColumnType, Failure, PutRow, Table, Value, check_row_id};
+use ddb_model::{Cell, Code, ColumnType, Failure, PutRow, Table, Value, check_row_id};
 
 /// The meaning of a name in a line.
 #[derive(Clone, Copy, Debug)]
@@ -304,7 +304,7 @@ fn unquote(text: &str) -> Result<(String, &str), Failure> {
 mod tests {
     use super::super::{write_csv_head, write_line};
     use super::*;
-    use crate::model::{ColumnSpec, Row, RowKey};
+    use ddb_model::{ColumnSpec, Row, RowKey};
 
     fn table(columns: &[&str]) -> Table {
         let specs: Vec<ColumnSpec> = columns.iter().map(|word| ColumnSpec::parse(word).unwrap()).collect();

@@ -3,7 +3,7 @@
 
 use super::super::json::{write_text, write_value};
 use super::LineFormat;
-use crate::model::{ColumnType, Row, Table, Value, encode_base64};
+use ddb_model::{ColumnType, Row, Table, Value, encode_base64};
 
 /// Appends the header of a CSV file.
 pub fn write_csv_head(out: &mut Vec<u8>, table: &Table) {

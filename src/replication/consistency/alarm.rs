@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::{NodeStatus, REPLICAS_DIFFER};
-use crate::replication::alarms::Cause;
-use crate::replication::group_state::GroupState;
+use crate::alarms::Cause;
+use crate::group_state::GroupState;
+use ddb_model::{NodeStatus, REPLICAS_DIFFER};
 
 impl GroupState {
     /// The quarantined nodes, by the last status of each peer.

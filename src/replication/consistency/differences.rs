@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::THIRD_EDITION;
-use crate::replication::checksummed_json::write_json;
-use crate::replication::directory::{Directory, DirectoryError, read_json};
-use crate::replication::group_state::GroupState;
-use crate::replication::members::disk_ids::node_of;
-use crate::replication::read_index::missing;
+use crate::checksummed_json::write_json;
+use crate::directory::{Directory, DirectoryError, read_json};
+use crate::group_state::GroupState;
+use crate::members::disk_ids::node_of;
+use crate::read_index::missing;
+use ddb_model::THIRD_EDITION;
 
 /// It exists once a difference was found.
 const FILE: &str = "differences.json";

@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::model::NodeDigest;
-use crate::store::View;
-use crate::world::{random_u64, spawn_blocking, spawn_low_priority};
+use ddb_model::NodeDigest;
+use ddb_store::View;
+use ddb_world::{random_u64, spawn_blocking, spawn_low_priority};
 
 /// How many checksums are kept for peers that are behind: several seconds of entries under full load.
 const KEPT_CHECKSUMS: usize = 1 << 16;
@@ -151,7 +151,7 @@ mod tests {
 
     #[tokio::test]
     async fn tokens_of_earlier_releases_are_not_compared_in_the_background() {
-        let (hashes, view) = (ReplicaHashes::default(), crate::store::Store::in_memory().unwrap().view());
+        let (hashes, view) = (ReplicaHashes::default(), ddb_store::Store::in_memory().unwrap().view());
         hashes.start_digest(1, Priority::Background.token(), 8, view.clone());
         hashes.start_digest(1, 77, 9, view);
         assert_eq!((hashes.newest_digest().unwrap().index, hashes.digest(77).unwrap().index), (8, 9));

@@ -11,14 +11,14 @@ use tokio::time::{Instant, sleep};
 
 use super::differences::{Comparison, HashKind};
 use super::hashes::{DigestJob, Priority};
-use crate::model::{Failure, THIRD_EDITION, WriteOutcome};
-use crate::replication::checksummed_json::write_json;
-use crate::replication::directory::read_json;
-use crate::replication::group::Group;
-use crate::replication::group_state::GroupState;
-use crate::replication::peer::wire::{Request, Response};
-use crate::replication::read_index::missing;
-use crate::replication::types::Item;
+use crate::checksummed_json::write_json;
+use crate::directory::read_json;
+use crate::group::Group;
+use crate::group_state::GroupState;
+use crate::peer::wire::{Request, Response};
+use crate::read_index::missing;
+use crate::types::Item;
+use ddb_model::{Failure, THIRD_EDITION, WriteOutcome};
 
 /// The pause between two rounds, and the timeout of a peer's answer.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use openraft::type_config::async_runtime::WatchReceiver as _;
 
-use crate::model::{NodeStatus, Role};
-use crate::replication::group_state::GroupState;
-use crate::replication::members::disk_ids::node_of;
-use crate::replication::types::{LogId, Vote};
+use crate::group_state::GroupState;
+use crate::members::disk_ids::node_of;
+use crate::types::{LogId, Vote};
+use ddb_model::{NodeStatus, Role};
 
 /// The last log index that each follower has acknowledged, and to which leadership.
 #[derive(Default)]

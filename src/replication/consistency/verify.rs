@@ -8,12 +8,12 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::differences::{Comparison, HashKind};
 use super::hashes::{DigestJob, Priority};
-use crate::model::{Code, Failure, NodeDigest, REPLICAS_DIFFER, VerifyReport, WriteOutcome};
-use crate::replication::group::Group;
-use crate::replication::group_state::GroupState;
-use crate::replication::members::disk_ids::node_of;
-use crate::replication::peer::wire::{Request, Response};
-use crate::replication::types::Item;
+use crate::group::Group;
+use crate::group_state::GroupState;
+use crate::members::disk_ids::node_of;
+use crate::peer::wire::{Request, Response};
+use crate::types::Item;
+use ddb_model::{Code, Failure, NodeDigest, REPLICAS_DIFFER, VerifyReport, WriteOutcome};
 
 /// The pause between two requests for a digest that is being computed.
 const DIGEST_PAUSE: Duration = Duration::from_millis(20);

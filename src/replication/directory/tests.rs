@@ -66,7 +66,7 @@ fn every_directory_that_gets_a_new_name_is_synced() {
 
 #[test]
 fn a_peer_that_cannot_be_written_down_is_met_later() {
-    let disk = crate::disk::SimDisk::new();
+    let disk = ddb_disk::SimDisk::new();
     let world = World { disk: Some(Arc::new(disk.clone())), ..World::default() };
     let directory = Directory::open(&world, Path::new("none"), "demo", 1).unwrap();
     disk.set_lacks_descriptors(true);

@@ -1,12 +1,17 @@
 //! The writes in the log of a release that the store's scripts do not have.
 
-use crate::model::{
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use ddb_model::{
     Alteration, Cell, Check, ColumnSpec, Constraint, DefineAction, Definition, Distribution, Effect, Filter, Guard,
-    IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, MoveKind, MoveStep, OnConflict, Op, Operation, Piece,
-    Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaUpdate, SchemaVersion, Script, ShardCatalog,
-    ShardNodes, ShardStep, Value, Write,
+    IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, MoveKind, MoveStep, NEWEST_EDITION, OnConflict, Op,
+    Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaUpdate, SchemaVersion, Script,
+    ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, Value, Write,
 };
-use crate::store::{RaftMetadata, Store, View};
+use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
+use ddb_store::{RaftMetadata, Store, View};
 
 /// Writes that leave marks in the history: an undo, a clock that goes back, and a later part of a command.
 pub(super) fn history_writes() -> Vec<Vec<Proposal>> {
@@ -71,12 +76,24 @@ pub(super) fn checked_writes() -> Vec<Vec<Proposal>> {
     writes.map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).into()
 }
 
+/// Runs statements without applying their writes.
+fn execute(view: View, text: &str) -> ScriptOutput {
+    let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }).unwrap();
+    let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
+    let count = AtomicU64::new(1);
+    let ids = NewIds::new(move || format!("new{}", count.fetch_add(1, Ordering::Relaxed)));
+    let context = ExecutionContext { cancellation: &cancellation, choices: 4 };
+    Transaction::begin(view, ids, 1_000_000_000_000).unwrap().execute_all(&statements, context).unwrap().0
+}
+
 /// Writes that define and use each constraint, type and operator; some are refused.
 pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
-    let tables = crate::sql::TestTables::with("SELECT 1");
+    let store = Store::in_memory().unwrap();
+    let apply = |write| store.apply(&[Proposal { write, key: None, at_ms: 0 }], RaftMetadata::default()).unwrap();
+    apply(Write::RaiseEdition { to: NEWEST_EDITION }).remove(0).unwrap();
     let sql = |text: &str| {
-        let script = tables.run(text).unwrap().script;
-        tables.write(text).unwrap();
+        let ScriptOutput { script, filters, reads, guards, .. } = execute(store.view(), text);
+        apply(script.clone().into_checked_write(filters, reads, guards)).remove(0).unwrap();
         // The log has other tables and revisions, so the script claims to have read nothing.
         Script { seen: Vec::new(), revision: u64::MAX, ..script }.into_write(Vec::new())
     };

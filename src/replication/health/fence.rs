@@ -6,9 +6,9 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::model::{Code, Failure};
-use crate::replication::group_state::{GroupState, Health};
-use crate::world::spawn_blocking;
+use crate::group_state::{GroupState, Health};
+use ddb_model::{Code, Failure};
+use ddb_world::spawn_blocking;
 
 impl GroupState {
     /// Stops Raft, and makes the data durable as it is: applying the log again might give other rows.

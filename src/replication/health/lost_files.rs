@@ -6,11 +6,11 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use crate::model::FILES_LOST;
-use crate::replication::alarms::Cause;
-use crate::replication::directory::STAMP;
-use crate::replication::group_state::GroupState;
-use crate::replication::start::{LOG, STORE};
+use crate::alarms::Cause;
+use crate::directory::STAMP;
+use crate::group_state::GroupState;
+use crate::start::{LOG, STORE};
+use ddb_model::FILES_LOST;
 
 fn is_in_place(path: &Path, lock: &fs::File) -> io::Result<bool> {
     let (open, named) = (lock.metadata()?, fs::metadata(path.join("lock"))?);

@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::progress::{Progress, STALL_TIMEOUT};
-use crate::model::{Code, Failure, Impairment};
-use crate::replication::alarms::{Cause, KEY_UNUSABLE};
-use crate::replication::group::Group;
-use crate::replication::group_state::GroupState;
+use crate::alarms::{Cause, KEY_UNUSABLE};
+use crate::group::Group;
+use crate::group_state::GroupState;
+use ddb_model::{Code, Failure, Impairment};
 
 /// The pause between two checks.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -99,7 +99,8 @@ impl GroupState {
 
 impl Group {
     /// Reports the cluster keys in use, and why the files for TLS cannot be loaded, if they cannot.
-    pub(crate) fn report_keys(&self, ids: Vec<String>, error: Option<String>) {
+    #[doc(hidden)]
+    pub fn report_keys(&self, ids: Vec<String>, error: Option<String>) {
         *self.core.findings.key_ids.lock().unwrap_or_else(PoisonError::into_inner) = ids;
         *self.core.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
     }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Impairment, NodeStatus, Role};
-use crate::replication::alarms::Cause;
-use crate::replication::group_state::GroupState;
-use crate::replication::members::disk_ids::node_of;
-use crate::replication::types::RaftMetrics;
+use crate::alarms::Cause;
+use crate::group_state::GroupState;
+use crate::members::disk_ids::node_of;
+use crate::types::RaftMetrics;
+use ddb_model::{Impairment, NodeStatus, Role};
 
 /// How long a follower may take no entry, or no heartbeat, before it no longer counts.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(3);

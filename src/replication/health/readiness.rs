@@ -1,8 +1,8 @@
 //! The checks of `/readyz`. They also decide whether a node is given leadership.
 
-use crate::model::{Configured, Impairment, NodeStatus};
-use crate::replication::group::{Check, Group};
-use crate::replication::leadership::formation;
+use crate::group::{Check, Group};
+use crate::leadership::formation;
+use ddb_model::{Configured, Impairment, NodeStatus};
 
 impl Group {
     /// The checks in `/readyz`, in order.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use crate::model::{Code, Contact, Failure, OTHER_CLUSTER};
-use crate::replication::alarms::Cause;
-use crate::replication::group_state::GroupState;
-use crate::replication::peer::addresses::NonMember;
-use crate::replication::read_index::missing;
+use crate::alarms::Cause;
+use crate::group_state::GroupState;
+use crate::peer::addresses::NonMember;
+use crate::read_index::missing;
+use ddb_model::{Code, Contact, Failure, OTHER_CLUSTER};
 
 impl GroupState {
     /// The alarms, from the handshakes of the last seconds.

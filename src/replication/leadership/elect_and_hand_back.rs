@@ -15,9 +15,9 @@ use openraft::Instant as _;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::replication::group_state::{GroupState, Health};
-use crate::replication::members::disk_ids::node_of;
-use crate::replication::types::RaftMetrics;
+use crate::group_state::{GroupState, Health};
+use crate::members::disk_ids::node_of;
+use crate::types::RaftMetrics;
 
 /// The interval of the task.
 const TICK: Duration = Duration::from_millis(20);

@@ -14,10 +14,10 @@ use openraft::raft::TransferLeaderRequest;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::replication::group_state::GroupState;
-use crate::replication::members::disk_ids::node_of;
-use crate::replication::types::{RaftInstant, RaftState, Vote};
-use crate::world::Network;
+use crate::group_state::GroupState;
+use crate::members::disk_ids::node_of;
+use crate::types::{RaftInstant, RaftState, Vote};
+use ddb_world::Network;
 
 /// The timeout of a check, however long the lease is.
 const MAX_ANSWER_TIME: Duration = Duration::from_secs(1);
@@ -113,7 +113,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::world::Tcp;
+    use ddb_world::Tcp;
 
     async fn listener() -> (TcpListener, String) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

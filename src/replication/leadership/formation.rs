@@ -16,11 +16,11 @@ use openraft::BasicNode;
 use openraft::raft::VoteRequest;
 use tokio::time::{Instant, MissedTickBehavior, interval, interval_at};
 
-use crate::model::FIRST_EDITION;
-use crate::mutants::{Mutant, on};
-use crate::replication::group_state::GroupState;
-use crate::replication::peer::wire::{Request, Response};
-use crate::replication::types::TypeConfig;
+use crate::group_state::GroupState;
+use crate::peer::wire::{Request, Response};
+use crate::types::TypeConfig;
+use ddb_model::FIRST_EDITION;
+use ddb_mutants::{Mutant, on};
 
 /// The log index of the first membership.
 const FIRST_INDEX: u64 = 0;

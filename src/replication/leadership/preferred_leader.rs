@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{Configured, utc_ms};
-use crate::replication::group_state::GroupState;
+use crate::group_state::GroupState;
+use ddb_model::{Configured, utc_ms};
 
 impl GroupState {
     /// The node that gets leadership back: the one chosen by request, else the configured master, else the voter with

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 
 use super::format::{Batch, Head, Kind, align, encode_with_crc};
-use crate::disk::{Disk, File, fail_point, lacks_descriptor};
-use crate::mutants::{Mutant, on};
+use ddb_disk::{Disk, File, fail_point, lacks_descriptor};
+use ddb_mutants::{Mutant, on};
 
 /// The sizes of segments, in bytes.
 #[derive(Clone, Copy, Debug)]

@@ -32,8 +32,8 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use crate::replication::types::is_newer;
-use crate::store::StoreError;
+use crate::types::is_newer;
+use ddb_store::StoreError;
 
 /// The length of a header, and the alignment of batches.
 pub(super) const HEADER: usize = 32;
@@ -251,7 +251,7 @@ pub(super) fn read_batch(file: &[u8], at: usize, segment: u32) -> BatchStatus {
     }
 }
 
-pub(in crate::replication) fn io_error(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+pub(crate) fn io_error(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
     io::Error::other(error)
 }
 

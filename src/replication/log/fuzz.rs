@@ -11,9 +11,9 @@ use super::append_and_sync::Sizes;
 use super::format::{Batch, BatchStatus, Head, Kind, encode_with_crc, read_batch};
 use super::recover;
 use super::recover::Recovered;
-use crate::disk::{Disk as _, SimDisk};
-use crate::replication::encoding::Encoded;
-use crate::replication::types::{Entry, LogId, Vote};
+use crate::encoding::Encoded;
+use crate::types::{Entry, LogId, Vote};
+use ddb_disk::{Disk as _, SimDisk};
 
 const KINDS: [Kind; 6] = [Kind::Entry, Kind::Vote, Kind::Committed, Kind::Purged, Kind::Truncate, Kind::Head];
 const CHUNK: u32 = 1024;
@@ -144,7 +144,7 @@ fn state(found: &Recovered) -> String {
 mod tests {
     use super::super::format::decode_with_crc;
     use super::*;
-    use crate::fuzz::altered;
+    use ddb_testing::fuzz::altered;
 
     #[test]
     fn no_bytes_in_a_segment_are_read_as_a_batch_that_was_never_written() {

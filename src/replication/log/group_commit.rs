@@ -19,9 +19,9 @@ use tokio::time::Instant;
 use super::append_and_sync::{ActiveSegment, AppendError, Marks, name};
 use super::format::{Batch, Kind, io_error};
 use super::state::{EntryLocation, Shared, State};
-use crate::disk::fail_point;
-use crate::replication::types::TypeConfig;
-use crate::world::{random_u64, simulated};
+use crate::types::TypeConfig;
+use ddb_disk::fail_point;
+use ddb_world::{random_u64, simulated};
 
 /// The most jobs in a batch.
 const MAX_JOBS: usize = 1024;

@@ -10,9 +10,9 @@ use super::format::{
     BatchStatus, Head, Kind, ParsedBatch, Record, align, damaged, decode_with_crc, io_error, met_at, newer, read_batch,
 };
 use super::state::{EntryLocation, Places, State};
-use crate::disk::{Disk, File};
-use crate::replication::encoding::Encoded;
-use crate::replication::types::{Entry, LogId, Vote};
+use crate::encoding::Encoded;
+use crate::types::{Entry, LogId, Vote};
+use ddb_disk::{Disk, File};
 
 /// The contents of the log.
 pub(super) struct Recovered {

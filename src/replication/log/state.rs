@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::format::{damaged, decode_with_crc};
-use crate::disk::File;
-use crate::replication::disk_stats::FsyncLatency;
-use crate::replication::encoding::Encoded;
-use crate::replication::types::{Entry, LogId, Vote};
+use crate::disk_stats::FsyncLatency;
+use crate::encoding::Encoded;
+use crate::types::{Entry, LogId, Vote};
+use ddb_disk::File;
 
 /// How many bytes of durable entries the cache keeps.
 const CACHE_BYTES: usize = 2 << 20;

@@ -17,11 +17,11 @@ use super::group_commit;
 use super::group_commit::Job;
 use super::recover;
 use super::state::Shared;
-use crate::disk::{Disk, fail_point};
-use crate::mutants::{Mutant, on};
-use crate::replication::encoding::Encoded;
-use crate::replication::types::{Entry, LogId, TypeConfig, Vote, entry_size};
-use crate::world::{simulated, spawn_blocking};
+use crate::encoding::Encoded;
+use crate::types::{Entry, LogId, TypeConfig, Vote, entry_size};
+use ddb_disk::{Disk, fail_point};
+use ddb_mutants::{Mutant, on};
+use ddb_world::{simulated, spawn_blocking};
 
 /// The most bytes of entries in one read for replication. Several reads are in flight to a follower, which has to
 /// receive and sync them before they time out.
@@ -107,7 +107,7 @@ impl LogStore {
 
     /// Drops the last handle. The result tells whether the writer has ended.
     #[cfg(test)]
-    pub(in crate::replication) fn close(self) -> impl Fn() -> bool {
+    pub(crate) fn close(self) -> impl Fn() -> bool {
         let shared = Arc::downgrade(&self.shared);
         drop(self);
         move || shared.strong_count() == 0

@@ -12,8 +12,8 @@ use openraft::type_config::TypeConfigExt;
 use super::append_and_sync::Sizes;
 use super::state::Shared;
 use super::{LogStore, format, recover};
-use crate::disk::{Disk, RealDisk, SimDisk};
-use crate::replication::types::{Entry, LogId, TypeConfig, Vote};
+use crate::types::{Entry, LogId, TypeConfig, Vote};
+use ddb_disk::{Disk, RealDisk, SimDisk};
 
 /// Small enough for several segments, and for batches longer than a segment.
 const SMALL: Sizes = Sizes { segment: 4096, chunk: 1024 };

@@ -8,10 +8,10 @@ use openraft::type_config::async_runtime::WatchReceiver as _;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::disk_ids::node_of;
-use crate::model::Members;
-use crate::replication::group_state::GroupState;
-use crate::replication::peer::round_trips;
-use crate::replication::types::LogId;
+use crate::group_state::GroupState;
+use crate::peer::round_trips;
+use crate::types::LogId;
+use ddb_model::Members;
 
 /// How often a node checks whether the members have changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

@@ -8,18 +8,18 @@ use openraft::AnyError;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::disk_ids::node_of;
-use crate::model::{Code, Failure};
-use crate::mutants::{Mutant, on};
-use crate::replication::applier::Applier;
-use crate::replication::group_state::{GroupState, OwnRaft};
-use crate::replication::peer::client::ask_once;
-use crate::replication::peer::copies::PROBE_TIMEOUT;
-use crate::replication::peer::dial::{Dialer, upgraded};
-use crate::replication::peer::handshake::Hello;
-use crate::replication::peer::network::Factory;
-use crate::replication::peer::wire::{Request, Response};
-use crate::replication::start::raft_config;
-use crate::replication::types::Raft;
+use crate::applier::Applier;
+use crate::group_state::{GroupState, OwnRaft};
+use crate::peer::client::ask_once;
+use crate::peer::copies::PROBE_TIMEOUT;
+use crate::peer::dial::{Dialer, upgraded};
+use crate::peer::handshake::Hello;
+use crate::peer::network::Factory;
+use crate::peer::wire::{Request, Response};
+use crate::start::raft_config;
+use crate::types::Raft;
+use ddb_model::{Code, Failure};
+use ddb_mutants::{Mutant, on};
 
 /// How often a node without a leader makes contact with the node at `join`.
 const FIND_INTERVAL: Duration = Duration::from_secs(1);
@@ -102,7 +102,7 @@ impl Dialer {
 
 /// While no leader is known, makes contact with the node at `join`, so that both learn the other's address: if all
 /// members have moved at once, no stored address is right.
-pub(in crate::replication) async fn find_members(core: Arc<GroupState>) {
+pub(crate) async fn find_members(core: Arc<GroupState>) {
     let Some(join) = core.config.join.clone() else { return };
     let mut ticks = interval(FIND_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::PoisonError;
 
 use super::disk_ids::node_of;
-use crate::config::{Config, NODES, outdated_nodes};
-use crate::model::{NodeStatus, SECOND_EDITION};
-use crate::replication::group::Group;
-use crate::replication::group_state::GroupState;
+use crate::group::Group;
+use crate::group_state::GroupState;
+use ddb_config::{Config, NODES, outdated_nodes};
+use ddb_model::{NodeStatus, SECOND_EDITION};
 
 impl GroupState {
     /// The settings that all nodes share.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::disk_ids::{disk_of, node_of};
 use super::join::start_first;
-use crate::model::{
+use ddb_model::{
     AddedNode, Code, Failure, JoiningNode, Member, MemberChange, Members, MembersRequest, ReplacedNode, SetNode,
     Voters, parse_address,
 };

@@ -9,15 +9,13 @@ use tokio::time::{Instant, timeout_at};
 use super::disk_ids::node_of;
 use super::plan::{Found, pending, plan, voters};
 use super::steps;
-use crate::model::{
-    Code, EndedChange, Failure, Member, MembersAnswer, MembersRequest, NodeStatus, Role, SECOND_EDITION,
-};
-use crate::mutants::{Mutant, on};
-use crate::replication::group::Group;
-use crate::replication::group_state::GroupState;
-use crate::replication::leadership::elect_and_hand_back::is_well;
-use crate::replication::peer::client::CallError;
-use crate::replication::peer::wire::{Request, Response};
+use crate::group::Group;
+use crate::group_state::GroupState;
+use crate::leadership::elect_and_hand_back::is_well;
+use crate::peer::client::CallError;
+use crate::peer::wire::{Request, Response};
+use ddb_model::{Code, EndedChange, Failure, Member, MembersAnswer, MembersRequest, NodeStatus, Role, SECOND_EDITION};
+use ddb_mutants::{Mutant, on};
 
 /// The timeout for the leader to accept or refuse a change; it checks each new node first.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);

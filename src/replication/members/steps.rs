@@ -18,13 +18,13 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use super::disk_ids::node_of;
 use super::join::Invitation;
 use super::plan::{has_majority, target};
-use crate::model::{Actor, Code, EndedChange, Failure, MemberChange, Members, Proposal, SECOND_EDITION, Write};
-use crate::mutants::{Mutant, on};
-use crate::replication::group_state::GroupState;
-use crate::replication::leadership::elect_and_hand_back::{first_ready, has_caught_up, is_well};
-use crate::replication::peer::wire::{Request, Response};
-use crate::replication::types::{Item, Membership, RaftMetrics};
-use crate::world::random_uuid;
+use crate::group_state::GroupState;
+use crate::leadership::elect_and_hand_back::{first_ready, has_caught_up, is_well};
+use crate::peer::wire::{Request, Response};
+use crate::types::{Item, Membership, RaftMetrics};
+use ddb_model::{Actor, Code, EndedChange, Failure, MemberChange, Members, Proposal, SECOND_EDITION, Write};
+use ddb_mutants::{Mutant, on};
+use ddb_world::random_uuid;
 
 /// How often the leader checks for the next step.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -36,7 +36,7 @@ const UP_TIMEOUT: Duration = Duration::from_millis(500);
 const ENDED_CHANGES_KEPT: usize = 8;
 
 /// Runs until the node stops.
-pub(in crate::replication) async fn run(core: Arc<GroupState>) {
+pub(crate) async fn run(core: Arc<GroupState>) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while !core.stopping.load(Ordering::Relaxed) {

@@ -11,9 +11,9 @@ use http::HeaderMap;
 use super::addresses::NonMember;
 use super::dial::{Dialer, Greeted};
 use super::handshake::{FIRST_PROTOCOL, Hello};
-use crate::model::{Code, Failure};
-use crate::mutants::{Mutant, on};
-use crate::replication::members::disk_ids::node_of;
+use crate::members::disk_ids::node_of;
+use ddb_model::{Code, Failure};
+use ddb_mutants::{Mutant, on};
 
 /// The hint to a node that belongs to the cluster from before a recovery.
 pub(super) const RECOVERED: &str = "ddb recover has continued with the data of one node";

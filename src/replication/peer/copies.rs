@@ -12,11 +12,11 @@ use tokio::time::timeout;
 use super::addresses::NonMember;
 use super::dial::Dialer;
 use super::handshake::Hello;
-use crate::model::{Code, Contact, Failure};
-use crate::replication::alarms::{Cause, NODE_COPIED};
-use crate::replication::checksummed_json::write_json;
-use crate::replication::directory::{Directory, DirectoryError, read_json};
-use crate::replication::members::disk_ids::node_of;
+use crate::alarms::{Cause, NODE_COPIED};
+use crate::checksummed_json::write_json;
+use crate::directory::{Directory, DirectoryError, read_json};
+use crate::members::disk_ids::node_of;
+use ddb_model::{Code, Contact, Failure};
 
 /// The hint by which a copy recognizes its refusal.
 pub(super) const IS_COPY: &str = "two processes have the same data directory";

@@ -18,10 +18,10 @@ use super::addresses::{AddressBook, NonMember};
 use super::admission::{FORMED_ANEW, RECOVERED, RECOVERS, TAKES_IN};
 use super::copies::IS_COPY;
 use super::handshake::{FIRST_PROTOCOL, Hello, Knows};
-use crate::model::{Code, Failure, SECOND_EDITION, io_message};
-use crate::replication::directory::Directory;
-use crate::replication::members::disk_ids::node_of;
-use crate::world::Network;
+use crate::directory::Directory;
+use crate::members::disk_ids::node_of;
+use ddb_model::{Code, Failure, SECOND_EDITION, io_message};
+use ddb_world::Network;
 
 /// A connection to a peer after the upgrade.
 pub(crate) type PeerIo = TokioIo<hyper::upgrade::Upgraded>;
@@ -361,7 +361,7 @@ impl Dialer {
 
 /// The host and port in an address.
 fn host_of(address: &str) -> &str {
-    crate::model::without_scheme(address)
+    ddb_model::without_scheme(address)
 }
 
 /// The connection that an answer grants.
@@ -388,7 +388,7 @@ mod tests {
     use http::{HeaderName, HeaderValue};
 
     use super::*;
-    use crate::world::{Tcp, World};
+    use ddb_world::{Tcp, World};
 
     fn hello(words: &'static str) -> HeaderMap {
         HeaderMap::from_iter([(HeaderName::from_static("ddb-peer"), HeaderValue::from_static(words))])

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::wire::{Refusal, Request, Response};
-use crate::model::Code;
-use crate::replication::batcher::Batcher;
-use crate::replication::disk_space::SpaceLeft;
-use crate::replication::group_state::GroupState;
-use crate::replication::leadership::formation;
+use crate::batcher::Batcher;
+use crate::disk_space::SpaceLeft;
+use crate::group_state::GroupState;
+use crate::leadership::formation;
+use ddb_model::Code;
 
 impl GroupState {
     /// Handles a message from `peer`, except those of snapshots, which belong to a connection.

@@ -7,7 +7,7 @@ use std::fmt;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
-use crate::model::{FIRST_EDITION, NEWEST_EDITION, parse_address};
+use ddb_model::{FIRST_EDITION, NEWEST_EDITION, parse_address};
 
 /// The protocol of release 0.1.
 pub(crate) const FIRST_PROTOCOL: u32 = 3;

@@ -14,7 +14,7 @@ use openraft::raft::{AppendEntriesResponse, StreamAppendResult};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use crate::replication::types::{LogId, TypeConfig};
+use crate::types::{LogId, TypeConfig};
 
 type Answer = Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>>;
 

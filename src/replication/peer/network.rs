@@ -26,10 +26,10 @@ use super::pipeline;
 use super::round_trips::RoundTrips;
 use super::send_snapshot::send_snapshot;
 use super::wire::{Request, Response};
-use crate::mutants::{Mutant, on};
-use crate::replication::consistency::rollback::Acknowledged;
-use crate::replication::snapshot::SnapshotData;
-use crate::replication::types::{TypeConfig, Vote};
+use crate::consistency::rollback::Acknowledged;
+use crate::snapshot::SnapshotData;
+use crate::types::{TypeConfig, Vote};
+use ddb_mutants::{Mutant, on};
 
 /// How long a peer may be silent while it receives a snapshot, before the transfer starts over.
 const STALL_TIMEOUT: Duration = Duration::from_secs(2);

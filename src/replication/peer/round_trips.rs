@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, MissedTickBehavior};
 
-use crate::config::timings_for;
-use crate::replication::group_state::GroupState;
-use crate::replication::members::disk_ids::node_of;
+use crate::group_state::GroupState;
+use crate::members::disk_ids::node_of;
+use ddb_config::timings_for;
 
 /// The interval of the requests.
 const PING_INTERVAL: Duration = Duration::from_secs(1);

@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use super::client::PeerClient;
 use super::network::{Network, odd, rpc_error};
 use super::wire::{Request, Response};
-use crate::replication::types::{TypeConfig, Vote};
-use crate::store::Export;
-use crate::world::spawn_blocking;
+use crate::types::{TypeConfig, Vote};
+use ddb_store::Export;
+use ddb_world::spawn_blocking;
 
 /// The timeout for installing a received snapshot.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -48,7 +48,7 @@ pub(super) async fn send_snapshot(
     network: &Network,
     link: PeerClient,
     vote: Vote,
-    view: crate::store::View,
+    view: ddb_store::View,
 ) -> Result<SnapshotResponse<TypeConfig>, RPCError<TypeConfig>> {
     let expect_received = |response| match response {
         Response::Received => Ok(()),
@@ -78,8 +78,8 @@ pub(super) async fn send_snapshot(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Cell, ColumnSpec, Precondition, Proposal, PutMode, Write};
-    use crate::store::{RaftMetadata, Store};
+    use ddb_model::{Cell, ColumnSpec, Precondition, Proposal, PutMode, Write};
+    use ddb_store::{RaftMetadata, Store};
 
     #[tokio::test]
     async fn a_snapshot_is_sent_whole_in_small_pieces() {

@@ -13,13 +13,13 @@ use super::client::drain_frames;
 use super::dial::Greeted;
 use super::send_snapshot::PIECES_IN_FLIGHT;
 use super::wire::{FrameReader, Request, Response, encode};
-use crate::replication::batcher::Batcher;
-use crate::replication::consistency::monitor::compare_checksums;
-use crate::replication::group_state::GroupState;
-use crate::replication::leadership::failure_detector;
-use crate::replication::snapshot::received_snapshot;
-use crate::replication::types::Vote;
-use crate::store::{Receiver, StoreError};
+use crate::batcher::Batcher;
+use crate::consistency::monitor::compare_checksums;
+use crate::group_state::GroupState;
+use crate::leadership::failure_detector;
+use crate::snapshot::received_snapshot;
+use crate::types::Vote;
+use ddb_store::{Receiver, StoreError};
 
 /// The most concurrent requests of a connection; further ones wait in the socket.
 const MAX_IN_FLIGHT: usize = 1024;
@@ -175,14 +175,14 @@ async fn receive_snapshot(
         }
         Request::SnapshotChunk(chunk) => {
             let Incoming { vote, mut receiver } = incoming.take().ok_or("a chunk without a beginning")?;
-            let written = crate::world::spawn_blocking(move || receiver.write(&chunk).map(|()| receiver));
+            let written = ddb_world::spawn_blocking(move || receiver.write(&chunk).map(|()| receiver));
             let receiver = written.await.map_err(|e| e.to_string())?.map_err(said)?;
             *incoming = Some(Incoming { vote, receiver });
             Ok(Response::Received)
         }
         _ => {
             let Incoming { vote, receiver } = incoming.take().ok_or("an end without a beginning")?;
-            let received = crate::world::spawn_blocking(move || receiver.finish());
+            let received = ddb_world::spawn_blocking(move || receiver.finish());
             let received = received.await.map_err(|e| e.to_string())?.map_err(said)?;
             core.prepare_for_edition(received.edition())?;
             let snapshot = received_snapshot(received).map_err(|e| e.to_string())?;

@@ -14,11 +14,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::model::{Applied, Failure, NodeDigest, NodeStatus, StoredFailure};
-use crate::replication::encoding;
-use crate::replication::hold_writes::HoldStep;
-use crate::replication::members::join::Invitation;
-use crate::replication::types::{Answers, Batch, Entry, TypeConfig, Vote, entry_size};
+use crate::encoding;
+use crate::hold_writes::HoldStep;
+use crate::members::join::Invitation;
+use crate::types::{Answers, Batch, Entry, TypeConfig, Vote, entry_size};
+use ddb_model::{Applied, Failure, NodeDigest, NodeStatus, StoredFailure};
 
 /// The largest frame that is accepted.
 const MAX_FRAME: usize = 64 << 20;
@@ -129,7 +129,7 @@ impl Response {
 
 /// An error with all its fields, among them the facts of a refusal.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct DetailedFailure {
+pub struct DetailedFailure {
     failure: StoredFailure,
     /// The JSON of its detail and position, to which later releases may add variants.
     fields: String,
@@ -164,7 +164,7 @@ pub(crate) struct ReadIndex {
 
 /// Why a batch of items was not answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     /// This node does not lead (any more), and nothing was proposed. Contains the leader, if known.
     NotLeader(Option<u64>),
     /// Refused immediately; nothing was proposed.

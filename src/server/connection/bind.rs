@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::time::{Instant, sleep};
 
-use crate::server::serve::ServeError;
+use crate::serve::ServeError;
 
 /// The most connections waiting to be accepted: many arrive at once after a failover. The system has its own limit.
 const BACKLOG: u32 = 4_096;
@@ -84,7 +84,7 @@ mod tests {
     use tokio::net::TcpStream;
 
     use super::*;
-    use crate::world::Listener;
+    use ddb_world::Listener;
 
     #[tokio::test(start_paused = true)]
     async fn a_name_may_become_known_later_but_not_for_ever() {

@@ -29,9 +29,9 @@ use super::in_flight::{Capacity, CountedBody, InFlight, MAX_SEND_SIZE, SendsBack
 use super::limits::Limits;
 use super::socket::{Everywhere, Socket, Traffic};
 use super::streams::Streams;
-use crate::server::http_metrics;
-use crate::tls::{Accepted, Acceptor, Shown};
-use crate::world::{Listener, Origin};
+use crate::http_metrics;
+use ddb_tls::{Accepted, Acceptor, Shown};
+use ddb_world::{Listener, Origin};
 
 mod connection_limiter;
 #[cfg(test)]

@@ -267,7 +267,7 @@ pub(crate) mod tests {
     use super::*;
 
     /// The result of `poll` in a task that has used up its budget before the first call.
-    pub(in crate::server) async fn first_without_a_turn<T>(mut poll: impl FnMut(&mut Context<'_>) -> Poll<T>) -> T {
+    pub(crate) async fn first_without_a_turn<T>(mut poll: impl FnMut(&mut Context<'_>) -> Poll<T>) -> T {
         let mut fresh = true;
         poll_fn(|cx| {
             while std::mem::take(&mut fresh) && has_budget_remaining() {

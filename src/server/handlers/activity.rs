@@ -8,15 +8,15 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
-use crate::model::{Code, Failure, excerpt};
-use crate::protocol::SlowRequests;
-use crate::replication::{Group, Responder};
-use crate::server::app::App;
-use crate::server::load_history::{Load, NodeLoad, STEP_S};
-use crate::server::recent_log::ToldLine;
-use crate::server::request::RequestContext;
-use crate::server::{recent_log, reply};
-use crate::service::SlowLog;
+use crate::app::App;
+use crate::load_history::{Load, NodeLoad, STEP_S};
+use crate::recent_log::ToldLine;
+use crate::request::RequestContext;
+use crate::{recent_log, reply};
+use ddb_model::{Code, Failure, excerpt};
+use ddb_protocol::SlowRequests;
+use ddb_replication::{Group, Responder};
+use ddb_service::SlowLog;
 
 /// The timeout for the other nodes.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -30,7 +30,7 @@ enum Question {
 }
 
 /// Answers the questions of other nodes. The group owns it, so it must not own anything that owns the group.
-pub(in crate::server) fn responder(group: &Group, load: &Arc<Load>, slow: &Arc<SlowLog>) -> Responder {
+pub(crate) fn responder(group: &Group, load: &Arc<Load>, slow: &Arc<SlowLog>) -> Responder {
     let (node, load, slow): (u64, Weak<Load>, Weak<SlowLog>) = (group.id(), Arc::downgrade(load), Arc::downgrade(slow));
     Box::new(move |question| {
         let slow = slow.upgrade()?;
@@ -52,7 +52,7 @@ async fn ask_nodes<T: DeserializeOwned>(app: &App, question: &Question) -> Resul
 }
 
 /// `GET /v1/load?minutes=`.
-pub(in crate::server) async fn load(app: &App, ask: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn load(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     #[derive(Serialize)]
     struct Answer {
         step_s: u64,
@@ -64,7 +64,7 @@ pub(in crate::server) async fn load(app: &App, ask: RequestContext) -> Result<Re
 }
 
 /// `GET /v1/logs?node=&level=&since=`.
-pub(in crate::server) async fn logs(app: &App, ask: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn logs(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let level = ask.params.get("level").map(String::from);
     if let Some(name) = level.as_deref().filter(|name| !recent_log::is_level(name)) {
         let message = format!("\"{}\" is not a level", excerpt(name, 80));
@@ -84,7 +84,7 @@ pub(in crate::server) async fn logs(app: &App, ask: RequestContext) -> Result<Re
 }
 
 /// `GET /v1/slow?all=`.
-pub(in crate::server) async fn slow(app: &App, ask: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn slow(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let mut told = app.service.slow_log().latest();
     if ask.params.flag("all")? {
         let nodes: Vec<SlowRequests> = ask_nodes(app, &Question::Slow).await?;

@@ -2,14 +2,14 @@
 
 use warp::reply::Response;
 
-use crate::model::Failure;
-use crate::server::connection::in_flight::SendsBackup;
-use crate::server::reply;
-use crate::server::request::RequestContext;
-use crate::service::Session;
+use crate::connection::in_flight::SendsBackup;
+use crate::reply;
+use crate::request::RequestContext;
+use ddb_model::Failure;
+use ddb_service::Session;
 
 /// `GET /v1/dump?table=&schema_only=`.
-pub(in crate::server) async fn dump(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn dump(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let dump = session.dump(tables(&request), request.params.flag("schema_only")?, request.deadline).await?;
     Ok(request.read_at(reply::stream("text/plain; charset=utf-8", dump.value), dump.revision))
 }
@@ -19,7 +19,7 @@ fn tables(request: &RequestContext) -> Vec<String> {
 }
 
 /// `GET /v1/backup?table=`.
-pub(in crate::server) async fn backup(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn backup(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let backup = session.backup(tables(&request), request.deadline).await?;
     let mut response = reply::stream("application/octet-stream", backup.value);
     response.extensions_mut().insert(SendsBackup);

@@ -2,19 +2,19 @@
 
 use warp::reply::Response;
 
-use crate::model::{Change, Failure, MAX_OPERATIONS, PutMode};
-use crate::protocol::{encode_taken, parse_cells};
-use crate::server::reply::{at_revision, bulk_error, encoded, json, with_warnings};
-use crate::server::request::{DDB_COMMAND, RequestContext, bad};
-use crate::service::{Revisioned, Session, Take};
+use crate::reply::{at_revision, bulk_error, encoded, json, with_warnings};
+use crate::request::{DDB_COMMAND, RequestContext, bad};
+use ddb_model::{Change, Failure, MAX_OPERATIONS, PutMode};
+use ddb_protocol::{encode_taken, parse_cells};
+use ddb_service::{Revisioned, Session, Take};
 
 /// `PATCH /v1/tables/{table}/rows?filter=&all=&order=&limit=&dry_run=`.
-pub(in crate::server) async fn update(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn update(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     change_rows(session, &request, Change::Update(parse_cells(&request.body, PutMode::Update)?)).await
 }
 
 /// `DELETE /v1/tables/{table}/rows?filter=&all=&order=&limit=&dry_run=`.
-pub(in crate::server) async fn delete(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn delete(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     change_rows(session, &request, Change::Delete).await
 }
 

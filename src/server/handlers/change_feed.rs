@@ -10,14 +10,14 @@ use tokio::time::Instant;
 use warp::Reply as _;
 use warp::reply::Response;
 
-use crate::model::{Failure, Level, ShardId, check_name};
-use crate::protocol::{feed_end, feed_failure, parse_duration};
-use crate::server::connection::in_flight::Watching;
-use crate::server::reply;
-use crate::server::request::{RequestContext, bad};
-use crate::server::status_codes::status;
-use crate::service::{Revisioned, Session};
-use crate::watch::{Selection, Terms};
+use crate::connection::in_flight::Watching;
+use crate::reply;
+use crate::request::{RequestContext, bad};
+use crate::status_codes::status;
+use ddb_model::{Failure, Level, ShardId, check_name};
+use ddb_protocol::{feed_end, feed_failure, parse_duration};
+use ddb_service::{Revisioned, Session};
+use ddb_watch::{Selection, Terms};
 
 /// The header with which a reconnecting client sends the id of its last event.
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
@@ -31,7 +31,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 const RETRY: &[u8] = b"retry: 1000\n\n";
 
 /// `GET /v1/changes` and `GET /v1/tables/{table}/changes`.
-pub(in crate::server) async fn changes(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn changes(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let events = events(&request)?;
     let (selection, terms) = (selection(&request, events, session.shard_filter())?, terms(&request)?);
     // A browser that reconnects continues after the last event that it received.

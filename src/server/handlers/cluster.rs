@@ -2,47 +2,47 @@
 
 use warp::reply::Response;
 
-use crate::model::{Failure, MembersRequest};
-use crate::protocol::{parse_finish_upgrade, parse_leader_request, parse_members_request};
-use crate::server::app::App;
-use crate::server::reply::{at_revision, encoded};
-use crate::server::request::{RequestContext, bad};
-use crate::service::Session;
-use crate::world::spawn_blocking;
+use crate::app::App;
+use crate::reply::{at_revision, encoded};
+use crate::request::{RequestContext, bad};
+use ddb_model::{Failure, MembersRequest};
+use ddb_protocol::{parse_finish_upgrade, parse_leader_request, parse_members_request};
+use ddb_service::Session;
+use ddb_world::spawn_blocking;
 
 /// `GET /v1/status`.
-pub(in crate::server) async fn status(app: &App, session: &Session) -> Result<Response, Failure> {
+pub(crate) async fn status(app: &App, session: &Session) -> Result<Response, Failure> {
     encoded(200, &session.cluster_status(app.live.is_loopback()).await)
 }
 
 /// `POST /v1/verify`.
-pub(in crate::server) async fn verify(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn verify(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let report = session.verify(request.deadline).await?;
     Ok(at_revision(encoded(200, &report)?, report.revision))
 }
 
 /// `GET /v1/upgrade`.
-pub(in crate::server) async fn upgrade(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn upgrade(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     encoded(200, &session.upgrade_status(request.deadline).await?)
 }
 
 /// `POST /v1/upgrade`.
-pub(in crate::server) async fn finish_upgrade(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn finish_upgrade(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     encoded(200, &session.finish_upgrade(parse_finish_upgrade(&request.body)?, request.deadline).await?)
 }
 
 /// `GET /v1/nodes`.
-pub(in crate::server) async fn members(session: &Session) -> Result<Response, Failure> {
+pub(crate) async fn members(session: &Session) -> Result<Response, Failure> {
     encoded(200, &session.members().await)
 }
 
 /// `POST /v1/nodes?dry_run=&yes=`.
-pub(in crate::server) async fn change_members(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn change_members(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     apply_change(session, &request, parse_members_request(&request.body)?).await
 }
 
 /// `DELETE /v1/nodes/{id}?yes=`.
-pub(in crate::server) async fn remove_member(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn remove_member(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let id = request.table.parse().map_err(|_| bad("a node id must be a number"))?;
     apply_change(session, &request, MembersRequest { remove: vec![id], ..MembersRequest::default() }).await
 }
@@ -58,12 +58,12 @@ async fn apply_change(
 }
 
 /// `POST /v1/leader`.
-pub(in crate::server) async fn set_leader(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn set_leader(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     encoded(200, &session.set_leader(parse_leader_request(&request.body)?, request.deadline).await?)
 }
 
 /// `POST /v1/config/reload`.
-pub(in crate::server) async fn reload(app: &App) -> Result<Response, Failure> {
+pub(crate) async fn reload(app: &App) -> Result<Response, Failure> {
     let live = app.live.clone();
     let interrupted = |error| Failure::internal(format!("the read was interrupted: {error}"));
     encoded(200, &spawn_blocking(move || live.reload()).await.map_err(interrupted)??)

@@ -2,14 +2,14 @@
 
 use warp::reply::Response;
 
-use crate::model::Failure;
-use crate::protocol::LineFormat;
-use crate::server::reply;
-use crate::server::request::RequestContext;
-use crate::service::{ExportFormat, Session};
+use crate::reply;
+use crate::request::RequestContext;
+use ddb_model::Failure;
+use ddb_protocol::LineFormat;
+use ddb_service::{ExportFormat, Session};
 
 /// `GET /v1/tables/{table}/export?format=&filter=`.
-pub(in crate::server) async fn export(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn export(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let format = match request.params.get("format") {
         None => ExportFormat::Lines(LineFormat::Jsonl),
         Some("excel") => ExportFormat::Excel,

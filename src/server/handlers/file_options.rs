@@ -1,10 +1,10 @@
 //! The parameters that say how to read a file, which are options of `ddb import` under other names.
 
-use crate::model::{Failure, excerpt};
-use crate::server::params::Params;
-use crate::server::request::bad;
-use crate::server::routes::FILE_PARAMS;
-use crate::service::FileOptions;
+use crate::params::Params;
+use crate::request::bad;
+use crate::routes::FILE_PARAMS;
+use ddb_model::{Failure, excerpt};
+use ddb_service::FileOptions;
 
 /// The options that the reader's hints name in a form that their parameters do not have.
 const SPECIAL_FORMS: [(&str, &str); 7] = [

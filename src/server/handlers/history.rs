@@ -2,11 +2,11 @@
 
 use warp::reply::Response;
 
-use crate::model::Failure;
-use crate::protocol::{parse_history_limits, span_text};
-use crate::server::reply::{at_revision, encoded, json};
-use crate::server::request::RequestContext;
-use crate::service::{PageRequest, Revisioned, Session};
+use crate::reply::{at_revision, encoded, json};
+use crate::request::RequestContext;
+use ddb_model::Failure;
+use ddb_protocol::{parse_history_limits, span_text};
+use ddb_service::{PageRequest, Revisioned, Session};
 
 /// The default number of commands or versions.
 const DEFAULT_LIMIT: u64 = 100;
@@ -17,7 +17,7 @@ fn limit(request: &RequestContext) -> Result<u64, Failure> {
 }
 
 /// `GET /v1/tables/{table}/history?since=&limit=&cursor=`.
-pub(in crate::server) async fn commands(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn commands(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let params = &request.params;
     let page = PageRequest { since: params.get("since"), limit: limit(&request)?, cursor: params.number("cursor")? };
     let commands = session.table_history(&request.table, page, &request.read_options()).await?;
@@ -25,7 +25,7 @@ pub(in crate::server) async fn commands(session: &Session, request: RequestConte
 }
 
 /// `GET /v1/tables/{table}/rows/{id}/history?since=&limit=&cursor=`.
-pub(in crate::server) async fn versions(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn versions(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let params = &request.params;
     let page = PageRequest { since: params.get("since"), limit: limit(&request)?, cursor: params.get("cursor") };
     let versions = session.row_history(&request.table, &request.row_id, page, request.deadline).await?;
@@ -33,13 +33,13 @@ pub(in crate::server) async fn versions(session: &Session, request: RequestConte
 }
 
 /// `GET /v1/history?at=`.
-pub(in crate::server) async fn info(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn info(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let info = session.history_info(&request.read_options()).await?;
     Ok(request.read_at(encoded(200, &info.value)?, info.revision))
 }
 
 /// `PUT /v1/history`.
-pub(in crate::server) async fn limit_history(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn limit_history(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let change = |limits| parse_history_limits(&request.body, limits);
     let Revisioned { value: limits, revision } = session.limit_history(change, &request.keyed_options()?).await?;
     let (keep, mb) = (span_text(limits.keep_ms), limits.max_bytes >> 20);

@@ -7,13 +7,13 @@ use serde_json::json;
 use warp::reply::Response;
 
 use super::file_options::{file_options, for_http};
-use crate::model::{Failure, OnConflict, excerpt};
-use crate::protocol::LineFormat;
-use crate::server::Limits;
-use crate::server::reply::{at_revision, bulk_error, encoded};
-use crate::server::request::{DDB_COMMAND, RequestContext, bad};
-use crate::server::routes::FILE_PARAMS;
-use crate::service::{Import, ImportFormat, Session, Upload, UploadLimits};
+use crate::Limits;
+use crate::reply::{at_revision, bulk_error, encoded};
+use crate::request::{DDB_COMMAND, RequestContext, bad};
+use crate::routes::FILE_PARAMS;
+use ddb_model::{Failure, OnConflict, excerpt};
+use ddb_protocol::LineFormat;
+use ddb_service::{Import, ImportFormat, Session, Upload, UploadLimits};
 
 /// The most bad lines that may be left out.
 const MAX_ERRORS: u64 = 1_000;
@@ -22,7 +22,7 @@ const MAX_ERRORS: u64 = 1_000;
 const MAX_FIRST_LINE: u64 = 1 << 32;
 
 /// `POST /v1/tables/{table}/import?format=&on_conflict=&id=&generate_ids=&append=&max_errors=&first_line=&dry_run=`.
-pub(in crate::server) async fn import(
+pub(crate) async fn import(
     session: &Session,
     request: RequestContext,
     body: &mut Upload<'_>,
@@ -72,7 +72,7 @@ pub(in crate::server) async fn import(
 }
 
 /// `POST /v1/import/preview?partial=`: the table that a file would become, and its first rows.
-pub(in crate::server) async fn preview(
+pub(crate) async fn preview(
     session: &Session,
     request: RequestContext,
     body: &mut Upload<'_>,

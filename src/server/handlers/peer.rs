@@ -4,17 +4,17 @@ use hyper::header::{CONNECTION, HeaderValue, UPGRADE};
 use hyper_util::rt::TokioIo;
 use warp::reply::Response;
 
-use crate::model::{Code, Failure};
-use crate::server::app::App;
-use crate::server::reply;
-use crate::server::request::RequestContext;
-use crate::tls::Shown;
+use crate::app::App;
+use crate::reply;
+use crate::request::RequestContext;
+use ddb_model::{Code, Failure};
+use ddb_tls::Shown;
 
 /// The protocol after the upgrade.
 const PROTOCOL: &str = "ddb-peer";
 
 /// `GET /peer` with `Upgrade: ddb-peer`.
-pub(in crate::server) async fn connect(app: &App, ask: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn connect(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     if ask.transport != Shown::ClusterKey && app.group.peers_need_key() {
         let message = "this cluster takes only nodes that have its cluster key";
         return Err(Failure::new(Code::Forbidden, message).hint("copy cluster.key from another node's machine"));

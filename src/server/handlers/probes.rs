@@ -4,30 +4,22 @@ use std::fmt::Write as _;
 
 use warp::reply::Response;
 
-use crate::model::{Failure, Need, NodeVersion};
-use crate::replication::Check;
-use crate::server::app::App;
-use crate::server::request::RequestContext;
-use crate::server::{assets, http_metrics, reply};
-use crate::service::Session;
+use crate::app::App;
+use crate::request::RequestContext;
+use crate::{assets, http_metrics, reply};
+use ddb_model::{Failure, Need, NodeVersion};
+use ddb_replication::Check;
+use ddb_service::Session;
 
 /// `GET /livez`.
-pub(in crate::server) async fn livez(
-    app: &App,
-    session: &Session,
-    request: RequestContext,
-) -> Result<Response, Failure> {
+pub(crate) async fn livez(app: &App, session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let check = Check { name: "node", result: app.group.alive() };
     let detail = detail(session, &request).await?;
     Ok(health(&[check], detail))
 }
 
 /// `GET /readyz`.
-pub(in crate::server) async fn readyz(
-    app: &App,
-    session: &Session,
-    request: RequestContext,
-) -> Result<Response, Failure> {
+pub(crate) async fn readyz(app: &App, session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let (mut checks, detail) = (app.group.checks(), detail(session, &request).await?);
     checks.extend(session.recovery_failure().map(|failure| Check { name: "catalog", result: Err(failure.message) }));
     if app.group.is_draining() {
@@ -59,20 +51,20 @@ async fn detail(session: &Session, request: &RequestContext) -> Result<Detail, F
 }
 
 /// `GET /version`.
-pub(in crate::server) fn version(app: &App) -> Result<Response, Failure> {
+pub(crate) fn version(app: &App) -> Result<Response, Failure> {
     let (version, name) = (env!("CARGO_PKG_VERSION").into(), "ddb".into());
     let (time_ms, editions) = (Some(app.group.now_ms()), app.group.editions());
     reply::encoded(200, &NodeVersion { version, name, time_ms, editions })
 }
 
 /// `GET /metrics`.
-pub(in crate::server) fn metrics(app: &App) -> Result<Response, Failure> {
+pub(crate) fn metrics(app: &App) -> Result<Response, Failure> {
     app.group.measure();
     Ok(reply::bytes(200, "text/plain; version=0.0.4; charset=utf-8", http_metrics::render()))
 }
 
 /// `GET /`: the dashboard for browsers, a short text for other clients.
-pub(in crate::server) fn root(app: &App, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) fn root(app: &App, request: RequestContext) -> Result<Response, Failure> {
     if assets::wants_page(&request.headers) {
         return assets::page(&request.headers);
     }

@@ -3,14 +3,14 @@
 use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
-use crate::model::{Code, Failure};
-use crate::server::etags::EntityTags;
-use crate::server::reply::{encoded, json, tagged};
-use crate::server::request::RequestContext;
-use crate::service::{Revisioned, Session};
+use crate::etags::EntityTags;
+use crate::reply::{encoded, json, tagged};
+use crate::request::RequestContext;
+use ddb_model::{Code, Failure};
+use ddb_service::{Revisioned, Session};
 
 /// `GET /v1/tables/{table}/rows/{id}`.
-pub(in crate::server) async fn row(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn row(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let Revisioned { value: row, revision } =
         session.get_row(&request.table, &request.row_id, &request.read_options()).await?;
     if EntityTags::read(&request.headers, &IF_MATCH)?.is_some_and(|tags| !tags.name(row.revision, false)) {
@@ -31,13 +31,13 @@ pub(in crate::server) async fn row(session: &Session, request: RequestContext) -
 }
 
 /// `GET /v1/tables?sizes=`.
-pub(in crate::server) async fn tables(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn tables(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let list = session.list_tables(request.params.flag("sizes")?, request.deadline).await?;
     Ok(request.read_at(encoded(200, &list)?, list.revision))
 }
 
 /// `GET /v1/tables/{table}`.
-pub(in crate::server) async fn table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let info = session.describe_table(&request.table, &request.read_options()).await?;
     Ok(request.read_at(encoded(200, &info.value)?, info.revision))
 }

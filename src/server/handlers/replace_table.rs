@@ -2,25 +2,25 @@
 
 use warp::reply::Response;
 
-use crate::model::Failure;
-use crate::protocol::Replaced;
-use crate::server::reply::{at_revision, encoded};
-use crate::server::request::RequestContext;
-use crate::service::Session;
+use crate::reply::{at_revision, encoded};
+use crate::request::RequestContext;
+use ddb_model::Failure;
+use ddb_protocol::Replaced;
+use ddb_service::Session;
 
 /// `PUT /v1/tables/{table}/replacements/{replacement}`.
-pub(in crate::server) async fn begin(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn begin(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     answer(&session.begin_replacement(&request.table, &request.row_id, &request.write_options()?).await?)
 }
 
 /// `POST /v1/tables/{table}/replacements/{replacement}?yes=`.
-pub(in crate::server) async fn end(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn end(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let (is_confirmed, options) = (request.params.flag("yes")?, request.write_options()?);
     answer(&session.commit_replacement(&request.table, &request.row_id, is_confirmed, &options).await?)
 }
 
 /// `DELETE /v1/tables/{table}/replacements/{replacement}`.
-pub(in crate::server) async fn drop(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn drop(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     answer(&session.drop_replacement(&request.table, &request.row_id, &request.write_options()?).await?)
 }
 

@@ -2,15 +2,15 @@
 
 use warp::reply::Response;
 
-use crate::model::{Code, Failure, check_name, new_name};
-use crate::protocol::parse_shard_list;
-use crate::server::Limits;
-use crate::server::reply::{at_revision, encoded_with};
-use crate::server::request::RequestContext;
-use crate::service::{RestoreOptions, Session, Upload};
+use crate::Limits;
+use crate::reply::{at_revision, encoded_with};
+use crate::request::RequestContext;
+use ddb_model::{Code, Failure, check_name, new_name};
+use ddb_protocol::parse_shard_list;
+use ddb_service::{RestoreOptions, Session, Upload};
 
 /// `POST /v1/restore?table=&as=&replace=&yes=&dry_run=&no_ttl=&users=&beside=`.
-pub(in crate::server) async fn restore(
+pub(crate) async fn restore(
     session: &Session,
     request: RequestContext,
     body: &mut Upload<'_>,

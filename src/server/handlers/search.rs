@@ -2,15 +2,15 @@
 
 use warp::reply::Response;
 
-use crate::model::{Failure, Filter, Op, check_name};
-use crate::protocol::RowShape;
-use crate::server::params::Params;
-use crate::server::reply;
-use crate::server::request::{RequestContext, bad};
-use crate::service::{Search, Session};
+use crate::params::Params;
+use crate::reply;
+use crate::request::{RequestContext, bad};
+use ddb_model::{Failure, Filter, Op, check_name};
+use ddb_protocol::RowShape;
+use ddb_service::{Search, Session};
 
 /// `GET /search?table=&column=&value=`.
-pub(in crate::server) async fn search_v0(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn search_v0(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let table = request.params.get("table").ok_or_else(|| bad("parameter \"table\" is missing"))?;
     check_name("table", table)?;
     let filters = match (request.params.get("column"), request.params.get("value")) {
@@ -22,7 +22,7 @@ pub(in crate::server) async fn search_v0(session: &Session, request: RequestCont
 }
 
 /// `GET /v1/tables/{table}/rows?filter=&columns=&order=&limit=&cursor=&explain=`.
-pub(in crate::server) async fn rows(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn rows(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     search(session, &request, &request.table, request.params.filters()?, RowShape::Page).await
 }
 

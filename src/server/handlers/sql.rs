@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use warp::reply::Response;
 
-use crate::model::{Failure, SqlColumn, SqlParams, SqlQuery, Value};
-use crate::protocol::{SqlShape, encode_sql_answer, parse_sql, parse_sql_params};
-use crate::server::reply;
-use crate::server::reply::{at_revision, bytes};
-use crate::server::request::{RequestContext, bad};
-use crate::service::{RowEncoder, Session, Statements};
+use crate::reply;
+use crate::reply::{at_revision, bytes};
+use crate::request::{RequestContext, bad};
+use ddb_model::{Failure, SqlColumn, SqlParams, SqlQuery, Value};
+use ddb_protocol::{SqlShape, encode_sql_answer, parse_sql, parse_sql_params};
+use ddb_service::{RowEncoder, Session, Statements};
 
 /// `POST /v1/sql?format=&dry_run=&at=`.
-pub(in crate::server) async fn sql(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn sql(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let (query, may_write) = parse_sql(&request.body)?;
     let query = Arc::new(query);
     if may_write {
@@ -34,7 +34,7 @@ pub(in crate::server) async fn sql(session: &Session, request: RequestContext) -
 }
 
 /// `GET /v1/sql?query=&params=&format=&at=`, which only reads.
-pub(in crate::server) async fn query(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn query(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let text = request.params.get("query").ok_or_else(|| {
         bad("parameter \"query\" is missing").hint("write for example: /v1/sql?query=SELECT%201&format=csv")
     })?;
@@ -49,7 +49,7 @@ fn shape(request: &RequestContext) -> Result<SqlShape, Failure> {
 
 async fn read(session: &Session, request: &RequestContext, query: Arc<SqlQuery>) -> Result<Response, Failure> {
     let shape = shape(request)?;
-    let rows = session.query(query, shape, &request.read_options()).await?;
+    let rows = session.query(query, Encoder(shape), &request.read_options()).await?;
     Ok(request.read_at(reply::payload(shape.content_type(), rows.value), rows.revision))
 }
 
@@ -73,20 +73,24 @@ async fn write(
     Ok(at_revision(bytes(200, shape.content_type(), committed.into_answer(body)), revision))
 }
 
-impl RowEncoder for SqlShape {
+/// Encodes rows in the format that the request names.
+#[derive(Clone, Copy)]
+struct Encoder(SqlShape);
+
+impl RowEncoder for Encoder {
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64) {
-        self.open(out, columns, revision);
+        self.0.open(out, columns, revision);
     }
 
     fn row(&self, out: &mut Vec<u8>, row: &[Value], is_first: bool) {
-        SqlShape::row(*self, out, row, is_first);
+        self.0.row(out, row, is_first);
     }
 
     fn end(&self, out: &mut Vec<u8>, rows: u64, revision: u64, warnings: &[String]) {
-        self.close(out, rows, None, revision, warnings);
+        self.0.close(out, rows, None, revision, warnings);
     }
 
     fn error(&self, failure: &Failure) -> Option<Vec<u8>> {
-        self.cut_short(failure)
+        self.0.cut_short(failure)
     }
 }

@@ -10,12 +10,12 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use warp::reply::Response;
 
-use crate::model::{Code, Failure};
-use crate::protocol::{Undo, UndoProgress, encode_failure};
-use crate::server::reply;
-use crate::server::reply::{at_revision, encoded_with, failure_with_rows, with_warnings};
-use crate::server::request::RequestContext;
-use crate::service::{Session, UndoOutcome};
+use crate::reply;
+use crate::reply::{at_revision, encoded_with, failure_with_rows, with_warnings};
+use crate::request::RequestContext;
+use ddb_model::{Code, Failure};
+use ddb_protocol::{Undo, UndoProgress, encode_failure};
+use ddb_service::{Session, UndoOutcome};
 
 /// The type of an answer with lines of progress.
 const LINES: &str = "application/x-ndjson";
@@ -24,7 +24,7 @@ const LINES: &str = "application/x-ndjson";
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// `POST /v1/undo`.
-pub(in crate::server) async fn undo(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn undo(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let (work, reported) = session.undo(Undo::parse(&request.body)?, &request.keyed_options()?).await?;
     if request.headers.get(ACCEPT).is_none_or(|kind| kind != LINES) {
         return answer(work.await);

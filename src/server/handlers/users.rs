@@ -4,24 +4,24 @@ use hyper::header::{HeaderValue, IF_NONE_MATCH};
 use serde_json::json;
 use warp::reply::Response;
 
-use crate::model::{Failure, Right, check_account};
-use crate::protocol::{UserBody, parse_secret};
-use crate::server::reply::{at_revision, encoded, revisioned};
-use crate::server::request::{RequestContext, bad};
-use crate::service::{Session, UserChange};
+use crate::reply::{at_revision, encoded, revisioned};
+use crate::request::{RequestContext, bad};
+use ddb_model::{Failure, Right, check_account};
+use ddb_protocol::{UserBody, parse_secret};
+use ddb_service::{Session, UserChange};
 
 /// `GET /v1/users`.
-pub(in crate::server) async fn list(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn list(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     revisioned(200, &session.list_users(request.deadline).await?)
 }
 
 /// `GET /v1/users/{name}`.
-pub(in crate::server) async fn get(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn get(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     revisioned(200, &session.get_user(&request.table, request.deadline).await?)
 }
 
 /// `PUT /v1/users/{name}`; with `If-None-Match: *` the user must not exist.
-pub(in crate::server) async fn put(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn put(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     check_account("user", &request.table)?;
     let body: UserBody = parse_secret(&request.body)?;
     if !body.grant.is_empty() || !body.revoke.is_empty() {
@@ -37,7 +37,7 @@ pub(in crate::server) async fn put(session: &Session, request: RequestContext) -
 }
 
 /// `PATCH /v1/users/{name}`.
-pub(in crate::server) async fn patch(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn patch(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     check_account("user", &request.table)?;
     let body: UserBody = parse_secret(&request.body)?;
     if body.rights.is_some() {
@@ -62,23 +62,23 @@ async fn change(
 }
 
 /// `DELETE /v1/users/{name}`.
-pub(in crate::server) async fn drop(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn drop(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let revision = session.drop_user(&request.table, &request.write_options()?).await?;
     Ok(at_revision(encoded(200, &json!({ "user": request.table, "revision": revision }))?, revision))
 }
 
 /// `GET /v1/tokens?all=`.
-pub(in crate::server) async fn tokens(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn tokens(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     revisioned(200, &session.list_tokens(request.params.flag("all")?, request.deadline).await?)
 }
 
 /// `POST /v1/tokens`.
-pub(in crate::server) async fn create_token(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn create_token(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     revisioned(201, &session.create_token(parse_secret(&request.body)?, &request.keyed_options()?).await?)
 }
 
 /// `DELETE /v1/tokens/{name}?user=`.
-pub(in crate::server) async fn revoke_token(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn revoke_token(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let revision = session.revoke_token(&request.table, request.params.get("user"), &request.keyed_options()?).await?;
     Ok(at_revision(encoded(200, &json!({ "name": request.table, "revision": revision }))?, revision))
 }

@@ -3,21 +3,21 @@
 use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
-use crate::model::{
+use crate::etags::EntityTags;
+use crate::reply::{at_revision, encoded_with, json, tagged, with_warnings};
+use crate::request::{RequestContext, bad};
+use ddb_model::{
     Applied, Cell, Check, Code, Effect, Failure, Ids, MAIN, Operation, Precondition, PutMode, Value, Write, check_name,
     check_row_id,
 };
-use crate::protocol::{
+use ddb_protocol::{
     Written, parse_alter_table, parse_cells, parse_create_index, parse_create_table, parse_row_body,
     parse_table_shards, parse_transaction,
 };
-use crate::server::etags::EntityTags;
-use crate::server::reply::{at_revision, encoded_with, json, tagged, with_warnings};
-use crate::server::request::{RequestContext, bad};
-use crate::service::{Revisioned, Session, no_shard};
+use ddb_service::{Revisioned, Session, no_shard};
 
 /// `POST /insert`, `/update` and `/delete`, which differ in how the body is read.
-pub(in crate::server) async fn row_v0(
+pub(crate) async fn row_v0(
     session: &Session,
     request: RequestContext,
     parse: fn(&[u8]) -> Result<Write, Failure>,
@@ -34,11 +34,7 @@ pub(in crate::server) async fn row_v0(
 }
 
 /// `PUT` and `PATCH /v1/tables/{table}/rows/{id}`.
-pub(in crate::server) async fn put(
-    session: &Session,
-    request: RequestContext,
-    mode: PutMode,
-) -> Result<Response, Failure> {
+pub(crate) async fn put(session: &Session, request: RequestContext, mode: PutMode) -> Result<Response, Failure> {
     let cells = parse_cells(&request.body, mode)?;
     let (table, row_id) = (request.table.clone(), request.row_id.clone());
     let write = match condition(session, &request).await? {
@@ -59,7 +55,7 @@ pub(in crate::server) async fn put(
 }
 
 /// `POST /v1/tables/{table}/rows`: a new row, whose id the cluster makes unless the body has one.
-pub(in crate::server) async fn insert_new(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn insert_new(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let cells = parse_row_body(&request.body)?;
     let table = request.table.clone();
     if let Some(row_id) = given_id(&cells) {
@@ -135,7 +131,7 @@ fn mismatch(why: &str) -> Failure {
 }
 
 /// `DELETE /v1/tables/{table}/rows/{id}`.
-pub(in crate::server) async fn delete(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn delete(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let when = condition(session, &request).await?.when()?;
     let write = Write::Delete { table: request.table.clone(), row_id: request.row_id.clone(), when };
     let applied = session.write(write, &request.write_options()?).await?;
@@ -143,7 +139,7 @@ pub(in crate::server) async fn delete(session: &Session, request: RequestContext
 }
 
 /// `POST /create_table` and `/v1/tables`, which differ in how the body is read.
-pub(in crate::server) async fn create_table(
+pub(crate) async fn create_table(
     session: &Session,
     request: RequestContext,
     parse: fn(&[u8]) -> Result<Write, Failure>,
@@ -153,10 +149,7 @@ pub(in crate::server) async fn create_table(
 }
 
 /// `POST /v1/tables`. With shards, it has been routed to the one that it names.
-pub(in crate::server) async fn create_placed_table(
-    session: &Session,
-    request: RequestContext,
-) -> Result<Response, Failure> {
+pub(crate) async fn create_placed_table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     match parse_table_shards(&request.body)? {
         Some(shards)
             if !session.is_sharded()
@@ -174,19 +167,19 @@ pub(in crate::server) async fn create_placed_table(
 }
 
 /// `PATCH /v1/tables/{table}`.
-pub(in crate::server) async fn alter_table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn alter_table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let write = parse_alter_table(&request.table, &request.body)?;
     schema(session, &request, write, 200).await
 }
 
 /// `POST /v1/tables/{table}/indexes`.
-pub(in crate::server) async fn create_index(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn create_index(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let write = parse_create_index(&request.table, &request.body)?;
     schema(session, &request, write, 201).await
 }
 
 /// `DELETE /v1/tables/{table}/indexes/{index}`.
-pub(in crate::server) async fn drop_index(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn drop_index(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     check_name("index", &request.row_id)?;
     let write = Write::DropIndex { table: request.table.clone(), index: request.row_id.clone() };
     schema(session, &request, write, 200).await
@@ -194,7 +187,7 @@ pub(in crate::server) async fn drop_index(session: &Session, request: RequestCon
 
 /// `POST /v1/tables/{table}/truncate`.
 #[cfg(feature = "next-edition")]
-pub(in crate::server) async fn truncate(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn truncate(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let write = Write::Truncate { table: request.table.clone() };
     schema(session, &request, write, 200).await
 }
@@ -207,14 +200,14 @@ async fn schema(session: &Session, request: &RequestContext, write: Write, statu
 }
 
 /// `DELETE /v1/tables/{table}`.
-pub(in crate::server) async fn drop_table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn drop_table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let Applied { revision, .. } =
         session.write(Write::DropTable { name: request.table.clone() }, &request.write_options()?).await?;
     Ok(at_revision(json(200, Written::encode(&request.table, None, revision)), revision))
 }
 
 /// `POST /v1/transactions?dry_run=`.
-pub(in crate::server) async fn transaction(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn transaction(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let write = parse_transaction(&request.body)?;
     let options = if request.params.flag("dry_run")? { request.keyed_options()? } else { request.write_options()? };
     let (transacted, warning) = session.transact(write, &options).await?;
@@ -233,7 +226,7 @@ fn written(status: u16, table: &str, row_id: &str, applied: &Applied) -> Respons
 }
 
 /// The id among the cells of a new row.
-pub(in crate::server) fn given_id(cells: &[(String, Cell)]) -> Option<String> {
+pub(crate) fn given_id(cells: &[(String, Cell)]) -> Option<String> {
     cells.iter().find(|(name, _)| name == "id").and_then(|(_, cell)| match cell {
         Cell::Exact(Value::Null) | Cell::Increment(_) => None,
         Cell::Exact(Value::Text(id)) | Cell::Text(id) => Some(id.clone()),

@@ -4,7 +4,7 @@ use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::Server;
-use crate::server::Limits;
+use crate::Limits;
 
 #[tokio::test]
 async fn conditions_are_evaluated_as_the_standard_has_them() {

@@ -6,9 +6,9 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::Server;
-use crate::server::Limits;
-use crate::server::routes::{Endpoint, ROUTES, Route};
-use crate::service::Access;
+use crate::Limits;
+use crate::routes::{Endpoint, ROUTES, Route};
+use ddb_service::Access;
 
 /// What a request needs if it needs no right.
 const NOTHING: &str = "nothing";
@@ -168,7 +168,7 @@ impl Closed {
     async fn grant(&self, right: &str) -> (String, String) {
         self.set_rights([right, "read:other"].into_iter().filter(|own| *own != LOGIN).map(String::from).collect())
             .await;
-        let name = crate::world::random_uuid();
+        let name = ddb_world::random_uuid();
         let made = self.as_admin("POST", "/v1/tokens", json!({"name": name, "user": "u", "rights": ["as:role"]})).await;
         (name, made["token"].as_str().unwrap().into())
     }

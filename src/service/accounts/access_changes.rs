@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use crate::model::{
+use crate::session::Session;
+use ddb_model::{
     AccessControl, AccessStep, Actor, Failure, Need, Reason, Refusal, Requester, THIRD_EDITION, Token, TokenDigest,
     Write,
 };
-use crate::replication::ReadWant;
-use crate::service::session::Session;
+use ddb_replication::ReadWant;
 
 impl Session {
     /// The access control as the quorum confirms it.

@@ -2,23 +2,25 @@
 
 use tokio::time::Instant;
 
-use crate::model::{AccessControl, AccessStep, AuthMode, Code, Failure, Need, PEERS_OPEN, Write};
-use crate::protocol::{AuthInfo, PlainInfo, RefusalInfo, mode_name, moment};
-use crate::service::auth::Count;
-use crate::service::output::Revisioned;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::world::Origin;
+use crate::auth::Count;
+use crate::output::Revisioned;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_model::{AccessControl, AccessStep, AuthMode, Code, Failure, Need, PEERS_OPEN, Write};
+use ddb_protocol::{AuthInfo, PlainInfo, RefusalInfo, mode_name, moment};
+use ddb_world::Origin;
 
 impl Session {
-    pub(crate) async fn auth_status(&self, deadline: Instant) -> Result<Revisioned<AuthInfo>, Failure> {
+    #[doc(hidden)]
+    pub async fn auth_status(&self, deadline: Instant) -> Result<Revisioned<AuthInfo>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
         view.check(Need::Admin)?;
         Ok(Revisioned { value: self.auth_info(view.access()), revision: view.revision() })
     }
 
     /// Sets whether clients need a login, and whether peers need the cluster key.
-    pub(crate) async fn set_auth(
+    #[doc(hidden)]
+    pub async fn set_auth(
         &self,
         mode: Option<AuthMode>,
         peers: Option<bool>,

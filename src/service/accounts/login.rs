@@ -2,17 +2,17 @@
 
 use tokio::time::Instant;
 
-use crate::model::{
+use crate::audit_log::auth_method;
+use crate::auth::LOCAL_LOGIN_LIFETIME;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_model::{
     AccessControl, AccessStep, Actor, AuthMode, Code, Failure, Need, Principal, Requester, Right, Token, Write,
     WriteOutcome,
 };
-use crate::protocol::{LoggedIn, Login, Whoami, digest_text, login_end, moment};
-use crate::secrets::{digest_of, new_token};
-use crate::service::audit_log::auth_method;
-use crate::service::auth::LOCAL_LOGIN_LIFETIME;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::world::random_bytes;
+use ddb_protocol::{LoggedIn, Login, Whoami, digest_text, login_end, moment};
+use ddb_secrets::{digest_of, new_token};
+use ddb_world::random_bytes;
 
 impl Session {
     /// Checks a password, and returns a token for its user with the revision that stored it. Without a quorum there is
@@ -42,7 +42,8 @@ impl Session {
     }
 
     /// Ends the session's login; returns the revision.
-    pub(crate) async fn logout(&self, options: &RequestOptions<'_>) -> Result<u64, Failure> {
+    #[doc(hidden)]
+    pub async fn logout(&self, options: &RequestOptions<'_>) -> Result<u64, Failure> {
         let Actor::Token(digest) = self.requester.actor else {
             let hint = "use ddb token revoke NAME for other tokens";
             return Err(Failure::new(Code::BadRequest, "only a login can be logged out").hint(hint));
@@ -55,7 +56,8 @@ impl Session {
     }
 
     /// Who the client is, and its rights.
-    pub(crate) async fn whoami(&self, deadline: Instant) -> Result<Whoami, Failure> {
+    #[doc(hidden)]
+    pub async fn whoami(&self, deadline: Instant) -> Result<Whoami, Failure> {
         // The login may just have ended at another node. Without a quorum, this node's knowledge has to do.
         if self.group().known_leader().is_some()
             && self.requester.actor != Actor::Anonymous
@@ -68,12 +70,14 @@ impl Session {
     }
 
     /// Whether the client has all rights without a login.
-    pub(crate) fn is_unrestricted(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_unrestricted(&self) -> bool {
         self.group().auth_mode() != AuthMode::On || self.requester.actor == Actor::Trusted
     }
 
     /// Checks a right in an operation that everybody may call, and whose credentials were therefore not checked.
-    pub(crate) async fn require(&self, need: Need<'_>) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub async fn require(&self, need: Need<'_>) -> Result<(), Failure> {
         let actor = self.service.auth.authenticate(&self.credentials, self.origin).await?;
         self.service.auth.check(&Requester { actor, trial: None }, Some(need)).await
     }

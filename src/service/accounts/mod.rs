@@ -6,4 +6,4 @@ mod login;
 mod tokens;
 mod users;
 
-pub(crate) use users::UserChange;
+pub use users::UserChange;

@@ -2,19 +2,20 @@
 
 use tokio::time::Instant;
 
-use crate::model::{
+use crate::output::Revisioned;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_model::{
     AccessControl, AccessStep, Actor, Code, Failure, Need, Principal, Right, THIRD_EDITION, Token, Write, check_account,
 };
-use crate::protocol::{CreatedToken, TokenBody, TokenInfo, TokenList, moment, parse_digest, token_end};
-use crate::secrets::{digest_of, new_token};
-use crate::service::output::Revisioned;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::world::random_bytes;
+use ddb_protocol::{CreatedToken, TokenBody, TokenInfo, TokenList, moment, parse_digest, token_end};
+use ddb_secrets::{digest_of, new_token};
+use ddb_world::random_bytes;
 
 impl Session {
     /// The client's own tokens, or with `all` all visible ones, including logins.
-    pub(crate) async fn list_tokens(&self, all: bool, deadline: Instant) -> Result<Revisioned<TokenList>, Failure> {
+    #[doc(hidden)]
+    pub async fn list_tokens(&self, all: bool, deadline: Instant) -> Result<Revisioned<TokenList>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
         let user = self.user_in(view.access());
         let is_listed = |token: &&Token| match &user {
@@ -29,7 +30,8 @@ impl Session {
         Ok(Revisioned { value: TokenList { tokens }, revision: view.revision() })
     }
 
-    pub(crate) async fn create_token(
+    #[doc(hidden)]
+    pub async fn create_token(
         &self,
         request: TokenBody,
         options: &RequestOptions<'_>,
@@ -72,7 +74,8 @@ impl Session {
     }
 
     /// Revokes a token of `user`, else one of the client's own; returns the revision.
-    pub(crate) async fn revoke_token(
+    #[doc(hidden)]
+    pub async fn revoke_token(
         &self,
         name: &str,
         user: Option<&str>,

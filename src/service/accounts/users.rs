@@ -4,20 +4,21 @@ use std::collections::BTreeSet;
 
 use tokio::time::Instant;
 
-use crate::model::{
+use crate::blocking::blocking;
+use crate::output::Revisioned;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_model::{
     AccessControl, AccessStep, Applied, AuthMode, Code, Effect, Failure, Need, PasswordHash, Reason, Refusal, Right,
     User, Write,
 };
-use crate::protocol::{UserInfo, UserList, check_password};
-use crate::secrets::{hash_password, sha256};
-use crate::service::blocking::blocking;
-use crate::service::output::Revisioned;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::world::random_bytes;
+use ddb_protocol::{UserInfo, UserList, check_password};
+use ddb_secrets::{hash_password, sha256};
+use ddb_world::random_bytes;
 
 /// A change of a user's rights.
-pub(crate) enum UserChange {
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum UserChange {
     /// Creates the user, or replaces it unless it must be new.
     Put { rights: BTreeSet<Right>, must_be_new: bool },
     /// Changes some rights of an existing one.
@@ -25,21 +26,24 @@ pub(crate) enum UserChange {
 }
 
 impl Session {
-    pub(crate) async fn list_users(&self, deadline: Instant) -> Result<Revisioned<UserList>, Failure> {
+    #[doc(hidden)]
+    pub async fn list_users(&self, deadline: Instant) -> Result<Revisioned<UserList>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
         view.check(Need::Admin)?;
         let users = view.access().users.iter().map(|(name, user)| UserInfo::new(name, user)).collect();
         Ok(Revisioned { value: UserList { users }, revision: view.revision() })
     }
 
-    pub(crate) async fn get_user(&self, name: &str, deadline: Instant) -> Result<Revisioned<UserInfo>, Failure> {
+    #[doc(hidden)]
+    pub async fn get_user(&self, name: &str, deadline: Instant) -> Result<Revisioned<UserInfo>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
         view.check(Need::Own(name))?;
         Ok(Revisioned { value: user_info(view.access(), name)?, revision: view.revision() })
     }
 
     /// Changes the rights and the password of a user. Returns its new state, and whether it was created.
-    pub(crate) async fn change_user(
+    #[doc(hidden)]
+    pub async fn change_user(
         &self,
         name: &str,
         change: UserChange,
@@ -66,7 +70,8 @@ impl Session {
     }
 
     /// Returns the revision.
-    pub(crate) async fn drop_user(&self, name: &str, options: &RequestOptions<'_>) -> Result<u64, Failure> {
+    #[doc(hidden)]
+    pub async fn drop_user(&self, name: &str, options: &RequestOptions<'_>) -> Result<u64, Failure> {
         Ok(self.write(Write::Access(AccessStep::DropUser { name: name.into() }), options).await?.revision)
     }
 

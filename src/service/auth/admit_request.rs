@@ -5,10 +5,10 @@ use std::sync::PoisonError;
 
 use super::authenticator::Authenticator;
 use super::credentials::Credentials;
-use crate::model::{AccessControl, Actor, AuthMode, Code, Failure, Lacks, Need, Reason, Refusal, Requester, Write};
-use crate::secrets::digest_of;
-use crate::service::operation::{Access, Operation};
-use crate::world::Origin;
+use crate::operation::{Access, Operation};
+use ddb_model::{AccessControl, Actor, AuthMode, Code, Failure, Lacks, Need, Reason, Refusal, Requester, Write};
+use ddb_secrets::digest_of;
+use ddb_world::Origin;
 
 impl Authenticator {
     /// The sender of an operation, if it is admitted without hashing a password or asking the quorum. This is the common

@@ -11,13 +11,13 @@ use super::credentials::Credentials;
 use super::local_logins::LocalLogins;
 use super::passwords::Passwords;
 use super::tally::Tally;
-use crate::model::{
+use ddb_model::{
     AccessControl, Actor, Code, Failure, MAIN, Reason, Refusal, Requester, Right, Token, TokenDigest, utc,
 };
-use crate::replication::{Group, ReadWant};
-use crate::secrets::{digest_of, is_mistyped};
-use crate::shards::Shards;
-use crate::world::Origin;
+use ddb_replication::{Group, ReadWant};
+use ddb_secrets::{digest_of, is_mistyped};
+use ddb_shards::Shards;
+use ddb_world::Origin;
 
 /// How many requests may ask the quorum about unknown tokens at the same time.
 const MAX_LOOKUPS: usize = 4;

@@ -1,6 +1,6 @@
 //! Who a client claims to be.
 
-use crate::model::Failure;
+use ddb_model::Failure;
 
 /// The claimed identity of a client. It is never shown.
 #[derive(Clone, Default, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Actor, TokenDigest};
+use ddb_model::{Actor, TokenDigest};
 
 /// How long such a login is valid.
 pub(crate) const LOCAL_LOGIN_LIFETIME: Duration = Duration::from_secs(600);

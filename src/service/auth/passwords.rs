@@ -11,9 +11,9 @@ use ring::hmac;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use crate::model::{AccessControl, Actor, Code, Detail, Failure, PasswordHash, check_account};
-use crate::secrets::{dummy_hash, hmac_key, is_password, tag};
-use crate::world::{Origin, random_bytes, spawn_blocking};
+use ddb_model::{AccessControl, Actor, Code, Detail, Failure, PasswordHash, check_account};
+use ddb_secrets::{dummy_hash, hmac_key, is_password, tag};
+use ddb_world::{Origin, random_bytes, spawn_blocking};
 
 /// How many wrong passwords cause no delay, and the longest delay after more.
 const FREE_ATTEMPTS: u32 = 5;
@@ -164,8 +164,8 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::User;
-    use crate::secrets::hash_password;
+    use ddb_model::User;
+    use ddb_secrets::hash_password;
 
     fn access(password: &str) -> AccessControl {
         let user = User { password: Some(hash_password(password, [3; 16])), ..User::default() };

@@ -9,10 +9,10 @@ use futures::StreamExt as _;
 use tokio::time::timeout;
 
 use super::upload::{Upload, stalled, truncated};
-use crate::backup::{BadBackup, Held, Reader};
-use crate::model::{BackupHeader, Code, Failure, Table};
-use crate::replication::{Group, Scratch};
-use crate::service::blocking::blocking;
+use crate::blocking::blocking;
+use ddb_backup::{BadBackup, Held, Reader};
+use ddb_model::{BackupHeader, Code, Failure, Table};
+use ddb_replication::{Group, Scratch};
 
 /// How many bytes of the file are collected before they are written and checked.
 const BUFFER_BYTES: usize = 1 << 20;

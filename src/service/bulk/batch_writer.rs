@@ -7,17 +7,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::earlier_attempt::first_batches;
-use crate::model::{Answer, Code, Effect, Failure, IdempotencyKey, SECOND_EDITION, ShardId, Write};
-use crate::mutants::{Mutant, on};
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::store::View;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_model::{Answer, Code, Effect, Failure, IdempotencyKey, SECOND_EDITION, ShardId, Write};
+use ddb_mutants::{Mutant, on};
+use ddb_store::View;
 
 /// The error of a command with several batches.
-pub(crate) struct BulkError {
-    pub(crate) failure: Failure,
+pub struct BulkError {
+    /// Why the command stopped.
+    pub failure: Failure,
     /// The number of rows that were written before it; `None` if the command had not begun.
-    pub(crate) rows: Option<u64>,
+    pub rows: Option<u64>,
 }
 
 impl From<Failure> for BulkError {

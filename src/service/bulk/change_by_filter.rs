@@ -7,23 +7,24 @@
 use std::sync::Arc;
 
 use super::batch_writer::{BatchWriter, BulkError};
-use crate::model::{
+use crate::blocking::{check_deadline, store_failure};
+use crate::request_options::RequestOptions;
+use crate::search::access_path::{AccessPath, bind_filters};
+use crate::search::scan::Rows;
+use crate::session::Session;
+use crate::time_slice::{TimeSlice, run_slice};
+use ddb_model::{
     Answer, Applied, Change, Condition, Effect, Failure, Filter, MAX_OPERATIONS, RowKey, Table, TableRight, Thresholds,
     Write,
 };
-use crate::protocol::{Changed, idempotency_key};
-use crate::service::blocking::{check_deadline, store_failure};
-use crate::service::request_options::RequestOptions;
-use crate::service::search::access_path::{AccessPath, bind_filters};
-use crate::service::search::scan::Rows;
-use crate::service::session::Session;
-use crate::service::time_slice::{TimeSlice, run_slice};
-use crate::store::{Examined, View};
+use ddb_protocol::{Changed, idempotency_key};
+use ddb_store::{Examined, View};
 
 impl Session {
     /// Changes all rows of a table that pass the filters. In a part of a hashed table, it also returns the command that the
     /// next part continues, if it has written.
-    pub(crate) async fn change_by_filter(
+    #[doc(hidden)]
+    pub async fn change_by_filter(
         &self,
         name: &str,
         filters: &[Filter],

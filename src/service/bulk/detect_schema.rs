@@ -4,17 +4,18 @@ use futures::StreamExt as _;
 use tokio::time::timeout;
 
 use super::upload::{Upload, UploadLimits, stalled, truncated};
-use crate::ingest::{Options, Survey, Surveyor};
-use crate::model::{AuthMode, Failure};
-use crate::service::blocking::blocking;
-use crate::service::session::Session;
+use crate::blocking::blocking;
+use crate::session::Session;
+use ddb_ingest::{Options, Survey, Surveyor};
+use ddb_model::{AuthMode, Failure};
 
 impl Session {
     /// Reads a file to its end. If the upload `is_partial`, its last row may be incomplete.
     ///
     /// # Errors
     /// The file does not arrive, or has a line that could not be imported.
-    pub(crate) async fn detect_schema(
+    #[doc(hidden)]
+    pub async fn detect_schema(
         &self,
         upload: &mut Upload<'_>,
         options: Options,

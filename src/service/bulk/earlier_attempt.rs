@@ -3,12 +3,12 @@
 
 use tokio::time::Instant;
 
-use crate::model::{Code, Failure, MAX_SHARD, ShardId, Table, WriteOutcome};
-use crate::service::blocking::store_failure;
-use crate::service::request_options::RequestOptions;
-use crate::service::routing::{HasAnswer, Route, Target};
-use crate::service::session::Session;
-use crate::store::View;
+use crate::blocking::store_failure;
+use crate::request_options::RequestOptions;
+use crate::routing::{HasAnswer, Route, Target};
+use crate::session::Session;
+use ddb_model::{Code, Failure, MAX_SHARD, ShardId, Table, WriteOutcome};
+use ddb_store::View;
 
 /// The idempotency key of the first batch of an import or a change by filter; in a hashed table, of that for one shard.
 fn first_batch_key(key: &str, shard: Option<ShardId>) -> String {
@@ -65,7 +65,8 @@ impl Session {
     }
 
     /// Routes a request with a file. If no shard can take it any more, an earlier attempt may have been imported.
-    pub(crate) async fn route_upload(
+    #[doc(hidden)]
+    pub async fn route_upload(
         &mut self,
         target: &Target,
         key: Option<&str>,

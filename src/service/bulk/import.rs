@@ -15,39 +15,44 @@ use super::import_batches::Batches;
 use super::import_lines::Lines;
 use super::replace_table::hidden_copy;
 use super::upload::{Upload, UploadLimits};
-use crate::ingest::{Options, Reader, Target};
-use crate::model::{
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_ingest::{Options, Reader, Target};
+use ddb_model::{
     Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, Table, Write,
     WriteOutcome,
 };
-use crate::protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, idempotency_key};
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::shards::DryRun;
-use crate::world::time_uuid;
+use ddb_protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, idempotency_key};
+use ddb_shards::DryRun;
+use ddb_world::time_uuid;
 
 /// The most bad lines that an error names.
 const MAX_ERRORS_SHOWN: usize = 20;
 
 /// What to import, and how.
-pub(crate) struct Import<'a> {
-    pub(crate) table: &'a str,
+pub struct Import<'a> {
+    /// The table that gets the rows.
+    pub table: &'a str,
     /// The replacement of the table that gets the rows instead of it.
-    pub(crate) replacement: Option<&'a str>,
-    pub(crate) format: ImportFormat,
-    pub(crate) on_conflict: OnConflict,
+    pub replacement: Option<&'a str>,
+    /// How the upload is read.
+    pub format: ImportFormat,
+    /// What happens to a row whose id exists.
+    pub on_conflict: OnConflict,
     /// The column with the row ids.
-    pub(crate) id_column: Option<&'a str>,
+    pub id_column: Option<&'a str>,
     /// The prefix of row ids that are made from line numbers.
-    pub(crate) generate_ids: Option<&'a str>,
+    pub generate_ids: Option<&'a str>,
     /// Whether rows without an id get a generated one.
-    pub(crate) append: bool,
+    pub append: bool,
     /// How many bad lines may be left out.
-    pub(crate) max_errors: usize,
-    pub(crate) limits: UploadLimits,
+    pub max_errors: usize,
+    /// The limits of the upload.
+    pub limits: UploadLimits,
 }
 
-pub(crate) enum ImportFormat {
+/// How the upload of an import is read.
+pub enum ImportFormat {
     /// Clean lines, and the number of the first row's line in its file.
     Lines(LineFormat, Option<u64>),
     /// Whatever `ingest` can read with these options.
@@ -55,7 +60,8 @@ pub(crate) enum ImportFormat {
 }
 
 impl Session {
-    pub(crate) async fn import(
+    #[doc(hidden)]
+    pub async fn import(
         &self,
         import: &Import<'_>,
         upload: &mut Upload<'_>,

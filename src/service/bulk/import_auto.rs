@@ -8,9 +8,9 @@ use futures::{Stream, StreamExt as _};
 use tokio::time::timeout;
 
 use super::upload::{Disconnected, Upload, UploadLimits, stalled, truncated};
-use crate::ingest::{Reader, explain, worded};
-use crate::model::{Detail, Failure};
-use crate::protocol::{BadLine, LineFormat};
+use ddb_ingest::{Reader, explain, worded};
+use ddb_model::{Detail, Failure};
+use ddb_protocol::{BadLine, LineFormat};
 
 /// A file that is read as clean lines.
 pub(super) struct CleanLines<'a> {

@@ -2,8 +2,8 @@
 //! batches.
 
 use super::import_lines::Lines;
-use crate::model::{Failure, OnConflict, PutRow, Thresholds, Write};
-use crate::protocol::RowReader;
+use ddb_model::{Failure, OnConflict, PutRow, Thresholds, Write};
+use ddb_protocol::RowReader;
 
 /// The size of a batch, in rows and in bytes of lines.
 const BATCH_ROWS: usize = 1_000;

@@ -5,8 +5,8 @@ use futures::StreamExt as _;
 use tokio::time::timeout;
 
 use super::upload::{Upload, UploadLimits, stalled, truncated};
-use crate::model::{Code, Failure};
-use crate::protocol::{LineFormat, RecordEnds};
+use ddb_model::{Code, Failure};
+use ddb_protocol::{LineFormat, RecordEnds};
 
 /// How much of the file is read in advance while two batches are waiting.
 const READ_AHEAD_BYTES: usize = 512 << 10;

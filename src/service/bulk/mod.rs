@@ -18,9 +18,9 @@ mod undo;
 mod undo_in_shards;
 mod upload;
 
-pub(crate) use batch_writer::BulkError;
-pub(crate) use import::{Import, ImportFormat};
-pub(crate) use restore_options::RestoreOptions;
-pub(crate) use undo::UndoOutcome;
+pub use batch_writer::BulkError;
+pub use import::{Import, ImportFormat};
+pub use restore_options::RestoreOptions;
+pub use undo::UndoOutcome;
 pub(super) use undo_in_shards::UndoPart;
-pub(crate) use upload::{Disconnected, Upload, UploadLimits};
+pub use upload::{Disconnected, Upload, UploadLimits};

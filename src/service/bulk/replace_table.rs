@@ -3,18 +3,19 @@
 
 use std::sync::Arc;
 
-use crate::model::{
+use crate::blocking::read_error;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_model::{
     Code, Failure, Naming, Need, Reason, Refusal, RestoreStep, Table, TableRight, Write, hidden_name, replacement,
 };
-use crate::protocol::Replaced;
-use crate::service::blocking::read_error;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::store::View;
+use ddb_protocol::Replaced;
+use ddb_store::View;
 
 impl Session {
     /// Creates an empty replacement with the table's current schema.
-    pub(crate) async fn begin_replacement(
+    #[doc(hidden)]
+    pub async fn begin_replacement(
         &self,
         table: &str,
         name: &str,
@@ -26,7 +27,8 @@ impl Session {
     }
 
     /// Replaces the table's rows; if it has any, this must be confirmed.
-    pub(crate) async fn commit_replacement(
+    #[doc(hidden)]
+    pub async fn commit_replacement(
         &self,
         table: &str,
         name: &str,
@@ -64,7 +66,8 @@ impl Session {
     }
 
     /// Removes a replacement; the table keeps its rows.
-    pub(crate) async fn drop_replacement(
+    #[doc(hidden)]
+    pub async fn drop_replacement(
         &self,
         table: &str,
         name: &str,

@@ -9,21 +9,22 @@ use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT, receive};
 use super::restore_in_shards::users_key;
 use super::restore_options::RestoreOptions;
 use super::upload::Upload;
-use crate::backup::Held;
-use crate::model::{
+use crate::blocking::read_error;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use crate::warnings::already_expired;
+use ddb_backup::Held;
+use ddb_model::{
     AccessStep, Applied, BackupHeader, Effect, Failure, IdempotencyKey, MAIN, Requester, RestoreStep, Restored,
     RestoredFrom, SECOND_EDITION, THIRD_EDITION, TableRows, Write,
 };
-use crate::protocol::idempotency_key;
-use crate::service::blocking::read_error;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::service::warnings::already_expired;
-use crate::shards::no_shard;
+use ddb_protocol::idempotency_key;
+use ddb_shards::no_shard;
 
 impl Session {
     /// Restores the tables of a backup, whose next chunk may take `idle_timeout`. Returns what was restored, and warnings.
-    pub(crate) async fn restore(
+    #[doc(hidden)]
+    pub async fn restore(
         &self,
         options: &RestoreOptions,
         upload: &mut Upload<'_>,
@@ -133,7 +134,7 @@ async fn load(
 ) -> Result<Loaded, Failure> {
     let (whole, least) = (options.is_whole(header), options.least_revision(header, session.group().now_ms()));
     let mut staging =
-        Staging { session: session.clone(), restore: crate::world::random_uuid(), number: 0, needs_cleanup: true };
+        Staging { session: session.clone(), restore: ddb_world::random_uuid(), number: 0, needs_cleanup: true };
     let revision = staging.propose(RestoreStep::Begin { least }).await?;
     let mut next = file.next().await?;
     let (mut users, mut expired) = (None, 0);

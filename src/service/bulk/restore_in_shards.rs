@@ -11,15 +11,15 @@ use tokio::time::{Instant, sleep};
 
 use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT};
 use super::restore_options::RestoreOptions;
-use crate::backup::Held;
-use crate::model::{
+use crate::routing::HasAnswer;
+use crate::session::Session;
+use ddb_backup::Held;
+use ddb_model::{
     AccessControl, AccessStep, Actor, Applied, BackupHeader, Code, Distribution, Effect, Failure, IdempotencyKey, MAIN,
     MapChange, MoveKind, Reason, Refusal, RestoreStep, ShardId, ShardMap, ShardStep, Table, TableRows, Token, User,
     Write, move_restore, placement_key,
 };
-use crate::service::routing::HasAnswer;
-use crate::service::session::Session;
-use crate::shards::{Propose, Shards, check_active};
+use ddb_shards::{Propose, Shards, check_active};
 
 /// The pause before a step is sent again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -174,7 +174,7 @@ impl Session {
                 if shards.call(shard, &lookup, deadline).await? == Some(true) {
                     // This restore has no hidden table, so only the stored answer lets the step succeed.
                     let step = RestoreStep::Show {
-                        restore: crate::world::random_uuid(),
+                        restore: ddb_world::random_uuid(),
                         tables: 1,
                         whole: false,
                         replace: false,
@@ -317,7 +317,7 @@ struct Staging {
 
 impl Staging {
     async fn begin(shards: &Arc<Shards>, plan: &Plan, is_whole: bool) -> Result<Staging, Failure> {
-        let (id, deadline) = (crate::world::random_uuid(), Instant::now() + STEP_TIMEOUT);
+        let (id, deadline) = (ddb_world::random_uuid(), Instant::now() + STEP_TIMEOUT);
         let mut staging =
             Staging { shards: shards.clone(), targets: plan.shards(), job: None, restore: id.clone(), keys: (id, 0) };
         if staging.targets.len() == 1 && !is_whole {
@@ -369,10 +369,10 @@ impl Staging {
             match self.shards.call(shard, &call, deadline).await {
                 Ok(Applied { revision, .. }) => return Ok(revision),
                 Err(failure) => {
-                    is_open |= is_visible && failure.fate == crate::model::WriteOutcome::Unknown;
+                    is_open |= is_visible && failure.fate == ddb_model::WriteOutcome::Unknown;
                     if !failure.retryable || failure.code == Code::DiskFull || Instant::now() + RETRY_PAUSE >= deadline
                     {
-                        let failure = Failure { fate: crate::model::WriteOutcome::NotApplied, ..failure };
+                        let failure = Failure { fate: ddb_model::WriteOutcome::NotApplied, ..failure };
                         return Err(if is_open { failure.unknown() } else { failure });
                     }
                 }

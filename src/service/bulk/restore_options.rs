@@ -1,22 +1,23 @@
 //! Which tables of a backup are restored, and how.
 
-use crate::backup::Held;
-use crate::model::{BackupHeader, Distribution, Failure, Reason, Refusal, RestoreStep, TableRows};
-use crate::store::View;
+use ddb_backup::Held;
+use ddb_model::{BackupHeader, Distribution, Failure, Reason, Refusal, RestoreStep, TableRows};
+use ddb_store::View;
 
 /// The options of a restore.
-pub(crate) struct RestoreOptions {
+pub struct RestoreOptions {
     /// The only tables to restore, separated by commas, and the same again or the new name of a single one.
-    pub(crate) table: Option<(String, String)>,
-    pub(crate) replace: bool,
+    pub table: Option<(String, String)>,
+    /// Whether existing tables are replaced.
+    pub replace: bool,
     /// Whether the restored tables have no expiry.
-    pub(crate) no_ttl: bool,
+    pub no_ttl: bool,
     /// Whether the backup's users are added to those of the cluster.
-    pub(crate) users: bool,
+    pub users: bool,
     /// Whether the cluster may have other tables, whose history goes on. Users are not restored then.
-    pub(crate) beside: bool,
+    pub beside: bool,
     /// The shard for all tables, instead of those that they were in.
-    pub(crate) shards: Option<Distribution>,
+    pub shards: Option<Distribution>,
 }
 
 impl RestoreOptions {

@@ -10,13 +10,13 @@ use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::batch_writer::BatchWriter;
-use crate::model::{Applied, Code, Effect, Failure, Reason, Refusal, SECOND_EDITION, ShardId, Write};
-use crate::protocol::{Undo, UndoProgress, Undone, idempotency_key};
-use crate::service::blocking::{blocking, store_failure};
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::service::warnings::already_expired;
-use crate::store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, View};
+use crate::blocking::{blocking, store_failure};
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use crate::warnings::already_expired;
+use ddb_model::{Applied, Code, Effect, Failure, Reason, Refusal, SECOND_EDITION, ShardId, Write};
+use ddb_protocol::{Undo, UndoProgress, Undone, idempotency_key};
+use ddb_store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, View};
 
 /// How often a request plans at most.
 const MAX_PLANS: u32 = 5;
@@ -25,11 +25,12 @@ const MAX_PLANS: u32 = 5;
 pub(super) const LAST: &str = "last";
 
 /// The end of an undo: what it has done, and its warnings or the reason why it stopped.
-pub(crate) type UndoOutcome = (Undone, Result<Vec<String>, Failure>);
+pub type UndoOutcome = (Undone, Result<Vec<String>, Failure>);
 
 impl Session {
     /// Returns the work of an undo, which can outlive the session, and its progress.
-    pub(crate) async fn undo(
+    #[doc(hidden)]
+    pub async fn undo(
         &self,
         undo: Undo,
         options: &RequestOptions<'_>,

@@ -11,20 +11,20 @@ use tokio::time::Instant;
 use super::batch_writer::BatchWriter;
 use super::earlier_attempt::denies_effect;
 use super::undo::{Findings, LAST, UndoTask};
-use crate::model::{Actor, Code, Failure, MAX_SHARD, SECOND_EDITION, ShardId, WriteOutcome};
-use crate::protocol::{Undo, UndoProgress, Undone};
-use crate::service::blocking::store_failure;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::shards::calls;
-use crate::store::SelectedCommand;
+use crate::blocking::store_failure;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_model::{Actor, Code, Failure, MAX_SHARD, SECOND_EDITION, ShardId, WriteOutcome};
+use ddb_protocol::{Undo, UndoProgress, Undone};
+use ddb_shards::calls;
+use ddb_store::SelectedCommand;
 
 /// The timeout of a shard's part. Each of its writes has that of the request.
 const PART_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 calls! {
     /// Plans or makes one shard's part of an undo, given as JSON. Its writes continue `continued`.
-    UndoPart = "undo-part" {
+    pub(crate) UndoPart = "undo-part" {
         actor: Actor, undo: String, command: SelectedCommand, key: String, timeout: Duration, only_plans: bool, continued: Option<u64>
     } -> PartOutcome;
 }
@@ -39,11 +39,7 @@ pub(crate) struct PartOutcome {
 }
 
 impl Session {
-    pub(in crate::service) async fn undo_part(
-        &self,
-        call: UndoPart,
-        deadline: Instant,
-    ) -> Result<PartOutcome, Failure> {
+    pub(crate) async fn undo_part(&self, call: UndoPart, deadline: Instant) -> Result<PartOutcome, Failure> {
         let UndoPart { actor, undo, command, key, timeout, only_plans, continued } = call;
         let key = format!("{key}@{}", self.service.shards.id());
         let options = RequestOptions { deadline, timeout, key: None, command: None, dry_run: false, as_of: None };

@@ -5,20 +5,21 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::Stream;
 
-use crate::model::{Code, Detail, Failure};
+use ddb_model::{Code, Detail, Failure};
 
 /// The chunks of a file.
-pub(crate) type Upload<'a> = dyn Stream<Item = Result<Bytes, Disconnected>> + Send + Unpin + 'a;
+pub type Upload<'a> = dyn Stream<Item = Result<Bytes, Disconnected>> + Send + Unpin + 'a;
 
 /// The rest of a file will not arrive.
-pub(crate) struct Disconnected;
+pub struct Disconnected;
 
+/// The limits of an upload.
 #[derive(Clone, Copy)]
-pub(crate) struct UploadLimits {
+pub struct UploadLimits {
     /// The most bytes of a row.
-    pub(crate) row_bytes: usize,
+    pub row_bytes: usize,
     /// How long the next chunk may take.
-    pub(crate) idle_timeout: Duration,
+    pub idle_timeout: Duration,
 }
 
 pub(super) fn truncated() -> Failure {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Actor, RestoreStep, Restoring, Write, move_job};
-use crate::replication::Group;
+use ddb_model::{Actor, RestoreStep, Restoring, Write, move_job};
+use ddb_replication::Group;
 
 /// The time without progress after which a restore is abandoned: its node or its client has gone.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);

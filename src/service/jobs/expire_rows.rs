@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{
+use ddb_model::{
     Actor, Applied, Condition, Effect, Filter, IndexPlan, MAX_TRANSACTION_BYTES, Op, Table, Value, Write, utc,
 };
-use crate::replication::Group;
-use crate::store::{StoreError, View};
+use ddb_replication::Group;
+use ddb_store::{StoreError, View};
 
 /// The time between two searches.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(200);
@@ -45,8 +45,7 @@ impl Expiry {
             while !self.postponed.contains_key(&table.id) {
                 let Some(now_ms) = group.agreed_time_ms() else { return };
                 let (view, own) = (group.local(), table.clone());
-                let due = match crate::world::spawn_blocking(move || deletable_rows(&view, &own, now_ms, blocked)).await
-                {
+                let due = match ddb_world::spawn_blocking(move || deletable_rows(&view, &own, now_ms, blocked)).await {
                     Ok(Ok(due)) => due,
                     Ok(Err(error)) => return group.note(&error),
                     Err(_) => return,

@@ -11,10 +11,10 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use super::abandoned_restores::RestoreCleaner;
 use super::expire_rows::Expiry;
 use super::trim_history::HistoryTrimmer;
-use crate::model::{Actor, Write};
-use crate::replication::Group;
-use crate::store::Build;
-use crate::world::simulated;
+use ddb_model::{Actor, Write};
+use ddb_replication::Group;
+use ddb_store::Build;
+use ddb_world::simulated;
 
 /// How often the leader checks for work.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::model::{Actor, History, Write};
-use crate::replication::Group;
-use crate::store::{StoreError, View};
+use ddb_model::{Actor, History, Write};
+use ddb_replication::Group;
+use ddb_store::{StoreError, View};
 
 /// How often the limits are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -43,7 +43,7 @@ impl HistoryTrimmer {
             let room = if is_short { room.min(view.history_size()?.bytes / 2) } else { room };
             Ok((trim_point(&view, now_ms)?, trim_point_for_size(&view, room)?))
         };
-        let (by_limits, by_space) = match crate::world::spawn_blocking(find).await {
+        let (by_limits, by_space) = match ddb_world::spawn_blocking(find).await {
             Ok(Ok(found)) => found,
             Ok(Err(error)) => return group.note(&error),
             // The node is stopping.
@@ -84,8 +84,8 @@ fn trim_point_for_size(view: &View, bytes: u64) -> Result<Option<u64>, StoreErro
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{HistoryLimits, Proposal, SECOND_EDITION};
-    use crate::store::{RaftMetadata, Store};
+    use ddb_model::{HistoryLimits, Proposal, SECOND_EDITION};
+    use ddb_store::{RaftMetadata, Store};
 
     #[test]
     fn history_is_trimmed_by_age_and_by_size() {
@@ -95,7 +95,7 @@ mod tests {
         };
         apply(0, Write::RaiseEdition { to: SECOND_EDITION });
         for n in 1..=100 {
-            let columns = vec![crate::model::ColumnSpec::parse("v").unwrap()];
+            let columns = vec![ddb_model::ColumnSpec::parse("v").unwrap()];
             apply(n * 1_000, Write::CreateTable { name: format!("t{n:03}"), columns });
         }
         let go = |now_ms| trim_point(&store.view(), Some(now_ms)).unwrap();

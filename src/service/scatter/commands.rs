@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 
 use futures::future::try_join_all;
 
-use crate::model::{Actor, Code, Failure};
-use crate::protocol::{Command, CommandList, Moment};
-use crate::service::history::{PageRequest, add_changes};
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::shards::{calls, parse};
+use crate::history::{PageRequest, add_changes};
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use ddb_model::{Actor, Code, Failure};
+use ddb_protocol::{Command, CommandList, Moment};
+use ddb_shards::{calls, parse};
 
 calls! {
     /// Asks for the commands of a page in a snapshot, as JSON.
-    ListCommands = "commands" { token: u64, actor: Actor, table: String, since: Option<String>, limit: u64, cursor: Option<u64> } -> String;
+    pub(crate) ListCommands = "commands" { token: u64, actor: Actor, table: String, since: Option<String>, limit: u64, cursor: Option<u64> } -> String;
 }
 
 impl Session {
-    pub(in crate::service) async fn list_part_commands(&self, call: ListCommands) -> Result<String, Failure> {
+    pub(crate) async fn list_part_commands(&self, call: ListCommands) -> Result<String, Failure> {
         let view = self.kept_view(call.token, call.actor)?;
         view.table(&call.table)?;
         let since = call.since.map(|since| match Moment::parse(&since)? {
@@ -30,7 +30,7 @@ impl Session {
     }
 
     /// As `list_commands`.
-    pub(in crate::service) async fn list_scattered_commands(
+    pub(crate) async fn list_scattered_commands(
         &self,
         table: &str,
         &PageRequest { since, limit, cursor }: &PageRequest<'_, u64>,

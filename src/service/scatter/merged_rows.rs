@@ -7,8 +7,8 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 
 use super::part_rows::{RowChunk, SentRow};
-use crate::model::{Failure, Row, RowKey, SortPosition, Table};
-use crate::shards::ChunkReader;
+use ddb_model::{Failure, Row, RowKey, SortPosition, Table};
+use ddb_shards::ChunkReader;
 
 struct Input {
     rows: VecDeque<SentRow>,

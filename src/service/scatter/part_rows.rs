@@ -4,16 +4,16 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::model::{Actor, Condition, Failure, Filter, Order, Requester, RowKey, SortPosition, Value};
-use crate::protocol::RowShape;
-use crate::service::blocking::{blocking, store_failure};
-use crate::service::search::Search;
-use crate::service::search::scan::Rows;
-use crate::service::session::Session;
-use crate::service::time_slice::TimeSlice;
-use crate::shards::calls;
-use crate::sql::Fetch;
-use crate::store::{Examined, View, encode_schema};
+use crate::blocking::{blocking, store_failure};
+use crate::search::Search;
+use crate::search::scan::Rows;
+use crate::session::Session;
+use crate::time_slice::TimeSlice;
+use ddb_model::{Actor, Condition, Failure, Filter, Order, Requester, RowKey, SortPosition, Value};
+use ddb_protocol::RowShape;
+use ddb_shards::calls;
+use ddb_sql::Fetch;
+use ddb_store::{Examined, View, encode_schema};
 
 /// The most rows in the first chunk, which may be all that a query with a limit needs. It doubles from chunk to chunk.
 const FIRST_ROWS: usize = 128;
@@ -21,9 +21,9 @@ const CHUNK_BYTES: usize = 128 << 10;
 
 calls! {
     /// Begins a search in a snapshot.
-    SearchRows = "search-rows" { source: Source, query: PartSearch } -> Found;
+    pub(crate) SearchRows = "search-rows" { source: Source, query: PartSearch } -> Found;
     /// Begins to read the rows for a cursor of SQL; the reply is the first chunk.
-    FetchRows = "fetch-rows" { source: Source, request: Fetch } -> Bytes;
+    pub(crate) FetchRows = "fetch-rows" { source: Source, request: Fetch } -> Bytes;
 }
 
 /// Who reads which table from which view, and the stream for the rest of the rows.
@@ -149,7 +149,7 @@ impl Session {
         Ok(first.into())
     }
 
-    pub(in crate::service) async fn search_part(
+    pub(crate) async fn search_part(
         &self,
         SearchRows { source, query }: SearchRows,
         deadline: Instant,
@@ -190,10 +190,7 @@ impl Session {
         })
     }
 
-    pub(in crate::service) async fn fetch_part(
-        &self,
-        FetchRows { source, request }: FetchRows,
-    ) -> Result<Bytes, Failure> {
+    pub(crate) async fn fetch_part(&self, FetchRows { source, request }: FetchRows) -> Result<Bytes, Failure> {
         let view = self.kept_view(source.token, source.actor.clone())?;
         let (table, columns) = (view.table(&source.table)?, Some(request.columns.clone()));
         let rows = Box::new(blocking(move || request.read(&view, &table).map_err(store_failure)).await?);

@@ -9,15 +9,15 @@ use tokio::time::Instant;
 
 use super::merged_rows::MergedRows;
 use super::part_rows::{FetchRows, Source};
-use crate::model::{Actor, Failure, RowIdPlan, SqlParams, SqlQuery, Table, Value};
-use crate::service::blocking::{blocking, store_failure};
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::service::sql::{CancelOnDrop, sql_failure};
-use crate::shards::{ChunkReader, Snapshot, calls};
-use crate::sql::{Fetch, Groups, RemoteRows, RemoteTables, Reservation};
-use crate::store::View;
-use crate::world::random_u64;
+use crate::blocking::{blocking, store_failure};
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use crate::sql::{CancelOnDrop, sql_failure};
+use ddb_model::{Actor, Failure, RowIdPlan, SqlParams, SqlQuery, Table, Value};
+use ddb_shards::{ChunkReader, Snapshot, calls};
+use ddb_sql::{Fetch, Groups, RemoteRows, RemoteTables, Reservation};
+use ddb_store::View;
+use ddb_world::random_u64;
 
 /// The timeout for the first rows of a cursor. The query has a deadline of its own.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
@@ -27,7 +27,7 @@ const MAX_GROUP_BYTES: usize = 32 << 20;
 
 calls! {
     /// Runs a partial query in a snapshot. Without a reply, the rows have to be fetched.
-    AggregateRows = "aggregate" {
+    pub(crate) AggregateRows = "aggregate" {
         token: u64, actor: Actor, text: String, params: Vec<Value>, now_ms: u64, max_bytes: usize
     } -> Option<Groups>;
 }
@@ -109,7 +109,7 @@ impl RemoteTables for ScatteredTables {
 }
 
 impl Session {
-    pub(in crate::service) async fn aggregate_part(
+    pub(crate) async fn aggregate_part(
         &self,
         call: AggregateRows,
         deadline: Instant,
@@ -127,7 +127,7 @@ impl Session {
     }
 
     /// A view with the schemas of the operation's tables, the source of their rows, and its revision.
-    pub(in crate::service) async fn remote_tables(
+    pub(crate) async fn remote_tables(
         &self,
         options: &RequestOptions<'_>,
     ) -> Result<(View, Arc<dyn RemoteTables>, u64), Failure> {

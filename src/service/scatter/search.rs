@@ -9,16 +9,16 @@ use tokio::time::{Instant, timeout_at};
 
 use super::merged_rows::{MergedRows, Placed};
 use super::part_rows::{Found, PartSearch, SearchRows, Source};
-use crate::model::{Failure, Filter, Order};
-use crate::protocol::{Explain, RowShape, encode_cursor, encode_ordered_cursor, write_row};
-use crate::service::blocking::{check_deadline, store_failure, timed_out};
-use crate::service::output::{ByteStream, CHUNK_BYTES, Payload, Revisioned};
-use crate::service::request_options::RequestOptions;
-use crate::service::search::{ExportFormat, Search};
-use crate::service::session::Session;
-use crate::shards::ChunkReader;
-use crate::store::decode_schema;
-use crate::world::random_u64;
+use crate::blocking::{check_deadline, store_failure, timed_out};
+use crate::output::{ByteStream, CHUNK_BYTES, Payload, Revisioned};
+use crate::request_options::RequestOptions;
+use crate::search::{ExportFormat, Search};
+use crate::session::Session;
+use ddb_model::{Failure, Filter, Order};
+use ddb_protocol::{Explain, RowShape, encode_cursor, encode_ordered_cursor, write_row};
+use ddb_shards::ChunkReader;
+use ddb_store::decode_schema;
+use ddb_world::random_u64;
 
 /// How merged rows become an answer.
 trait Encoder: Send + 'static {
@@ -155,7 +155,7 @@ impl Session {
     }
 
     /// As `search`.
-    pub(in crate::service) async fn search_scattered(
+    pub(crate) async fn search_scattered(
         &self,
         search: Search<'_>,
         options: &RequestOptions<'_>,
@@ -190,7 +190,7 @@ impl Session {
     }
 
     /// As `export`.
-    pub(in crate::service) async fn export_scattered(
+    pub(crate) async fn export_scattered(
         &self,
         table: &str,
         filters: &[Filter],

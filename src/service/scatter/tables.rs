@@ -7,25 +7,23 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
-use crate::model::{
-    Actor, Code, Failure, Filter, IndexState, Need, Refusal, ShardMap, Table, TableRight, placement_key,
-};
-use crate::protocol::TableInfo;
-use crate::service::blocking::store_failure;
-use crate::service::output::Revisioned;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::service::tables::describe;
-use crate::shards::{Snapshot, calls};
-use crate::store::{decode_schema, encode_schema};
+use crate::blocking::store_failure;
+use crate::output::Revisioned;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use crate::tables::describe;
+use ddb_model::{Actor, Code, Failure, Filter, IndexState, Need, Refusal, ShardMap, Table, TableRight, placement_key};
+use ddb_protocol::TableInfo;
+use ddb_shards::{Snapshot, calls};
+use ddb_store::{decode_schema, encode_schema};
 
 calls! {
     /// Asks for the readable tables with these names in any case: each schema, and the JSON of its description.
-    DescribeParts = "describe-parts" { token: u64, actor: Actor, names: BTreeSet<String> } -> Vec<(Bytes, String)>;
+    pub(crate) DescribeParts = "describe-parts" { token: u64, actor: Actor, names: BTreeSet<String> } -> Vec<(Bytes, String)>;
 }
 
 /// Adds what another shard tells of the same hashed table.
-pub(in crate::service) fn merge_parts(all: &mut TableInfo, part: TableInfo) {
+pub(crate) fn merge_parts(all: &mut TableInfo, part: TableInfo) {
     let sum = |a: Option<u64>, b: Option<u64>| a.into_iter().chain(b).reduce(u64::saturating_add);
     (all.rows, all.bytes) = (all.rows.saturating_add(part.rows), sum(all.bytes, part.bytes));
     all.revision = all.revision.max(part.revision);
@@ -68,7 +66,7 @@ impl Session {
         (0..snapshot.parts.len()).filter(|part| is_wanted(snapshot.parts[*part].shard)).collect()
     }
 
-    pub(in crate::service) async fn describe_parts(
+    pub(crate) async fn describe_parts(
         &self,
         DescribeParts { token, actor, names }: DescribeParts,
     ) -> Result<Vec<(Bytes, String)>, Failure> {
@@ -114,7 +112,7 @@ impl Session {
     }
 
     /// As `describe_table`.
-    pub(in crate::service) async fn describe_scattered(
+    pub(crate) async fn describe_scattered(
         &self,
         name: &str,
         options: &RequestOptions<'_>,

@@ -6,12 +6,12 @@
 use std::sync::Arc;
 
 use super::scan::Rows;
-use crate::model::{Condition, Failure, Filter, IndexPlan, KeyRange, Order, RowIdPlan, RowKey, Table};
-use crate::replication::Group;
-use crate::service::blocking::read_error;
-use crate::service::state::Service;
-use crate::service::time_slice::run_slice;
-use crate::store::{Examined, StoreError, View};
+use crate::blocking::read_error;
+use crate::state::Service;
+use crate::time_slice::run_slice;
+use ddb_model::{Condition, Failure, Filter, IndexPlan, KeyRange, Order, RowIdPlan, RowKey, Table};
+use ddb_replication::Group;
+use ddb_store::{Examined, StoreError, View};
 
 /// The part of a table that an index may yield, as a divisor, with bounds.
 const MAX_INDEX_SHARE: u64 = 4;

@@ -7,20 +7,20 @@ use tokio::sync::Semaphore;
 
 use super::access_path::{AccessPath, bind_filters};
 use super::scan::Rows;
-use crate::model::{Condition, Failure, Filter, Row, Table};
-use crate::protocol::{LineFormat, write_csv_head, write_excel_head, write_excel_row, write_line};
-use crate::service::blocking::store_failure;
-use crate::service::output::{ByteStream, CHUNK_BYTES, Revisioned};
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::service::time_slice::{TimeSlice, run_slice};
-use crate::service::time_travel::Scope;
-use crate::service::trace::Trace;
-use crate::store::Examined;
+use crate::blocking::store_failure;
+use crate::output::{ByteStream, CHUNK_BYTES, Revisioned};
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use crate::time_slice::{TimeSlice, run_slice};
+use crate::time_travel::Scope;
+use crate::trace::Trace;
+use ddb_model::{Condition, Failure, Filter, Row, Table};
+use ddb_protocol::{LineFormat, write_csv_head, write_excel_head, write_excel_row, write_line};
+use ddb_store::Examined;
 
 /// The format of an export.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ExportFormat {
+pub enum ExportFormat {
     /// Lines that can be imported again.
     Lines(LineFormat),
     /// CSV for spreadsheets.
@@ -29,7 +29,7 @@ pub(crate) enum ExportFormat {
 
 impl ExportFormat {
     /// What comes before the rows.
-    pub(in crate::service) fn head(self, table: &Table) -> Vec<u8> {
+    pub(crate) fn head(self, table: &Table) -> Vec<u8> {
         let mut head = Vec::new();
         match self {
             ExportFormat::Excel => {
@@ -43,7 +43,7 @@ impl ExportFormat {
         head
     }
 
-    pub(in crate::service) fn write_row(self, out: &mut Vec<u8>, table: &Table, row: &Row) {
+    pub(crate) fn write_row(self, out: &mut Vec<u8>, table: &Table, row: &Row) {
         match self {
             ExportFormat::Lines(format) => write_line(out, format, table, row),
             ExportFormat::Excel => {
@@ -55,7 +55,8 @@ impl ExportFormat {
 }
 
 impl Session {
-    pub(crate) async fn export(
+    #[doc(hidden)]
+    pub async fn export(
         &self,
         table: &str,
         filters: &[Filter],

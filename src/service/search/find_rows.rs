@@ -10,38 +10,43 @@ use tokio::time::{Instant, timeout_at};
 use super::access_path::{AccessPath, bind_filters, index_rows, key_bytes, rows_by_key};
 use super::scan::{Plan, Scan};
 use super::sort::Sort;
-use crate::model::{Code, Failure, Filter, Order, SortPosition, Table};
-use crate::protocol::{RowShape, decode_cursor, decode_ordered_cursor};
-use crate::service::answer_limits::AnswerLimits;
-use crate::service::blocking::{check_deadline, timed_out};
-use crate::service::output::{CHUNK_BYTES, Payload, Revisioned};
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::service::time_slice::run_slice;
-use crate::service::time_travel::Scope;
-use crate::service::trace::Trace;
-use crate::store::{View, try_nonblocking};
+use crate::answer_limits::AnswerLimits;
+use crate::blocking::{check_deadline, timed_out};
+use crate::output::{CHUNK_BYTES, Payload, Revisioned};
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use crate::time_slice::run_slice;
+use crate::time_travel::Scope;
+use crate::trace::Trace;
+use ddb_model::{Code, Failure, Filter, Order, SortPosition, Table};
+use ddb_protocol::{RowShape, decode_cursor, decode_ordered_cursor};
+use ddb_store::{View, try_nonblocking};
 
 /// What to search for.
-pub(crate) struct Search<'a> {
-    pub(crate) table: &'a str,
-    pub(crate) filters: Vec<Filter>,
+pub struct Search<'a> {
+    /// The table to search.
+    pub table: &'a str,
+    /// A row must pass all filters.
+    pub filters: Vec<Filter>,
     /// The columns to return: `a,b`.
-    pub(crate) columns: Option<&'a str>,
+    pub columns: Option<&'a str>,
     /// The order: `a,-b`.
-    pub(crate) order: Option<&'a str>,
-    pub(crate) limit: Option<u64>,
+    pub order: Option<&'a str>,
+    /// The most rows to return.
+    pub limit: Option<u64>,
     /// Where the previous page ended.
-    pub(crate) cursor: Option<&'a str>,
+    pub cursor: Option<&'a str>,
     /// Whether the answer names the access path.
-    pub(crate) explain: bool,
+    pub explain: bool,
     /// Whether only the number of rows is requested.
-    pub(crate) count: bool,
-    pub(crate) shape: RowShape,
+    pub count: bool,
+    /// How rows are encoded.
+    pub shape: RowShape,
 }
 
 impl Session {
-    pub(crate) async fn search(
+    #[doc(hidden)]
+    pub async fn search(
         &self,
         search: Search<'_>,
         options: &RequestOptions<'_>,
@@ -67,12 +72,7 @@ impl Session {
         Ok(Revisioned { value, revision })
     }
 
-    pub(in crate::service) async fn open_scan(
-        &self,
-        view: &View,
-        search: &Search<'_>,
-        deadline: Instant,
-    ) -> Result<Scan, Failure> {
+    pub(crate) async fn open_scan(&self, view: &View, search: &Search<'_>, deadline: Instant) -> Result<Scan, Failure> {
         let &Search { table, ref filters, columns, order, limit, cursor, explain, count, ref shape } = search;
         let (group, table) = (self.group(), view.table(table)?);
         let conditions = bind_filters(filters, &table, group.leaders_time_ms())?;
@@ -223,9 +223,9 @@ mod tests {
     use futures::TryStreamExt as _;
 
     use super::*;
-    use crate::model::{ColumnSpec, Row, RowKey, Value};
-    use crate::service::search::scan::Rows;
-    use crate::store::{Examined, StoreError};
+    use crate::search::scan::Rows;
+    use ddb_model::{ColumnSpec, Row, RowKey, Value};
+    use ddb_store::{Examined, StoreError};
 
     /// A scan of `good` rows of 1,000 bytes each, followed by an unreadable one.
     fn breaking(good: i64) -> Scan {

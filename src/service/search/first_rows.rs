@@ -7,12 +7,12 @@ use tokio::time::Instant;
 use super::access_path::{AccessPath, index_rows};
 use super::scan::{Plan, Rows};
 use super::sort::Sort;
-use crate::model::{Condition, Failure, Order, RowKey, Table};
-use crate::protocol::RowShape;
-use crate::service::blocking::{check_deadline, store_failure};
-use crate::service::state::Service;
-use crate::service::time_slice::{TimeSlice, run_slice};
-use crate::store::{Examined, View};
+use crate::blocking::{check_deadline, store_failure};
+use crate::state::Service;
+use crate::time_slice::{TimeSlice, run_slice};
+use ddb_model::{Condition, Failure, Order, RowKey, Table};
+use ddb_protocol::RowShape;
+use ddb_store::{Examined, View};
 
 /// The ids of the first `limit` matching rows, by row id if there is no order.
 pub(crate) async fn first_rows(

@@ -8,6 +8,6 @@ pub(super) mod scan;
 mod sort;
 mod take_rows;
 
-pub(crate) use export::ExportFormat;
-pub(crate) use find_rows::Search;
-pub(crate) use take_rows::Take;
+pub use export::ExportFormat;
+pub use find_rows::Search;
+pub use take_rows::Take;

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::model::{Condition, Failure, Order, Row, RowKey, Table};
-use crate::protocol::{Explain, RowShape, encode_cursor, encode_ordered_cursor, write_row};
-use crate::service::blocking::store_failure;
-use crate::service::output::CHUNK_BYTES;
-use crate::service::time_slice::TimeSlice;
-use crate::service::trace::Trace;
-use crate::store::{Examined, StoreError};
+use crate::blocking::store_failure;
+use crate::output::CHUNK_BYTES;
+use crate::time_slice::TimeSlice;
+use crate::trace::Trace;
+use ddb_model::{Condition, Failure, Order, Row, RowKey, Table};
+use ddb_protocol::{Explain, RowShape, encode_cursor, encode_ordered_cursor, write_row};
+use ddb_store::{Examined, StoreError};
 
 /// The initial capacity of a piece.
 const INITIAL_CAPACITY: usize = 4 << 10;
@@ -152,9 +152,9 @@ impl Scan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ColumnSpec, Filter, Value};
-    use crate::protocol::{Page, decode, decode_cursor};
-    use crate::service::time_slice::INLINE_LIMIT;
+    use crate::time_slice::INLINE_LIMIT;
+    use ddb_model::{ColumnSpec, Filter, Value};
+    use ddb_protocol::{Page, decode, decode_cursor};
 
     fn scan(rows: u64, filters: &[&str], limit: Option<u64>, note: &str) -> Scan {
         let specs = ["id:int", "even:bool", "note"].map(|word| ColumnSpec::parse(word).unwrap());

@@ -5,10 +5,10 @@
 use std::collections::BinaryHeap;
 
 use super::scan::{Plan, Rows};
-use crate::model::{Code, Failure, Order, RowKey, SortPosition};
-use crate::service::blocking::store_failure;
-use crate::service::time_slice::TimeSlice;
-use crate::store::Examined;
+use crate::blocking::store_failure;
+use crate::time_slice::TimeSlice;
+use ddb_model::{Code, Failure, Order, RowKey, SortPosition};
+use ddb_store::Examined;
 
 /// The most rows that are sorted.
 const MAX_ROWS: usize = 100_000;
@@ -105,8 +105,8 @@ fn too_many(why: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ColumnSpec, Filter, Row, Table, Value};
-    use crate::protocol::RowShape;
+    use ddb_model::{ColumnSpec, Filter, Row, Table, Value};
+    use ddb_protocol::RowShape;
 
     /// Sorts rows 0 to `rows`; row n has the number n mod 10 and a text of this length.
     fn sort(

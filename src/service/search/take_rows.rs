@@ -7,28 +7,33 @@ use tokio::time::Instant;
 
 use super::access_path::bind_filters;
 use super::first_rows::first_rows;
-use crate::model::{Applied, Change, Code, Effect, Failure, Filter, Order, ReadRow, Write};
-use crate::service::output::Revisioned;
-use crate::service::request_options::RequestOptions;
-use crate::service::session::Session;
-use crate::service::warnings::history_lost;
+use crate::output::Revisioned;
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use crate::warnings::history_lost;
+use ddb_model::{Applied, Change, Code, Effect, Failure, Filter, Order, ReadRow, Write};
 
 /// How many more rows are named than are taken.
 const SPARE_ROWS: usize = 63;
 
 /// Which rows to take, and what to do with them.
-pub(crate) struct Take<'a> {
-    pub(crate) table: &'a str,
-    pub(crate) filters: Vec<Filter>,
+pub struct Take<'a> {
+    /// The table to take rows from.
+    pub table: &'a str,
+    /// A row must pass all filters.
+    pub filters: Vec<Filter>,
     /// The order of the queue: `a,-b`.
-    pub(crate) order: Option<&'a str>,
-    pub(crate) limit: u32,
-    pub(crate) change: Change,
+    pub order: Option<&'a str>,
+    /// The most rows to take.
+    pub limit: u32,
+    /// What happens to each row.
+    pub change: Change,
 }
 
 impl Session {
     /// Returns the rows that were taken, and a warning.
-    pub(crate) async fn take_rows(
+    #[doc(hidden)]
+    pub async fn take_rows(
         &self,
         Take { table: name, filters, order, limit, change }: Take<'_>,
         options: &RequestOptions<'_>,

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::stage::{StagedDump, bad};
-use crate::model::{Cell, ColumnType, Failure, Ids, Table, Value, sql_literal};
-use crate::sql::lexer::Tokens;
-use crate::sql::memory::Budget;
-use crate::sql::read_sqlite_file::quoted;
-use crate::sql::script::convert_value;
+use crate::lexer::Tokens;
+use crate::memory::Budget;
+use crate::read_sqlite_file::quoted;
+use crate::script::convert_value;
+use ddb_model::{Cell, ColumnType, Failure, Ids, Table, Value, sql_literal};
 
 impl StagedDump {
     /// Declares the `id` of a `CREATE TABLE` as `INT` if it has no type, and all its values are integers. As texts they would

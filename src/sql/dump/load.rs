@@ -7,15 +7,15 @@ use sqlite3_parser::dialect::TokenType::TK_ON;
 
 use super::conversions::Conversions;
 use super::stage::{StagedDump, TRIGGER, VIRTUAL_TABLE, bad};
-use crate::model::{
+use crate::lexer::lex;
+use crate::read_sqlite_file::quoted;
+use crate::script::{ID_SEQUENCE, column_of, convert_value, row_id};
+use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
+use ddb_model::{
     Alteration, Code, ColumnType, Constraint, Failure, HistoryLimits, NEWEST_EDITION, OnConflict, Proposal, PutRow,
     SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
 };
-use crate::sql::lexer::lex;
-use crate::sql::read_sqlite_file::quoted;
-use crate::sql::script::{ID_SEQUENCE, column_of, convert_value, row_id};
-use crate::sql::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
-use crate::store::{Build, RaftMetadata, Store};
+use ddb_store::{Build, RaftMetadata, Store};
 
 /// The most rows and bytes of one write.
 const BATCH_ROWS: usize = 1_000;

@@ -4,8 +4,8 @@ use std::io::Read;
 
 use sqlite3_parser::dialect::TokenType::{self, TK_CREATE, TK_END, TK_SEMI, TK_TEMP, TK_TRIGGER};
 
-use crate::model::{Code, Failure};
-use crate::sql::lexer::lex;
+use crate::lexer::lex;
+use ddb_model::{Code, Failure};
 
 /// The least that is read at a time.
 const READ_BYTES: usize = 256 << 10;

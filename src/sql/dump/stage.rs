@@ -9,11 +9,11 @@ use rusqlite::{Connection, ffi};
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::split::Splitter;
-use crate::model::{Code, Failure, excerpt};
-use crate::sql::SqliteFile;
-use crate::sql::error::said;
-use crate::sql::lexer::{Tokens, lex, unquote};
-use crate::sql::memory::Budget;
+use crate::SqliteFile;
+use crate::error::said;
+use crate::lexer::{Tokens, lex, unquote};
+use crate::memory::Budget;
+use ddb_model::{Code, Failure, excerpt};
 
 /// Types that ddb keeps as text, and in which SQLite would make a number of `'007'`.
 const TEXT_TYPES: [&str; 6] = ["json", "jsonb", "uuid", "string", "time", "enum"];
@@ -167,7 +167,7 @@ impl StagedDump {
 
 /// A database in a file without a name, which can reach no other file. Checks wait for the store, which has decimals and instants.
 fn open_temporary() -> rusqlite::Result<Connection> {
-    crate::sql::allocator::install();
+    crate::allocator::install();
     let connection = Connection::open("")?;
     connection.execute_batch(
         "PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF; PRAGMA ignore_check_constraints = ON;

@@ -1,11 +1,11 @@
 //! Tests that a dump loads into SQLite and into ddb, and that a bad one loads nothing.
 
 use super::{Dump, StagedDump};
-use crate::model::{Code, Failure};
-use crate::sql::SqlError;
-use crate::sql::script::tests::{Tables, shown};
-use crate::sql::tests::ask;
-use crate::store::{Store, View};
+use crate::SqlError;
+use crate::script::tests::{Tables, shown};
+use crate::tests::ask;
+use ddb_model::{Code, Failure};
+use ddb_store::{Store, View};
 
 const SCHEMA: &str = r#"
     CREATE TABLE "Order Details" (nr INTEGER PRIMARY KEY, q INT NOT NULL DEFAULT 1 CHECK (q > 0), price DECIMAL(10,2),

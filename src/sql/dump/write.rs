@@ -4,14 +4,14 @@ use std::collections::HashSet;
 use std::iter::once;
 use std::sync::Arc;
 
-use crate::model::{
+use crate::script::ID_SEQUENCE;
+use crate::views::create_view;
+use crate::write_sqlite_file::declared;
+use ddb_model::{
     Action, Code, ColumnDefault, ColumnType, Failure, ForeignKey, Ids, Index, IndexState, KeyRange, Row, Table, Value,
     quote_if_needed, sql_literal,
 };
-use crate::sql::script::ID_SEQUENCE;
-use crate::sql::views::create_view;
-use crate::sql::write_sqlite_file::declared;
-use crate::store::{StoreError, View};
+use ddb_store::{StoreError, View};
 
 /// The size of a piece.
 const PIECE_BYTES: usize = 64 << 10;
@@ -33,7 +33,8 @@ impl Dump {
     }
 
     /// Refuses tables and columns whose names are the same in SQL, as nothing would load their dump.
-    pub(crate) fn check_names(all: &[Arc<Table>]) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub fn check_names(all: &[Arc<Table>]) -> Result<(), Failure> {
         let column = |table: &Arc<Table>| {
             let name = first_repeated(table.columns.iter().map(|column| &column.name))?;
             Some(format!("column \"{name}\" of table \"{}\"", table.name))
@@ -46,7 +47,8 @@ impl Dump {
     }
 
     /// Only the rows of these tables.
-    pub(crate) fn rows(view: View, all: &[Arc<Table>]) -> Dump {
+    #[doc(hidden)]
+    pub fn rows(view: View, all: &[Arc<Table>]) -> Dump {
         let tables: Vec<Arc<Table>> = all.iter().filter(|table| table.view().is_none()).cloned().collect();
         Dump(Box::new(tables.into_iter().flat_map(move |table| {
             let settled = table.without_unchecked();
@@ -55,7 +57,8 @@ impl Dump {
     }
 
     /// The statements that keep new rows of these tables from getting the numbers of deleted ones.
-    pub(crate) fn sequences(view: &View, all: &[Arc<Table>]) -> Result<String, StoreError> {
+    #[doc(hidden)]
+    pub fn sequences(view: &View, all: &[Arc<Table>]) -> Result<String, StoreError> {
         let mut rows = String::new();
         let mut add = |name: String, last: i64| {
             rows += &format!("INSERT INTO sqlite_sequence VALUES({},{last});\n", sql_literal(&Value::Text(name)));
@@ -78,7 +81,8 @@ impl Dump {
     }
 
     /// What comes before the rows of these tables and views, and after them.
-    pub(crate) fn around_rows(revision: u64, all: &[Arc<Table>], sequences: &str) -> (String, String) {
+    #[doc(hidden)]
+    pub fn around_rows(revision: u64, all: &[Arc<Table>], sequences: &str) -> (String, String) {
         let (views, tables): (Vec<&Arc<Table>>, Vec<&Arc<Table>>) =
             all.iter().partition(|table| table.view().is_some());
         let settled: Vec<Table> = tables.iter().map(|table| table.without_unchecked()).collect();

@@ -4,7 +4,7 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Error, Result};
 
 use super::builtins::PURE;
-use crate::model::decode_base64;
+use ddb_model::decode_base64;
 
 pub(super) const NAME: &str = "unbase64";
 

@@ -7,9 +7,9 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Result, ToSql, ffi, params_from_iter};
 
-use crate::sql::authorizer;
-use crate::sql::cancellation::QueryCancellation;
-use crate::sql::error::stopped;
+use crate::authorizer;
+use crate::cancellation::QueryCancellation;
+use crate::error::stopped;
 
 /// The flags of a function whose result depends only on its arguments.
 pub(super) const PURE: FunctionFlags = FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);

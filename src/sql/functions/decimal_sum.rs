@@ -5,10 +5,10 @@ use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Error, Result};
 
 use super::builtins::PURE;
-use crate::model::Decimal;
+use ddb_model::Decimal;
 
 /// The same for a sum that will be added to others. It fails if a float cannot hold all its digits.
-pub(in crate::sql) const PARTIAL_SUM: &str = "_partial_sum";
+pub(crate) const PARTIAL_SUM: &str = "_partial_sum";
 
 /// Replaces SQLite's `sum`.
 pub(super) fn register(connection: &Connection) -> Result<()> {

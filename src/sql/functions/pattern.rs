@@ -9,9 +9,9 @@ use rusqlite::functions::Context;
 use rusqlite::{Connection, Error, Result};
 
 use super::builtins::{Builtins, PURE, until_nul};
-use crate::model::SqlParams;
-use crate::sql::authorizer::PATTERN;
-use crate::sql::parameters::any_text;
+use crate::authorizer::PATTERN;
+use crate::parameters::any_text;
+use ddb_model::SqlParams;
 
 pub(super) const NAMES: [&str; 2] = ["like", "glob"];
 
@@ -27,7 +27,7 @@ pub(super) fn is_slow(pattern: &str) -> bool {
 }
 
 /// Whether any parameter would be a slow pattern.
-pub(in crate::sql) fn has_slow_pattern(params: &SqlParams) -> bool {
+pub(crate) fn has_slow_pattern(params: &SqlParams) -> bool {
     any_text(params, is_slow)
 }
 

@@ -8,12 +8,12 @@ use sqlite3_parser::dialect::TokenType::{TK_COLLATE, TK_CONCAT, TK_DOT, TK_LIKE_
 
 use super::builtins::Builtins;
 use super::{base64, decimal_sum, json, math, pattern, text};
-use crate::model::{ColumnType, Table};
-use crate::sql::cancellation::QueryCancellation;
-use crate::sql::lexer::Tokens;
+use crate::cancellation::QueryCancellation;
+use crate::lexer::Tokens;
+use ddb_model::{ColumnType, Table};
 
 /// The functions of a connection.
-pub(in crate::sql) struct Functions {
+pub(crate) struct Functions {
     registered: HashSet<&'static str>,
     builtins: Arc<Builtins>,
     has_slow_parameter: bool,
@@ -30,24 +30,24 @@ fn names() -> impl Iterator<Item = &'static str> {
 
 impl Functions {
     /// `has_slow_parameter` is the result of `has_slow_pattern`.
-    pub(in crate::sql) fn new(cancellation: Arc<QueryCancellation>, has_slow_parameter: bool) -> Functions {
+    pub(crate) fn new(cancellation: Arc<QueryCancellation>, has_slow_parameter: bool) -> Functions {
         Functions { registered: HashSet::new(), builtins: Arc::new(Builtins::new(cancellation)), has_slow_parameter }
     }
 
     /// Makes the functions that are registered from now on end with another request.
-    pub(in crate::sql) fn end_by(&mut self, cancellation: Arc<QueryCancellation>) {
+    pub(crate) fn end_by(&mut self, cancellation: Arc<QueryCancellation>) {
         self.builtins = Arc::new(Builtins::new(cancellation));
     }
 
     /// Whether a registered function ends with the present request.
-    pub(in crate::sql) fn know_the_request(&self) -> bool {
+    pub(crate) fn know_the_request(&self) -> bool {
         let is_plain = |name: &&str| ["sum", base64::NAME].contains(name) || math::names().any(|own| own == *name);
         !self.registered.iter().all(is_plain)
     }
 
     /// Registers what a statement needs. SQLite's own functions stay where they are known to be quick: only with them
     /// does it use an index for a prefix, or keep JSON parsed.
-    pub(in crate::sql) fn register(
+    pub(crate) fn register(
         &mut self,
         connection: &Connection,
         tokens: &Tokens<'_>,

@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 
-use crate::model::{Code, Value};
-use crate::sql::tests::{ask, oracle, same};
-use crate::store::Store;
+use crate::tests::{ask, oracle, same};
+use ddb_model::{Code, Value};
+use ddb_store::Store;
 
 fn argument() -> impl Strategy<Value = String> {
     let others = ["NULL", "1", "-10", "1.0", "1e100", "x'61'", "x'c3a961'", "x''", "('a' || char(0) || 'b')"];

@@ -9,8 +9,8 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Result, ffi};
 
 use super::builtins::{Builtins, Output, PURE, until_nul};
-use crate::sql::authorizer::LENGTH;
-use crate::sql::error::stopped;
+use crate::authorizer::LENGTH;
+use crate::error::stopped;
 
 pub(super) const NAMES: [&str; 6] = ["instr", "replace", "trim", "ltrim", "rtrim", "unhex"];
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::model::{Code, SqlParams, SqlQuery, Value};
-use crate::sql::script::tests::{Tables, shown};
-use crate::sql::tests::{Collected, NOW_MS, ask};
-use crate::sql::{QueryCancellation, run};
+use crate::script::tests::{Tables, shown};
+use crate::tests::{Collected, NOW_MS, ask};
+use crate::{QueryCancellation, run};
+use ddb_model::{Code, SqlParams, SqlQuery, Value};
 
 const SCHEMA: &str = "CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT, at TIMESTAMP); CREATE INDEX by_s ON t (s);
     INSERT INTO t VALUES (1, 'a', '2001-01-01'), (2, 'b', '2090-01-01')";

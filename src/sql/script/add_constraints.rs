@@ -5,10 +5,10 @@ use super::execute_ddl::alike;
 use super::executor::{Executor, column_of};
 use super::indexes::unique_key;
 use super::translate_columns::{Constraints, UniqueKey};
-use crate::model::{
+use crate::error::SqlError;
+use ddb_model::{
     Alteration, CheckConstraint, Constraint, Failure, ForeignKey, KeyMode, Reason, Refusal, THIRD_EDITION, Table, Write,
 };
-use crate::sql::error::SqlError;
 
 impl Executor<'_> {
     /// Changes a table. If its rows are too many to be checked at once, the statement has to be the only one.
@@ -59,7 +59,7 @@ impl Executor<'_> {
         // Release 0.2 ignored these keys. It could not rename, as migrations that rebuild a table do.
         let is_enforced = !key_mode.is_off || self.statements.rename_a_table();
         if !is_enforced {
-            let table = child.map_or("TABLE".into(), |child| crate::model::quote_if_needed(&child.name));
+            let table = child.map_or("TABLE".into(), |child| ddb_model::quote_if_needed(&child.name));
             self.notes.warn(format!("foreign keys that are declared after PRAGMA foreign_keys = OFF are not enforced until: ddb table alter {table} enforce"));
         }
         let spelled =

@@ -3,7 +3,7 @@
 use super::compile_expression::UnboundIndex;
 use super::detect_queue::Next;
 use super::translate_ddl::Declared;
-use crate::sql::foreign_key_check::KeyCheck;
+use crate::foreign_key_check::KeyCheck;
 
 /// A parsed statement.
 #[derive(Debug)]

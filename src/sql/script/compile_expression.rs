@@ -8,11 +8,11 @@ use sqlite3_parser::ast::{self, Expr, LikeOperator, Literal, SortedColumn, Unary
 use super::executor::column_of;
 use super::parse_ddl::{plain, single_word, unquoted};
 use super::unsupported::refused;
-use crate::model::{
+use crate::moment::is_relative;
+use ddb_model::{
     Affinity, Collation, ColumnType, Comparison, Expression, Failure, Function, IndexExpression, IndexTerm, Node,
     Operator, Rule, Table, Value,
 };
-use crate::sql::moment::is_relative;
 
 /// The most levels of an expression.
 const MAX_DEPTH: usize = 500;
@@ -314,7 +314,7 @@ impl UnboundIndex {
                 expression => (expression, None),
             };
             // Here SQLite takes a text for a name.
-            let name = single_word(expression).map(|name| Unbound::column(&crate::model::normalize_name(&name)));
+            let name = single_word(expression).map(|name| Unbound::column(&ddb_model::normalize_name(&name)));
             Ok((name.map_or_else(|| Unbound::new(expression), Ok)?, nocase))
         };
         Ok(UnboundIndex {

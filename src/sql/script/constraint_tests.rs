@@ -1,9 +1,9 @@
 //! Tests the rules of edition 3 in which ddb differs from SQLite, or which SQLite does not have.
 
 use super::tests::{Tables, school, shown};
-use crate::model::{Code, Write};
-use crate::sql::tests::NOW_MS;
-use crate::store::{UndoError, UndoScope};
+use crate::tests::NOW_MS;
+use ddb_model::{Code, Write};
+use ddb_store::{UndoError, UndoScope};
 
 const FAMILY: &str = "CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT UNIQUE);
     CREATE TABLE c (id INTEGER PRIMARY KEY, p INT REFERENCES p ON DELETE CASCADE);

@@ -6,13 +6,13 @@
 use rusqlite::types::ValueRef;
 
 use super::unsupported::refused;
-use crate::model::{Cell, Code, ColumnType, Decimal, Failure, Value, utc, value_from_text};
+use ddb_model::{Cell, Code, ColumnType, Decimal, Failure, Value, utc, value_from_text};
 
 /// Converts an SQL value to a `Value`.
 ///
 /// # Errors
 /// `bad_sql` for infinite numbers; `type_mismatch` for a text that is not UTF-8.
-pub(in crate::sql) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
+pub(crate) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
     Ok(match value {
         ValueRef::Null => Value::Null,
         ValueRef::Integer(number) => Value::Int(number),
@@ -27,7 +27,7 @@ pub(in crate::sql) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
 }
 
 /// Refuses a blob for a column of another type than `bytes`.
-pub(in crate::sql) fn check_blob(kind: ColumnType, value: &Value) -> Result<(), Failure> {
+pub(crate) fn check_blob(kind: ColumnType, value: &Value) -> Result<(), Failure> {
     if kind == ColumnType::Bytes || !matches!(value, Value::Bytes(_)) {
         return Ok(());
     }
@@ -35,7 +35,7 @@ pub(in crate::sql) fn check_blob(kind: ColumnType, value: &Value) -> Result<(), 
 }
 
 /// Converts a value for a column of type `kind`.
-pub(in crate::sql) fn constant(kind: ColumnType, value: Value) -> Cell {
+pub(crate) fn constant(kind: ColumnType, value: Value) -> Cell {
     let exact = Cell::Exact;
     match (kind, value) {
         (ColumnType::Bool, Value::Int(number @ (0 | 1))) => exact(Value::Bool(number == 1)),

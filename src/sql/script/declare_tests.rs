@@ -1,7 +1,7 @@
 //! Tests statements that change tables and indexes, and dumps of SQLite.
 
 use super::tests::{Tables, school};
-use crate::model::{Code, IndexSpec, IndexState, Write};
+use ddb_model::{Code, IndexSpec, IndexState, Write};
 
 #[test]
 fn names_are_the_same_in_any_case() {

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use sqlite3_parser::dialect::TokenType::*;
 
-use crate::model::{Op, Value};
-use crate::sql::lexer::Tokens;
+use crate::lexer::Tokens;
+use ddb_model::{Op, Value};
 
 /// The most conditions that are looked at, which is the most filters of a write.
 const MAX_CONJUNCTS: usize = 100;

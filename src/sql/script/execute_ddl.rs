@@ -7,12 +7,12 @@ use super::convert_value;
 use super::executor::{Executor, column_of};
 use super::translate_columns::Constraints;
 use super::translate_ddl::{Declared, NewTable};
-use crate::model::{
+use crate::error::{SqlError, bad};
+use ddb_model::{
     Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, Failure, KeyMode, Need,
     Precondition, PutMode, RowKey, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write,
 };
-use crate::mutants::{Mutant, on};
-use crate::sql::error::{SqlError, bad};
+use ddb_mutants::{Mutant, on};
 
 /// The memory for a column of a new table: in its statement, its step, its schema and its change record.
 const COLUMN_BYTES: usize = 256;

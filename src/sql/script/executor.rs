@@ -12,22 +12,22 @@ use super::new_ids::NewIds;
 use super::row_value;
 use super::statements::Statements;
 use super::write_set::WriteSet;
-use crate::model::{
+use crate::cancellation::QueryCancellation;
+use crate::connection::SqlConnection;
+use crate::error::{SqlError, at_statement, mistake};
+use crate::foreign_key_check::KeyCheck;
+use crate::memory::{Budget, Reservation};
+use crate::notes::Notes;
+use crate::pool::PoolKey;
+use crate::read_set::ReadSet;
+use crate::read_sqlite_file::quoted;
+use crate::session::{Query, Session};
+use crate::value;
+use ddb_model::{
     ColumnType, Effect, Failure, KeyMode, Part, Refusal, RowKey, ScriptStep, SqlResult, THIRD_EDITION, Table,
     TableRight, Value, Write,
 };
-use crate::sql::cancellation::QueryCancellation;
-use crate::sql::connection::SqlConnection;
-use crate::sql::error::{SqlError, at_statement, mistake};
-use crate::sql::foreign_key_check::KeyCheck;
-use crate::sql::memory::{Budget, Reservation};
-use crate::sql::notes::Notes;
-use crate::sql::pool::PoolKey;
-use crate::sql::read_set::ReadSet;
-use crate::sql::read_sqlite_file::quoted;
-use crate::sql::session::{Query, Session};
-use crate::sql::value;
-use crate::store::{Draft, StoreError, View};
+use ddb_store::{Draft, StoreError, View};
 
 /// The beginning of the names of ddb's own parameters, which a number follows.
 pub(super) const INPUT: &str = "_ddb_";
@@ -363,7 +363,7 @@ pub(super) fn id_of(table: &Table) -> &'static str {
 }
 
 /// The position of a column, whose name is case-insensitive.
-pub(in crate::sql) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
+pub(crate) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
     let exact = table.column(name);
     if exact.is_ok() {
         return Ok(exact?);

@@ -4,11 +4,11 @@ use super::Statements;
 use super::clauses::Statement;
 use super::split_statements::split;
 use super::validate::check_syntax;
-use crate::model::{ColumnSpec, SqlParams, SqlQuery, Table, Value};
-use crate::sql::hints::PlanHints;
-use crate::sql::lexer::{Tokens, find_semicolon};
-use crate::sql::memory::Budget;
-use crate::sql::{authorizer, instants, words};
+use crate::hints::PlanHints;
+use crate::lexer::{Tokens, find_semicolon};
+use crate::memory::Budget;
+use crate::{authorizer, instants, words};
+use ddb_model::{ColumnSpec, SqlParams, SqlQuery, Table, Value};
 
 /// Texts to start from.
 pub fn scripts() -> Vec<Vec<u8>> {
@@ -88,6 +88,6 @@ fn selects(statement: &Statement) -> Vec<String> {
 mod tests {
     #[test]
     fn any_text_is_cut_as_sqlite_reads_it() {
-        crate::fuzz::altered(&super::scripts(), super::script);
+        ddb_testing::fuzz::altered(&super::scripts(), super::script);
     }
 }

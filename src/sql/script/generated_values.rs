@@ -6,8 +6,8 @@ use std::ops::Range;
 use super::convert_value;
 use super::executor::Executor;
 use super::new_values::Targets;
-use crate::model::{Cell, ColumnDefault, ColumnType, Failure, Ids, Reason, Refusal, ScriptStep, Table, Value, Write};
-use crate::sql::error::SqlError;
+use crate::error::SqlError;
+use ddb_model::{Cell, ColumnDefault, ColumnType, Failure, Ids, Reason, Refusal, ScriptStep, Table, Value, Write};
 
 impl Executor<'_> {
     /// Adds the values that the rows of an INSERT leave to the table.

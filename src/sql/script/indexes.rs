@@ -9,11 +9,11 @@ use super::executor::Executor;
 use super::unsupported::refused;
 use super::update_delete::{delete, put};
 use super::write_set::creates_table;
-use crate::model::{
+use crate::error::SqlError;
+use ddb_model::{
     Alteration, Cell, Code, Constraint, Failure, Index, IndexSpec, IndexState, PutMode, THIRD_EDITION, Table, Write,
     suggestion,
 };
-use crate::sql::error::SqlError;
 
 /// The longest name of an index, in bytes.
 const MAX_NAME_BYTES: usize = 63;

@@ -8,11 +8,11 @@ use super::new_values::{Layout, Rows, Targets, ValueQuery, given_id, places};
 use super::update_delete::{delete, put};
 use super::upsert::Upserts;
 use super::validate::Verdict;
-use crate::model::{
+use crate::error::{SqlError, bad};
+use ddb_model::{
     Cell, Column, ColumnDefault, ColumnType, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep,
     SqlResult, Table, TableRight, Value, Write,
 };
-use crate::sql::error::{SqlError, bad};
 
 impl Executor<'_> {
     pub(super) fn insert(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {

@@ -9,11 +9,11 @@ use rand::{Rng as _, SeedableRng as _};
 
 use super::tests::Tables;
 use super::{ExecutionContext, NewIds, ScriptOutput, Statements, Transaction};
-use crate::model::{
+use crate::{QueryCancellation, SqlError};
+use ddb_model::{
     Code, Detail, Failure, IndexState, Proposal, Reason, SqlParams, SqlQuery, THIRD_EDITION, Thresholds, Write,
 };
-use crate::sql::{QueryCancellation, SqlError};
-use crate::store::{RaftMetadata, try_nonblocking};
+use ddb_store::{RaftMetadata, try_nonblocking};
 
 /// A table `t` with this many rows, in edition 3.
 fn filled(rows: u32) -> Tables {
@@ -183,7 +183,9 @@ fn an_unfinished_or_failed_unique_index_does_not_count_as_existing() {
 
 #[test]
 fn a_scan_that_fails_after_its_first_rows_ends_with_the_error() {
-    let tables = Tables::on(crate::store::tests::on_simulated_disk());
+    // Some reads of the simulated disk would block.
+    let tables =
+        Tables::on(ddb_store::Store::in_file(ddb_disk::SimDisk::new().open_or_create("store").unwrap()).unwrap());
     tables.apply(Write::RaiseEdition { to: THIRD_EDITION }, None).unwrap();
     let numbers = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000)";
     tables.write("CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT)").unwrap();

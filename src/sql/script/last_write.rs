@@ -5,12 +5,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, Error, Result};
 
-use crate::model::Value;
-use crate::sql::connection::Shared;
+use crate::connection::Shared;
+use ddb_model::Value;
 
 /// What the previous statements have written.
 #[derive(Clone, Debug, Default)]
-pub(in crate::sql) struct LastWrite(Arc<Mutex<(Option<i64>, Option<i64>)>>);
+pub(crate) struct LastWrite(Arc<Mutex<(Option<i64>, Option<i64>)>>);
 
 impl LastWrite {
     /// Records that a row was inserted. In SQLite, the id of a row is always an integer.
@@ -47,7 +47,7 @@ const NO_ID: &str = "last_insert_rowid() knows of no row with an integer id that
 
 #[cfg(test)]
 mod tests {
-    use crate::sql::script::tests::{Tables, shown};
+    use crate::script::tests::{Tables, shown};
 
     #[test]
     fn a_row_refers_to_the_one_inserted_before_it() {

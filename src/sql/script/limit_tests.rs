@@ -3,10 +3,10 @@
 
 use super::semantics_tests::tables;
 use super::tests::shown;
-use crate::model::{Code, SqlParams, Value};
-use crate::sql::QueryCancellation;
-use crate::sql::tests::{LONG, ask_within};
-use crate::sql::watchdog::ALLOCATIONS_LEFT;
+use crate::QueryCancellation;
+use crate::tests::{LONG, ask_within};
+use crate::watchdog::ALLOCATIONS_LEFT;
+use ddb_model::{Code, SqlParams, Value};
 
 #[test]
 fn deep_statements_are_refused_and_flat_ones_run() {

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use super::clauses::Insert;
 use super::executor::Executor;
-use crate::model::{Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write};
-use crate::sql::error::SqlError;
+use crate::error::SqlError;
+use ddb_model::{Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write};
 
 /// In `sqlite_sequence`, it follows the name of a table with a numbered column for the row of its ids.
-pub(in crate::sql) const ID_SEQUENCE: &str = ".id";
+pub(crate) const ID_SEQUENCE: &str = ".id";
 
 /// Integer row ids that are reserved for this request, by table.
 pub type ReservedIds = BTreeMap<String, Range<i64>>;

@@ -8,11 +8,11 @@ use super::executor::{Executor, Input, id_of, place};
 use super::update_delete::{row_id, text_of};
 use super::write_set::check_count;
 use super::{convert_value, row_value};
-use crate::model::{Cell, ColumnType, Failure, Table, Value};
-use crate::sql::error::SqlError;
-use crate::sql::memory::Reservation;
-use crate::sql::session::Query;
-use crate::sql::type_probe::{Marking, is_ambiguous, is_ambiguous_json, original};
+use crate::error::SqlError;
+use crate::memory::Reservation;
+use crate::session::Query;
+use crate::type_probe::{Marking, is_ambiguous, is_ambiguous_json, original};
+use ddb_model::{Cell, ColumnType, Failure, Table, Value};
 
 /// Where a statement's values go.
 pub(super) struct Targets {

@@ -9,15 +9,15 @@ use super::new_ids::NewIds;
 use super::statements::Statements;
 use super::take_next::Taken;
 use super::unsupported::refused_as;
-use crate::model::{
+use crate::cancellation::QueryCancellation;
+use crate::error::SqlError;
+use crate::memory::{Budget, Reservation};
+use crate::shard_keys::ShardKeys;
+use crate::watchdog::supervise;
+use ddb_model::{
     Answer, Filter, Guard, IdempotencyKey, RangeRead, Script, SqlErrorKind, SqlResult, THIRD_EDITION, TableRight,
 };
-use crate::sql::cancellation::QueryCancellation;
-use crate::sql::error::SqlError;
-use crate::sql::memory::{Budget, Reservation};
-use crate::sql::shard_keys::ShardKeys;
-use crate::sql::watchdog::supervise;
-use crate::store::{StoreError, View};
+use ddb_store::{StoreError, View};
 
 /// What a transaction has to commit.
 #[derive(Debug)]
@@ -74,7 +74,8 @@ impl Transaction {
     }
 
     /// Tells, also after its end, whether it has not reached a row of a hashed table, which decides its shard.
-    pub(crate) fn lacks_shard_key(&self) -> impl Fn() -> bool + use<> {
+    #[doc(hidden)]
+    pub fn lacks_shard_key(&self) -> impl Fn() -> bool + use<> {
         let reads = self.workspace.read_set.clone();
         move || reads.shard_keys.as_ref().is_some_and(ShardKeys::is_undecided)
     }

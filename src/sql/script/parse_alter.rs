@@ -7,9 +7,9 @@ use super::parse_ddl::{check_schema, with_tree};
 use super::translate_columns::{Constraints, column_default};
 use super::translate_ddl::Declared;
 use super::unsupported::refused;
-use crate::model::{Alteration, ColumnDefault, Constraint, Failure, Value};
-use crate::sql::error::bad;
-use crate::sql::lexer::Tokens;
+use crate::error::bad;
+use crate::lexer::Tokens;
+use ddb_model::{Alteration, ColumnDefault, Constraint, Failure, Value};
 
 /// The statement that begins on this line, if it adds a constraint, or sets or drops a default.
 pub(super) fn declared(tokens: &Tokens<'_>, line: usize) -> Result<Option<Declared>, Failure> {

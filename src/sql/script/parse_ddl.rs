@@ -8,10 +8,10 @@ use sqlite3_parser::{Bump, FallibleIterator as _};
 use super::clauses::Statement;
 use super::unsupported::refused;
 use super::{parse_alter, translate_ddl};
-use crate::model::SqlErrorKind::Syntax;
-use crate::model::{Failure, check_name, normalize_name};
-use crate::sql::error::{Location, invalid, located};
-use crate::sql::lexer::{Tokens, unquote};
+use crate::error::{Location, invalid, located};
+use crate::lexer::{Tokens, unquote};
+use ddb_model::SqlErrorKind::Syntax;
+use ddb_model::{Failure, check_name, normalize_name};
 
 /// The name of the constraint that replaces `GENERATED … AS IDENTITY`, which SQLite's grammar does not have.
 pub(super) const IDENTITY: &str = "generated as identity";

@@ -14,11 +14,11 @@ use super::compile_expression::UnboundIndex;
 use super::unsupported::refused;
 use super::validate::check_syntax;
 use super::{detect_queue, parse_ddl, parse_view, row_value, translate_ddl};
-use crate::model::Failure;
-use crate::sql::error::bad;
-use crate::sql::foreign_key_check::KeyCheck;
-use crate::sql::lexer::Tokens;
-use crate::sql::read_sqlite_file::quoted;
+use crate::error::bad;
+use crate::foreign_key_check::KeyCheck;
+use crate::lexer::Tokens;
+use crate::read_sqlite_file::quoted;
+use ddb_model::Failure;
 
 /// The most columns or clauses in a list, as in SQLite.
 const MAX_ITEMS: usize = 2_000;

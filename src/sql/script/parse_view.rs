@@ -6,9 +6,9 @@ use super::parse_ddl::check_schema;
 use super::translate_ddl::Declared;
 use super::unsupported::refused;
 use super::validate::check_syntax;
-use crate::model::{Failure, ViewDefinition, check_name, normalize_name};
-use crate::sql::error::bad;
-use crate::sql::lexer::Tokens;
+use crate::error::bad;
+use crate::lexer::Tokens;
+use ddb_model::{Failure, ViewDefinition, check_name, normalize_name};
 
 /// The longest view. Each query that names one parses it.
 const MAX_VIEW_BYTES: usize = 64 << 10;

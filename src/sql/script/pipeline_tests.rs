@@ -8,8 +8,8 @@ use rand::{Rng as _, SeedableRng as _};
 
 use super::ScriptOutput;
 use super::tests::Tables;
-use crate::model::{Code, Guard, SqlResult, Write};
-use crate::store::{Pipeline, Ticket};
+use ddb_model::{Code, Guard, SqlResult, Write};
+use ddb_store::{Pipeline, Ticket};
 
 const SCHEMA: &str = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT CHECK (n < 40), u INT UNIQUE);
     CREATE TABLE child (id INTEGER PRIMARY KEY, parent INT REFERENCES t ON DELETE CASCADE);

@@ -5,11 +5,11 @@ use rusqlite::types::ValueRef;
 use super::clauses::Dml;
 use super::executor::{Executor, Input, by_id, target};
 use super::validate::misused_aggregate;
-use crate::model::{Code, ColumnType, Failure, MAX_TRANSACTION_BYTES, SqlResult, Table, Value};
-use crate::sql::error::SqlError;
-use crate::sql::read_sqlite_file::quoted;
-use crate::sql::session::{Query, Session};
-use crate::sql::value;
+use crate::error::SqlError;
+use crate::read_sqlite_file::quoted;
+use crate::session::{Query, Session};
+use crate::value;
+use ddb_model::{Code, ColumnType, Failure, MAX_TRANSACTION_BYTES, SqlResult, Table, Value};
 
 /// The most that one query answers.
 const MAX_ANSWER_BYTES: usize = 4 * MAX_TRANSACTION_BYTES;

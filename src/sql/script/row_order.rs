@@ -1,9 +1,9 @@
 //! The order in which a statement changes rows, which decides what conflicts. As in SQLite, it is that of the integer primary key.
 
 use super::clauses::Selection;
-use crate::model::{Failure, Ids, RowKey, Table, Value};
-use crate::sql::error::SqlError;
-use crate::store::View;
+use crate::error::SqlError;
+use ddb_model::{Failure, Ids, RowKey, Table, Value};
+use ddb_store::View;
 
 /// The place of an `INTEGER PRIMARY KEY` that is not the id.
 pub(super) fn key_column(table: &Table) -> Option<usize> {

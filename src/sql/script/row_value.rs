@@ -5,8 +5,8 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Error, Result, ffi};
 use serde::{Deserialize, Serialize};
 
-use crate::sql::authorizer::LENGTH;
-use crate::sql::error::stopped;
+use crate::authorizer::LENGTH;
+use crate::error::stopped;
 
 /// The SQL function that packs its arguments.
 pub(super) const PACK: &str = "_ddb_pack";

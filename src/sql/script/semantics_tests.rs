@@ -1,8 +1,8 @@
 //! Statements whose meaning is easily lost when a write is run as SELECTs, with the results that SQLite gives.
 
 use super::tests::{Tables, shown};
-use crate::model::{Cell, Code, Precondition, PutMode, SqlParams, Value, Write};
-use crate::sql::tests::ask;
+use crate::tests::ask;
+use ddb_model::{Cell, Code, Precondition, PutMode, SqlParams, Value, Write};
 
 pub(super) fn tables(setup: &str) -> Tables {
     let tables = Tables::new();

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use sqlite3_parser::dialect::TokenType::{TK_COMMA, TK_SEMI, TK_VARIABLE};
 
 use super::unsupported::refused;
-use crate::model::SqlErrorKind::Syntax;
-use crate::model::{Failure, Part};
-use crate::sql::error::{Location, invalid, located};
-use crate::sql::lexer::{is_word, lex};
-use crate::sql::memory::Reservation;
+use crate::error::{Location, invalid, located};
+use crate::lexer::{is_word, lex};
+use crate::memory::Reservation;
+use ddb_model::SqlErrorKind::Syntax;
+use ddb_model::{Failure, Part};
 
 /// The first words of statements that only enclose others.
 const FRAMES: [&str; 7] = ["BEGIN", "START", "COMMIT", "END", "ROLLBACK", "PRAGMA", "SET"];
@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     fn split(text: &str) -> Result<(Vec<Piece>, Names), Failure> {
-        super::split(text, &mut crate::sql::memory::Budget::default().empty())
+        super::split(text, &mut crate::memory::Budget::default().empty())
     }
 
     fn texts(text: &str) -> Vec<String> {

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use sqlite3_parser::dialect::TokenType::{TK_CTIME_KW, TK_LP};
 
 use super::statements::Statements;
-use crate::model::{Distribution, Value};
-use crate::sql::lexer::{lex, unquote};
-use crate::store::View;
+use crate::lexer::{lex, unquote};
+use ddb_model::{Distribution, Value};
+use ddb_store::View;
 
 /// Their results may differ from run to run, or from shard to shard.
 const VOLATILE_FUNCTIONS: [&str; 11] = [

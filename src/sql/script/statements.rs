@@ -10,17 +10,17 @@ use super::parse_statement::cut;
 use super::split_statements::{Names, Piece, numbered, split};
 use super::translate_ddl::Declared;
 use super::unsupported::refused_as;
-use crate::model::{Alteration, Failure, KeyMode, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
-use crate::sql::cancellation::QueryCancellation;
-use crate::sql::error::{at_statement, ended};
-use crate::sql::functions::has_slow_pattern;
-use crate::sql::lexer::{Tokens, with_normalized_names};
-use crate::sql::memory::{Budget, Reservation};
-use crate::sql::moment::has_relative_time;
-use crate::sql::pool::PoolKey;
-use crate::sql::text_cache::TextCache;
-use crate::sql::watchdog::supervise;
-use crate::sql::words;
+use crate::cancellation::QueryCancellation;
+use crate::error::{at_statement, ended};
+use crate::functions::has_slow_pattern;
+use crate::lexer::{Tokens, with_normalized_names};
+use crate::memory::{Budget, Reservation};
+use crate::moment::has_relative_time;
+use crate::pool::PoolKey;
+use crate::text_cache::TextCache;
+use crate::watchdog::supervise;
+use crate::words;
+use ddb_model::{Alteration, Failure, KeyMode, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
 
 /// How long parsing may take outside of a request.
 const PARSE_TIME: Duration = Duration::from_secs(60);

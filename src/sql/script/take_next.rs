@@ -8,10 +8,8 @@ use super::clauses::{Delete, Statement, Update};
 use super::detect_queue::{Constant, Next, Test};
 use super::executor::{Executor, id_of, place};
 use super::update_delete::{delete, text_of};
-use crate::model::{
-    Choice, ColumnType, Failure, Filter, KeyMode, Op, RowKey, SqlResult, Table, TableRight, Value, Write,
-};
-use crate::sql::error::SqlError;
+use crate::error::SqlError;
+use ddb_model::{Choice, ColumnType, Failure, Filter, KeyMode, Op, RowKey, SqlResult, Table, TableRight, Value, Write};
 
 /// Rows of a queue to offer.
 #[derive(Default)]

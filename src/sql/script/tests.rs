@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Transaction};
-use crate::model::{
+use crate::tests::{NOW_MS, ask};
+use crate::{QueryCancellation, SqlError};
+use ddb_model::{
     Answer, Applied, Code, Effect, Failure, IdempotencyKey, Proposal, SqlParams, SqlQuery, SqlResult, Value, Write,
 };
-use crate::sql::tests::{NOW_MS, ask};
-use crate::sql::{QueryCancellation, SqlError};
-use crate::store::{Draft, RaftMetadata, Store, View};
+use ddb_store::{Draft, RaftMetadata, Store, View};
 
 /// Tables for running statements.
 pub(crate) struct Tables {
@@ -35,7 +35,7 @@ impl Tables {
     /// Tables in the newest edition, after these statements.
     pub(crate) fn with(schema: &str) -> Tables {
         let tables = Tables::new();
-        tables.apply(Write::RaiseEdition { to: crate::model::NEWEST_EDITION }, None).unwrap();
+        tables.apply(Write::RaiseEdition { to: ddb_model::NEWEST_EDITION }, None).unwrap();
         tables.write(schema).unwrap_or_else(|failure| panic!("{schema}: {failure}"));
         tables
     }
@@ -321,7 +321,7 @@ fn rows_without_an_id_get_one_that_no_row_had() {
     tables.write("INSERT INTO students (id, name) VALUES (NULL, 'a'), (10, 'b'), (NULL, 'c')").unwrap();
     assert_eq!(tables.line("SELECT id FROM students WHERE id > 4"), "5 10 11");
     let new = |name: &str| {
-        let cells = vec![("name".to_string(), crate::model::Cell::Text(name.into()))];
+        let cells = vec![("name".to_string(), ddb_model::Cell::Text(name.into()))];
         tables.apply(Write::InsertNew { table: "students".into(), row_id: "u".into(), cells }, None).unwrap().effect
     };
     assert_eq!(new("d"), Effect::InsertedNew(Value::Int(12)));

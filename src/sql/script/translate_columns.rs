@@ -10,7 +10,7 @@ use super::convert_value;
 use super::parse_ddl::{IDENTITY, OTHER_IDENTITY, new_name, plain, unquoted};
 use super::type_names::{column_type, type_name};
 use super::unsupported::refused;
-use crate::model::{Action, ColumnDefault, ColumnSpec, ColumnType, Failure, ForeignKey, NowForm, Value, check_name};
+use ddb_model::{Action, ColumnDefault, ColumnSpec, ColumnType, Failure, ForeignKey, NowForm, Value, check_name};
 
 /// The constraints of a statement, beyond those in its `ColumnSpec`s.
 #[derive(Debug, Default)]

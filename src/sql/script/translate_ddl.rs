@@ -10,7 +10,7 @@ use super::parse_ddl::{new_name, own_name, plain, single_word};
 use super::translate_columns::Constraints;
 use super::type_names::type_name;
 use super::unsupported::refused;
-use crate::model::{Alteration, ColumnSpec, ColumnType, Constraint, Failure, ViewDefinition, check_name};
+use ddb_model::{Alteration, ColumnSpec, ColumnType, Constraint, Failure, ViewDefinition, check_name};
 
 /// A change of tables, indexes or views.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use sqlite3_parser::ast::{Expr, Type, TypeSize};
 use super::compile_expression::constant;
 use super::parse_ddl::unquoted;
 use super::unsupported::refused;
-use crate::model::{ColumnType, Failure, Precision, Value};
+use ddb_model::{ColumnType, Failure, Precision, Value};
 
 /// The SQL names of column types that SQLite's rules do not give.
 const NAMES: [(ColumnType, &[&str]); 9] = [

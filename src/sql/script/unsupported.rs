@@ -1,7 +1,7 @@
 //! The error for SQL that ddb does not support.
 
-use crate::model::{Failure, SqlErrorKind};
-use crate::sql::error::bad_sql;
+use crate::error::bad_sql;
+use ddb_model::{Failure, SqlErrorKind};
 
 /// The error for a statement; `instead` is the hint, which names an alternative.
 pub(super) fn refused(what: impl std::fmt::Display, instead: &str) -> Failure {

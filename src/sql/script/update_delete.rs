@@ -13,15 +13,15 @@ use super::returning::has_rows;
 use super::row_order::{in_key_order, integer_key, key_column};
 use super::validate::{Verdict, misused_aggregate};
 use super::write_set::check_count;
-use crate::model::{
+use crate::error::{SqlError, bad};
+use crate::lexer::lex;
+use crate::read_sqlite_file::quoted;
+use crate::session::{Query, Session};
+use ddb_model::{
     Action, Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, Reason, RowKey, ScriptStep, SqlColumn,
     SqlResult, Table, TableRight, Value, Write,
 };
-use crate::sql::error::{SqlError, bad};
-use crate::sql::lexer::lex;
-use crate::sql::read_sqlite_file::quoted;
-use crate::sql::session::{Query, Session};
-use crate::store::View;
+use ddb_store::View;
 
 /// The columns of RETURNING, and for each row its id and its values in these columns.
 pub(super) type Deleted = (Vec<SqlColumn>, Vec<(String, Vec<Value>)>);
@@ -281,7 +281,7 @@ pub(super) fn delete(table: &Table, row_id: &str) -> Write {
 }
 
 /// A row id as text; `None` for null.
-pub(in crate::sql) fn row_id(table: &Table, value: Value) -> Option<String> {
+pub(crate) fn row_id(table: &Table, value: Value) -> Option<String> {
     let kind = if table.ids() == Ids::Int { ColumnType::Int } else { ColumnType::Text };
     match convert_value::constant(kind, value) {
         Cell::Exact(value) | Cell::Increment(value) => text_of(&value),

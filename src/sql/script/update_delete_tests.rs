@@ -2,7 +2,7 @@
 
 use super::ScriptOutput;
 use super::tests::{Tables, school, shown};
-use crate::model::{Code, Effect};
+use ddb_model::{Code, Effect};
 
 fn numbers() -> Tables {
     let tables = Tables::new();

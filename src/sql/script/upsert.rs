@@ -11,15 +11,13 @@ use super::row_value::PACK;
 use super::unsupported::refused;
 use super::update_delete::{put, row_id};
 use super::validate::misused_aggregate;
-use crate::model::{
-    Cell, Code, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write,
-};
-use crate::sql::error::SqlError;
-use crate::sql::instants::COLLATE;
-use crate::sql::read_sqlite_file::quoted;
-use crate::sql::session::{Query, Session};
-use crate::sql::value;
-use crate::sql::words::spelled;
+use crate::error::SqlError;
+use crate::instants::COLLATE;
+use crate::read_sqlite_file::quoted;
+use crate::session::{Query, Session};
+use crate::value;
+use crate::words::spelled;
+use ddb_model::{Cell, Code, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write};
 
 /// The `ON CONFLICT` clauses of a running INSERT. Their queries are prepared when a row first needs them.
 pub(super) struct Upserts<'s> {

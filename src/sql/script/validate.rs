@@ -9,12 +9,12 @@ use rusqlite::{Connection, Error};
 
 use super::clauses::Dml;
 use super::executor::{Executor, id_of};
-use crate::model::{Failure, IndexState, Table};
-use crate::sql::ambiguous_names::distinct_names;
-use crate::sql::authorizer;
-use crate::sql::error::{Location, SqlError, bad, located, said};
-use crate::sql::lexer::Tokens;
-use crate::sql::read_sqlite_file::quoted;
+use crate::ambiguous_names::distinct_names;
+use crate::authorizer;
+use crate::error::{Location, SqlError, bad, located, said};
+use crate::lexer::Tokens;
+use crate::read_sqlite_file::quoted;
+use ddb_model::{Failure, IndexState, Table};
 
 /// Creating tables takes longer than most statements, so this many databases are kept, with schemas up to this size.
 const MAX_CACHED: usize = 16;

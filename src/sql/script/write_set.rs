@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{
+use crate::error::SqlError;
+use crate::memory::Reservation;
+use ddb_model::{
     Cell, Code, Definition, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation, Precondition,
     PutMode, PutRow, ScriptStep, Write,
 };
-use crate::sql::error::SqlError;
-use crate::sql::memory::Reservation;
 
 /// The position of a step. The second number orders steps that were inserted after the same one.
 type Position = (usize, usize);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::database::ReadTransaction;
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// How many keys a gap must have covered to be worth the cost of finding it.
 const WORTH: u32 = 8;

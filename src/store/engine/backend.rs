@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use redb::StorageBackend;
 
-use crate::disk::File;
-use crate::world::{is_throttled, throttle};
+use ddb_disk::File;
+use ddb_world::{is_throttled, throttle};
 
 /// How much is written before a sync that nothing asked for, by background work and by work that is in a hurry. The log's
 /// syncs on the same disk have to wait for earlier writes; this way they wait for this much, and not for a whole

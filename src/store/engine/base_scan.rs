@@ -6,7 +6,7 @@ use redb::Range;
 
 use super::database::{ReadTransaction, check, unchecked};
 use super::page_cursor::PageCursor;
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// A pair, or why it cannot be read.
 pub(crate) type Pair = Result<(Vec<u8>, Vec<u8>), StoreError>;

@@ -12,11 +12,11 @@ use bytes::Bytes;
 use super::base_scan::BaseScan;
 use super::database::{Pairs, ReadTransaction};
 use super::snapshot::Snapshot;
-use crate::model::Thresholds;
-use crate::store::error::StoreError;
-use crate::store::tables::change_record::take;
-use crate::store::tables::keys;
-use crate::store::tables::recorder::PART_BYTES;
+use crate::error::StoreError;
+use crate::tables::change_record::take;
+use crate::tables::keys;
+use crate::tables::recorder::PART_BYTES;
+use ddb_model::Thresholds;
 
 /// The most bytes of a chunk in the file, unless a single batch has more: with its key it fills 16 pages.
 const CHUNK_BYTES: usize = 65_000;

@@ -20,11 +20,11 @@ use redb::{
 use super::base_scan::BaseScan;
 use super::page_cursor::{PageCursor, PageTree};
 use super::write_token::WriteToken;
-use crate::disk::check_may_block;
-use crate::model::NEWEST_EDITION;
-use crate::store::error::StoreError;
-use crate::store::tables::keys;
-use crate::store::tables::records::CommitState;
+use crate::error::StoreError;
+use crate::tables::keys;
+use crate::tables::records::CommitState;
+use ddb_disk::check_may_block;
+use ddb_model::NEWEST_EDITION;
 
 const PAIRS: TableDefinition<&[u8], &[u8]> = TableDefinition::new("pairs");
 

@@ -18,7 +18,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use redb::StorageBackend;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::disk::fail_point;
+use ddb_disk::fail_point;
 
 const PAGE: u64 = 4096;
 /// The size of the pages covered by one page of checksums.

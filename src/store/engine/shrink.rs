@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use super::database::{Database, ReadTransaction};
-use crate::store::error::StoreError;
-use crate::store::tables::keys;
+use crate::error::StoreError;
+use crate::tables::keys;
 
 /// Files up to this size are not shrunk.
 const SMALL: u64 = 16 << 20;

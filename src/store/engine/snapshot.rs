@@ -7,13 +7,13 @@ use super::base_scan::{BaseScan, Pair};
 use super::change_log::LogTail;
 use super::database::ReadTransaction;
 use super::memtable::{MemTable, MemTableScan};
-use crate::disk::{check_may_block, is_nonblocking};
-use crate::model::{AccessControl, Table};
-use crate::store::error::StoreError;
-use crate::store::tables::catalog_summary::CatalogSummary;
-use crate::store::tables::keys;
-use crate::store::tables::records::{CommitState, decode_table};
-use crate::store::tables::users;
+use crate::error::StoreError;
+use crate::tables::catalog_summary::CatalogSummary;
+use crate::tables::keys;
+use crate::tables::records::{CommitState, decode_table};
+use crate::tables::users;
+use ddb_disk::{check_may_block, is_nonblocking};
+use ddb_model::{AccessControl, Table};
 
 /// All tables, by name.
 pub(crate) type Schemas = rpds::RedBlackTreeMapSync<String, Arc<Table>>;

@@ -15,14 +15,14 @@ use super::memtable::{Hashed, MemTable};
 use super::page_cache::SMALL_CACHE_BYTES;
 use super::shrink::{Copied, copy, is_sparse, least_used};
 use super::snapshot::Snapshot;
-use crate::disk::fail_point;
-use crate::model::{AccessControl, AuthMode};
-use crate::mutants::{Mutant, on};
-use crate::store::error::StoreError;
-use crate::store::handle::new_file_for;
-use crate::store::tables::catalog::Finished;
-use crate::store::tables::keys;
-use crate::world::{is_throttled, stop_throttling, throttle};
+use crate::error::StoreError;
+use crate::handle::new_file_for;
+use crate::tables::catalog::Finished;
+use crate::tables::keys;
+use ddb_disk::fail_point;
+use ddb_model::{AccessControl, AuthMode};
+use ddb_mutants::{Mutant, on};
+use ddb_world::{is_throttled, stop_throttling, throttle};
 
 /// The space that must be free on the disk, in addition to the bytes in memory, before a checkpoint is tried.
 const SPARE_BYTES: u64 = 1 << 20;

@@ -7,7 +7,7 @@ use super::change_record::TableChange;
 use super::index::described;
 use super::keys;
 use super::records::encode_table;
-use crate::model::{
+use ddb_model::{
     AlterContext, Alteration, ColumnSpec, ColumnType, Constraint, Definition, Effect, Link, Naming, Need, Reason,
     Table, TableOption, TableRight,
 };
@@ -33,7 +33,7 @@ impl WriteExecutor<'_, '_> {
                 Ok(Effect::Built)
             }
             Definition::DropView { name } => {
-                let view = self.load(name)?.filter(|table| table.view().is_some() && !crate::model::is_hidden(name));
+                let view = self.load(name)?.filter(|table| table.view().is_some() && !ddb_model::is_hidden(name));
                 self.remove_table(&*view.ok_or_else(|| Reason::ViewNotFound { view: name.clone() })?)?;
                 Ok(Effect::Dropped)
             }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{
+use ddb_model::{
     Actor, Answer, Applied, Condition, Effect, Failure, Filter, MAX_TRANSACTION_BYTES, Naming, Part, Principal,
     Proposal, Reason, Refusal, SECOND_EDITION, ScriptStep, THIRD_EDITION, Table, Write, is_hidden,
 };
@@ -21,8 +21,8 @@ use super::records::{decode, encode};
 use super::restore;
 use super::shard_catalog;
 use super::users;
-use crate::mutants::{Mutant, on};
-use crate::store::error::StoreError;
+use crate::error::StoreError;
+use ddb_mutants::{Mutant, on};
 
 /// Why a write has no effect.
 pub(crate) enum ApplyError {

@@ -3,8 +3,8 @@
 use super::apply::{ApplyError, WriteExecutor};
 use super::keys;
 use super::records::{decode, encode};
-use crate::model::{Effect, Ids, Reason, Table, Value};
-use crate::store::error::StoreError;
+use crate::error::StoreError;
+use ddb_model::{Effect, Ids, Reason, Table, Value};
 
 impl WriteExecutor<'_, '_> {
     /// The highest number so far, or 0.

@@ -7,10 +7,10 @@ use std::ops::Bound::{Excluded, Included};
 use hashbrown::HashTable;
 
 use super::existing_keys::ExistingKeyCache;
-use crate::store::engine::absent_range::AbsentRange;
-use crate::store::engine::memtable::Hashed;
-use crate::store::engine::snapshot::Snapshot;
-use crate::store::error::StoreError;
+use crate::engine::absent_range::AbsentRange;
+use crate::engine::memtable::Hashed;
+use crate::engine::snapshot::Snapshot;
+use crate::error::StoreError;
 
 /// A key with its value.
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::local_shard::LocalShard;
-use crate::model::{AccessControl, Failure, History, Principal, Refusal, RowKey, Table, hidden_parts, is_hidden};
+use ddb_model::{AccessControl, Failure, History, Principal, Refusal, RowKey, Table, hidden_parts, is_hidden};
 
 use super::batch::Batch;
 use super::catalog_summary::CatalogSummary;
@@ -16,8 +16,8 @@ use super::keys;
 use super::links::Links;
 use super::recorder::{Mark, Recorder};
 use super::records::{CommitState, Counters, RaftMetadata, decode, encode};
-use crate::store::engine::snapshot::{Schemas, Snapshot};
-use crate::store::error::StoreError;
+use crate::engine::snapshot::{Schemas, Snapshot};
+use crate::error::StoreError;
 
 /// A table in the catalog.
 #[derive(Clone)]

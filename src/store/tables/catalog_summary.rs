@@ -4,8 +4,8 @@
 use rpds::RedBlackTreeMapSync;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::model::Table;
-use crate::store::engine::snapshot::Schemas;
+use crate::engine::snapshot::Schemas;
+use ddb_model::Table;
 
 /// Facts about the tables at one batch. Clones are cheap.
 #[derive(Clone)]

@@ -1,6 +1,6 @@
 //! Reading a single value from a row's record: the others are skipped without decoding. The format is postcard's.
 
-use crate::model::ValueRef;
+use ddb_model::ValueRef;
 
 /// The position of a cell in a record; initially the start of the record.
 #[derive(Clone, Copy, Default)]
@@ -195,7 +195,7 @@ mod tests {
 
     use super::super::records::encode;
     use super::*;
-    use crate::model::Value;
+    use ddb_model::Value;
 
     fn value() -> impl Strategy<Value = Value> {
         prop_oneof![

@@ -7,7 +7,7 @@
 //! Since edition 3, marks may precede the changes, and a large record is stored in parts: records of the same revision,
 //! of which all but the first are marked as continuations.
 
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// The size of the length field.
 pub(crate) const LENGTH: usize = size_of::<u32>();

@@ -4,14 +4,14 @@
 
 use std::sync::Arc;
 
-use crate::model::{Reason, RowKey, Table, Value, is_hidden};
+use ddb_model::{Reason, RowKey, Table, Value, is_hidden};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_record::LoggedRow;
 use super::keys;
 use super::limits;
 use super::records::{RowRecord, decode, encode, encode_row, row_revision};
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// What a write needs of the row that it changes.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use super::apply::{ApplyError, WriteExecutor};
 use super::local_shard::LocalShard;
 use super::records::{RowRecord, decode_table};
 use super::{idempotency, keys, shard_catalog};
-use crate::model::{Move, Piece, Reason, RowKey, Table, TablePiece, hidden_name, move_restore};
-use crate::mutants::{Mutant, on};
+use ddb_model::{Move, Piece, Reason, RowKey, Table, TablePiece, hidden_name, move_restore};
+use ddb_mutants::{Mutant, on};
 
 impl WriteExecutor<'_, '_> {
     /// Applies a piece if its move goes on, and the copy is at the position that it continues.
@@ -81,8 +81,8 @@ impl WriteExecutor<'_, '_> {
         &mut self,
         table: &Table,
         key: &RowKey,
-        before: Option<&[crate::model::Value]>,
-        after: Option<&[crate::model::Value]>,
+        before: Option<&[ddb_model::Value]>,
+        after: Option<&[ddb_model::Value]>,
     ) -> Result<(), ApplyError> {
         let entries = self.index_changes(table, key, before, after)?;
         self.batch.change_all(entries);

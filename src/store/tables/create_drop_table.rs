@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::model::{ColumnSpec, Effect, Naming, Reason, Retype, SHARED_TABLE_IDS, Table};
+use ddb_model::{ColumnSpec, Effect, Naming, Reason, Retype, SHARED_TABLE_IDS, Table};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_record::TableChange;
 use super::keys;
 use super::limits;
 use super::records::{encode, encode_table};
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 impl WriteExecutor<'_, '_> {
     pub(super) fn create_table(
@@ -69,7 +69,7 @@ impl WriteExecutor<'_, '_> {
     pub(super) fn truncate(&mut self, name: &str) -> Result<Effect, ApplyError> {
         let mut table = Table::clone(&*self.table(name)?);
         (table.id, table.revision) = (self.catalog.counters.next_table, self.revision);
-        table.indexes.iter_mut().for_each(|index| index.state = crate::model::IndexState::Ready);
+        table.indexes.iter_mut().for_each(|index| index.state = ddb_model::IndexState::Ready);
         self.drop_table(name)?;
         self.add_table(&table)?;
         Ok(Effect::Altered(table))

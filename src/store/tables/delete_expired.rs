@@ -1,6 +1,6 @@
 //! Applies the deletion of expired rows: each is checked again, by the time in the log.
 
-use crate::model::{Effect, MAX_TRANSACTION_BYTES, Precondition};
+use ddb_model::{Effect, MAX_TRANSACTION_BYTES, Precondition};
 
 use super::apply::{ApplyError, WriteExecutor};
 

@@ -3,15 +3,15 @@
 //! A changed row gets the revision of its write. So a part of a table is unchanged if it has as many rows as before,
 //! and none of them has a later revision.
 
-use crate::model::{Guard, Ids, Reason, RowKey, Seen, SeenPart, Table};
+use ddb_model::{Guard, Ids, Reason, RowKey, Seen, SeenPart, Table};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::index::row_of;
 use super::keys;
 use super::records::{digest_if_later, row_revision};
-use crate::mutants::{Mutant, on};
-use crate::store::error::StoreError;
-use crate::store::view::bounds;
+use crate::error::StoreError;
+use crate::view::bounds;
+use ddb_mutants::{Mutant, on};
 
 impl WriteExecutor<'_, '_> {
     /// Whether everything that a script read of a table at `revision` is unchanged.

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::{Condition, RangeRead, Reason, Row, RowKey, Table};
+use ddb_model::{Condition, RangeRead, Reason, Row, RowKey, Table};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_record::{Logged, Record, take};
 use super::records::RowRecord;
-use crate::store::changes::Records;
-use crate::store::error::StoreError;
+use crate::changes::Records;
+use crate::error::StoreError;
 
 /// The most bytes of change records that are compared. It is part of edition 3.
 const MAX_COMPARED_BYTES: usize = 16 << 20;

@@ -6,8 +6,8 @@
 
 use hashbrown::HashTable;
 
-use crate::store::engine::arena::{Arena, ArenaOffset};
-use crate::store::engine::memtable::whole;
+use crate::engine::arena::{Arena, ArenaOffset};
+use crate::engine::memtable::whole;
 
 /// The most bytes of keys; the hash table for 200,000 of them takes half as much.
 const MOST_BYTES: usize = 4 << 20;
@@ -55,7 +55,7 @@ impl ExistingKeyCache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::engine::memtable::MemTable;
+    use crate::engine::memtable::MemTable;
 
     #[test]
     fn what_was_added_is_there_until_it_is_removed_or_room_is_short() {

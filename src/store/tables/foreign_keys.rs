@@ -10,11 +10,11 @@ use super::apply::{ApplyError, WriteExecutor};
 use super::change_row::{Found, Wanted};
 use super::keys;
 use super::links::{Links, check_parent_key};
-use crate::model::{
+use crate::error::StoreError;
+use ddb_model::{
     Action, Cell, Effect, KeyMode, Link, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Part, Reason, RowKey, Table, Value,
 };
-use crate::mutants::{Mutant, on};
-use crate::store::error::StoreError;
+use ddb_mutants::{Mutant, on};
 
 /// A row with its values in column order.
 pub(super) type RowState<'r> = (&'r RowKey, &'r [Value]);

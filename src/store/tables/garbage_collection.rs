@@ -6,10 +6,10 @@
 use super::change_record::{Logged, take};
 use super::keys;
 use super::records::decode;
-use crate::model::History;
-use crate::store::engine::change_log::Chunk;
-use crate::store::engine::database::Pairs;
-use crate::store::error::StoreError;
+use crate::engine::change_log::Chunk;
+use crate::engine::database::Pairs;
+use crate::error::StoreError;
+use ddb_model::History;
 
 /// The most rows and entries removed in one checkpoint.
 pub(crate) const ROWS_PER_CHECKPOINT: usize = 50_000;

@@ -8,11 +8,11 @@ use super::catalog::Catalog;
 use super::idempotency;
 use super::local_shard::LocalShard;
 use super::records::decode;
-use crate::model::{
+use crate::error::StoreError;
+use ddb_model::{
     Applied, Failure, MAIN, Placement, Principal, Reason, SchemaUpdate, Table, Write, hidden_parts, move_job,
     placement_key,
 };
-use crate::store::error::StoreError;
 
 impl Catalog {
     /// The placement of a table, if it is hashed.

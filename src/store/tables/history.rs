@@ -2,7 +2,7 @@
 //!
 //! Records before its beginning stay in the file until a checkpoint removes them, and are never read.
 
-use crate::model::{Applied, Effect, History, HistoryLimits, Need, Principal, THIRD_EDITION, Table, TableRight};
+use ddb_model::{Applied, Effect, History, HistoryLimits, Need, Principal, THIRD_EDITION, Table, TableRight};
 
 use super::apply::{Outcome, WriteExecutor};
 use super::batch::Batch;
@@ -10,8 +10,8 @@ use super::catalog::Catalog;
 use super::change_record::TableChange;
 use super::keys;
 use super::records::{decode, encode, encode_table};
-use crate::store::error::StoreError;
-use crate::store::timeline::{Stamp, Timeline, last_record};
+use crate::error::StoreError;
+use crate::timeline::{Stamp, Timeline, last_record};
 
 /// Clocks that agree may differ by this much, so a smaller step back is no break in the timeline.
 const MAX_STEP_BACK_MS: u64 = 1_000;

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{
+use ddb_model::{
     Answer, CopiedAnswer, IdempotencyKey, Principal, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, placement_key,
 };
 
@@ -21,7 +21,7 @@ use super::batch::Batch;
 use super::catalog::Catalog;
 use super::keys;
 use super::records::{Arrival, Counters, Kept, Remembered, decode, encode, take};
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// Younger keys are never removed.
 pub(crate) const KEEP_MS: u64 = 10 * 60 * 1000;

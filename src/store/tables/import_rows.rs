@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{
+use ddb_model::{
     ColumnDefault, Counts, Effect, Ids, MAX_TRANSACTION_BYTES, OnConflict, Part, PutRow, Reason, Refusal, RowKey,
     THIRD_EDITION, Table, Thresholds, Value, is_hidden,
 };

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{
+use ddb_model::{
     Effect, Entry, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, SECOND_EDITION, THIRD_EDITION, Table,
     Value,
 };
@@ -15,8 +15,8 @@ use super::batch::Pair;
 use super::change_record::TableChange;
 use super::keys;
 use super::records::{Progress, RowRecord, decode, encode, encode_table};
-use crate::store::engine::memtable::Change;
-use crate::store::error::StoreError;
+use crate::engine::memtable::Change;
+use crate::error::StoreError;
 
 /// The most bytes of rows that a step of building an index reads.
 pub(crate) const STEP_BYTES: usize = 1 << 20;

@@ -1,6 +1,6 @@
 //! The layout of the store's keys. The first byte of a key is its key space.
 
-use crate::model::{RowKey, TokenDigest};
+use ddb_model::{RowKey, TokenDigest};
 
 /// Counters and metadata.
 pub(crate) const META: u8 = 1;

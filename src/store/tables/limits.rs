@@ -1,6 +1,6 @@
 //! The limits of the store, and refusals that need some computation.
 
-use crate::model::{Filter, Precondition, Reason, Refusal, Value, excerpt, is_hidden, nearest};
+use ddb_model::{Filter, Precondition, Reason, Refusal, Value, excerpt, is_hidden, nearest};
 
 /// The most bytes of a row's record.
 pub(crate) const MAX_ROW_BYTES: usize = 1 << 20;

@@ -11,8 +11,8 @@ use super::batch::Batch;
 use super::index::{STEP_BYTES, row_of};
 use super::keys;
 use super::records::{RowRecord, decode, encode};
-use crate::model::{Link, Lookup, Refusal, RowKey, THIRD_EDITION, Table, Value, is_hidden};
-use crate::store::error::StoreError;
+use crate::error::StoreError;
+use ddb_model::{Link, Lookup, Refusal, RowKey, THIRD_EDITION, Table, Value, is_hidden};
 
 /// The most rows or entries that are read at a time.
 const PAGE_ROWS: usize = 256;

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::catalog::Catalog;
-use crate::model::{
+use ddb_model::{
     CopyPosition, MAIN, MoveKind, Need, Reason, RestoreStep, ShardId, ShardMap, Table, TableRight, Write, hidden_parts,
     move_job, next_revision, not_for_hashed,
 };
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 /// The state of one shard. A cluster without shards stores none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use crate::model::{Cell, Effect, Ids, Precondition, PutMode, Reason, RowKey, SECOND_EDITION, Table};
+use ddb_model::{Cell, Effect, Ids, Precondition, PutMode, Reason, RowKey, SECOND_EDITION, Table};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::keys;
 use super::records::{decode, encode};
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 impl WriteExecutor<'_, '_> {
     /// Inserts a row with a generated id: `row_id` for text ids, otherwise the next integer.

@@ -1,6 +1,6 @@
 //! Applies the insert, update or delete of one row: checks its precondition, and fills in the defaults of a new row.
 
-use crate::model::{Cell, Effect, Precondition, PutMode, Reason, RowKey};
+use ddb_model::{Cell, Effect, Precondition, PutMode, Reason, RowKey};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_row::{Found, Wanted};

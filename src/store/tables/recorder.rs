@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::change_record::{
     Head, Logged, LoggedRow, TableChange, finish, put_change, put_head, put_row, put_table, take,
 };
-use crate::model::{HistoryLimits, THIRD_EDITION, Thresholds};
+use ddb_model::{HistoryLimits, THIRD_EDITION, Thresholds};
 
 /// The size limit of a record in edition 2, which has to fit into a frame of a snapshot. After a larger write the history
 /// starts over.

@@ -6,10 +6,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::local_shard::LocalShard;
-use crate::model::{Answer, Applied, FIRST_EDITION, Failure, History, Refusal, Row, RowKey, Table, Value};
+use ddb_model::{Answer, Applied, FIRST_EDITION, Failure, History, Refusal, Row, RowKey, Table, Value};
 
 use super::keys;
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// The initial capacity of a record, which is sufficient for most.
 const RECORD_BYTES: usize = 256;

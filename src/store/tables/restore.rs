@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::model::{
+use ddb_model::{
     Applied, Effect, Ids, IndexState, Naming, Reason, RestoreStep, RowKey, THIRD_EDITION, Table, Value, hidden_name,
     hidden_parts,
 };
 
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 use super::apply::{ApplyError, Outcome, WriteExecutor};
 use super::batch::Batch;
@@ -23,7 +23,7 @@ use super::keys;
 use super::limits::{MAX_ROW_BYTES, MAX_TABLES};
 use super::records::{Progress, encode, encode_table};
 use super::users;
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// The highest initial revision of a restore, so that revisions never run out.
 const MOST: u64 = 1 << 60;
@@ -86,7 +86,7 @@ impl WriteExecutor<'_, '_> {
         let (shared, own) = (self.catalog.shared_id(&table.name), self.catalog.counters.next_table);
         let next = own.checked_add(shared.is_none().into()).ok_or(Reason::OutOfTableIds {})?;
         if shared.is_some_and(|id| self.catalog.tables.values().any(|entry| entry.table.id == id)) {
-            return Err(crate::model::not_for_hashed(name, "names that differ only in case").into());
+            return Err(ddb_model::not_for_hashed(name, "names that differ only in case").into());
         }
         let (mut table, id) = (table.clone(), shared.unwrap_or(own));
         table.id = id;

@@ -7,13 +7,13 @@
 
 use std::sync::Arc;
 
-use crate::model::{Awaited, Effect, Reason, Retype, RowKey, THIRD_EDITION, Table, Thresholds, Unfit, Value};
+use ddb_model::{Awaited, Effect, Reason, Retype, RowKey, THIRD_EDITION, Table, Thresholds, Unfit, Value};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::index::STEP_BYTES;
 use super::keys;
 use super::records::{Progress, RowRecord, decode, encode};
-use crate::store::engine::memtable::Change;
+use crate::engine::memtable::Change;
 
 /// The most rows checked within the write that changes a type. All replicas must use the same number.
 const FIRST_ROWS: usize = 1_000;

@@ -7,13 +7,13 @@ use std::collections::VecDeque;
 use std::iter::Peekable;
 use std::sync::Arc;
 
-use crate::model::RowKey;
+use ddb_model::RowKey;
 
 use super::index::values_and_row;
 use super::keys;
-use crate::store::engine::base_scan::Pair;
-use crate::store::engine::snapshot::{Merge, Snapshot};
-use crate::store::error::StoreError;
+use crate::engine::base_scan::Pair;
+use crate::engine::snapshot::{Merge, Snapshot};
+use crate::error::StoreError;
 
 /// The most collected entries with equal values; few in tests, so that they exceed it.
 const MOST_KEPT: usize = if cfg!(test) { 3 } else { 1_000 };

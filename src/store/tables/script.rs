@@ -1,12 +1,10 @@
 //! Applies scripts: checks that what their statements read is unchanged, then does their writes. Also takes the next
 //! rows of a queue.
 
-use crate::model::{
-    Change, Choice, Condition, Effect, Filter, Precondition, PutMode, RangeRead, ReadRow, Reason, Script,
-};
+use ddb_model::{Change, Choice, Condition, Effect, Filter, Precondition, PutMode, RangeRead, ReadRow, Reason, Script};
 
 use super::apply::{ApplyError, WriteExecutor};
-use crate::mutants::{Mutant, on};
+use ddb_mutants::{Mutant, on};
 
 impl WriteExecutor<'_, '_> {
     /// Does the writes of a script if everything that it read is unchanged. For a queue, `filters` are those that its

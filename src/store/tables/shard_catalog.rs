@@ -12,12 +12,12 @@ use super::change_record::TableChange;
 use super::local_shard::LocalShard;
 use super::records::encode;
 use super::{history, idempotency, keys, users};
-use crate::model::{
+use crate::error::StoreError;
+use ddb_model::{
     AccessControl, Applied, CatalogUpdate, Definition, Effect, MAIN, MapChange, MoveStep, Reason, RestoreStep,
     ShardStep, Table, Write, hidden_parts, is_hidden, move_job, next_revision,
 };
-use crate::mutants::{Mutant, on};
-use crate::store::error::StoreError;
+use ddb_mutants::{Mutant, on};
 
 /// Each shard has the table ids that begin with its number, above this many bits. So a backup has no id twice.
 const TABLE_ID_BITS: u32 = 27;

@@ -8,11 +8,11 @@ use super::apply::{ApplyError, WriteExecutor};
 use super::catalog::Catalog;
 use super::local_shard::LocalShard;
 use super::shard_catalog::store;
-use crate::model::{
+use crate::error::StoreError;
+use ddb_model::{
     Alteration, Constraint, Definition, Distribution, MAIN, Reason, ShardId, ShardMap, ShardNodes, ShardState, Table,
     Write, hidden_parts, is_hidden, move_job, placement_key,
 };
-use crate::store::error::StoreError;
 
 impl LocalShard {
     /// Whether it may adopt a newer map: one from the main that it follows, which knows of its recovery.

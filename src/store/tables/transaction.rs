@@ -1,6 +1,6 @@
 //! Writes of several operations: conditions are checked first, and operations are applied all or none.
 
-use crate::model::{
+use ddb_model::{
     Change, Check, Condition, Effect, Filter, MAX_TRANSACTION_BYTES, Operation, OperationEffect, OperationResult, Part,
     Precondition, PutMode, ReadRow, Reason, Refusal, Row, RowKey, SchemaVersion, Table,
 };
@@ -9,7 +9,7 @@ use super::apply::{ApplyError, WriteExecutor};
 use super::keys;
 use super::limits;
 use super::records::RowRecord;
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 impl WriteExecutor<'_, '_> {
     /// Applies operations that read and write at most `max_bytes`.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{
+use ddb_model::{
     AccessChange, AccessControl, AccessDone, AccessStep, Applied, Effect, Ids, THIRD_EDITION, TokenDigest,
 };
 
@@ -11,7 +11,7 @@ use super::batch::Batch;
 use super::catalog::Catalog;
 use super::keys;
 use super::records::{decode, encode};
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// Reads them from pairs in key order.
 pub(crate) fn load(

@@ -10,7 +10,7 @@ use super::index::STEP_BYTES;
 use super::keys;
 use super::links::check_parent_key;
 use super::records::{Progress, RowRecord, decode, encode};
-use crate::model::{Effect, Index, IndexState, Reason, Table, Thresholds, Unchecked};
+use ddb_model::{Effect, Index, IndexState, Reason, Table, Thresholds, Unchecked};
 
 /// The most rows, and steps of `STEP_BYTES`, that one write checks or indexes. They are part of edition 3.
 const MAX_ROWS_AT_ONCE: u64 = 10_000;

@@ -3,12 +3,12 @@
 use proptest::prelude::*;
 
 use super::common::{applied, apply, create, delete, drop_table, on, plain, put};
-use crate::disk::SimDisk;
-use crate::model::{
+use crate::{PastScope, RaftMetadata, Store, UndoScope};
+use ddb_disk::SimDisk;
+use ddb_model::{
     Alteration, Cell, Changed, Code, Failure, Operation, Proposal, PutMode, RowKey, SECOND_EDITION, THIRD_EDITION,
     Thresholds, Write,
 };
-use crate::store::{PastScope, RaftMetadata, Store, UndoScope};
 
 fn begin() -> Write {
     Write::RaiseEdition { to: SECOND_EDITION }
@@ -29,7 +29,7 @@ fn told(store: &Store, after: u64) -> Vec<String> {
         for change in &revision.changes {
             let change = match change {
                 Changed::Row(row) => {
-                    let image = |row: &Option<crate::model::Row>| {
+                    let image = |row: &Option<ddb_model::Row>| {
                         row.as_ref().map_or("-".into(), |row| format!("{:?}", row.values.last().unwrap()))
                     };
                     format!("{}.{:?} {}>{}", row.table.name, row.id, image(&row.before), image(&row.after))
@@ -73,7 +73,7 @@ fn a_transaction_is_one_revision_and_a_refused_one_is_none() {
     let operation = |row_id: &str, v: &str| Operation::Put {
         table: "t".into(),
         row_id: row_id.into(),
-        cells: vec![("v".into(), crate::model::Cell::Text(v.into()))],
+        cells: vec![("v".into(), ddb_model::Cell::Text(v.into()))],
         mode: PutMode::Insert,
     };
     let transaction = |operations| Write::Transaction { checks: Vec::new(), operations };
@@ -222,7 +222,7 @@ proptest! {
 fn a_snapshot_carries_a_batch_whose_records_exceed_a_frame() {
     let (store, copy, long) = (store(), Store::in_memory().unwrap(), "x".repeat(1_000_000));
     apply(&store, [create("t", &["long", "n"])]);
-    let count = crate::store::LONGEST_FRAME / long.len() / 2 + 2;
+    let count = crate::LONGEST_FRAME / long.len() / 2 + 2;
     apply(&store, (0..count).map(|n| put("t", "a", &[("long", &long), ("n", &n.to_string())])));
     let mut receiver = copy.receive().unwrap();
     store.view().export().for_each(|frame| receiver.write(&frame.unwrap()).unwrap());

@@ -4,9 +4,9 @@ use std::io::ErrorKind;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::common::{applied, apply, contents, create, delete, drop_table, on, plain, put};
-use crate::disk::SimDisk;
-use crate::model::RowKey;
-use crate::store::{RaftMetadata, Store, StoreError};
+use crate::{RaftMetadata, Store, StoreError};
+use ddb_disk::SimDisk;
+use ddb_model::RowKey;
 
 #[test]
 fn a_checkpoint_is_found_again_after_a_loss_of_power() {
@@ -250,7 +250,7 @@ fn a_row_may_take_a_mebibyte_and_no_more() {
     apply(&store, [create("t", &["v"])]);
     let large = |bytes: usize| apply(&store, [put("t", "a", &[("v", &"x".repeat(bytes))])]).remove(0);
     let refused = large(1 << 20).unwrap_err();
-    assert_eq!(refused.code, crate::model::Code::TooLarge);
+    assert_eq!(refused.code, ddb_model::Code::TooLarge);
     assert_eq!(large((1 << 20) - 16).unwrap().revision, 2);
     store.checkpoint().unwrap();
     assert_eq!(contents(&store.view())[0].2.len(), 1);

@@ -1,9 +1,9 @@
 //! Helpers for the store's tests.
 
-use crate::disk::SimDisk;
-use crate::model::{Answer, Cell, ColumnSpec, IdempotencyKey, Precondition, Proposal, PutMode, Row, RowKey, Write};
+use ddb_disk::SimDisk;
+use ddb_model::{Answer, Cell, ColumnSpec, IdempotencyKey, Precondition, Proposal, PutMode, Row, RowKey, Write};
 
-use crate::store::{RaftMetadata, Store, StoreError, View};
+use crate::{RaftMetadata, Store, StoreError, View};
 
 pub(super) fn create(name: &str, columns: &[&str]) -> Write {
     let columns = columns.iter().map(|column| ColumnSpec::parse(column).unwrap()).collect();

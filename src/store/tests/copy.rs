@@ -1,7 +1,7 @@
 //! Tests of copies: each is complete and equal, or refused.
 
 use super::common::{apply, contents, create, delete, drop_table, keyed, plain, put};
-use crate::store::{RaftMetadata, Receiver, Store, StoreError};
+use crate::{RaftMetadata, Receiver, Store, StoreError};
 
 /// A store with rows on disk and in memory, deleted rows, a dropped table, and remembered answers.
 fn source() -> Store {
@@ -21,7 +21,7 @@ fn stream(store: &Store) -> Vec<Vec<u8>> {
     store.view().export().map(Result::unwrap).collect()
 }
 
-fn receive(store: &Store, bytes: &[u8], step: usize) -> Result<crate::store::Received, StoreError> {
+fn receive(store: &Store, bytes: &[u8], step: usize) -> Result<crate::Received, StoreError> {
     let mut receiver: Receiver = store.receive()?;
     for chunk in bytes.chunks(step) {
         receiver.write(chunk)?;

@@ -3,8 +3,8 @@
 use std::io::ErrorKind;
 
 use super::common::{applied, apply, contents, create, delete, drop_table, on, put};
-use crate::disk::SimDisk;
-use crate::store::Store;
+use crate::Store;
+use ddb_disk::SimDisk;
 
 fn prepare(disk: &SimDisk) -> Store {
     let store = on(disk);

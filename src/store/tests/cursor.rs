@@ -1,10 +1,10 @@
 //! Tests of cursors: each value equals that of the decoded row, whatever changes the table had and wherever the row is.
 
-use crate::disk::SimDisk;
-use crate::model::{Alteration, ColumnSpec, KeyRange, RowKey, Table, Value, ValueRef, Write};
+use ddb_disk::SimDisk;
+use ddb_model::{Alteration, ColumnSpec, KeyRange, RowKey, Table, Value, ValueRef, Write};
 
 use super::common::{apply, create, delete, on, put};
-use crate::store::{RowCursor, View};
+use crate::{RowCursor, View};
 
 fn alter(change: Alteration) -> Write {
     Write::AlterTable { name: "t".into(), changes: vec![change] }
@@ -35,7 +35,7 @@ fn same(view: &View) {
     let table = view.table("t").unwrap();
     let all = KeyRange::default();
     let mut wanted: Vec<_> = view.scan(&table, None).map(|row| row.unwrap().1).collect();
-    let rows = |wanted: &[crate::model::Row]| -> Vec<_> {
+    let rows = |wanted: &[ddb_model::Row]| -> Vec<_> {
         wanted.iter().map(|row| (row.id.clone(), row.revision, row.values.clone())).collect()
     };
     let mut cursor = view.cursor(&table);

@@ -1,9 +1,9 @@
 //! Tests of damaged bytes on disk, which must be noticed when they are read.
 
 use super::common::{apply, contents, create, on, put, try_on};
-use crate::disk::{Disk as _, SimDisk};
-use crate::model::{Row, RowKey};
-use crate::store::StoreError;
+use crate::StoreError;
+use ddb_disk::{Disk as _, SimDisk};
+use ddb_model::{Row, RowKey};
 
 /// A closed store of many pages, and the rows of its table.
 fn many_pages() -> (SimDisk, Vec<(RowKey, Row)>) {
@@ -49,7 +49,7 @@ fn an_altered_value_is_damage_and_names_the_file() {
 
     let revision = view.revision();
     let batch = [super::common::plain(put("t", "c", &[])), super::common::plain(put("t", "z", &[]))];
-    assert!(store.apply(&batch, crate::store::RaftMetadata::default()).is_err(), "a write that must read it");
+    assert!(store.apply(&batch, crate::RaftMetadata::default()).is_err(), "a write that must read it");
     assert_eq!(store.view().revision(), revision, "nothing of the batch was applied");
     let key = RowKey::new(&table, "row 0").unwrap();
     assert!(view.row(&table, &key).unwrap().is_some(), "rows of other pages can be read");

@@ -1,8 +1,8 @@
 //! Tests of the cache of existing keys: cached keys exist, whatever was refused, deleted or dropped in between.
 
 use super::common::{apply, create, delete, drop_table, put};
-use crate::model::{Answer, Cell, Code, Effect, Operation, PutMode, Write};
-use crate::store::Store;
+use crate::Store;
+use ddb_model::{Answer, Cell, Code, Effect, Operation, PutMode, Write};
 
 /// Whether each put created a row instead of replacing one.
 fn made(answers: Vec<Answer>) -> Vec<bool> {

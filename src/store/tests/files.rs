@@ -5,10 +5,10 @@ use std::path::Path;
 use redb::StorageBackend as _;
 
 use super::common::{apply, contents, create, put};
-use crate::disk::{Disk as _, SimDisk};
-use crate::store::engine::backend::Backend;
-use crate::store::{Store, StoreError};
-use crate::world::spawn_low_priority;
+use crate::engine::backend::Backend;
+use crate::{Store, StoreError};
+use ddb_disk::{Disk as _, SimDisk};
+use ddb_world::spawn_low_priority;
 
 fn names(directory: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(directory).unwrap();

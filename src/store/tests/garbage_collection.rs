@@ -1,9 +1,9 @@
 //! Tests of garbage collection: dropped tables are removed from disk gradually, and nobody sees their rows.
 
 use super::common::{apply, contents, create, drop_table, on, put};
-use crate::store::Store;
-use crate::store::tables::garbage_collection::ROWS_PER_CHECKPOINT;
-use crate::store::tables::keys;
+use crate::Store;
+use crate::tables::garbage_collection::ROWS_PER_CHECKPOINT;
+use crate::tables::keys;
 
 /// The number of keys of dropped tables on disk: markers, rows.
 fn on_disk(store: &Store) -> (usize, usize) {
@@ -45,7 +45,7 @@ fn a_dropped_table_is_collected_in_pieces() {
 
 #[test]
 fn remains_are_collected_after_a_restart_too() {
-    let disk = crate::disk::SimDisk::new();
+    let disk = ddb_disk::SimDisk::new();
     let store = on(&disk);
     apply(&store, [create("t", &["v"])]);
     apply(&store, (0..ROWS_PER_CHECKPOINT + 1).map(|n| put("t", n, &[])));

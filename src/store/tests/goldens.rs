@@ -9,14 +9,14 @@ use std::fmt::Write as _;
 
 use goldenscript::{Argument, Command, Context};
 
-use crate::model::{
+use ddb_model::{
     Alteration, Answer, Applied, Cell, Change, Check, ColumnSpec, ColumnType, Counts, Effect, Failure, Filter,
     IdempotencyKey, IndexSpec, KeyRange, OnConflict, Operation, OperationEffect, Precondition, Proposal, PutMode,
     PutRow, ReadRow, Row, RowKey, Value, Write,
 };
 
-use crate::disk::SimDisk;
-use crate::store::{RaftMetadata, Store};
+use crate::{RaftMetadata, Store};
+use ddb_disk::SimDisk;
 
 struct Runner {
     disk: SimDisk,
@@ -332,14 +332,21 @@ fn show_row(row: &Row) -> String {
 }
 
 /// The writes of every script, batch by batch, with the script's name.
-pub(crate) fn writes() -> Vec<(&'static str, Vec<Vec<Proposal>>)> {
+pub(super) fn writes() -> Vec<(&'static str, Vec<Vec<Proposal>>)> {
     let run = |name: &&'static str| {
-        let path = format!("{}/tests/store/{name}.golden", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("{}/../../tests/store/{name}.golden", env!("CARGO_MANIFEST_DIR"));
         let mut runner = Runner::new();
         goldenscript::generate(&mut runner, &std::fs::read_to_string(path).unwrap()).unwrap();
         (*name, runner.applied)
     };
     SCRIPTS.iter().map(run).collect()
+}
+
+/// Saves the name and the batches of every script in the file that `STORE_WRITES` names, for the log of a release.
+#[test]
+#[ignore = "make format runs it"]
+fn saves_the_writes_of_all_scripts() {
+    std::fs::write(std::env::var("STORE_WRITES").unwrap(), postcard::to_stdvec(&writes()).unwrap()).unwrap();
 }
 
 macro_rules! scripts {
@@ -348,7 +355,7 @@ macro_rules! scripts {
 
         $(#[test]
         fn $name() {
-            let path = format!("{}/tests/store/{}.golden", env!("CARGO_MANIFEST_DIR"), stringify!($name));
+            let path = format!("{}/../../tests/store/{}.golden", env!("CARGO_MANIFEST_DIR"), stringify!($name));
             goldenscript::run(&mut Runner::new(), path).unwrap();
         })*
     };

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::common::{apply, contents, create, delete};
-use crate::model::{Cell, Counts, Effect, OnConflict, PutRow, Value, Write};
-use crate::store::Store;
+use crate::Store;
+use ddb_model::{Cell, Counts, Effect, OnConflict, PutRow, Value, Write};
 
 /// A range of rows: the first, how many, the distance between them, and whether they are in reverse order.
 type Stretch = (u16, u16, u16, bool);

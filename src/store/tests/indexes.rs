@@ -2,13 +2,13 @@
 
 use proptest::prelude::*;
 
-use crate::model::{
+use ddb_model::{
     Cell, Condition, Filter, IndexPlan, IndexSpec, KeyRange, Order, Precondition, PutMode, Row, RowKey, Table, Value,
     Write,
 };
 
 use super::common::{applied, apply, create, delete, drop_table, plain};
-use crate::store::{Store, View};
+use crate::{Store, View};
 
 const COLUMNS: [&str; 6] =
     ["a", "n:int", "f:float:not-null:default=0.5", "x:text", "b:bool:not-null:default=true", "t:timestamp"];

@@ -1,14 +1,14 @@
 //! Tests of every limit of the store: the exact limit is accepted, and one more is refused.
 
-use crate::model::{
+use ddb_model::{
     Alteration, Applied, Cell, Code, ColumnSpec, Condition, Effect, Failure, Filter, IndexPlan, IndexSpec, IndexState,
     MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, MAX_OPERATIONS, MAX_ROW_ID, MAX_TRANSACTION_BYTES, Operation,
     PutMode, RowKey, Value, Write,
 };
 
 use super::common::{apply, create, drop_table, put};
-use crate::store::tables::limits::{MAX_ROW_BYTES, MAX_TABLES};
-use crate::store::{Store, View};
+use crate::tables::limits::{MAX_ROW_BYTES, MAX_TABLES};
+use crate::{Store, View};
 
 /// The most columns of a table.
 const COLUMNS: usize = 1_000;
@@ -98,7 +98,7 @@ fn a_table_has_thirty_two_indexes_of_eight_columns() {
     one(&store, put("t", 1, &[("a", "x"), ("h", "y")])).unwrap();
     let view = store.view();
     let table = view.table("t").unwrap();
-    let whole = [crate::model::KeyRange::default()];
+    let whole = [ddb_model::KeyRange::default()];
     assert!(table.indexes.iter().all(|index| view.index_scan(&table, index, &whole).count() == 1));
     one(&store, Write::DropIndex { table: "t".into(), index: "i0".into() }).unwrap();
     one(&store, index(&["i"], "more")).unwrap();

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use crate::model::{Effect, Ids, RowKey, Value, Write};
+use ddb_model::{Effect, Ids, RowKey, Value, Write};
 
 use super::common::{applied, apply, create, delete, on, plain, put};
-use crate::disk::SimDisk;
-use crate::store::{Store, View};
+use crate::{Store, View};
+use ddb_disk::SimDisk;
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -123,7 +123,7 @@ impl Twin {
     }
 }
 
-fn proposal(op: &Op) -> Option<crate::model::Proposal> {
+fn proposal(op: &Op) -> Option<ddb_model::Proposal> {
     match op {
         Op::Put(row, v) => Some(plain(put("t", row, &[("v", &v.to_string())]))),
         Op::Delete(row) => Some(plain(delete("t", row))),

@@ -10,7 +10,7 @@ mod damage;
 mod existing_keys;
 mod files;
 mod garbage_collection;
-pub(crate) mod goldens;
+mod goldens;
 mod imports;
 mod indexes;
 mod limits;
@@ -25,12 +25,7 @@ mod runs;
 mod shrink;
 
 use super::*;
-use crate::model::RowKey;
-
-/// An empty store, some of whose reads would block.
-pub(crate) fn on_simulated_disk() -> Store {
-    common::on(&crate::disk::SimDisk::new())
-}
+use ddb_model::RowKey;
 
 #[test]
 fn handles_and_iterators_can_be_sent_to_other_threads() {

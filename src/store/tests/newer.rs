@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use super::common::{apply, create, plain};
-use crate::disk::RealFile;
-use crate::model::{NEWEST_EDITION, Write};
-use crate::store::engine::database::Database;
-use crate::store::handle::pages;
-use crate::store::tables::keys;
-use crate::store::transfer::stream::FrameWriter;
-use crate::store::{RaftMetadata, Store, StoreError};
+use crate::engine::database::Database;
+use crate::handle::pages;
+use crate::tables::keys;
+use crate::transfer::stream::FrameWriter;
+use crate::{RaftMetadata, Store, StoreError};
+use ddb_disk::RealFile;
+use ddb_model::{NEWEST_EDITION, Write};
 
 fn open_disk(path: &Path) -> Database {
     let file = std::fs::File::options().read(true).write(true).open(path).unwrap();

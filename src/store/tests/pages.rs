@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use redb::backends::InMemoryBackend;
 
-use crate::store::engine::database::Database;
-use crate::store::tables::keys;
+use crate::engine::database::Database;
+use crate::tables::keys;
 
 fn key(n: usize) -> Vec<u8> {
     [&[keys::ROW], format!("{n:05}").as_bytes()].concat()

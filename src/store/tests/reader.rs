@@ -1,7 +1,7 @@
 //! Tests of reading rows by their keys when these are close together, from the file and with changes in memory.
 
-use crate::disk::SimDisk;
-use crate::model::RowKey;
+use ddb_disk::SimDisk;
+use ddb_model::RowKey;
 
 use super::common::{apply, create, delete, on, put};
 
@@ -49,7 +49,7 @@ fn a_batch_that_would_block_has_no_effect_and_can_be_repeated() {
     // It empties the page cache.
     store.set_memory(0);
     let batch: Vec<_> = rows("b").map(super::common::plain).collect();
-    assert!(crate::store::try_nonblocking(|| store.apply(&batch, <_>::default())).is_none());
+    assert!(crate::try_nonblocking(|| store.apply(&batch, <_>::default())).is_none());
     assert_eq!(store.view().digest().unwrap(), before);
     assert!(store.apply(&batch, <_>::default()).unwrap().iter().all(Result::is_ok));
     assert_eq!(store.view().revision(), 601);

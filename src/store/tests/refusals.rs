@@ -1,13 +1,13 @@
 //! Tests of remembered refusals: stored as text in edition 1, as facts since edition 2.
 
-use crate::model::{Answer, Code, IdempotencyKey, IndexSpec, IndexState, Proposal, SECOND_EDITION, Write};
+use ddb_model::{Answer, Code, IdempotencyKey, IndexSpec, IndexState, Proposal, SECOND_EDITION, Write};
 
 use super::common::{apply, create, keyed, plain, put};
 use super::goldens;
-use crate::store::tables::keys;
-use crate::store::tables::records::{Kept, Remembered, decode};
-use crate::store::transfer::stream::{Frame, parse};
-use crate::store::{RaftMetadata, Store};
+use crate::tables::keys;
+use crate::tables::records::{Kept, Remembered, decode};
+use crate::transfer::stream::{Frame, parse};
+use crate::{RaftMetadata, Store};
 
 fn in_second_edition() -> Store {
     let store = Store::in_memory().unwrap();

@@ -1,9 +1,9 @@
 //! Tests of restores: the tables become visible all at once.
 
-use crate::model::{Alteration, Code, RestoreStep, RowKey, Table, Value, Write, hidden_name};
+use ddb_model::{Alteration, Code, RestoreStep, RowKey, Table, Value, Write, hidden_name};
 
 use super::common::{apply, contents, create, keyed, put};
-use crate::store::{RaftMetadata, Store};
+use crate::{RaftMetadata, Store};
 
 fn step(store: &Store, step: RestoreStep) -> Result<u64, Code> {
     let answer = apply(store, [Write::Restore(step)]).remove(0);
@@ -14,7 +14,7 @@ fn step(store: &Store, step: RestoreStep) -> Result<u64, Code> {
 fn fill(store: &Store, from: &Store, revision: u64) -> u64 {
     let view = from.view();
     let tables: Vec<_> = view.tables().unwrap().into_iter().map(|(table, _)| table).collect();
-    let mut reader = crate::store::Contents::default();
+    let mut reader = crate::Contents::default();
     for frame in view.contents(&tables, false) {
         for held in reader.take(&frame.unwrap()).unwrap() {
             let name = held.table().unwrap().name.clone();
@@ -125,7 +125,7 @@ fn ids_continue_after_a_replacement_that_has_generated_lower_ones() {
     apply(&store, [Write::RaiseEdition { to: 3 }, create("t", &["id:int"]), put("t", 50, &[])]);
     let (restore, table) = (|| "r".to_string(), || "t".to_string());
     step(&store, RestoreStep::CopyWhole { restore: restore(), table: table() }).unwrap();
-    let rows = vec![crate::model::PutRow { line: 1, row_id: String::new(), cells: vec![] }];
+    let rows = vec![ddb_model::PutRow { line: 1, row_id: String::new(), cells: vec![] }];
     let (hidden, on_conflict) = (hidden_name("r", "t"), Default::default());
     apply(
         &store,

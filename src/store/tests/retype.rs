@@ -1,11 +1,11 @@
 //! Tests of changes of a column's type in tables that take several steps, with writes and copies in between.
 
-use crate::model::{
+use ddb_model::{
     Alteration, Answer, Cell, Code, Effect, Failure, IndexSpec, IndexState, KeyRange, OnConflict, PutRow, Value, Write,
 };
 
 use super::common::{apply, create, delete, drop_table, plain, put};
-use crate::store::{RaftMetadata, Store};
+use crate::{RaftMetadata, Store};
 
 /// More rows than are checked within the write that changes a type.
 const ROWS: u64 = 2_300;

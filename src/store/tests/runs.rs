@@ -6,9 +6,9 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use redb::backends::InMemoryBackend;
 
-use crate::store::StoreError;
-use crate::store::engine::database::{Database, Pairs};
-use crate::store::tables::keys;
+use crate::StoreError;
+use crate::engine::database::{Database, Pairs};
+use crate::tables::keys;
 
 fn disk() -> Database {
     Database::open("in memory", Arc::new(InMemoryBackend::new())).unwrap()

@@ -4,12 +4,12 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 use super::common::{apply, contents, create, delete, drop_table, on, put};
-use crate::disk::{Disk as _, SimDisk};
-use crate::store::engine::database::Database;
-use crate::store::engine::shrink::{Copied, copy};
-use crate::store::handle::pages;
-use crate::store::{RaftMetadata, Store};
-use crate::world::spawn_low_priority;
+use crate::engine::database::Database;
+use crate::engine::shrink::{Copied, copy};
+use crate::handle::pages;
+use crate::{RaftMetadata, Store};
+use ddb_disk::{Disk as _, SimDisk};
+use ddb_world::spawn_low_priority;
 
 const MIB: u64 = 1 << 20;
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::{AccessControl, Ids, RestoreStep, RowKey, Table, Unchecked, Value, hidden_name};
+use ddb_model::{AccessControl, Ids, RestoreStep, RowKey, Table, Unchecked, Value, hidden_name};
 
 use super::stream::{Frame, bad, parse};
-use crate::store::error::StoreError;
-use crate::store::tables::records::{RowRecord, decode, decode_table};
-use crate::store::tables::{keys, users};
+use crate::error::StoreError;
+use crate::tables::records::{RowRecord, decode, decode_table};
+use crate::tables::{keys, users};
 
 /// The name of the file in messages.
 const BACKUP: &str = "the backup";
@@ -100,12 +100,14 @@ impl Contents {
     }
 
     /// Whether `take_some` needs the same frame again.
-    pub(crate) fn is_within_frame(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_within_frame(&self) -> bool {
         self.resume_at > 0
     }
 
     /// As `take`, with limited memory.
-    pub(crate) fn take_some(&mut self, frame: &[u8]) -> Result<Vec<Held>, StoreError> {
+    #[doc(hidden)]
+    pub fn take_some(&mut self, frame: &[u8]) -> Result<Vec<Held>, StoreError> {
         let pairs = match parse(frame)? {
             Some((_, length)) if length != frame.len() => return Err(bad("a frame is longer than it says")),
             Some(_) if self.ended => return Err(bad("it has data after its end")),

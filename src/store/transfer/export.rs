@@ -5,14 +5,14 @@ use std::iter;
 use std::sync::Arc;
 
 use super::stream::{FrameWriter, end_frame};
-use crate::model::{History, Table};
-use crate::mutants::{Mutant, on};
-use crate::store::engine::base_scan::Pair;
-use crate::store::engine::snapshot::Snapshot;
-use crate::store::error::StoreError;
-use crate::store::tables::keys;
-use crate::store::tables::records::decode;
-use crate::world::throttle;
+use crate::engine::base_scan::Pair;
+use crate::engine::snapshot::Snapshot;
+use crate::error::StoreError;
+use crate::tables::keys;
+use crate::tables::records::decode;
+use ddb_model::{History, Table};
+use ddb_mutants::{Mutant, on};
+use ddb_world::throttle;
 
 /// The number of pairs between calls of `throttle`.
 const STRIDE: u64 = 64;

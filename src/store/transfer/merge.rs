@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 
 use super::stream::{Frame, FrameWriter, bad, end_frame, parse};
-use crate::store::error::StoreError;
-use crate::store::tables::keys;
-use crate::store::tables::records::{decode, encode};
+use crate::error::StoreError;
+use crate::tables::keys;
+use crate::tables::records::{decode, encode};
 
 /// The name of an input in messages.
 const PART: &str = "the part of a shard";

@@ -5,12 +5,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::stream::{Frame, bad, parse};
-use crate::disk::fail_point;
-use crate::store::engine::database::{Database, Transaction, check_edition, check_format};
-use crate::store::engine::snapshot::Snapshot;
-use crate::store::error::StoreError;
-use crate::store::tables::keys;
-use crate::store::tables::records::{CommitState, RaftMetadata, decode};
+use crate::engine::database::{Database, Transaction, check_edition, check_format};
+use crate::engine::snapshot::Snapshot;
+use crate::error::StoreError;
+use crate::tables::keys;
+use crate::tables::records::{CommitState, RaftMetadata, decode};
+use ddb_disk::fail_point;
 
 /// A temporary file, which is removed unless it is renamed to the store's.
 pub(crate) struct Temporary {

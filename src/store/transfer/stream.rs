@@ -5,7 +5,7 @@
 //! number of all pairs. Keys ascend through the whole stream. So a stream that is truncated, altered, repeated or out
 //! of order is refused.
 
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// The size at which a frame of pairs is closed.
 pub(crate) const FRAME_BYTES: usize = 256 << 10;

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::select_changes::{RowHash, Survey, row_hash};
-use crate::model::{
+use crate::changes::{Records, row_change};
+use crate::tables::change_record::Logged;
+use crate::tables::keys;
+use crate::tables::records::{decode, encode};
+use crate::{StoreError, View};
+use ddb_model::{
     Code, Failure, MigrationError, Row, RowKey, RowMigration, THIRD_EDITION, Table, Unfit, Value, excerpt,
 };
-use crate::store::changes::{Records, row_change};
-use crate::store::tables::change_record::Logged;
-use crate::store::tables::keys;
-use crate::store::tables::records::{decode, encode};
-use crate::store::{StoreError, View};
 
 /// A row that goes back to an earlier state.
 pub(super) struct Revert {

@@ -8,11 +8,11 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::invert_changes::{Judge, Revert, Verdict};
 use super::select_changes::{RowHash, row_hash};
-use crate::model::{Link, Value};
-use crate::store::StoreError;
-use crate::store::tables::batch::Batch;
-use crate::store::tables::existing_keys::ExistingKeyCache;
-use crate::store::tables::links::Links;
+use crate::StoreError;
+use crate::tables::batch::Batch;
+use crate::tables::existing_keys::ExistingKeyCache;
+use crate::tables::links::Links;
+use ddb_model::{Link, Value};
 
 /// A conflict causes others at most this often; any that remain are refused by the write.
 const MAX_PASSES: usize = 100;

@@ -7,8 +7,8 @@ use super::key_conflicts::{KeyConflict, find_key_conflicts};
 use super::select_changes::Survey;
 use super::transactions::Reverts;
 use super::unique_order::{Claim, Ordered, UniqueValues, taken};
-use crate::model::{Code, Failure, MAX_TRANSACTION_BYTES, ShardId};
-use crate::store::{StoreError, View};
+use crate::{StoreError, View};
+use ddb_model::{Code, Failure, MAX_TRANSACTION_BYTES, ShardId};
 
 /// What to revert.
 #[derive(Clone, Debug)]

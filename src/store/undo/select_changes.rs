@@ -8,13 +8,13 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::precheck::{SelectedCommand, UndoError, UndoScope};
-use crate::model::{Code, Distribution, Failure, MAX_OPERATIONS, ShardId, Table, TableRight, Thresholds};
-use crate::store::changes::Records;
-use crate::store::past_schemas::Schemas;
-use crate::store::tables::change_record::{Head, Logged, LoggedRow};
-use crate::store::tables::keys;
-use crate::store::tables::records::{decode, row_revision};
-use crate::store::{StoreError, View};
+use crate::changes::Records;
+use crate::past_schemas::Schemas;
+use crate::tables::change_record::{Head, Logged, LoggedRow};
+use crate::tables::keys;
+use crate::tables::records::{decode, row_revision};
+use crate::{StoreError, View};
+use ddb_model::{Code, Distribution, Failure, MAX_OPERATIONS, ShardId, Table, TableRight, Thresholds};
 
 /// Identifies a row of any table in a fixed size.
 pub(super) type RowHash = u128;

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::invert_changes::{Judge, Revert, Verdict, Walk};
 use super::select_changes::RowHash;
-use crate::model::{
+use crate::StoreError;
+use ddb_model::{
     Cell, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, PutMode, SchemaVersion, THIRD_EDITION, Thresholds,
     Write,
 };
-use crate::store::StoreError;
 
 /// The transactions of an undo, which are read from the history one by one.
 pub struct Reverts {

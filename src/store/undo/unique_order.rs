@@ -9,9 +9,9 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::invert_changes::{Revert, SKIP};
 use super::select_changes::RowHash;
-use crate::model::{Code, Failure, Index, Refusal, THIRD_EDITION, Value};
-use crate::store::tables::keys;
-use crate::store::{StoreError, View};
+use crate::tables::keys;
+use crate::{StoreError, View};
+use ddb_model::{Code, Failure, Index, Refusal, THIRD_EDITION, Value};
 
 /// Identifies an entry of any unique index in a fixed size.
 type EntryHash = u128;

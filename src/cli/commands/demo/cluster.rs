@@ -14,8 +14,8 @@ use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
-use crate::model::NODES_PER_SHARD;
-use crate::protocol::NewShard;
+use ddb_model::NODES_PER_SHARD;
+use ddb_protocol::NewShard;
 
 /// How the name of a demo's directory begins.
 pub(super) const DIRECTORY_PREFIX: &str = "ddb-demo-";

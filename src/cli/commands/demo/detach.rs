@@ -17,11 +17,11 @@ use tokio::sync::oneshot;
 use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables};
 use super::load::{Fixture, load};
 use super::tour::failed;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::output;
-use crate::cli::print::{Layout, View, text};
-use crate::cli::signals::Signals;
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::output;
+use crate::print::{Layout, View, text};
+use crate::signals::Signals;
 
 const PID_FILE: &str = "keeper.pid";
 

@@ -8,11 +8,11 @@ use std::process::Stdio;
 use super::cluster::command_for;
 use super::run::client;
 use super::tour::failed;
-use crate::backup::Reader;
-use crate::cli::child_process::code_of;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, unreadable};
-use crate::ingest::plain_name;
+use crate::child_process::code_of;
+use crate::context::Context;
+use crate::error::{CliError, unreadable};
+use ddb_backup::Reader;
+use ddb_ingest::plain_name;
 
 /// The extensions of the files in a directory that are imported, and of their compression.
 const DATA: [&str; 9] = ["csv", "tsv", "json", "jsonl", "ndjson", "xlsx", "xlsb", "xls", "ods"];

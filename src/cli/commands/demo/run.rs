@@ -10,15 +10,15 @@ use super::cluster::{Cluster, command_for, overriding_variables};
 use super::detach;
 use super::load::{Fixture, find_fixtures, load};
 use super::tour::{Tour, failed, until};
-use crate::cli::child_process::{code_of, not_run};
-use crate::cli::commands::status::{Screen, view};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::output;
-use crate::cli::print::Format;
-use crate::cli::signals::Signals;
-use crate::client::{Client, Endpoint};
-use crate::model::{ClusterStatus, Level};
+use crate::child_process::{code_of, not_run};
+use crate::commands::status::{Screen, view};
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::output;
+use crate::print::Format;
+use crate::signals::Signals;
+use ddb_client::{Client, Endpoint};
+use ddb_model::{ClusterStatus, Level};
 
 /// The interval at which the live status is updated.
 const PAUSE: Duration = Duration::from_millis(500);

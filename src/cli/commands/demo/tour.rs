@@ -6,11 +6,11 @@ use tokio::sync::oneshot;
 use tokio::time::{interval, timeout};
 
 use super::cluster::{Cluster, command_for};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::output;
-use crate::client::Client;
-use crate::model::ClusterStatus;
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::output;
+use ddb_client::Client;
+use ddb_model::ClusterStatus;
 
 /// The timeout of each step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);

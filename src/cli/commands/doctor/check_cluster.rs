@@ -7,9 +7,9 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::finding::Finding;
-use crate::client::{Client, ClientError, Credential, Endpoint, FailedAttempt};
-use crate::config::timings_for;
-use crate::model::{ClusterStatus, Code, Level, Member, NodeStatus, NodeVersion, REPLICAS_DIFFER, ShardId};
+use ddb_client::{Client, ClientError, Credential, Endpoint, FailedAttempt};
+use ddb_config::timings_for;
+use ddb_model::{ClusterStatus, Code, Level, Member, NodeStatus, NodeVersion, REPLICAS_DIFFER, ShardId};
 
 /// The clock difference from which timestamps are misleading, and the one from which idempotency keys expire early.
 const WARN_SKEW: Duration = Duration::from_secs(1);

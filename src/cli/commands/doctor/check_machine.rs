@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::finding::Finding;
-use crate::cli::print::bytes;
-use crate::config::{Config, ConfigError, NODES, NodeConfig, outdated_nodes};
-use crate::model::without_scheme;
-use crate::server::{Limits, inspect, least_free, most_open_files};
+use crate::print::bytes;
+use ddb_config::{Config, ConfigError, NODES, NodeConfig, outdated_nodes};
+use ddb_model::without_scheme;
+use ddb_server::{Limits, inspect, least_free, most_open_files};
 
 /// Less free space than this gives a warning.
 const WARN_FREE_BYTES: u64 = 1 << 30;

@@ -1,7 +1,7 @@
 //! The result of a check: a verdict, the facts, and what to do.
 
-use crate::cli::print::{Layout, Style, View, escape, text};
-use crate::model::Value;
+use crate::print::{Layout, Style, View, escape, text};
+use ddb_model::Value;
 
 /// The verdict of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +93,7 @@ impl Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::print::Format;
+    use crate::print::Format;
 
     #[test]
     fn a_finding_is_a_line_with_its_hint_and_a_row_for_programs() {

@@ -6,11 +6,11 @@ use super::check_cluster;
 use super::check_machine;
 use super::check_machine::Port;
 use super::finding::{Finding, failed, view};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::global::Global;
-use crate::cli::signals;
-use crate::client::Endpoint;
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::global::Global;
+use crate::signals;
+use ddb_client::Endpoint;
 
 /// The default timeout of a node.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -86,7 +86,7 @@ async fn run_checks(global: &Global, context: &Context) -> Vec<Finding> {
         // No endpoint was given, so there need not be a node.
         asked.clear();
     }
-    let port = |(node, port): (&crate::config::NodeConfig, Port)| {
+    let port = |(node, port): (&ddb_config::NodeConfig, Port)| {
         let answers = asked.iter().any(|asked| asked.answers_at(&node.address));
         check_machine::port_finding(node, port, answers)
     };

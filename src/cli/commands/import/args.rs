@@ -1,9 +1,9 @@
 //! The arguments of `ddb import`, and the reading options made from them.
 
 use super::source::Source;
-use crate::ingest::{DateForm, Encoding, Options, decimal, delimiter, encoding, is_unquoted};
-use crate::model::{ColumnType, OnConflict};
-use crate::protocol::LineFormat;
+use ddb_ingest::{DateForm, Encoding, Options, decimal, delimiter, encoding, is_unquoted};
+use ddb_model::{ColumnType, OnConflict};
+use ddb_protocol::LineFormat;
 
 const EXAMPLES: &str = "\
 Files:

@@ -4,13 +4,13 @@ use std::io::{Cursor, Read as _};
 
 use super::args::Args;
 use super::source::{Input, Source};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, unreadable};
-use crate::cli::print::{Layout, View, text};
-use crate::client::{Client, ClientError};
-use crate::ingest::{Options, ShownRow, Survey, Surveyor};
-use crate::model::{Code, ColumnSpec, ColumnType, Failure, OnConflict, Value, excerpt};
-use crate::protocol::APPEND_HINT;
+use crate::context::Context;
+use crate::error::{CliError, unreadable};
+use crate::print::{Layout, View, text};
+use ddb_client::{Client, ClientError};
+use ddb_ingest::{Options, ShownRow, Survey, Surveyor};
+use ddb_model::{Code, ColumnSpec, ColumnType, Failure, OnConflict, Value, excerpt};
+use ddb_protocol::APPEND_HINT;
 
 /// How many rows, or bytes, of a pipe are read to detect the columns.
 const ROWS: u64 = 10_000;
@@ -130,7 +130,7 @@ pub(super) fn show(table: &str, survey: &Survey, context: &Context) -> Result<()
 /// # Errors
 /// They could not be written.
 pub(super) fn show_rows(rows: &[ShownRow], context: &Context) -> Result<(), CliError> {
-    if rows.is_empty() || context.quiet || context.format != crate::cli::print::Format::Table {
+    if rows.is_empty() || context.quiet || context.format != crate::print::Format::Table {
         return Ok(());
     }
     let mut names: Vec<&str> = Vec::new();

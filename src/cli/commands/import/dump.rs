@@ -8,18 +8,18 @@ use std::time::UNIX_EPOCH;
 
 use super::args::Args;
 use super::source::{self, Raw};
-use crate::backup::{About, Backup};
-use crate::cli::commands::restore;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, unwritable};
-use crate::cli::offline_backup::temporary_file;
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::cli::progress::Progress;
-use crate::cli::signals::Unfinished;
-use crate::client::Restore;
-use crate::model::{Code, Failure, TableRows, excerpt};
-use crate::sql::{SqlError, StagedDump};
-use crate::store::{Store, StoreError};
+use crate::commands::restore;
+use crate::context::Context;
+use crate::error::{CliError, exit, unwritable};
+use crate::offline_backup::temporary_file;
+use crate::print::{Layout, View, number, plural, text};
+use crate::progress::Progress;
+use crate::signals::Unfinished;
+use ddb_backup::{About, Backup};
+use ddb_client::Restore;
+use ddb_model::{Code, Failure, TableRows, excerpt};
+use ddb_sql::{SqlError, StagedDump};
+use ddb_store::{Store, StoreError};
 
 /// Imports all tables of `raw`, or none.
 pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) -> Result<(), CliError> {
@@ -38,7 +38,7 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
     staged.skipped().for_each(|what| context.warn(&format!("left out {what}")));
     drop(staged);
     let all = view.tables_and_views().map_err(broken)?;
-    let rows = |(table, rows): &(std::sync::Arc<crate::model::Table>, u64)| {
+    let rows = |(table, rows): &(std::sync::Arc<ddb_model::Table>, u64)| {
         table.view().is_none().then(|| TableRows { table: table.name.clone(), rows: *rows })
     };
     let tables: Vec<TableRows> = all.iter().filter_map(rows).collect();
@@ -73,7 +73,7 @@ fn stage(file: &str, raw: Raw, skips_unsupported: bool, context: &Context) -> Re
     Ok(staged?)
 }
 
-fn load(staged: &mut StagedDump, context: &Context) -> Result<crate::store::View, CliError> {
+fn load(staged: &mut StagedDump, context: &Context) -> Result<ddb_store::View, CliError> {
     let store = Store::temporary(temporary_file()?).map_err(broken)?;
     let mut progress = Progress::new(context, None);
     let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;

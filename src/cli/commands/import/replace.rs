@@ -2,12 +2,12 @@
 
 use super::args::Args;
 use super::send::PIECE_TIME;
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::print::plural;
-use crate::client::{Client, ClientError};
-use crate::model::{Code, WriteOutcome};
-use crate::protocol::{Imported, TableInfo};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::print::plural;
+use ddb_client::{Client, ClientError};
+use ddb_model::{Code, WriteOutcome};
+use ddb_protocol::{Imported, TableInfo};
 
 /// Starts a replacement for the rows of a table if requested, and returns its name.
 ///

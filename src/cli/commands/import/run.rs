@@ -6,14 +6,14 @@ use super::args::Args;
 use super::send::{PIECE_TIME, Sender};
 use super::source::{Input, Raw, check_file};
 use super::{create, dump, replace};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::client::{ClientError, Import};
-use crate::ingest::{Target, free_name, kept_name, plain_name};
-use crate::model::{Code, ColumnSpec, Failure, OnConflict};
-use crate::protocol::{APPEND_HINT, Imported};
-use crate::sql::SqliteFile;
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::print::{Layout, View, number, plural, text};
+use ddb_client::{ClientError, Import};
+use ddb_ingest::{Target, free_name, kept_name, plain_name};
+use ddb_model::{Code, ColumnSpec, Failure, OnConflict};
+use ddb_protocol::{APPEND_HINT, Imported};
+use ddb_sql::SqliteFile;
 
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
     let (table, files) = (args.table.take().unwrap_or_default(), std::mem::take(&mut args.files));

@@ -7,14 +7,14 @@ use std::time::Duration;
 use super::args::Args;
 use super::create;
 use super::source::{Input, Source};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, exit_code, unreadable};
-use crate::cli::print::{escape, plural};
-use crate::cli::progress::Progress;
-use crate::client::{Client, ClientError, Import, Piece, PieceError, Pieces};
-use crate::ingest::{Reader, Survey, Target, first_rows};
-use crate::model::{Code, Counts, Failure, WriteOutcome};
-use crate::protocol::{BadLine, Imported};
+use crate::context::Context;
+use crate::error::{CliError, exit, exit_code, unreadable};
+use crate::print::{escape, plural};
+use crate::progress::Progress;
+use ddb_client::{Client, ClientError, Import, Piece, PieceError, Pieces};
+use ddb_ingest::{Reader, Survey, Target, first_rows};
+use ddb_model::{Code, Counts, Failure, WriteOutcome};
+use ddb_protocol::{BadLine, Imported};
 
 /// The timeout of each piece, if none was given for the whole.
 pub(super) const PIECE_TIME: Duration = Duration::from_secs(60);

@@ -7,10 +7,10 @@ use std::path::Path;
 use std::rc::Rc;
 
 use super::args::Reading;
-use crate::cli::error::{CliError, unreadable, usage};
-use crate::ingest::{Packing, unpacked};
-use crate::model::{Code, ColumnType};
-use crate::sql::SqliteFile;
+use crate::error::{CliError, unreadable, usage};
+use ddb_ingest::{Packing, unpacked};
+use ddb_model::{Code, ColumnType};
+use ddb_sql::SqliteFile;
 
 /// How many bytes are needed to recognize a file type.
 const MAGIC: usize = 16;
@@ -190,7 +190,7 @@ type SheetRows = (Box<dyn Read>, String, Option<String>, Option<String>);
 fn workbook(mut source: impl Read, file: &str, sheet: Option<&str>) -> Result<SheetRows, CliError> {
     let mut whole = Vec::new();
     source.read_to_end(&mut whole).map_err(|error| unreadable(file, &error))?;
-    let crate::ingest::Sheet { rows, told, others, warning } = crate::ingest::sheet(whole, sheet)?;
+    let ddb_ingest::Sheet { rows, told, others, warning } = ddb_ingest::sheet(whole, sheet)?;
     Ok((rows, told, others, warning))
 }
 

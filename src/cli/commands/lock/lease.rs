@@ -6,13 +6,13 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use uuid::Uuid;
 
-use crate::cli::commands::own_tables::create_if_missing;
-use crate::cli::commands::watch::wait_for_change;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::print::value_text;
-use crate::client::{Client, ClientError, Search};
-use crate::model::{Cell, Check, Code, Filter, Op, Operation, Precondition, PutMode};
+use crate::commands::own_tables::create_if_missing;
+use crate::commands::watch::wait_for_change;
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::print::value_text;
+use ddb_client::{Client, ClientError, Search};
+use ddb_model::{Cell, Check, Code, Filter, Op, Operation, Precondition, PutMode};
 
 const TABLE: &str = "ddb_locks";
 const COLUMNS: [&str; 5] = ["id:text", "holder:text", "owner:text", "since:timestamp", "until:timestamp"];

@@ -13,11 +13,11 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::lease::{Lease, Lock};
 use super::process_group::ProcessGroup;
 use super::terminal::{Terminal, end_as_interrupted, signal_own_group};
-use crate::cli::child_process::{code_of, not_run};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::global::duration;
-use crate::model::{Failure, check_row_id};
+use crate::child_process::{code_of, not_run};
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::global::duration;
+use ddb_model::{Failure, check_row_id};
 
 /// How long before the lock can expire the command gets SIGTERM, and SIGKILL; less if the time to live is short.
 const TERM_MARGIN: Duration = Duration::from_secs(5);

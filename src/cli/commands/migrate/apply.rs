@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use tokio::time::{Instant, timeout_at};
 
 use super::files::Migration;
-use crate::cli::commands::own_tables::create_if_missing;
-use crate::cli::commands::watch::wait_for_change;
-use crate::cli::complete::escape;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::print::value_text;
-use crate::client::{Client, Search};
-use crate::model::{Cell, Code, Failure, Filter, Op, Part, Precondition, PutMode, SqlParams, SqlQuery, WriteOutcome};
-use crate::sql::Statements;
+use crate::commands::own_tables::create_if_missing;
+use crate::commands::watch::wait_for_change;
+use crate::complete::escape;
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::print::value_text;
+use ddb_client::{Client, Search};
+use ddb_model::{Cell, Code, Failure, Filter, Op, Part, Precondition, PutMode, SqlParams, SqlQuery, WriteOutcome};
+use ddb_sql::Statements;
 
 const TABLE: &str = "ddb_migrations";
 const COLUMNS: [&str; 4] = ["id:text", "sha256:text", "applied_at:timestamp", "state:text:not-null:default=done"];

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use crate::cli::error::{CliError, unreadable, usage};
-use crate::cli::text_file;
-use crate::model::{Failure, check_row_id};
-use crate::protocol::digest_text;
-use crate::secrets::sha256;
+use crate::error::{CliError, unreadable, usage};
+use crate::text_file;
+use ddb_model::{Failure, check_row_id};
+use ddb_protocol::digest_text;
+use ddb_secrets::sha256;
 
 /// One file.
 pub(super) struct Migration {

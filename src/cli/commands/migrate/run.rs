@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::apply::Migrator;
 use super::files::{Migration, read_all};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::print::{Format, Layout, View, escape, plural, text};
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::print::{Format, Layout, View, escape, plural, text};
 
 /// The timeout of each request, and of the wait for another job, unless one is given.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use super::show::{check_returning, show_rows};
 use super::take::take;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::filter_hints::filters;
-use crate::cli::global::duration;
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::cli::rows::{ROW_ID, Shape};
-use crate::client::{ChangeRows, Client, Search};
-use crate::model::Change;
-use crate::protocol::Changed;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::filter_hints::filters;
+use crate::global::duration;
+use crate::print::{Layout, View, number, plural, text};
+use crate::rows::{ROW_ID, Shape};
+use ddb_client::{ChangeRows, Client, Search};
+use ddb_model::Change;
+use ddb_protocol::Changed;
 
 /// The timeout of the whole change, unless one is given.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);

@@ -2,12 +2,12 @@
 
 use super::show::{check_returning, show_rows};
 use super::written;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::filter_hints::filters;
-use crate::client::ClientError;
-use crate::model::{Check, Code, Failure, Operation, Precondition};
-use crate::protocol::Written;
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::filter_hints::filters;
+use ddb_client::ClientError;
+use ddb_model::{Check, Code, Failure, Operation, Precondition};
+use ddb_protocol::Written;
 
 /// Conditions on the row.
 #[derive(Debug, clap::Args)]

@@ -1,12 +1,12 @@
 //! Shows rows that were read or changed by id: all columns, some, or one as a plain value.
 
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::cli::print::{View, escape, value_text};
-use crate::cli::rows::{JsonColumns, REVISION, ROW_ID, Shape};
-use crate::client::Client;
-use crate::model::{Code, Failure, suggestion};
-use crate::protocol::RowObject;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::print::{View, escape, value_text};
+use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
+use ddb_client::Client;
+use ddb_model::{Code, Failure, suggestion};
+use ddb_protocol::RowObject;
 
 /// Refuses a `wanted` column that is not among the `known` ones of a table.
 pub(crate) fn check_columns(table: &str, wanted: &[String], known: &[&str]) -> Result<(), Failure> {

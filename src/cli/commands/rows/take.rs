@@ -5,12 +5,12 @@ use std::time::{Duration, SystemTime};
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::cli::commands::watch::wait_for_change;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::client::{ChangeRows, Client, Search};
-use crate::model::{Filter, Op, Value, instant, relative_time};
-use crate::protocol::RowObject;
+use crate::commands::watch::wait_for_change;
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use ddb_client::{ChangeRows, Client, Search};
+use ddb_model::{Filter, Op, Value, instant, relative_time};
+use ddb_protocol::RowObject;
 
 /// The pause after a request that found no leader, and the least one before a row that seems due is tried again.
 const PAUSE: Duration = Duration::from_millis(100);

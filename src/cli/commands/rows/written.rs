@@ -1,11 +1,11 @@
 //! The output of a write: a sentence for people, `{"table","row_id","revision"}` for programs.
 
-use crate::cli::complete::escape;
-use crate::cli::print::{Layout, View, number, text, value_text};
-use crate::cli::values;
-use crate::client::ClientError;
-use crate::model::{Code, Value};
-use crate::protocol::Written;
+use crate::complete::escape;
+use crate::print::{Layout, View, number, text, value_text};
+use crate::values;
+use ddb_client::ClientError;
+use ddb_model::{Code, Value};
+use ddb_protocol::Written;
 
 /// The result of a write of a row: `inserted row 1 into students (revision 42)`.
 pub(crate) fn row(did: &str, into: &str, written: &Written) -> View {

@@ -1,13 +1,13 @@
 //! `ddb table alter`: adds, renames and drops columns, and changes their types.
 
-use crate::cli::commands::work;
-use crate::cli::commands::work::Work;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, usage};
-use crate::cli::print::{Layout, View, number, plural, text};
-use crate::client::Search;
-use crate::model::{Alteration, ColumnSpec, Constraint, Filter, Op};
-use crate::protocol::{CreatedTable, TableInfo};
+use crate::commands::work;
+use crate::commands::work::Work;
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::print::{Layout, View, number, plural, text};
+use ddb_client::Search;
+use ddb_model::{Alteration, ColumnSpec, Constraint, Filter, Op};
+use ddb_protocol::{CreatedTable, TableInfo};
 
 pub(crate) const EXAMPLES: &str = "\
 Changes, done together or not at all:
@@ -132,7 +132,7 @@ fn parse(words: &[String]) -> Result<Vec<Alteration>, CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::ColumnType;
+    use ddb_model::ColumnType;
 
     fn words(line: &str) -> Vec<String> {
         line.split(' ').map(String::from).collect()

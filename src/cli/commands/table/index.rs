@@ -1,12 +1,12 @@
 //! `ddb table index`: adds, drops and lists secondary indexes.
 
-use crate::cli::commands::work;
-use crate::cli::commands::work::Work;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::print::{Layout, View, escape, number, text};
-use crate::model::{IndexSpec, Value};
-use crate::protocol::{CreatedTable, IndexInfo, TableInfo};
+use crate::commands::work;
+use crate::commands::work::Work;
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::print::{Layout, View, escape, number, text};
+use ddb_model::{IndexSpec, Value};
+use ddb_protocol::{CreatedTable, IndexInfo, TableInfo};
 
 pub(crate) const EXAMPLES: &str = "\
 An index finds rows by columns other than the row id: by equality, in, ranges

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cli::commands::shard::{done, progress, shards_in_words};
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::progress::Progress;
-use crate::model::Code;
-use crate::protocol::{MoveRequest, ShardsChanged};
+use crate::commands::shard::{done, progress, shards_in_words};
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::progress::Progress;
+use ddb_model::Code;
+use ddb_protocol::{MoveRequest, ShardsChanged};
 
 pub(super) const EXAMPLES: &str = "\
 The tables stay in use while they are copied, and are switched together. Those

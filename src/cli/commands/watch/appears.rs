@@ -5,14 +5,14 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::follow::Follower;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::filter_hints::filters;
-use crate::cli::print::View;
-use crate::cli::rows::Shape;
-use crate::client::{Client, Watch};
-use crate::model::{Code, Filter};
-use crate::protocol::{ChangeLine, FeedLine, RowObject};
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::filter_hints::filters;
+use crate::print::View;
+use crate::rows::Shape;
+use ddb_client::{Client, Watch};
+use ddb_model::{Code, Filter};
+use ddb_protocol::{ChangeLine, FeedLine, RowObject};
 
 pub(crate) async fn wait_for_row(
     table: &str,

@@ -7,8 +7,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::cli::error::{CliError, exit, usage};
-use crate::model::io_message;
+use crate::error::{CliError, exit, usage};
+use ddb_model::io_message;
 
 /// How often it is written if no command depends on it.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);

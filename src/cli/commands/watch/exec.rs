@@ -8,11 +8,11 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tokio::time::sleep;
 
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit};
-use crate::cli::output;
-use crate::cli::signals::{end_if_told, holding};
-use crate::protocol::FeedLine;
+use crate::context::Context;
+use crate::error::{CliError, exit};
+use crate::output;
+use crate::signals::{end_if_told, holding};
+use ddb_protocol::FeedLine;
 
 /// The longest pause in seconds before a failed command is retried. The first pause is one second, and each is twice as
 /// long as the one before.

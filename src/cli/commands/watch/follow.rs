@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::cli::context::Context;
-use crate::cli::error::CliError;
-use crate::client::{Client, ClientError, Feed, Watch};
-use crate::model::{Code, Failure};
-use crate::protocol::{FeedLine, decode_feed_line};
+use crate::context::Context;
+use crate::error::CliError;
+use ddb_client::{Client, ClientError, Feed, Watch};
+use ddb_model::{Code, Failure};
+use ddb_protocol::{FeedLine, decode_feed_line};
 
 /// The pause before another node is tried, and the time in which a node must answer.
 const PAUSE: Duration = Duration::from_millis(200);

@@ -7,15 +7,15 @@ use super::exec::Exec;
 use super::follow::Follower;
 use super::show;
 use super::spool::Spool;
-use crate::cli::context::Context;
-use crate::cli::error::{CliError, exit, usage};
-use crate::cli::filter_hints::filters;
-use crate::cli::local_time::{local, moment, time_of_day};
-use crate::cli::output;
-use crate::cli::print::Format;
-use crate::cli::signals::end_if_told;
-use crate::client::Watch;
-use crate::protocol::{FeedLine, RevisionLine};
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::filter_hints::filters;
+use crate::local_time::{local, moment, time_of_day};
+use crate::output;
+use crate::print::Format;
+use crate::signals::end_if_told;
+use ddb_client::Watch;
+use ddb_protocol::{FeedLine, RevisionLine};
 
 const EXAMPLES: &str = "\
 A MOMENT is a revision, a time (2026-03-01T09:30:00Z, or 09:30 for the last

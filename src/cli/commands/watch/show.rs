@@ -1,8 +1,8 @@
 //! Changes as text for people, one per line.
 
-use crate::cli::print::{escape, value_text};
-use crate::model::Value;
-use crate::protocol::{ChangeLine, FeedLine};
+use crate::print::{escape, value_text};
+use ddb_model::Value;
+use ddb_protocol::{ChangeLine, FeedLine};
 
 /// The placeholder for a missing time, with the same width.
 const NO_TIME: &str = "        ";
@@ -16,7 +16,7 @@ pub(super) fn lines(line: &FeedLine, with_table: bool, format_time: fn(&str) -> 
     match line {
         FeedLine::Failure(..) => String::new(),
         FeedLine::Rows(rows, _) => {
-            let row = |(table, row): &(String, crate::protocol::RowObject)| {
+            let row = |(table, row): &(String, ddb_protocol::RowObject)| {
                 let head = head(NO_TIME, row.revision, "row", table, &shown(&row.id));
                 format!("{head}{}\n", cells(&row.id, &row.data))
             };
@@ -77,10 +77,10 @@ fn shown(value: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::decode_feed_line;
+    use ddb_protocol::decode_feed_line;
 
     fn shown(line: &str, with_table: bool) -> String {
-        let text = lines(&decode_feed_line(line.as_bytes()).unwrap(), with_table, crate::cli::local_time::time_of_day);
+        let text = lines(&decode_feed_line(line.as_bytes()).unwrap(), with_table, crate::local_time::time_of_day);
         // The time depends on the zone of the machine.
         text.lines().map(|line| format!("{}\n", &line[8..])).collect()
     }

@@ -5,9 +5,9 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Seek as _, Split, Write as _};
 
 use super::follow::Follower;
-use crate::cli::error::{CliError, unwritable};
-use crate::cli::offline_backup::temporary_file;
-use crate::protocol::{FeedLine, decode_feed_line};
+use crate::error::{CliError, unwritable};
+use crate::offline_backup::temporary_file;
+use ddb_protocol::{FeedLine, decode_feed_line};
 
 /// The lines that were read ahead.
 #[derive(Default)]

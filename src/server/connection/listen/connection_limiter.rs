@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::server::connection::socket::Traffic;
+use crate::connection::socket::Traffic;
 
 /// How long a new connection waits for the replaced one to close: a burst of connections must not use the file
 /// descriptors kept for files.

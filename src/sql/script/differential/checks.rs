@@ -5,9 +5,9 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
 use super::harness::seeds;
-use crate::model::Code;
-use crate::sql::script::tests::Tables;
-use crate::sql::tests::oracle;
+use crate::script::tests::Tables;
+use crate::tests::oracle;
+use ddb_model::Code;
 
 const TABLE: &str = "CREATE TABLE t (id INTEGER PRIMARY KEY, i INT, r REAL, t TEXT, n TEXT COLLATE NOCASE, a, b BLOB)";
 

@@ -5,8 +5,8 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
 use super::schema::{Column, RESERVED, TABLES};
-use crate::model::ColumnType::{Any, Bool, Date, Float, Int, Json, Text, Timestamp};
-use crate::model::{ColumnType, Value};
+use ddb_model::ColumnType::{Any, Bool, Date, Float, Int, Json, Text, Timestamp};
+use ddb_model::{ColumnType, Value};
 
 const TEXTS: [&str; 12] = ["a", "b", "B", "ab", "é'x", "", "7", "07", "5", "a;b", "-- where", ") RETURNING ?"];
 

@@ -7,10 +7,10 @@ use rand::{Rng as _, SeedableRng as _};
 use rusqlite::Connection;
 
 use super::harness::{run_on_sqlite, seeds};
-use crate::model::{Cell, Code, Precondition, Proposal, PutMode, Write};
-use crate::sql::script::tests::{Tables, shown};
-use crate::sql::tests::oracle;
-use crate::store::RaftMetadata;
+use crate::script::tests::{Tables, shown};
+use crate::tests::oracle;
+use ddb_model::{Cell, Code, Precondition, Proposal, PutMode, Write};
+use ddb_store::RaftMetadata;
 
 const ACTIONS: [&str; 6] = ["NO ACTION", "RESTRICT", "CASCADE", "CASCADE", "SET NULL", "SET DEFAULT"];
 
@@ -69,7 +69,7 @@ impl Generator {
         let words: Vec<Option<String>> = columns.iter().map(|column| self.word(column)).collect();
         let values: Vec<String> =
             words.iter().map(|word| word.as_ref().map_or("NULL".into(), |word| format!("'{word}'"))).collect();
-        let cell = |word: Option<String>| word.map_or(Cell::Exact(crate::model::Value::Null), Cell::Text);
+        let cell = |word: Option<String>| word.map_or(Cell::Exact(ddb_model::Value::Null), Cell::Text);
         let cells = columns.iter().map(ToString::to_string).zip(words.into_iter().map(cell)).collect();
         let (names, values, when) = (columns.join(", "), values.join(", "), Precondition::Always);
         let insert = format!("INSERT INTO {table} VALUES ({id}, {values})");

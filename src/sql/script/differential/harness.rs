@@ -6,12 +6,12 @@ use rusqlite::{Connection, ErrorCode};
 
 use super::expressions::Generator;
 use super::schema::{SCHEMA, TABLES, for_sqlite};
-use crate::model::{Code, Failure, SqlParams, SqlResult, Value};
-use crate::sql::script::ScriptOutput;
-use crate::sql::script::tests::Tables;
-use crate::sql::session::columns;
-use crate::sql::tests::{ask, oracle};
-use crate::sql::value;
+use crate::script::ScriptOutput;
+use crate::script::tests::Tables;
+use crate::session::columns;
+use crate::tests::{ask, oracle};
+use crate::value;
+use ddb_model::{Code, Failure, SqlParams, SqlResult, Value};
 
 const STATEMENTS_PER_SEED: usize = 500;
 
@@ -106,7 +106,7 @@ fn compare(generator: &mut Generator, ours: &Tables, sqlite: &Connection) -> Res
         }
         (Ok(done), Err(error)) if is_listed(&text, &error.to_string(), &done) => Ok(Outcome::Listed),
         (actual, expected) => {
-            let expected = expected.map_err(|error| crate::sql::error::said(&error));
+            let expected = expected.map_err(|error| crate::error::said(&error));
             differ(format!("ddb:    {:?}\nSQLite: {expected:?}", actual.map(|done| done.results)))
         }
     }

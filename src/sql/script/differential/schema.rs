@@ -1,7 +1,7 @@
 //! The tables of the differential test.
 
-use crate::model::ColumnType;
-use crate::model::ColumnType::{Any, Bool, Date, Float, Int, Json, Text, Timestamp};
+use ddb_model::ColumnType;
+use ddb_model::ColumnType::{Any, Bool, Date, Float, Int, Json, Text, Timestamp};
 
 pub(super) const SCHEMA: &str = r#"
     CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, b TEXT, c REAL, u INTEGER UNIQUE, ok BOOLEAN DEFAULT 1,

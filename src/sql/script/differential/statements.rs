@@ -7,8 +7,8 @@ use rand::seq::SliceRandom as _;
 
 use super::expressions::{Generator, Source};
 use super::schema::{Column, TABLES, TableSpec};
-use crate::model::ColumnType::{Int, Text};
-use crate::sql::lexer::lex;
+use crate::lexer::lex;
+use ddb_model::ColumnType::{Int, Text};
 
 const CTE_COLUMNS: &[Column] = &[("id", Int), ("a", Int), ("b", Text)];
 

@@ -34,12 +34,12 @@ mod tests;
 
 pub use dashboard_proxy::DashboardProxy;
 pub use endpoint::{BadEndpoint, Endpoint};
-pub(crate) use error::read_only_failure;
+pub use error::read_only_failure;
 pub use error::{ClientError, FailedAttempt};
 pub use export::Export;
 pub use feed::{Feed, Watch};
 pub use http::Credential;
-pub(crate) use http::short_socket_path;
+pub use http::short_socket_path;
 pub use import::{Import, Piece, PieceError, Pieces};
 pub use members::MembersChange;
 pub use methods::{Client, Put};

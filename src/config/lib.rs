@@ -13,6 +13,7 @@ mod nodes;
 mod reload;
 mod settings;
 mod shared;
+mod test_config;
 #[cfg(test)]
 mod tests;
 mod timing;
@@ -22,4 +23,5 @@ pub use explain::Explained;
 pub use nodes::NodeConfig;
 pub use settings::{Config, LOCAL};
 pub use shared::{NODES, master, outdated_nodes};
+pub use test_config::test_config;
 pub use timing::timings_for;

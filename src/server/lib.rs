@@ -40,10 +40,10 @@ mod systemd;
 mod tests;
 mod tls_files;
 
-pub use crate::replication::{Inspected, Recovery, StartError, inspect, least_free};
 pub use connection::files::most_open_files;
 pub use connection::limits::Limits;
 pub use connection::local_socket::LOCAL_SOCKET;
+pub use ddb_replication::{Inspected, Recovery, StartError, inspect, least_free};
 pub use http_metrics::install_metrics;
 pub use live_settings::Reader;
 pub use recent_log::RecentLog;

@@ -21,10 +21,10 @@ mod write;
 pub use error::BadBackup;
 pub use offline::{OpenError, open_backup};
 pub use read::Reader;
-pub(crate) use write::Packer;
+pub use write::Packer;
 pub use write::{About, Backup};
 
-pub use crate::store::Held;
+pub use ddb_store::Held;
 
 /// The format that this release writes, and the newest that it reads.
 const FORMAT: u32 = 1;

@@ -26,13 +26,12 @@ mod rollback;
 mod shared_snapshot;
 mod snapshot;
 
-pub(crate) use admin::check_active;
-pub(crate) use batched_calls::{is_batch_of, serve_batch};
-pub(crate) use call::{
-    AskNodes, Call, DryRun, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, calls, parse,
-    serve,
+pub use admin::check_active;
+pub use batched_calls::{is_batch_of, serve_batch};
+pub use call::{
+    AskNodes, Call, DryRun, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, parse, serve,
 };
-pub(crate) use catalog_limit::check_catalog_size;
-pub(crate) use link::{Body, Caller, Exchange, Freshness, HEADER, Head};
-pub(crate) use node::{Shards, no_shard};
-pub(crate) use snapshot::{ChunkReader, Chunks, Snapshot};
+pub use catalog_limit::check_catalog_size;
+pub use link::{Body, Caller, Exchange, Freshness, HEADER, Head};
+pub use node::{Shards, no_shard};
+pub use snapshot::{ChunkReader, Chunks, Snapshot};

@@ -107,8 +107,6 @@ pub use script::fuzz;
 pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Syntax, Transaction};
 pub use table_references::TableReferences;
 // The names of release 0.2.
-#[cfg(test)]
-pub(crate) use script::tests::Tables as TestTables;
 #[doc(hidden)]
 pub use script::{ExecutionContext as Given, ScriptOutput as Done};
 pub use write_sqlite_file::SqliteTable;

@@ -50,7 +50,7 @@ pub use decompress::{Packing, unpacked};
 pub use detect_schema::{ShownRow, Survey, Surveyor, first_rows};
 pub use encoding_rs::Encoding;
 pub use header::{free_name, kept as kept_name, made as plain_name};
-pub(crate) use incomplete_marker::INCOMPLETE_MARKER;
+pub use incomplete_marker::INCOMPLETE_MARKER;
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
 pub use reader::Reader;

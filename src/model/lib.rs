@@ -82,7 +82,7 @@ pub use edition::{FIRST_EDITION, NEWEST_EDITION, SECOND_EDITION, THIRD_EDITION, 
 pub use expression::{
     Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule, quote_if_needed, sql_literal,
 };
-pub(crate) use failure::StoredFailure;
+pub use failure::StoredFailure;
 pub use failure::{Code, Detail, Failure, Position, SqlErrorKind, WriteOutcome};
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op};

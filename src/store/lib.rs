@@ -40,11 +40,11 @@ mod view;
 mod viewer;
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
-pub use crate::disk::try_nonblocking;
 pub use changes::{Changes, LogSize};
 pub use cursor::RowCursor;
+pub use ddb_disk::try_nonblocking;
 pub use draft::Draft;
 pub use error::StoreError;
 pub use filtered_scan::{Examined, FilteredScan};

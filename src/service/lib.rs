@@ -61,25 +61,23 @@ mod wait_for_constraints;
 mod wait_for_index;
 mod warnings;
 
-pub use crate::ingest::Options as FileOptions;
-pub(crate) use crate::shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
-pub use crate::sql::Statements;
-pub(crate) use accounts::UserChange;
+pub use accounts::UserChange;
 pub use audit_log::AuditLevel;
 pub use auth::Credentials;
-pub(crate) use bulk::{
-    BulkError, Disconnected, Import, ImportFormat, RestoreOptions, UndoOutcome, Upload, UploadLimits,
-};
+pub use bulk::{BulkError, Disconnected, Import, ImportFormat, RestoreOptions, UndoOutcome, Upload, UploadLimits};
 pub use commit::Committed;
-pub(crate) use history::PageRequest;
+pub use ddb_ingest::Options as FileOptions;
+pub use ddb_shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
+pub use ddb_sql::Statements;
+pub use history::PageRequest;
 pub use operation::{Access, Operation};
-pub(crate) use output::{ByteStream, Payload, Revisioned};
+pub use output::{ByteStream, Payload, Revisioned};
 pub use request_options::RequestOptions;
-pub(crate) use revocation::RevocationCheck;
-pub(crate) use routing::{Route, TableUse, Target};
-pub(crate) use search::{ExportFormat, Search, Take};
+pub use revocation::RevocationCheck;
+pub use routing::{Route, TableUse, Target};
+pub use search::{ExportFormat, Search, Take};
 pub use session::{Outcome, Session};
-pub(crate) use slow_log::SlowLog;
-pub(crate) use sql::RowEncoder;
+pub use slow_log::SlowLog;
+pub use sql::RowEncoder;
 pub use state::Service;
 pub use transaction::Transaction;

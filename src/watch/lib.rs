@@ -18,7 +18,7 @@ mod shared;
 mod wake_watchers;
 
 pub use feed::{Feed, Start, Terms};
-pub(crate) use merged_feed::MergedFeed;
-pub(crate) use remote::answer_call;
+pub use merged_feed::MergedFeed;
+pub use remote::answer_call;
 pub use selection::Selection;
 pub use wake_watchers::Feeds;

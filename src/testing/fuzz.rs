@@ -7,12 +7,12 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
 /// Calls `target` with the seeds and with some thousand random alterations of them.
-pub(crate) fn altered(seeds: &[Vec<u8>], target: impl FnMut(&[u8])) {
+pub fn altered(seeds: &[Vec<u8>], target: impl FnMut(&[u8])) {
     altered_some(seeds, 1, target);
 }
 
 /// As `altered`, for a slow target, with this many times fewer rounds.
-pub(crate) fn altered_some(seeds: &[Vec<u8>], fewer: u64, mut target: impl FnMut(&[u8])) {
+pub fn altered_some(seeds: &[Vec<u8>], fewer: u64, mut target: impl FnMut(&[u8])) {
     let rounds = std::env::var("DDB_FUZZ_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(5_000) / fewer;
     seeds.iter().for_each(|seed| target(seed));
     let mut dice = StdRng::seed_from_u64(7);

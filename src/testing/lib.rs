@@ -1,0 +1,3 @@
+//! Helpers that the tests of all crates share. No release contains this crate.
+
+pub mod fuzz;
