@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 
+use futures::future::LocalBoxFuture;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
@@ -79,6 +80,27 @@ pub async fn serve(
     listen: Option<String>,
     reader: Reader,
     on_ready: impl FnOnce(SocketAddr),
+) -> Result<Ended, ServeError> {
+    boxed_node(config, id, listen, reader, Box::new(on_ready)).await
+}
+
+/// An async function is compiled in each crate that polls it. This box keeps the code of the node in this crate.
+fn boxed_node(
+    config: Config,
+    id: u64,
+    listen: Option<String>,
+    reader: Reader,
+    on_ready: Box<dyn FnOnce(SocketAddr) + '_>,
+) -> LocalBoxFuture<'_, Result<Ended, ServeError>> {
+    Box::pin(run_node(config, id, listen, reader, on_ready))
+}
+
+async fn run_node(
+    config: Config,
+    id: u64,
+    listen: Option<String>,
+    reader: Reader,
+    on_ready: Box<dyn FnOnce(SocketAddr) + '_>,
 ) -> Result<Ended, ServeError> {
     let node = config.node(id).ok_or_else(|| {
         let known: Vec<String> = config.nodes.iter().map(|node| node.id.to_string()).collect();
