@@ -155,7 +155,11 @@ impl<'a> MakeWriter<'a> for Log {
     type Writer = Line<'a>;
 
     fn make_writer(&'a self) -> Line<'a> {
-        Line { log: self, text: Vec::new() }
+        Line { log: self, text: Vec::new(), has_crate_target: false }
+    }
+
+    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> Line<'a> {
+        Line { log: self, text: Vec::new(), has_crate_target: event.target().starts_with("ddb_") }
     }
 }
 
@@ -163,6 +167,8 @@ impl<'a> MakeWriter<'a> for Log {
 pub(crate) struct Line<'a> {
     log: &'a Log,
     text: Vec<u8>,
+    /// Whether the event comes from a crate of this workspace.
+    has_crate_target: bool,
 }
 
 impl Write for Line<'_> {
@@ -178,6 +184,12 @@ impl Write for Line<'_> {
 
 impl Drop for Line<'_> {
     fn drop(&mut self) {
+        // `ddb_store` is shown as `ddb::store`: tokens begin with `ddb_`, and people search logs for leaked ones.
+        if self.has_crate_target
+            && let Some(start) = memchr::memmem::find(&self.text, b"ddb_")
+        {
+            self.text.splice(start..start + 4, *b"ddb::");
+        }
         let line = Message::Line(std::mem::take(&mut self.text));
         if let Err(TrySendError::Full(_)) = self.log.lines.try_send(line) {
             self.log.dropped.fetch_add(1, Ordering::Relaxed);
@@ -192,13 +204,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_filter_by_module_path_matches_its_crate() {
+    fn filters_and_lines_name_crates_by_their_public_path() {
+        let (seen, lines) = channel();
+        let log = Log::new(move |line: &[u8]| drop(seen.send(String::from_utf8_lossy(line).into_owned())));
         let filter = filter(None, "warn,ddb::store=debug,ddb::audit=info").unwrap();
-        tracing::subscriber::with_default(tracing_subscriber::registry().with(filter), || {
-            assert!(tracing::enabled!(target: "ddb_store::engine", tracing::Level::DEBUG));
-            assert!(tracing::enabled!(target: "ddb::audit", tracing::Level::INFO));
-            assert!(!tracing::enabled!(target: "ddb_server", tracing::Level::INFO));
+        let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_writer(log).with_ansi(false);
+        tracing::subscriber::with_default(subscriber.without_time().finish(), || {
+            tracing::debug!(target: "ddb_store::engine", "table ddb_locks");
+            tracing::info!(target: "ddb_server", "hidden");
+            tracing::info!(target: "ddb::audit", "table ddb_locks");
         });
+        let lines = [(); 2].map(|()| lines.recv_timeout(Duration::from_secs(30)).unwrap());
+        assert_eq!(lines, ["DEBUG ddb::store::engine: table ddb_locks\n", " INFO ddb::audit: table ddb_locks\n"]);
     }
 
     #[test]
