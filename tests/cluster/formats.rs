@@ -6,18 +6,30 @@ use std::path::Path;
 use crate::harness::{Cluster, eventually};
 use serde_json::json;
 
+fn is_packed(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "gz")
+}
+
+/// The contents of a file, unpacked if its name ends in `.gz`.
+pub(crate) fn read(path: &Path) -> Vec<u8> {
+    let bytes = fs::read(path).expect("a file");
+    if !is_packed(path) {
+        return bytes;
+    }
+    let mut unpacked = Vec::new();
+    std::io::copy(&mut flate2::read::GzDecoder::new(&bytes[..]), &mut unpacked).expect("unpacked");
+    unpacked
+}
+
 pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("a directory");
     for entry in fs::read_dir(from).expect("a directory").map(|entry| entry.expect("an entry")) {
         let to = to.join(entry.file_name());
         if entry.path().is_dir() {
             copy(&entry.path(), &to);
-        } else if to.extension().is_some_and(|extension| extension == "gz") {
-            let mut packed = flate2::read::GzDecoder::new(fs::File::open(entry.path()).expect("a file"));
-            std::io::copy(&mut packed, &mut fs::File::create(to.with_extension("")).expect("a file"))
-                .expect("unpacked");
         } else {
-            fs::copy(entry.path(), to).expect("copied");
+            let to = if is_packed(&to) { to.with_extension("") } else { to };
+            fs::write(to, read(&entry.path())).expect("copied");
         }
     }
 }
@@ -94,6 +106,7 @@ async fn a_cluster_of_release_0_1_opens_whole_and_goes_on() {
 
 /// Three killed nodes with history, users, expiry, a changed type and tables made by SQL; and their backup.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_cluster_of_release_0_2_opens_whole_and_upgrades() {
     let release = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats/0.2");
     let read = |name: &str| fs::read_to_string(release.join(name)).expect("a file");

@@ -55,6 +55,7 @@ mod past;
 mod queues;
 mod recipes;
 mod recover;
+mod release_0_3;
 mod row_ids;
 mod schema;
 mod schemas;

@@ -79,6 +79,7 @@ pub(crate) fn release(program: &Path) -> Release {
     match String::from_utf8_lossy(&version).split_whitespace().nth(1) {
         Some("0.1.0") => Release::V0_1,
         Some("0.2.0") => Release::V0_2,
+        Some("0.3.0") => Release::V0_3,
         _ => Release::Current,
     }
 }

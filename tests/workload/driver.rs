@@ -339,7 +339,7 @@ impl<T: Transport> Workload<T> {
 
     /// Sends several writes at once, which then conflict and share log entries.
     async fn write_concurrently(&mut self, before: &TableState) -> Checked {
-        let contests_ids = self.options.release == Release::Current && self.rng.random_ratio(1, 3);
+        let contests_ids = self.options.release >= Release::V0_3 && self.rng.random_ratio(1, 3);
         let mut requests = Vec::new();
         for _ in 0..self.rng.random_range(2..=5) {
             let kind = self.kinds().filter(|(_, _, scope, _)| *scope != Scope::Table).choose(&mut self.rng).unwrap();
@@ -360,7 +360,7 @@ impl<T: Transport> Workload<T> {
         self.count("repetition");
         // Its token may have been revoked, and rights are checked before the key. So is a move, which asks for a retry.
         let is_final = response.status != 401 && response.json["error"]["retryable"] != true;
-        if self.options.release == Release::Current && response.is_not_applied() && is_final {
+        if self.options.release >= Release::V0_3 && response.is_not_applied() && is_final {
             return Err(format!("L3: the repetition of an acknowledged write denies its effect: {response}"));
         }
         TableState::require_same("L3, after a repetition", Some(before), self.observe(0).await?.as_ref())

@@ -19,6 +19,7 @@ use super::{Options, Request};
 pub(crate) enum Release {
     V0_1,
     V0_2,
+    V0_3,
     Current,
 }
 
@@ -47,7 +48,7 @@ pub(super) struct Operation {
 pub(super) type Kind = (&'static str, Release, Scope, fn(&mut Generator<'_>) -> Operation);
 
 pub(super) const GENERATED_IDS: Kind =
-    ("SQL with generated ids", Release::Current, Scope::Rows, |g| g.sql_generated_ids());
+    ("SQL with generated ids", Release::V0_3, Scope::Rows, |g| g.sql_generated_ids());
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
@@ -70,23 +71,23 @@ pub(super) const KINDS: [Kind; 35] = [
     ("change expiry", Release::V0_2, Scope::Schema, |g| g.change_ttl(Vec::new())),
     ("user", Release::V0_2, Scope::Cluster, |g| g.user()),
     ("SQL by id", Release::V0_2, Scope::Rows, |g| sql(g.by_id())),
-    ("SQL by index", Release::Current, Scope::Rows, |g| sql(g.by_index())),
-    ("SQL by scan", Release::Current, Scope::Rows, |g| sql(g.by_scan())),
-    ("SQL transaction", Release::Current, Scope::Rows, |g| sql([g.by_scan(), g.by_id(), g.by_index()].join("; "))),
-    ("SQL queue", Release::Current, Scope::Rows, |g| g.sql_queue()),
-    ("SQL migration", Release::Current, Scope::Schema, |g| g.sql_migration()),
-    ("SQL table rebuild", Release::Current, Scope::Schema, |g| g.sql_rebuild()),
-    ("change type and expiry", Release::Current, Scope::Schema, |g| g.retype_and_change_ttl()),
-    ("token rotation", Release::Current, Scope::Cluster, |g| g.rotate_token()),
-    ("increment", Release::Current, Scope::Rows, |g| g.increment()),
-    ("import that appends", Release::Current, Scope::Rows, |g| g.append()),
-    ("import that merges", Release::Current, Scope::Rows, |g| g.merge()),
+    ("SQL by index", Release::V0_3, Scope::Rows, |g| sql(g.by_index())),
+    ("SQL by scan", Release::V0_3, Scope::Rows, |g| sql(g.by_scan())),
+    ("SQL transaction", Release::V0_3, Scope::Rows, |g| sql([g.by_scan(), g.by_id(), g.by_index()].join("; "))),
+    ("SQL queue", Release::V0_3, Scope::Rows, |g| g.sql_queue()),
+    ("SQL migration", Release::V0_3, Scope::Schema, |g| g.sql_migration()),
+    ("SQL table rebuild", Release::V0_3, Scope::Schema, |g| g.sql_rebuild()),
+    ("change type and expiry", Release::V0_3, Scope::Schema, |g| g.retype_and_change_ttl()),
+    ("token rotation", Release::V0_3, Scope::Cluster, |g| g.rotate_token()),
+    ("increment", Release::V0_3, Scope::Rows, |g| g.increment()),
+    ("import that appends", Release::V0_3, Scope::Rows, |g| g.append()),
+    ("import that merges", Release::V0_3, Scope::Rows, |g| g.merge()),
     GENERATED_IDS,
-    ("foreign key", Release::Current, Scope::Schema, |g| g.add_or_drop_foreign_key()),
-    ("check", Release::Current, Scope::Schema, |g| g.add_or_drop_check()),
-    ("column of edition 3", Release::Current, Scope::Schema, |g| g.add_column_with_index()),
-    ("view", Release::Current, Scope::Rows, |g| g.update_from_view()),
-    (RENAME_TABLE, Release::Current, Scope::Table, |g| g.rename_table()),
+    ("foreign key", Release::V0_3, Scope::Schema, |g| g.add_or_drop_foreign_key()),
+    ("check", Release::V0_3, Scope::Schema, |g| g.add_or_drop_check()),
+    ("column of edition 3", Release::V0_3, Scope::Schema, |g| g.add_column_with_index()),
+    ("view", Release::V0_3, Scope::Rows, |g| g.update_from_view()),
+    (RENAME_TABLE, Release::V0_3, Scope::Table, |g| g.rename_table()),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

@@ -101,7 +101,7 @@ impl<T: Transport> Workload<T> {
     /// The name belongs to another table from now on, or to none.
     pub(super) fn forget_table(&mut self) {
         self.slot().states.clear();
-        if self.options.release < Release::Current {
+        if self.options.release < Release::V0_3 {
             self.slot().commands.clear();
         }
     }
@@ -149,7 +149,7 @@ impl<T: Transport> Workload<T> {
         }
         self.count("feed");
         // The feed of a hashed table has each `alter` once for each shard.
-        if self.options.release == Release::Current && !self.options.is_hashed {
+        if self.options.release >= Release::V0_3 && !self.options.is_hashed {
             return require_equal(&law, &now.rows, &copy(&then, &lines, now.revision)?);
         }
         require_equal(&law, &now.project(&now.rows), &now.project(&follow(&then, &lines, now)?))
@@ -176,7 +176,7 @@ impl<T: Transport> Workload<T> {
         let Some(command) = slot.commands.iter().rev().take(depth).choose(&mut self.rng).cloned() else {
             return Ok(());
         };
-        let has_faults = self.options.release < Release::Current;
+        let has_faults = self.options.release < Release::V0_3;
         let mut since = slot.states.iter().filter(|state| state.revision >= command.revision);
         if now.has_expired_rows() || has_faults && since.any(|state| is_retyped(&command.before, state)) {
             return Ok(());
