@@ -1,7 +1,40 @@
 //! ddb: a distributed table database for the command line.
+//!
+//! A Rust program talks to a cluster through [`client`], with the types of [`model`] and [`protocol`]. The other
+//! modules are the parts of the `ddb` program, which ARCHITECTURE.md describes.
+//!
+//! This example needs a running node, for instance from `ddb serve`:
+//!
+//! ```no_run
+//! use std::time::Duration;
+//!
+//! use ddb::client::{Client, Endpoint, Search};
+//! use ddb::model::{Cell, ColumnSpec, Filter, Level, Precondition, PutMode};
+//!
+//! #[tokio::main]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     // All calls of a client share one deadline; `Client::until` gives a clone with a new one.
+//!     let endpoints = [Endpoint::parse("http://127.0.0.1:8080")?];
+//!     let client = Client::new(&endpoints, Duration::from_secs(10), Level::Linearizable)?;
+//!
+//!     client.create_table("students", &[ColumnSpec::parse("id:int")?, ColumnSpec::parse("name:text")?]).await?;
+//!     let cells = [("name".to_string(), Cell::Text("Ahmed".into()))];
+//!     client.put("students", "1", &cells, PutMode::Insert, Precondition::Always).await?;
+//!
+//!     let filters = vec![Filter::parse("name=Ahmed")?];
+//!     let search = Search { table: "students".into(), filters, ..Search::default() };
+//!     let mut pages = client.search(&search);
+//!     while let Some(page) = pages.next().await? {
+//!         for row in page.rows {
+//!             println!("{:?}", row.data);
+//!         }
+//!     }
+//!     Ok(())
+//! }
+//! ```
 
 // Items are re-exported by name, so that what the crates of the workspace share among themselves stays internal. Every
-// path here was released, and must stay.
+// path here was released, and must stay. Hidden ones are the names that items had in releases 0.1 and 0.2.
 
 #[cfg(all(feature = "mutants", not(debug_assertions)))]
 compile_error!("the feature `mutants` breaks promises on purpose: no release may have it");
@@ -24,8 +57,13 @@ pub mod cli {
     pub use ddb_cli::run;
 }
 
-/// A typed client of a cluster. Start with [`Client`](client::Client).
+/// A typed client of a cluster. Start with [`Client`](client::Client), or with [the example](crate).
+///
+/// A call tries all endpoints until its deadline. All attempts at a write have the same idempotency key, so it takes
+/// effect once. A [`ClientError`](client::ClientError) says whether a failed write may have been applied.
 pub mod client {
+    #[doc(hidden)]
+    pub use ddb_client::FailedAttempt as Tried;
     pub use ddb_client::{
         BadEndpoint, ChangeRows, Client, ClientError, Credential, DashboardProxy, Endpoint, Export, FailedAttempt,
         Feed, Import, MembersChange, Pages, Piece, PieceError, Pieces, Put, Restore, Search, SqlAnswer, Watch,
@@ -41,6 +79,8 @@ pub mod config {
 
 /// Files in one directory, on the real disk or a simulated one.
 pub mod disk {
+    #[doc(hidden)]
+    pub use ddb_disk::fail_point as reach;
     pub use ddb_disk::{
         Disk, File, RealDisk, RealFile, SimDisk, check_completed, check_may_block, fail_point, is_nonblocking,
         lacks_descriptor, try_nonblocking,
@@ -89,6 +129,11 @@ pub mod model {
         replaced_table, replacement, span_ms, sql_literal, suggestion, utc, utc_ms, value_from_text, with_line_ends,
         without_scheme,
     };
+    #[doc(hidden)]
+    pub use ddb_model::{
+        IndexPlan as IndexUse, OperationEffect as Done, OperationResult as Did, Precondition as When,
+        RowIdPlan as Access, SortPosition as Standing, WriteOutcome as Fate,
+    };
 }
 
 /// Deliberately broken guarantees, for mutation testing.
@@ -135,6 +180,8 @@ pub mod replication {
         ChangeOrder, Check, DirectoryError, Greeted, Group, HoldScope, Inspected, Led, ReadWant, Recovery, Replay,
         Responder, Scratch, StartError, inspect, least_free,
     };
+    #[doc(hidden)]
+    pub use ddb_replication::{LEAST_FREE, PEER_HEADER};
 }
 
 /// Creation and hashing of passwords and tokens.
@@ -146,6 +193,8 @@ pub mod secrets {
 
 /// The HTTP server of a node.
 pub mod server {
+    #[doc(hidden)]
+    pub use ddb_replication::LEAST_FREE;
     pub use ddb_server::{
         Ended, Inspected, LOCAL_SOCKET, Limits, Reader, RecentLog, Recovery, ServeError, StartError, inspect,
         install_metrics, least_free, most_open_files, run, serve,
@@ -162,6 +211,8 @@ pub mod service {
 
 /// SQL over a view of the store.
 pub mod sql {
+    #[doc(hidden)]
+    pub use ddb_sql::QueryCancellation as Gate;
     #[cfg(feature = "fuzzing")]
     pub use ddb_sql::fuzz;
     pub use ddb_sql::{
@@ -176,6 +227,8 @@ pub mod sql {
 
 /// The tables of one node.
 pub mod store {
+    #[doc(hidden)]
+    pub use ddb_store::RaftMetadata as Marks;
     #[cfg(feature = "fuzzing")]
     pub use ddb_store::fuzz;
     pub use ddb_store::{
@@ -207,5 +260,10 @@ pub mod world {
         Chance, Clock, Dialled, Listener, Network, Origin, Stream, Tcp, WallClock, World, is_throttled, random_bytes,
         random_u64, random_uuid, simulate, simulated, spawn_blocking, spawn_low_priority, stop_throttling, throttle,
         time_uuid, time_uuids,
+    };
+    #[doc(hidden)]
+    pub use ddb_world::{
+        is_throttled as has_time, random_u64 as number, random_uuid as name, spawn_blocking as work,
+        spawn_low_priority as background, stop_throttling as hurry, throttle as breathe,
     };
 }

@@ -15,7 +15,7 @@ use ddb_disk::Disk;
 use ddb_model::{Change, NodeStatus, Operation, RestoreStep, ShardStep, Write};
 
 /// The space that must stay free on a disk, unless it is small.
-const LEAST_FREE: u64 = 64 << 20;
+pub const LEAST_FREE: u64 = 64 << 20;
 /// The part that must stay free on a small disk, as a divisor.
 const LEAST_FREE_DIVISOR: u64 = 8;
 /// With less free space than this, or than a quarter of a small disk, there is an alarm.

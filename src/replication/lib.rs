@@ -18,6 +18,7 @@ mod checkpoint_timer;
 mod checksummed_json;
 mod clock_skew;
 mod consistency;
+mod deprecated;
 mod directory;
 mod disk_space;
 mod disk_stats;
@@ -55,8 +56,9 @@ mod write_gate;
 
 pub use ask_nodes::Responder;
 pub use batcher::Batcher;
+pub use deprecated::PEER_HEADER;
 pub use directory::{DirectoryError, Inspected, inspect};
-pub use disk_space::least_free;
+pub use disk_space::{LEAST_FREE, least_free};
 pub use group::{Check, Group, ReadWant};
 pub use members::request::{ChangeOrder, Led};
 pub use peer::dial::Greeted;

@@ -20,6 +20,7 @@ mod choose_cluster;
 mod cli_commands;
 mod completion;
 mod contexts;
+mod crate_api;
 mod damage;
 mod dashboard;
 mod demo;
