@@ -6,13 +6,16 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: verify verify-long workload shards many-shards upgrade-from fmt lint test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
+.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-scaling sql-limits sql-differential
 
-verify: fmt lint test doc
+verify: quick test-slow lint-minimal doc
 
-# What does not fit into CI (.ci/run): the release build, many seeds, every mutant, and fuzzing by coverage.
+quick: fmt lint test
+
+# What does not fit into CI (.ci/run): the release build, old releases, many seeds, every mutant, and fuzzing by coverage.
 verify-long:
 	$(CARGO) run --release --locked -- demo --once
+	$(MAKE) upgrade upgrade-old upgrade-next
 	$(MAKE) sql-limits
 	$(MAKE) flights
 	$(MAKE) workload SEEDS=200
@@ -32,15 +35,24 @@ fmt:
 	$(CARGO) fmt --all -- --check
 
 lint:
-	$(CARGO) clippy --locked --all-targets --features failpoints -- -D warnings
+	$(CARGO) clippy --locked --all-targets --features next-edition -- -D warnings
+
+# Without workbooks, and without the features that tests turn on.
+lint-minimal:
 	$(CARGO) clippy --locked --no-default-features -- -D warnings
 
 test:
-	$(CARGO) test --locked
+	$(CARGO) test --locked --no-fail-fast
+
+# The tests that are ignored as "slow". Other ignored tests need something, and have their own targets.
+SLOW_TESTS = $(shell grep -rh -A1 --include='*.rs' '\[ignore = "slow"\]' src tests | sed -n 's/.*fn \([a-z0-9_]*\).*/\1/p')
+
+test-slow:
+	@$(CARGO) test --locked --no-fail-fast --tests -- --ignored $(or $(SLOW_TESTS),$(error no slow tests were found))
 
 # Simulates whole nodes with faults: SEED=7 repeats one run, SEEDS=1000 or SECS=600 run many, starting at SEED. If you
 # set RUSTFLAGS, include --cfg tokio_unstable, or seeds are not reproducible. The build profile is `sim`, which is
-# optimised; `dev` needs no further build after the tests.
+# optimised; `test` needs no further build after the tests.
 SIM_PROFILE ?= sim
 
 sim:
@@ -61,15 +73,13 @@ shards:
 many-shards:
 	$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --nocapture many_shards::
 
-# The features that are not in releases. All targets that need one use all of them, so that they are compiled once.
-TRIAL = failpoints,mutants,next-edition
-
 # Deliberately broken guarantees, each of which the simulation must detect. MUTANT=a,b runs some, MUTANTS=upgrades those
 # of clusters with several releases, which take some minutes more, and MUTANTS=shards those of shards.
 # ASSERTIONS=off disables the assertions of the Raft library, so that histories, replicas and restarts must reveal the
 # fault.
 mutants:
-	$(if $(MUTANT),MUTANT=$(MUTANT)) $(CARGO) test --locked --profile $(SIM_PROFILE) --features $(TRIAL) --test sim \
+	$(if $(MUTANT),MUTANT=$(MUTANT)) $(CARGO) test --locked --profile $(SIM_PROFILE) --test sim \
+		$(if $(filter upgrades,$(MUTANTS)),--features next-edition) \
 		$(if $(filter off,$(ASSERTIONS)),$(foreach library,openraft validit,--config profile.$(SIM_PROFILE).package.$(library).debug-assertions=false)) -- \
 		--ignored --exact --nocapture mutants::every_broken_promise_is_found_out
 
@@ -88,7 +98,7 @@ fix:
 	$(CARGO) clippy --all-targets --fix --allow-dirty --allow-staged
 
 demo:
-	$(CARGO) run --release --locked -- demo
+	$(CARGO) run --locked -- demo
 
 # Kills, disconnects and power failures of real nodes, and full disks; as root also in namespaces: make chaos SEED=7
 # SECS=60. DDB_BINARY=path tests another build, DDB_CHAOS_ONLY=power_loss,freeze only some faults, DDB_CHAOS_NODES=5
@@ -107,18 +117,24 @@ check:
 	@test -n "$(HISTORY)" || { echo "name the file: make check HISTORY=file" >&2; exit 2; }
 	DDB_HISTORY="$(abspath $(HISTORY))" $(CARGO) test --locked --test history -- --ignored --nocapture history_of_a_file
 
-# Upgrades clusters of releases 0.1 and 0.2 to this program node by node, and downgrades them again. The program of each
-# release is built once from its commit, and shares compiled dependencies with this one. The same is then done with this
-# program and one that knows one more edition.
+# Upgrades clusters of the last release to this program node by node, and downgrades them again. The program of a
+# release is built once from its commit.
 TARGET = $(abspath $(or $(CARGO_TARGET_DIR),target))
 OLDER = $(TARGET)/before/$(BEFORE)
 NEXT = $(TARGET)/next
 
-upgrade: next
+upgrade:
+	$(MAKE) --no-print-directory upgrade-from BEFORE=029299f SKIP="--skip lost_writes::"
+
+# The same from releases 0.1 and 0.2.
+upgrade-old:
 	$(MAKE) --no-print-directory upgrade-from BEFORE=331d424 SKIP="--skip lost_writes::"
 	$(MAKE) --no-print-directory upgrade-from BEFORE=47c2dad
+
+# The same from this program to one that knows one more edition.
+upgrade-next: next
 	DDB_AFTER="$(NEXT)/debug/ddb" $(CARGO) test --locked --test upgrade -- --ignored --nocapture next::
-	$(CARGO) test --locked --features $(TRIAL) --test sim -- --ignored shards::an_upgrade
+	$(CARGO) test --locked --features next-edition --test sim -- --ignored shards::an_upgrade
 
 # The upgrades from one release, whose commit is BEFORE.
 upgrade-from:
@@ -129,17 +145,19 @@ upgrade-from:
 		echo "not run: upgrades from $(BEFORE) (this clone lacks that commit: git fetch --unshallow)"; \
 	fi
 
-# The same flags and features as for the tests, so that compiled dependencies are shared.
+# The same flags, features and profiles as for the tests, so that compiled dependencies are shared.
 $(OLDER)/debug/ddb:
 	rm -rf "$(OLDER)" && mkdir -p "$(OLDER)/source"
 	git archive --output "$(OLDER)/source.tar" $(BEFORE) && tar -xf "$(OLDER)/source.tar" -C "$(OLDER)/source"
+	{ git show $(BEFORE):Cargo.toml | sed '/^\[profile/,$$d'; sed '/^\[profile/,$$!d; /^ddb-/d' Cargo.toml; \
+		printf '[profile.test.package.ddb]\nincremental = false\ncodegen-units = 16\n'; } > "$(OLDER)/source/Cargo.toml"
 	cd "$(OLDER)/source" && RUSTFLAGS="$${RUSTFLAGS---cfg tokio_unstable}" \
 		CARGO_TARGET_DIR="$(OLDER)" CARGO_BUILD_BUILD_DIR="$(TARGET)" $(CARGO) test --locked --no-run --test tidy
 
 # The program that knows one more edition, in $(NEXT).
 next:
 	CARGO_TARGET_DIR="$(NEXT)" CARGO_BUILD_BUILD_DIR="$(TARGET)" \
-		$(CARGO) test --locked --features $(TRIAL) --no-run --test tidy
+		$(CARGO) test --locked --features next-edition --no-run --test tidy
 
 # How long writes wait for a new leader, after the leader is killed, stopped or frozen.
 failover:
@@ -153,12 +171,12 @@ generate:
 
 # The real program ends, or its disk fails, at every durable step.
 crash:
-	$(CARGO) test --locked --features $(TRIAL) --test crash
+	$(CARGO) test --locked --test crash -- --include-ignored
 
 # Fuzzes every parser with more inputs than `make test`.
 FUZZ_ROUNDS ?= 1000000
 fuzz:
-	DDB_FUZZ_ROUNDS=$(FUZZ_ROUNDS) $(CARGO) test --locked --lib fuzz::
+	DDB_FUZZ_ROUNDS=$(FUZZ_ROUNDS) $(CARGO) test --locked --lib fuzz:: -- --include-ignored
 
 # Checks the same properties with coverage-guided fuzzing by libFuzzer (fuzz/), for SECS seconds each or with RUNS
 # reproducible inputs. Needs a C++ compiler. TARGETS="bodies words" selects targets.
@@ -190,7 +208,7 @@ flights:
 
 # Compares 500 random SQL writes for each seed with SQLite.
 sql-differential:
-	SEEDS=$(or $(SEEDS),20) $(CARGO) test --locked --lib differential -- --nocapture
+	SEEDS=$(or $(SEEDS),20) $(CARGO) test --locked -p ddb-sql differential -- --include-ignored --nocapture
 
 # Sends huge and slow SQL to a node with a cap of 1 GiB; measures its time for requests of size n and 10 n.
 sql-limits: CASES = hostile

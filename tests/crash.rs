@@ -140,6 +140,7 @@ async fn a_lone_node_ends_around_each_step_of_a_write() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_lone_node_ends_around_each_step_of_a_checkpoint() {
     for (point, passes) in
         [("checkpoint-commit", 1), ("checkpointed", 1), ("store-write", 9), ("store-sync", 2), ("store-sync", 3)]
@@ -149,6 +150,7 @@ async fn a_lone_node_ends_around_each_step_of_a_checkpoint() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_lone_node_ends_around_each_step_of_a_new_segment_and_of_an_old_ones_removal() {
     for point in [
         "segment-create",
@@ -164,6 +166,7 @@ async fn a_lone_node_ends_around_each_step_of_a_new_segment_and_of_an_old_ones_r
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_leader_ends_around_each_step_of_a_write() {
     for (point, passes) in
         [("log-write", 9), ("log-sync", 9), ("log-synced", 9), ("apply", 9), ("applied", 9), ("reply", 9)]
@@ -173,6 +176,7 @@ async fn a_leader_ends_around_each_step_of_a_write() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_follower_ends_around_each_step_of_a_write_and_a_checkpoint() {
     for (point, passes) in
         [("log-sync", 9), ("log-synced", 9), ("applied", 9), ("checkpoint-commit", 1), ("store-sync", 2)]
@@ -182,6 +186,7 @@ async fn a_follower_ends_around_each_step_of_a_write_and_a_checkpoint() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_mixed_workload_keeps_its_laws_while_nodes_end_at_durable_steps() {
     for size in [1, 3] {
         let mut cluster = cluster(size).await;
@@ -216,6 +221,7 @@ async fn log_entries(cluster: &Cluster, id: u64) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_follower_ends_around_each_step_of_a_snapshots_install() {
     for point in ["snapshot-receive", "snapshot-commit", "snapshot-rename", "snapshot-renamed", "snapshot-installed"] {
         let mut cluster = cluster(3).await;
@@ -238,6 +244,7 @@ async fn a_follower_ends_around_each_step_of_a_snapshots_install() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_node_ends_around_each_step_of_its_first_start() {
     for (size, point, passes) in [
         (1, "stamp-write", 0),
@@ -278,6 +285,7 @@ async fn a_node_ends_around_each_step_of_its_first_start() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_node_whose_disk_fails_stops_and_acknowledges_nothing_on_the_way() {
     for (size, point, passes) in [
         (1, "log-write", 6),
@@ -294,6 +302,7 @@ async fn a_node_whose_disk_fails_stops_and_acknowledges_nothing_on_the_way() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_full_disk_is_waited_out() {
     for point in ["log-write", "store-write"] {
         let mut cluster = cluster(1).await;

@@ -45,6 +45,7 @@ async fn all_are_there(cluster: &Cluster, rows: &[u64]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_full_disk_stops_nobody_and_full_disks_take_deletions_serve_reads_and_need_no_restart() {
     match sandbox::enter() {
         Some(well) => assert!(well, "it failed within its namespaces"),

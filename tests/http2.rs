@@ -68,6 +68,7 @@ async fn take_back_when_begun(mut sender: SendRequest<Bytes>, name: &str) -> u64
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn requests_that_are_taken_back_do_not_stop_a_node() {
     let cluster = node().await;
     let before = cluster.memory(1);
@@ -119,6 +120,7 @@ async fn refused_requests_whose_bodies_break_off_do_not_stop_a_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn answers_that_nobody_reads_cost_little_memory_however_many_a_connection_asks_for() {
     let cluster = node().await;
     let note = "x".repeat(100_000);

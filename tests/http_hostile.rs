@@ -73,6 +73,7 @@ async fn send_head(cluster: &Cluster, head: &str) -> u16 {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_silent_connection_and_a_head_that_drips_are_closed() {
     let cluster = node(json!({})).await;
     let address = &cluster.node(1).address;
@@ -129,6 +130,7 @@ async fn a_flood_of_connections_stops_neither_those_inside_nor_health_checks() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn readers_that_do_not_read_cost_no_memory_and_stop_nobody() {
     let cluster = node(json!({})).await;
     let note = "x".repeat(100_000);
@@ -165,6 +167,7 @@ async fn readers_that_do_not_read_cost_no_memory_and_stop_nobody() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn bodies_without_an_end_are_cut_off_and_cost_no_memory() {
     let cluster = node(json!({})).await;
     let before = cluster.memory(1);

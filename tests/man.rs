@@ -140,8 +140,20 @@ fn config_show_tells_where_each_value_comes_from() {
     assert!(code == 2 && out.is_empty() && err.contains("config.json: line 2, column 2"), "{err}");
 }
 
+/// Whether make is installed; `cargo test` does not require it.
+fn has_make() -> bool {
+    let is_installed = Command::new("make").arg("--version").output().is_ok();
+    if !is_installed {
+        writeln!(std::io::stderr(), "not run: the Makefile (make is not installed)").expect("stderr");
+    }
+    is_installed
+}
+
 #[test]
 fn make_install_puts_everything_in_its_place() {
+    if !has_make() {
+        return;
+    }
     let root = tempfile::tempdir().expect("a temporary directory");
     let installed = Command::new("make")
         .args(["install", "PREFIX=/opt/ddb", &format!("BINARY={}", env!("CARGO_BIN_EXE_ddb"))])
@@ -172,6 +184,9 @@ fn make_install_puts_everything_in_its_place() {
 
 #[test]
 fn where_nothing_was_built_nothing_is_installed() {
+    if !has_make() {
+        return;
+    }
     let root = tempfile::tempdir().expect("a temporary directory");
     let output = Command::new("make")
         .args(["install", "BINARY=/nowhere/ddb", &format!("DESTDIR={}", root.path().display())])
@@ -185,6 +200,9 @@ fn where_nothing_was_built_nothing_is_installed() {
 
 #[test]
 fn make_deb_says_what_it_needs() {
+    if !has_make() {
+        return;
+    }
     // A cargo without additional commands.
     let output = Command::new("make").args(["deb", "CARGO=true"]).current_dir(project()).output().expect("make runs");
     let said = String::from_utf8_lossy(&output.stderr);

@@ -38,6 +38,7 @@ fn is_honest(answer: &Answer) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_storm_of_large_writes_is_refused_in_part_and_stops_nobody_else() {
     let cluster = cluster().await;
     let large = "x".repeat(100_000);
@@ -87,6 +88,7 @@ async fn a_storm_of_large_writes_is_refused_in_part_and_stops_nobody_else() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_leader_whose_followers_are_frozen_refuses_and_keeps_nothing_for_ever() {
     let cluster = cluster().await;
     let before = cluster.memory(1);
@@ -125,6 +127,7 @@ async fn figure(cluster: &Cluster, name: &str) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_crowd_takes_no_descriptor_that_the_node_needs() {
     let mut cluster = Cluster::prepare(1, json!({}));
     cluster.before = ["prlimit", "--nofile=32:64"].map(String::from).into();

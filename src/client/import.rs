@@ -249,6 +249,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn every_line_of_a_large_file_is_in_one_piece_under_its_number() {
         let text: String = (1..=50_000).map(|n| format!("{{\"a\":{n}}}\n")).collect();
         let found = pieces(&text, 1 << 16);

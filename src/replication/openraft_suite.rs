@@ -22,6 +22,7 @@ impl StoreBuilder<TypeConfig, LogStore, Applier, tempfile::TempDir> for Builder 
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_log_and_the_applier_pass_openrafts_own_suite() {
     Suite::test_all(Builder).await.unwrap();
 }

@@ -63,6 +63,7 @@ async fn a_trial_lists_a_feed_that_began_before_it() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_feed_ends_when_its_token_expires() {
     let cluster = closed(1).await;
     let body = json!({"name": "short", "rights": ["read"], "expires": "3s"});

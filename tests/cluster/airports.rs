@@ -46,6 +46,7 @@ async fn insert(cluster: &Cluster, start: u64, row: &Map<String, Value>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn every_airport_survives_the_death_of_the_leader_exactly_as_written() {
     let rows = airports();
     let mut cluster = Cluster::start(3).await;

@@ -218,6 +218,7 @@ async fn what_is_cut_short_altered_foreign_or_newer_is_refused_and_leaves_nothin
 
 /// B3: nothing is left if a node is killed, or a client disconnects, in the middle of a restore.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_restore_that_ends_in_the_middle_leaves_nothing() {
     let source = Cluster::start(1).await;
     source.ddb(&["table", "create", "t", "id:int", "v", "w:text"]).assert().success();
@@ -399,6 +400,7 @@ fn a_backup_that_is_interrupted_leaves_no_file() {
 
 /// The node refuses while the file is still being sent, so its answer might be lost.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_large_backup_is_refused_with_the_reason() {
     let cluster = Cluster::start(1).await;
     cluster.post(1, "/v1/tables", json!({"name": "t", "columns": ["id", "text"]})).await.expect(201);

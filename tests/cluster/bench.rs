@@ -9,6 +9,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_workload_runs_reads_back_what_it_wrote_and_leaves_nothing_behind() {
     let cluster = Cluster::start(3).await;
     let workloads =

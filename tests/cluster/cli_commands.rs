@@ -292,6 +292,7 @@ async fn formats_are_stable_and_controls_are_escaped_for_people() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn status_wait_and_verify_tell_how_the_cluster_is() {
     let mut cluster = Cluster::start(3).await;
     cluster.led_by(1).await;

@@ -115,6 +115,7 @@ fn places(path: &Path, count: usize) -> Vec<usize> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_altered_or_cut_store_is_never_read_as_if_it_were_whole() {
     let mut patient = Patient::new().await;
     let name = "store.redb";

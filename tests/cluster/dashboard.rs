@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use crate::harness::{Cluster, eventually};
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_node_tells_the_load_and_the_log_of_all_that_are_up() {
     let mut cluster = Cluster::start(3).await;
     cluster.post(2, "/v1/tables", json!({"name": "t", "columns": ["id"]})).await.expect(201);

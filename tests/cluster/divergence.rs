@@ -82,6 +82,7 @@ async fn require_repaired(cluster: &Cluster, value: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_master_that_differs_stays_quarantined_over_restarts_and_its_data_can_be_kept() {
     let mut cluster = diverged(&[1]).await;
     let hint = await_quarantine(&cluster, 1).await;

@@ -39,6 +39,7 @@ async fn use_cluster(cluster: &Cluster, client: u64, ready: &[AtomicBool], over:
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn clients_behind_a_proxy_lose_no_request_while_each_node_restarts() {
     let mut cluster = Cluster::start_with(3, json!({"drain_ms": 6_000})).await;
     cluster.led_by(1).await;

@@ -137,6 +137,7 @@ const REFUSED: [Case; 22] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn what_cannot_be_told_is_refused_with_the_cause_and_what_helps() {
     let cluster = Cluster::start(1).await;
     for (columns, file, options, said) in REFUSED {

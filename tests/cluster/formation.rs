@@ -37,6 +37,7 @@ async fn waits(cluster: &Cluster, id: u64, others: &str, why: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn new_nodes_wait_for_each_other_and_name_those_that_are_missing() {
     let mut cluster = Cluster::prepare(3, json!({}));
     cluster.spawn(2);
@@ -53,6 +54,7 @@ async fn new_nodes_wait_for_each_other_and_name_those_that_are_missing() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn nodes_whose_disks_are_gone_form_no_cluster_beside_the_data() {
     let mut cluster = Cluster::start(3).await;
     write_row(&cluster, 1).await;

@@ -55,6 +55,7 @@ async fn a_repeated_key_gets_the_first_answer_from_any_node_also_after_failover_
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn concurrent_conditional_writes_through_all_nodes_lose_no_increment() {
     let cluster = Cluster::start(3).await;
     counters(&cluster).await;
@@ -137,6 +138,7 @@ async fn a_follower_that_fell_behind_gets_a_snapshot_and_the_same_data() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_log_is_compacted_and_does_not_grow_for_ever() {
     let cluster = Cluster::start_with(1, json!({"snapshot_entries": 50})).await;
     counters(&cluster).await;
@@ -155,6 +157,7 @@ async fn the_log_is_compacted_and_does_not_grow_for_ever() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn large_rows_can_be_replaced_as_fast_as_the_disk_takes_them() {
     let cluster = Cluster::start(1).await;
     cluster.post(1, "/v1/tables", json!({"name": "t", "columns": ["id", "x"]})).await.expect(201);
@@ -166,6 +169,7 @@ async fn large_rows_can_be_replaced_as_fast_as_the_disk_takes_them() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_log_of_few_large_entries_is_compacted_by_its_bytes() {
     let cluster = Cluster::start(1).await;
     cluster.post(1, "/v1/tables", json!({"name": "t", "columns": ["id", "x"]})).await.expect(201);
@@ -225,6 +229,7 @@ async fn a_write_under_way_survives_a_graceful_change_of_leader() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_unknown_outcome_is_said_and_never_taken_for_not_applied() {
     let mut cluster = Cluster::start(3).await;
     counters(&cluster).await;

@@ -195,6 +195,7 @@ impl Pair {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_hashed_table_gives_the_answers_of_a_whole_one() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
     let mut pair = Pair::start(seed).await;

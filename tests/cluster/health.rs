@@ -49,6 +49,7 @@ async fn await_unready(cluster: &Cluster, id: u64, words: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_leader_whose_directory_is_deleted_hands_over_and_no_longer_counts() {
     let mut cluster = cluster_with_a_row().await;
     fs::rename(cluster.data(1), cluster.path().join("away")).unwrap();
@@ -91,6 +92,7 @@ async fn rows_are_saved_after_all_directories_are_deleted_and_an_empty_backup_ke
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn empty_nodes_serve_no_stale_reads_and_name_the_survivor() {
     let mut cluster = cluster_with_a_row().await;
     for id in [1, 2] {
@@ -118,6 +120,7 @@ async fn empty_nodes_serve_no_stale_reads_and_name_the_survivor() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_majority_that_was_taken_for_lost_refuses_writes_while_the_recovered_node_runs() {
     let mut cluster = cluster_with_a_row().await;
     cluster.ids().into_iter().for_each(|id| cluster.kill(id));
@@ -141,6 +144,7 @@ async fn a_majority_that_was_taken_for_lost_refuses_writes_while_the_recovered_n
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_member_that_forms_a_new_cluster_of_one_serves_nothing_and_rejoins() {
     let mut cluster = cluster_with_a_row().await;
     let mut config: Value = serde_json::from_slice(&fs::read(cluster.config()).unwrap()).unwrap();
@@ -164,6 +168,7 @@ async fn a_member_that_forms_a_new_cluster_of_one_serves_nothing_and_rejoins() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_missing_key_raises_an_alarm_and_ends_a_restarted_node() {
     let mut cluster = cluster_with_a_row().await;
     say(&cluster, "cert create", 0);
@@ -186,6 +191,7 @@ async fn a_missing_key_raises_an_alarm_and_ends_a_restarted_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn emptied_nodes_with_a_cluster_key_count_as_lost() {
     // The path of the local socket is also longer than the system allows.
     let data = "d".repeat(110);

@@ -30,6 +30,7 @@ async fn record_sizes(cluster: &Cluster, node: u64, since: u64) -> Vec<usize> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn large_writes_are_recorded_and_reach_a_node_by_its_snapshot() {
     let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 16})).await;
     sql(&cluster, "CREATE TABLE docs (id INT PRIMARY KEY, body TEXT)").await;
@@ -59,6 +60,7 @@ async fn large_writes_are_recorded_and_reach_a_node_by_its_snapshot() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn imports_and_expiry_are_cut_by_the_size_of_the_old_rows() {
     let cluster = Cluster::start(1).await;
     sql(&cluster, "CREATE TABLE docs (id INT PRIMARY KEY, body TEXT, until DATETIME DEFAULT '2020-01-01')").await;
@@ -133,6 +135,7 @@ async fn feeds_follow_columns_through_renames_and_say_how_a_table_changed() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_cursor_of_another_history_is_refused() {
     let (old, new) = (Cluster::start(1).await, Cluster::start(1).await);
     for (cluster, rows) in [(&old, 2), (&new, 5)] {

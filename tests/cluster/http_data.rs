@@ -179,6 +179,7 @@ async fn a_row_is_written_under_conditions_and_read_under_its_tag() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_walk_by_cursor_neither_skips_nor_repeats_while_rows_come_and_go() {
     let cluster = table(json!(["id:int", "n:int", "keep:bool"])).await;
     let write =

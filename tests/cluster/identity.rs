@@ -22,6 +22,7 @@ async fn staging_copy(production: &mut Cluster, size: u64) -> Cluster {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_copy_stays_refused_until_it_is_forked() {
     let mut production = cluster_with_a_row().await;
     let mut staging = staging_copy(&mut production, 1).await;
@@ -46,6 +47,7 @@ async fn a_copy_stays_refused_until_it_is_forked() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn copies_of_all_nodes_end_and_one_moves_once_its_original_is_down() {
     let mut production = cluster_with_a_row().await;
     let mut staging = staging_copy(&mut production, 3).await;

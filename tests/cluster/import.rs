@@ -83,6 +83,7 @@ async fn the_airports_come_out_as_they_went_in() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn conflicts_and_bad_lines_are_told_and_a_batch_is_whole_or_absent() {
     let cluster = Cluster::start(3).await;
     table(&cluster, "t", &["id:int", "name", "note:text"]).await;
@@ -174,6 +175,7 @@ async fn the_same_import_under_its_key_takes_effect_once_on_any_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn an_import_survives_the_death_of_the_leader_and_puts_nothing_twice() {
     let mut cluster = Cluster::start(3).await;
     cluster.led_by(1).await;
@@ -233,6 +235,7 @@ fn peak(pid: i32) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_hundred_megabytes_go_through_a_node_in_flat_memory() {
     let cluster = Cluster::start(1).await;
     table(&cluster, "t", &["id:int", "pad"]).await;
@@ -319,6 +322,7 @@ async fn bad_lines_are_left_out_and_told_up_to_the_number_that_may_be() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn an_interrupted_import_goes_on_and_finds_what_differs() {
     let cluster = Cluster::start(3).await;
     table(&cluster, "t", &["n", "pad:text"]).await;
@@ -363,6 +367,7 @@ async fn an_interrupted_import_goes_on_and_finds_what_differs() {
 
 /// A monthly replacement: the table gets exactly the rows of the file, at one revision, and keeps its schema.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_table_gets_the_rows_of_a_file_at_once_or_keeps_its_own() {
     let cluster = Cluster::start(3).await;
     let dir = cluster.path();

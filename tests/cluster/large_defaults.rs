@@ -29,6 +29,7 @@ async fn with_40_mb_of_defaults() -> Cluster {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_revision_with_too_many_defaults_ends_a_feed_and_is_counted_undone_and_restored() {
     let cluster = with_40_mb_of_defaults().await;
     cluster.type_in("backup all.ddb", 0);

@@ -132,6 +132,7 @@ fn file_of(columns: &[(&str, [&str; 3])], rows: usize, separator: Option<&str>) 
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn whatever_create_imports_replace_table_imports_to_the_same_rows() {
     let (cluster, count) = (Cluster::start(1).await, std::cell::Cell::new(0));
     let names = proptest::sample::subsequence(&NAMES[..], 1..8).prop_shuffle();

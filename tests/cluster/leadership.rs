@@ -61,6 +61,7 @@ async fn nobody_waits_for_the_lease_of_a_leader_whose_process_has_ended() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn of_five_nodes_the_lowest_id_that_is_left_takes_over_each_time() {
     let mut cluster = Cluster::start(5).await;
     cluster.led_by(1).await;
@@ -90,6 +91,7 @@ async fn one_node_alone_is_a_cluster_and_keeps_its_rows_over_a_kill() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_minority_refuses_writes_and_default_reads_within_two_seconds() {
     let mut cluster = Cluster::start(3).await;
     create_students(&cluster).await;

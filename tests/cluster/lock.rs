@@ -19,6 +19,7 @@ async fn hold(cluster: &Cluster, options: &str, prelude: &str) -> Script {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn eight_scripts_never_overlap_while_leaders_are_killed() {
     let mut cluster = Cluster::start(3).await;
     let section = "echo in $DDB_LOCK_REVISION >> log; ddb table list > /dev/null; echo out $DDB_LOCK_REVISION >> log";
@@ -53,6 +54,7 @@ async fn exit_codes_and_signals_pass_through_and_the_lock_is_released() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_killed_holder_takes_its_command_along_and_its_lock_expires() {
     let cluster = Cluster::start(1).await;
     let holder = hold(&cluster, "--ttl 4s", "").await;
@@ -62,6 +64,7 @@ async fn a_killed_holder_takes_its_command_along_and_its_lock_expires() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_lost_lock_stops_the_command_with_exit_code_7() {
     let mut cluster = Cluster::start(1).await;
     let holder = hold(&cluster, "--ttl 6s", "trap \"echo asked; exit\" TERM;").await;

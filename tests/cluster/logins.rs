@@ -250,6 +250,7 @@ async fn a_revocation_holds_through_every_node_at_once() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_export_under_way_ends_with_the_right_to_read() {
     use futures::StreamExt as _;
     let cluster = closed(1).await;
@@ -278,6 +279,7 @@ async fn an_export_under_way_ends_with_the_right_to_read() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn without_a_quorum_a_login_counts_on_its_node() {
     let mut cluster = closed(3).await;
     say(&cluster, "table create t id n:int", 0);

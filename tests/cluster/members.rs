@@ -143,6 +143,7 @@ fn start_joining(id: u64, address: &str, join: &str, dir: &Path) -> Child {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_node_that_no_file_names_joins_becomes_a_voter_and_leaves() {
     let cluster = Cluster::start(1).await;
     with_a_table(&cluster).await;
@@ -237,6 +238,7 @@ async fn a_request_removes_a_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_node_with_the_data_of_another_cluster_is_refused_and_raises_an_alarm() {
     let (mut cluster, mut other) = (Cluster::start(3).await, Cluster::start(3).await);
     // A change of the members ends only once the cluster has its id.
@@ -357,6 +359,7 @@ async fn a_node_with_the_data_of_a_cluster_of_another_name_raises_the_alarm_too(
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn nodes_join_and_recover_where_logins_are_required() {
     let mut cluster = closed(3).await;
     say(&cluster, "table create t id v:int", 0);

@@ -11,6 +11,7 @@ fn write(cluster: &Cluster, name: &str, text: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn four_jobs_apply_each_file_once_while_leaders_are_killed() {
     let mut cluster = Cluster::start(3).await;
     write(&cluster, "0.sql", "CREATE TABLE steps (id INTEGER PRIMARY KEY, step INT)");

@@ -8,6 +8,7 @@ use crate::harness::{Cluster, eventually};
 use crate::scripts::{Script, lines_of, run_under_leader_kills, stderr_of, stdout_of};
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn eight_workers_take_1000_jobs_once_each_while_leaders_are_killed() {
     let mut cluster = Cluster::start(3).await;
     let prepare = "ddb table create jobs id:int n:int state:text:default=queued tries:int

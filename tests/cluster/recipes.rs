@@ -58,6 +58,7 @@ const PAGES: [&str; 11] =
     ["changes", "files", "tables", "rows", "search", "sql", "schemas", "scripts", "shell", "http", "security"];
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_page_works_as_it_stands() {
     // Without curl, its lines are skipped.
     let curl = "
@@ -159,6 +160,7 @@ fn is_runnable(example: &str) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_examples_of_every_command_work_against_a_cluster() {
     let all = commands(&[]);
     assert!(all.len() > 20, "{all:?}");

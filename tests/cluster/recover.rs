@@ -10,6 +10,7 @@ use crate::harness::{Cluster, eventually};
 use crate::members::{ROW, with_a_table, write_row};
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn what_one_node_holds_goes_on_where_a_majority_is_gone_for_good_and_not_before() {
     let mut cluster = Cluster::start(3).await;
     with_a_table(&cluster).await;

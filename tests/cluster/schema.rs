@@ -178,6 +178,7 @@ async fn exported(cluster: &Cluster, query: &str) -> Vec<Value> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn exports_and_changes_by_filter_find_with_an_index_what_they_find_without() {
     let cluster = Cluster::start(1).await;
     cluster.type_in("table create t id:int n:int x:text", 0);
@@ -210,6 +211,7 @@ async fn exports_and_changes_by_filter_find_with_an_index_what_they_find_without
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_index_is_built_though_the_leader_dies_and_rows_come_and_go() {
     let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 30})).await;
     cluster.type_in("table create t id:int n:int x:text", 0);

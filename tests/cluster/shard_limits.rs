@@ -29,6 +29,7 @@ fn spawn(cluster: &Cluster, words: &str) -> Child {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_cursors_of_a_query_count_against_its_memory() {
     let shards = with_large_rows("0,1,2", 36).await;
     let terms: Vec<_> = (0..60).map(|id| format!("(SELECT length(x) FROM t WHERE id >= -{id} LIMIT 1)")).collect();
@@ -46,6 +47,7 @@ async fn a_large_answer_is_forwarded_as_a_stream() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_full_catalog_refuses_views_and_takes_users() {
     let shards = three_shards().await;
     for (batch, status) in [200, 200, 413].into_iter().enumerate() {
@@ -64,6 +66,7 @@ async fn a_full_catalog_refuses_views_and_takes_users() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_broken_export_is_not_imported_and_remaining_parts_are_saved() {
     let mut shards = with_large_rows("0,1", 40).await;
     shards[0].type_in("table create copy id:int x:text", 0);
@@ -87,6 +90,7 @@ async fn a_broken_export_is_not_imported_and_remaining_parts_are_saved() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_move_that_outlasts_the_default_timeout_succeeds() {
     let shards = three_shards().await;
     shards[0].type_in("table create t id:int n:int", 0);
@@ -106,6 +110,7 @@ async fn a_move_that_outlasts_the_default_timeout_succeeds() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn watchers_take_turns_with_a_large_change() {
     for cluster in [three_shards().await, vec![Cluster::start(1).await]] {
         let sql = async |query: &str| {
@@ -123,6 +128,7 @@ async fn watchers_take_turns_with_a_large_change() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn initial_rows_come_once_if_the_node_goes_while_they_are_used() {
     let mut shards = with_large_rows("0", 20).await;
     let mut watch = spawn(&shards[0], "watch t --initial --limit 1 -o jsonl --timeout 60s");
@@ -151,6 +157,7 @@ async fn interrupted_rows_are_not_imported_even_if_their_pipe_is_full() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_shard_that_is_rolled_back_behind_a_move_stops_until_it_is_recovered() {
     for (shard, node, code) in [(0, 1, 0), (1, 101, 1)] {
         let mut shards = with_large_rows("0", 0).await;

@@ -90,6 +90,7 @@ fn shard_limits_reads_and_bulk_changes_to_its_rows() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_transaction_in_hashed_tables_keeps_to_one_shard_key() {
     run(r#"
         ddb table create customers id n:int:not-null --shards 0,1,2 --separator /
@@ -176,6 +177,7 @@ fn a_command_that_stops_in_one_shard_tells_that_others_were_written() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_undo_reverts_a_command_in_all_shards_or_in_none() {
     run(r#"
         last() { ddb history t -o csv | sed -n 2p | cut -d , -f 2; }
@@ -210,6 +212,7 @@ fn an_undo_reverts_a_command_in_all_shards_or_in_none() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_hashed_table_is_renamed_in_all_its_shards() {
     run(r#"
         ddb table create whole id:int --shards 1
@@ -286,6 +289,7 @@ fn a_feed_hides_an_earlier_table_of_its_name_in_another_shard() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_query_that_fails_midway_replaces_no_table() {
     run(r#"
         ddb table create t id:int v:text

@@ -85,6 +85,7 @@ async fn tables_are_listed_and_results_turned_as_in_other_shells() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn whoever_waits_at_a_terminal_is_told_for_what_and_errors_stand_out() {
     let cluster = students(1).await;
     let mute = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");

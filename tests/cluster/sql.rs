@@ -115,6 +115,7 @@ async fn an_answer_that_is_cut_short_does_not_look_whole() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn queries_that_nobody_waits_for_end_and_too_many_are_refused() {
     let cluster = school(1).await;
     let endless = json!({"query": format!("{ENDLESS} SELECT count(*) FROM c")}).to_string();

@@ -67,6 +67,7 @@ async fn one_statement_answers_like_a_query_and_several_a_result_each() {
 
 /// Transfers and a counter through all nodes at once, some of them sent twice under one key.
 #[tokio::test]
+#[ignore = "slow"]
 async fn no_transaction_is_lost_or_done_twice() {
     const WRITERS: u64 = 12;
     const TIMES: u64 = 8;
@@ -182,6 +183,7 @@ async fn the_cluster_makes_row_ids() {
 
 /// All insert into one table through all nodes at once, without ids: each takes effect, under an id of its own.
 #[tokio::test]
+#[ignore = "slow"]
 async fn many_insert_rows_without_ids_at_once() {
     const WRITERS: u64 = 30;
     const TIMES: u64 = 5;
@@ -312,6 +314,7 @@ async fn a_slow_statement_succeeds_although_its_row_keeps_changing() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn statements_of_four_mib_can_be_sent() {
     let cluster = Cluster::start(1).await;
     write(&cluster, 1, "CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT)").await.expect(200);

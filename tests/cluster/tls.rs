@@ -123,6 +123,7 @@ async fn a_running_cluster_without_tables_stays_open_when_it_gets_a_key() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_https_node_accepts_nothing_else_and_reloads_its_key() {
     let mut cluster = Cluster::prepare(1, json!({}));
     std::fs::write(cluster.path().join("password"), "correct horse battery").unwrap();

@@ -77,6 +77,7 @@ async fn the_secret_of_another_token_and_too_long_a_chain_of_roles_are_refused()
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn edition_2_refuses_and_shortens_before_the_log_and_links_tokens_after_the_upgrade() {
     let mut cluster = Cluster::prepare(3, json!({"cluster": "bar"}));
     let release = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats/0.2/cluster");

@@ -89,6 +89,7 @@ async fn a_transaction_is_refused_whole_with_the_part_that_is_to_blame() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_transaction_under_a_key_takes_effect_once_also_after_snapshot_and_restart() {
     let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 20})).await;
     accounts(&cluster).await;
@@ -213,6 +214,7 @@ async fn count(cluster: &Cluster, node: u64, filter: &str) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn all_rows_that_pass_are_changed_in_as_many_transactions_as_it_takes() {
     let cluster = Cluster::start(3).await;
     numbers(&cluster, 5_000).await;

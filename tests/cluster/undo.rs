@@ -78,6 +78,7 @@ async fn no_row_goes_into_another_table_of_the_same_name() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_command_of_several_requests_is_undone_as_one() {
     let cluster = Cluster::start(1).await;
     cluster.type_in("table create m id:int note:text", 0);
@@ -122,6 +123,7 @@ async fn a_change_between_selected_ones_is_a_conflict() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn unique_values_are_checked_on_the_final_state() {
     let cluster = Cluster::start(1).await;
     sql(&cluster, &format!("CREATE TABLE u (id INT PRIMARY KEY, pos INT UNIQUE); {}", fill("u", 2_500, "n, n"))).await;
@@ -173,6 +175,7 @@ async fn commands_are_undone_one_after_the_other_and_once_under_a_key() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_long_undo_reports_progress_and_outlives_its_node() {
     let mut cluster = Cluster::start(3).await;
     cluster.type_in("table create m id:int n:int", 0);
@@ -194,6 +197,7 @@ async fn a_long_undo_reports_progress_and_outlives_its_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn ttl_undo_and_restore_warn_of_rows_that_have_expired() {
     let cluster = Cluster::start(1).await;
     sql(&cluster, &format!("CREATE TABLE e (id INT PRIMARY KEY, at DATETIME); {}", fill("e", 5, "n, '2020-01-01'")))

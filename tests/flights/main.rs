@@ -236,6 +236,7 @@ async fn try_hashed(from: &Path, found: &str, answers: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_part_of_the_flights_comes_out_as_it_went_in_and_is_found() {
     try_all(&data(), &read(data().join("searches.expected")), &read(data().join("queries.expected"))).await;
 }

@@ -15,6 +15,7 @@ fn done(scene: &mut Scene, node: u64, method: &'static str, path: &'static str, 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_wrong_clock_of_the_leader_deletes_neither_rows_nor_changes() {
     play(3, |scene| {
         scene.begin();

@@ -49,6 +49,7 @@ fn require_alarm(scene: &mut Scene, quarantined: &[u64]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_different_checksum_quarantines_a_node_under_load_and_no_snapshot_reaches_it() {
     play(3, |scene| {
         settle(scene);
@@ -80,6 +81,7 @@ fn without_a_majority_that_agrees_nobody_is_quarantined() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_daily_digest_finds_what_the_checksum_does_not_cover() {
     play(3, |scene| {
         settle(scene);
@@ -94,6 +96,7 @@ fn the_daily_digest_finds_what_the_checksum_does_not_cover() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn in_edition_2_a_new_release_raises_the_alarm_and_the_upgrade_is_refused() {
     play(3, |scene| {
         scene.shared.ids().for_each(|node| scene.runs(node, Some(SECOND_EDITION)));
@@ -113,6 +116,7 @@ fn in_edition_2_a_new_release_raises_the_alarm_and_the_upgrade_is_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_differs_and_was_left_out_of_the_upgrade_serves_no_read() {
     play(3, |scene| {
         scene.runs(3, Some(SECOND_EDITION));

@@ -13,6 +13,7 @@ fn apart(scene: &Scene, one_way: Duration) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_far_apart_take_writes_also_after_a_while_without_one_and_replace_a_lost_leader() {
     for (nodes, one_way) in [(3, 30), (3, 60), (5, 100), (3, 200)] {
         let one_way = Duration::from_millis(one_way);

@@ -25,6 +25,7 @@ fn put(scene: &mut Scene, node: u64, row: &str) -> (u16, Value) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_whose_disk_gets_full_makes_way_until_it_has_room_again() {
     for free in [70 * MIB, FULL, 0] {
         play(3, |scene| {
@@ -53,6 +54,7 @@ fn a_leader_whose_disk_gets_full_makes_way_until_it_has_room_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn full_disks_take_deletions_and_nothing_else() {
     // All three; or two of them, without which there is no majority.
     for full in [[1, 2, 3].as_slice(), &[2, 3]] {

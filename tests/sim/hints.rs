@@ -46,6 +46,7 @@ fn more_space_ends_the_disk_alarms() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn finishing_an_upgrade_ends_its_alarm() {
     play(3, |scene| {
         scene.shared.ids().for_each(|node| scene.runs(node, Some(NEWEST_EDITION - 1)));

@@ -71,8 +71,10 @@ use std::time::{Duration, Instant};
 use run::{Outcome, run};
 
 /// In a process of its own: other simulations beside it would start tasks between its own.
+/// Tokio's own chances are seeded under `--cfg tokio_unstable` only.
+#[cfg(tokio_unstable)]
 #[test]
-#[cfg_attr(not(tokio_unstable), ignore = "tokio's own chances are seeded under --cfg tokio_unstable only")]
+#[ignore = "slow"]
 fn one_seed_gives_one_history() {
     let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
     alone.args(["--ignored", "--exact", "--nocapture", "two_runs_of_a_seed_are_equal"]);
@@ -95,14 +97,21 @@ fn two_runs_of_a_seed_are_equal() {
     assert!(first.history == again.history && first.history != other.history);
 }
 
+#[test]
+fn one_seed_keeps_every_promise() {
+    batch(3..4, None, short());
+}
+
 /// Twelve seeds keep all guarantees, and together have every important kind of fault.
 #[test]
+#[ignore = "slow"]
 fn a_few_seeds_keep_every_promise() {
     batch(1..13, None, short());
 }
 
 /// The simulation must find an error if nothing is ever synced; otherwise it would prove nothing.
 #[test]
+#[ignore = "slow"]
 fn disks_that_only_say_that_they_synced_are_found_out() {
     let lying = run::Length { lying: true, ..short() };
     let found: Vec<u64> = (1..9).filter(|seed| !run(*seed, lying).problems.is_empty()).take(2).collect();

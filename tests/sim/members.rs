@@ -62,6 +62,7 @@ fn settle(scene: &mut Scene, through: u64, voters: &'static [u64]) {
 const MOMENTS: [u64; 9] = [0, 20, 40, 70, 110, 160, 230, 400, 900];
 
 #[test]
+#[ignore = "slow"]
 pub(crate) fn a_lost_disk_is_replaced_though_the_leader_is_lost_between_two_steps() {
     for pause in MOMENTS {
         play(3, |scene| {
@@ -81,6 +82,7 @@ pub(crate) fn a_lost_disk_is_replaced_though_the_leader_is_lost_between_two_step
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_is_removed_and_added_again_though_the_leader_is_lost_between_two_steps() {
     for pause in MOMENTS {
         play(3, |scene| {
@@ -103,6 +105,7 @@ fn a_node_is_removed_and_added_again_though_the_leader_is_lost_between_two_steps
 }
 
 #[test]
+#[ignore = "slow"]
 pub(crate) fn one_node_becomes_three_and_takes_writes_meanwhile() {
     let one_way = Duration::from_millis(200);
     play(3, |scene| {
@@ -242,6 +245,7 @@ pub(crate) fn a_node_that_moves_is_found_at_its_new_address() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_change_replaces_all_voters() {
     play(6, |scene| {
         (1..=3).for_each(|node| scene.lists(node, 3));

@@ -170,6 +170,12 @@ fn run_all(seeds: &[u64]) {
 }
 
 #[test]
+fn one_seed_keeps_the_eight_laws() {
+    run_all(&[1]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn every_kind_of_write_keeps_the_eight_laws() {
     run_all(&[1, 2, 3]);
 }

@@ -26,6 +26,7 @@ fn settle(scene: &mut Scene) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_follower_that_was_rolled_back_gets_its_entries_again() {
     // From the log, and by a snapshot.
     for rows in [3, 40] {
@@ -44,6 +45,7 @@ fn a_follower_that_was_rolled_back_gets_its_entries_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_node_with_writes_that_a_majority_has_lost_keeps_them_in_quarantine() {
     for (later_rows, reuses_term) in [(0, false), (8, false), (60, false), (0, true), (8, true), (60, true)] {
         play(3, |scene| {

@@ -62,6 +62,7 @@ pub(crate) fn with_hashed_table(play: impl FnOnce(&mut Scene)) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bulk_change_at_the_switch_has_all_rows_or_says_that_it_stopped() {
     with_hashed_table(|scene| {
         scene.ask("the changes", async {
@@ -81,6 +82,7 @@ fn a_bulk_change_at_the_switch_has_all_rows_or_says_that_it_stopped() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_undo_beside_a_move_reverts_all_rows_or_none() {
     Thresholds { batch_rows: 10, ..Thresholds::NONE }.install();
     with_hashed_table(|scene| {

@@ -125,6 +125,7 @@ async fn transfer(leader: u64, id: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_source_that_misses_the_commit_neither_reads_nor_writes_nor_bookmarks() {
     race(async |said| {
         succeed(1, create("other", 1)).await;
@@ -184,6 +185,7 @@ fn a_lagging_follower_cannot_create_a_table_that_has_left() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_last_piece_of_an_earlier_attempt_does_not_count() {
     race(async |said| {
         let moved = start_move(&["b"], &[2]);
@@ -221,6 +223,7 @@ fn write_until_closed(tables: &'static [&str], shards: &'static [u64]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_piece_that_two_leaders_pull_is_applied_once() {
     race(async |_| {
         join_all((0..40).map(|id| put(4, "b", id, 1))).await;
@@ -238,6 +241,7 @@ fn a_piece_that_two_leaders_pull_is_applied_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_late_commit_of_a_former_leader_is_refused() {
     // It notices within 100 ms that it does not lead. In one of these runs it is late enough.
     [0, 50].into_iter().for_each(commit_late);
@@ -270,6 +274,7 @@ fn a_move_that_is_sent_twice_succeeds_twice() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_late_catalog_is_not_adopted() {
     race(async |_| {
         put(7, "c", 1, 1).await;
@@ -308,6 +313,7 @@ fn a_former_leader_does_not_confirm_a_snapshot() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retries_of_writes_to_a_hashed_table_take_effect_once() {
     race(async |_| {
         finish(start_move(&["b"], &[0, 1])).await;
@@ -330,6 +336,7 @@ fn retries_of_writes_to_a_hashed_table_take_effect_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_search_does_not_share_an_earlier_snapshot() {
     race(async |_| {
         finish(start_move(&["b"], &[1, 2])).await;

@@ -50,6 +50,7 @@ fn read_all(scene: &mut Scene, node: u64) -> [String; 3] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recovered_shard_gives_up_what_has_left_and_reports_what_it_lacks() {
     play_seed(1, NODES, |scene| {
         begin_without(scene, 6);
@@ -75,6 +76,7 @@ fn a_recovered_shard_gives_up_what_has_left_and_reports_what_it_lacks() {
 }
 
 #[test]
+#[ignore = "slow"]
 pub(crate) fn a_recovered_main_goes_on_with_the_newest_catalog() {
     play_seed(1, NODES, |scene| {
         begin_without(scene, 3);
@@ -122,6 +124,7 @@ fn create_hashed(scene: &mut Scene, name: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recovered_shard_replays_the_schema_changes_of_a_hashed_table() {
     for survivor in [3, 6] {
         play_seed(1, NODES, |scene| {
@@ -169,6 +172,7 @@ fn a_recovered_shard_replays_the_schema_changes_of_a_hashed_table() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_former_majority_of_a_recovered_main_is_fenced_off() {
     play_seed(1, NODES, |scene| {
         begin_without(scene, 3);
@@ -185,6 +189,7 @@ fn the_former_majority_of_a_recovered_main_is_fenced_off() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recovered_shard_keeps_rows_whose_name_is_taken_and_no_key_across_shards() {
     // The new table of the name is created in the first of these shards, and moves to the others.
     for (shard, path) in [(0, &[2][..]), (1, &[2]), (0, &[0, 2]), (1, &[1, 2]), (1, &[2, 1])] {

@@ -63,6 +63,7 @@ async fn assert_empty() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retries_get_their_first_answers_after_a_drop_or_rename() {
     for change in ["DROP TABLE t", "ALTER TABLE t RENAME TO old"] {
         for shards in [json!([0]), json!([2]), json!([1, 2])] {
@@ -121,6 +122,7 @@ async fn assert_not_denied(writes: &[Acknowledged]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retries_of_bulk_commands_neither_write_again_nor_deny_their_effect() {
     for (before, after) in [(json!([0]), json!([1, 2])), (json!([0, 1]), json!([0])), (json!([0, 1]), json!([0, 1, 2]))]
     {

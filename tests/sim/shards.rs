@@ -153,16 +153,19 @@ fn run_mixed(seed: u64, is_hashed: bool) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_mixed_workload_holds_in_any_shard() {
     run_mixed(2, false);
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_mixed_workload_holds_on_hashed_tables() {
     run_mixed(1, true);
 }
 
 #[test]
+#[ignore = "slow"]
 fn tables_keep_their_rows_and_changes_while_they_move() {
     run(1);
 }
@@ -174,6 +177,7 @@ fn seeds() {
 }
 
 #[test]
+#[ignore = "slow"]
 pub(crate) fn a_revocation_waits_for_all_shards() {
     play_seed(1, NODES, |scene| {
         begin(scene);
@@ -204,6 +208,7 @@ pub(crate) fn a_revocation_waits_for_all_shards() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_move_begins_again_if_the_history_has_lost_its_position() {
     Thresholds { batch_rows: 2, ..Thresholds::NONE }.install();
     play_seed(1, NODES, |scene| {

@@ -67,6 +67,7 @@ async fn a_file_in_use_stays_as_it_is() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_power_cut_on_the_way_to_a_smaller_file_loses_nothing() {
     let disk = SimDisk::new();
     let store = on(&disk);

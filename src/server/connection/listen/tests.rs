@@ -250,6 +250,7 @@ async fn an_http2_connection_without_requests_is_closed_pings_or_not() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_reader_that_takes_nothing_of_an_answer_loses_that_stream_alone() {
     let running = start(Limits { progress: PROGRESS, ..Limits::default() }, Arc::default()).await;
     let (mut sender, _ended) = http2(&running, plain().initial_stream_window_size(1 << 16)).await;

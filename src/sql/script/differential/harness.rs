@@ -134,9 +134,19 @@ pub(super) fn seeds(usual: u64) -> std::ops::RangeInclusive<u64> {
 }
 
 #[test]
+fn one_seed_of_random_writes_matches_sqlite() {
+    compare_seeds(1..=1);
+}
+
+#[test]
+#[ignore = "slow"]
 fn random_writes_do_what_sqlite_does() {
+    compare_seeds(seeds(8));
+}
+
+fn compare_seeds(seeds: std::ops::RangeInclusive<u64>) {
     let (mut counts, mut differences) = (BTreeMap::<Outcome, usize>::new(), Vec::new());
-    for seed in seeds(8) {
+    for seed in seeds {
         let (mut generator, ours, sqlite) = (Generator::new(seed), Tables::new(), oracle());
         ours.write(SCHEMA).unwrap();
         sqlite.execute_batch(&for_sqlite()).unwrap();
