@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use super::Client;
 use super::error::ClientError;
+use super::request::{Answer, Request};
 use ddb_model::Filter;
 use ddb_protocol::{Page, table_path};
 
@@ -95,13 +96,18 @@ impl Pages<'_> {
         client.deadline = self.time_left.map_or(client.deadline, |left| Instant::now() + left);
         let answer = client.call(&request).await?;
         self.time_left = Some(client.deadline.saturating_duration_since(Instant::now()));
-        let page: Page = super::methods::read(&request, &answer)?;
+        let page = read_page(&request, &answer)?;
         self.left = self.left.saturating_sub(page.count);
         self.size = next_size(page.rows.len() as u64, answer.body.len() as u64);
         self.cursor.clone_from(&page.cursor);
         self.done = *count || self.cursor.is_none() || self.left == 0;
         Ok(Some(page))
     }
+}
+
+/// Neither generic nor async, so that rows are decoded with this crate's optimization, not that of the caller.
+fn read_page(request: &Request, answer: &Answer) -> Result<Page, ClientError> {
+    super::methods::read(request, answer)
 }
 
 /// The size of the next page, when `rows` rows had `bytes` bytes.

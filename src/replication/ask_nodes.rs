@@ -21,6 +21,7 @@ impl Group {
     }
 
     /// The answers of all nodes that give one within `time`, by id.
+    #[crate::boxed]
     pub async fn ask_all(&self, question: &str, time: Duration) -> Vec<String> {
         let ask = async |id: u64| {
             if id == self.core.disk() {

@@ -161,11 +161,11 @@ impl Group {
             match self.read_barrier(until).await {
                 Ok(()) => {}
                 Err(ReadIndexError::Failed(failure)) => return Err(failure),
-                // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.
-                Err(ReadIndexError::Late) => return Err(Box::pin(self.not_in_time(until == deadline)).await),
+                Err(ReadIndexError::Late) => return Err(self.not_in_time(until == deadline).await),
             }
             self.core.check_readable().await?;
         } else if !self.core.has_data() {
+            // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.
             Box::pin(self.await_applied(1, self.leader_until(deadline))).await.map_err(|_| self.core.no_data())?;
         }
         let view = self.core.store.view();
@@ -231,6 +231,7 @@ impl Group {
     }
 
     /// Why nothing was read; `own` says that the request's own timeout was the limit.
+    #[crate::boxed]
     async fn not_in_time(&self, own: bool) -> Failure {
         if own && self.core.health.borrow().fresh {
             let message = format!("node {} could not prove in time that it is up to date", self.core.id);
@@ -334,7 +335,7 @@ impl Group {
         io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         ending: watch::Receiver<bool>,
     ) {
-        super::peer::server::serve(self.core.clone(), self.local.clone(), peer, io, ending).await;
+        super::peer::server::serve(self.core.clone(), self.local.clone(), peer, Box::new(io), ending).await;
     }
 
     /// Checks the identity of a peer by the headers of its request.
@@ -358,6 +359,7 @@ impl Group {
 
     /// Continues to serve for `time` before the node stops, and hands leadership over. Returns whether another node
     /// leads.
+    #[crate::boxed]
     pub async fn drain(&self, time: Duration) -> bool {
         self.core.draining.store(true, Ordering::Relaxed);
         let leave = async {
@@ -384,6 +386,7 @@ impl Group {
 
     /// Refuses new writes, answers those from other nodes, and hands leadership over if this node leads. Pending writes
     /// of its own clients are answered; the node continues as a follower.
+    #[crate::boxed]
     pub async fn retire(&self) {
         self.core.stopping.store(true, Ordering::Relaxed);
         if timeout(RETIRE_TIMEOUT, self.core.no_more_forwarded()).await.is_err() {
@@ -393,6 +396,7 @@ impl Group {
     }
 
     /// Leaves the group, with everything applied on disk. The files of a removed disk stay as they are.
+    #[crate::boxed]
     pub async fn stop(&self) {
         self.core.stopping.store(true, Ordering::Relaxed);
         match timeout(STOP_TIMEOUT, self.core.raft().shutdown()).await {

@@ -107,6 +107,7 @@ impl GroupState {
     }
 
     /// Whether the step is done at a node; `None` if that does not answer.
+    #[crate::boxed]
     async fn ask_to_hold(&self, disk: u64, token: u64, step: &HoldStep) -> Option<bool> {
         if disk == self.disk() {
             return Some(self.hold(token, step).await);

@@ -54,6 +54,9 @@ mod types;
 mod upgrade;
 mod write_gate;
 
+// A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
+use async_recursion::async_recursion as boxed;
+
 pub use ask_nodes::Responder;
 pub use batcher::Batcher;
 pub use deprecated::PEER_HEADER;

@@ -28,10 +28,11 @@ impl Group {
     ///
     /// # Errors
     /// The store refused the write, it was not proposed, or its outcome is unknown.
+    #[crate::boxed]
     pub async fn propose(&self, actor: &Actor, write: Write, key: Option<IdempotencyKey>, deadline: Instant) -> Answer {
         let needs = write.needs();
         if needs > FIRST_EDITION && needs > self.core.store.view().edition() && !on(Mutant::LetThrough) {
-            Box::pin(self.await_edition(needs, deadline)).await?;
+            self.await_edition(needs, deadline).await?;
         }
         // The second round of a snapshot is what its hold waits for.
         let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));

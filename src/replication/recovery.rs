@@ -147,6 +147,7 @@ struct Survivor {
     members: BTreeMap<u64, String>,
 }
 
+#[crate::boxed]
 async fn convert(
     world: &World,
     directory: &Directory,

@@ -75,6 +75,7 @@ fn history(view: &View) -> Option<HistoryStatus> {
 
 impl Group {
     /// The cluster as this node sees it. It asks the peers, which takes at most 300 ms.
+    #[crate::boxed]
     pub async fn status(&self) -> ClusterStatus {
         let core = &self.core;
         let (mut nodes, silent) = self.ask_nodes().await;

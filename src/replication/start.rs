@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use openraft::{EntryPayload, RaftLogReader as _, SnapshotPolicy};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
@@ -92,17 +91,9 @@ impl Group {
     ///
     /// # Errors
     /// As `start`.
-    pub async fn start_in(world: World, config: Config, id: u64) -> Result<Group, StartError> {
-        Group::boxed_start(world, config, id).await
-    }
-
-    /// An async function is compiled in each crate that polls it. This box keeps the code of Raft in this crate.
-    fn boxed_start(world: World, config: Config, id: u64) -> BoxFuture<'static, Result<Group, StartError>> {
-        Box::pin(Group::open_and_spawn(world, config, id))
-    }
-
     #[expect(clippy::too_many_lines, reason = "it is a list of what is started, in order")]
-    async fn open_and_spawn(world: World, config: Config, id: u64) -> Result<Group, StartError> {
+    #[crate::boxed]
+    pub async fn start_in(world: World, config: Config, id: u64) -> Result<Group, StartError> {
         let directory = Arc::new(Directory::open(&world, &config.data_dir, &config.cluster, id)?);
         check_not_copy(&directory, id)?;
         let opening = directory.clone();

@@ -163,6 +163,7 @@ impl Group {
     }
 
     /// The cluster's edition, and what is left to do before the next one.
+    #[crate::boxed]
     pub async fn upgrade(&self) -> Upgrade {
         let nodes = self.ask_nodes().await.0;
         Upgrade::of(self.core.store.view().edition(), self.editions(), &nodes)
@@ -172,6 +173,7 @@ impl Group {
     ///
     /// # Errors
     /// `needs_upgrade`, with the node that prevents it; `no_leader`.
+    #[crate::boxed]
     pub async fn finish_upgrade(&self, without: Vec<u64>, deadline: Instant) -> Result<Upgrade, Failure> {
         let core = &self.core;
         let Some(leader) = self.leader(deadline).await else { return Err(self.no_leader("nothing was changed").await) };
@@ -201,6 +203,7 @@ impl Group {
     ///
     /// # Errors
     /// `needs_upgrade`, with the nodes that prevent it.
+    #[crate::boxed]
     pub async fn await_edition(&self, edition: u32, deadline: Instant) -> Result<(), Failure> {
         let core = &self.core;
         let mut applied = core.applied.clone();

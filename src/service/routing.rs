@@ -247,7 +247,7 @@ impl Session {
                 // Only main knows whether its names are those of tables.
                 return Ok(Route::Forward(MAIN));
             } else if !std::mem::replace(&mut is_current, true) {
-                let refreshed = Box::pin(shards.refresh(deadline)).await;
+                let refreshed = shards.refresh(deadline).await;
                 // Without main nothing moves, so this copy is as good as any.
                 refreshed.or_else(|failure| if local.id == MAIN { Err(failure) } else { Ok(()) })?;
             } else if let (Target::Drop(name), true) = (target, is_lost) {

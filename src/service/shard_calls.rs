@@ -34,7 +34,7 @@ impl Session {
     /// Brings the catalog up to date if this node has just started.
     #[doc(hidden)]
     pub async fn await_catalog(&self) -> Result<(), Failure> {
-        if self.service.shards.has_fetched() { Ok(()) } else { Box::pin(self.service.shards.fetch_once()).await }
+        if self.service.shards.has_fetched() { Ok(()) } else { self.service.shards.fetch_once().await }
     }
 
     /// Why this node's shard serves nothing after a recovery.

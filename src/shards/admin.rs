@@ -28,6 +28,7 @@ fn unfit(shard: ShardId, why: impl std::fmt::Display) -> Failure {
 
 impl Shards {
     /// Adds the group with a node at `address` as a shard; returns the revision.
+    #[crate::boxed]
     pub async fn add(&self, actor: &Actor, id: ShardId, address: String, deadline: Instant) -> Result<u64, Failure> {
         self.group.await_edition(THIRD_EDITION, deadline).await?;
         check_catalog_size(&self.read(deadline).await?, 0)?;
@@ -50,6 +51,7 @@ impl Shards {
     }
 
     /// Removes a shard, whose nodes then end; returns the revision.
+    #[crate::boxed]
     pub async fn remove(&self, actor: &Actor, id: ShardId, is_lost: bool, deadline: Instant) -> Result<u64, Failure> {
         let local = self.read(deadline).await?.shard().cloned().filter(|local| local.map.is_active(id));
         let local = local.ok_or_else(|| no_shard(id))?;
@@ -87,6 +89,7 @@ impl Shards {
     }
 
     /// The tables and views with these names in any case, from their shards; a hashed one once for each.
+    #[crate::boxed]
     pub async fn describe(
         &self,
         map: &ShardMap,
@@ -110,6 +113,7 @@ impl Shards {
     }
 
     /// Refuses a move of this many bytes if the target has an earlier edition, or a node of it too little space.
+    #[crate::boxed]
     pub async fn check_target(&self, target: ShardId, bytes: u64, deadline: Instant) -> Result<(), Failure> {
         let (edition, nodes) = self.call(target, &GetUpgrade {}, deadline).await?;
         // Main is the first to get a new one.
@@ -133,6 +137,7 @@ impl Shards {
     ///
     /// # Errors
     /// It was cancelled.
+    #[crate::boxed]
     pub async fn await_move(&self, job: u64, name: &str, deadline: Instant) -> Result<Option<u64>, Failure> {
         loop {
             let local = self.required()?;
@@ -173,6 +178,7 @@ impl Shards {
     ///
     /// # Errors
     /// `table_exists` if one has; `cross_shard` if a foreign key refers to one.
+    #[crate::boxed]
     pub async fn move_names(
         &self,
         mut names: Vec<String>,

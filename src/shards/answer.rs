@@ -199,6 +199,7 @@ impl Shards {
     }
 
     /// This shard's reply to `Summarize`.
+    #[crate::boxed]
     pub async fn summarize(&self) -> Result<Summary, Failure> {
         let (mut status, view) = (self.group.status().await, self.group.local());
         if let Some(failure) = self.recovery_failure() {

@@ -53,6 +53,7 @@ impl Shards {
     }
 
     /// Makes a shard adopt this node's catalog, in main. Those who wait share one call.
+    #[crate::boxed]
     pub(super) async fn push_catalog(&self, shard: ShardId, deadline: Instant) -> Result<(), Failure> {
         let view = self.group.local();
         let known = view.shard().and_then(|local| Some((local.map.version, local.map.shards.get(&shard)?)));
@@ -82,6 +83,7 @@ impl Shards {
     ///
     /// # Errors
     /// That of the first shard that does not.
+    #[crate::boxed]
     pub async fn publish(&self, deadline: Instant) -> Result<(), Failure> {
         let Some(local) = self.read(deadline).await?.shard().cloned() else { return Ok(()) };
         self.publish_to(local.map.active().collect::<Vec<_>>(), deadline).await
@@ -106,6 +108,7 @@ impl Shards {
     ///
     /// # Errors
     /// Main or this shard has no leader.
+    #[crate::boxed]
     pub async fn refresh(&self, deadline: Instant) -> Result<(), Failure> {
         let (Some(local), asked) = (self.local(), Instant::now()) else { return Ok(()) };
         if local.id == MAIN {
@@ -130,6 +133,7 @@ impl Shards {
     ///
     /// # Errors
     /// There is a newer catalog, and this shard has no leader to adopt it.
+    #[crate::boxed]
     pub async fn fetch_once(&self) -> Result<(), Failure> {
         let Some(local) = self
             .local()

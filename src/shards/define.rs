@@ -32,6 +32,7 @@ impl Shards {
     }
 
     /// Changes the schema of the hashed table `name`, in one of its shards; or creates it in `target`, in main.
+    #[crate::boxed]
     pub async fn define(
         &self,
         actor: &Actor,

@@ -26,6 +26,9 @@ mod rollback;
 mod shared_snapshot;
 mod snapshot;
 
+// A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
+use async_recursion::async_recursion as boxed;
+
 pub use admin::check_active;
 pub use batched_calls::{is_batch_of, serve_batch};
 pub use call::{

@@ -265,6 +265,7 @@ impl Links {
     }
 
     /// An idle connection to a node, or a new one. The error continues the name of the node.
+    #[crate::boxed]
     pub(super) async fn open(&self, node: &Node) -> Result<Connection, String> {
         let take = || lock(&self.idle).get_mut(&node.address)?.pop();
         while let Some((mut sender, since)) = take() {
@@ -288,6 +289,7 @@ impl Links {
         idle.push((sender, Instant::now()));
     }
 
+    #[crate::boxed]
     async fn request(
         &self,
         Connection { node, sender }: &mut Connection,

@@ -300,6 +300,7 @@ impl Shards {
     }
 
     /// Makes the tables of a restore appear in all their shards at once; returns the write that does.
+    #[crate::boxed]
     pub async fn close_restore(&self, job: u64, deadline: Instant) -> Result<MapChange, Failure> {
         self.change_map(&Actor::Trusted, MapChange::Advance { job, attempt: 0, step: MoveStep::Close }, deadline)
             .await?;

@@ -160,6 +160,7 @@ impl Shards {
     }
 
     /// Changes the map, in main; returns the revision, which this node has applied unless the time is up.
+    #[crate::boxed]
     pub async fn change_map(&self, actor: &Actor, change: MapChange, deadline: Instant) -> Result<u64, Failure> {
         let revision =
             self.group.propose(actor, Write::Shard(ShardStep::Change(change)), None, deadline).await?.revision;
@@ -199,6 +200,7 @@ impl Shards {
     ///
     /// # Errors
     /// `no_leader`, `shard_not_found`.
+    #[crate::boxed]
     pub async fn connect(
         &self,
         shard: ShardId,

@@ -90,7 +90,7 @@ impl Shards {
         let renamed = parts(&write).into_iter().find_map(Write::renamed_table);
         defined.retain(|name| renamed.is_none_or(|(from, to)| name != to || name == from));
         if let Some(name) = defined.iter().find(|name| local.map.distribution(name).is_hashed()) {
-            return Box::pin(self.define(actor, (name, None), write, key, deadline)).await;
+            return self.define(actor, (name, None), write, key, deadline).await;
         }
         let mut is_shared = false;
         for part in parts(&write) {

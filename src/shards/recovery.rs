@@ -158,6 +158,7 @@ impl Shards {
     }
 
     /// Lets a recovered main go on without a shard; returns the revision.
+    #[crate::boxed]
     pub async fn give_up(&self, actor: &Actor, id: ShardId, deadline: Instant) -> Result<u64, Failure> {
         self.check_silent(id, deadline).await?;
         Ok(self.group.propose(actor, Write::Shard(ShardStep::GiveUp(id)), None, deadline).await?.revision)

@@ -17,6 +17,9 @@ mod selection;
 mod shared;
 mod wake_watchers;
 
+// A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
+use async_recursion::async_recursion as boxed;
+
 pub use feed::{Feed, Start, Terms};
 pub use merged_feed::MergedFeed;
 pub use remote::answer_call;

@@ -108,6 +108,7 @@ impl MergedFeed {
     ///
     /// # Errors
     /// Those of the selection and of its shards; `compacted`, with the revision after which the history begins.
+    #[crate::boxed]
     pub async fn open(
         (shards, feeds): (&Arc<Shards>, &Arc<Feeds>),
         (selection, actor): (Selection, Actor),
@@ -230,6 +231,7 @@ impl MergedFeed {
     }
 
     /// The next lines; `None` at the end.
+    #[crate::boxed]
     pub async fn next(&mut self) -> Option<Bytes> {
         while !self.ended {
             let step = match self.feeds.ending() {

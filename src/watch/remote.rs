@@ -67,6 +67,7 @@ pub(super) fn layout(map: &ShardMap, selection: &Selection) -> u64 {
 }
 
 /// The encoded reply to a call; `None` if it is none of a feed.
+#[crate::boxed]
 pub async fn answer_call(
     (shards, feeds): (&Shards, &Feeds),
     name: &str,

@@ -72,6 +72,7 @@ async fn checksums_up_to(core: &GroupState, index: u64) -> BTreeMap<u64, (u64, u
 }
 
 /// Compares with each peer at the last index that both have applied.
+#[crate::boxed]
 pub(crate) async fn compare_checksums(core: &Arc<GroupState>) {
     let Some((last, _)) = core.hashes.checksum_up_to(u64::MAX) else { return };
     for (peer, (index, checksum)) in checksums_up_to(core, last).await {
@@ -92,7 +93,7 @@ impl GroupState {
     /// compared before its first read: SQL would compute from its rows, and write the results to all nodes.
     pub(crate) async fn check_readable(self: &Arc<GroupState>) -> Result<(), Failure> {
         if self.differences.is_unchecked.load(Ordering::Relaxed) && self.directory.edition() >= THIRD_EDITION {
-            Box::pin(compare_checksums(self)).await;
+            compare_checksums(self).await;
         }
         self.check_fence("nothing was read")
     }

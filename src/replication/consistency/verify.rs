@@ -30,6 +30,7 @@ impl Group {
     ///
     /// # Errors
     /// `no_leader` or `timeout` if there was no common revision.
+    #[crate::boxed]
     pub async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
         loop {
             // A node that receives a snapshot in the meantime skips the log position at which it should have been

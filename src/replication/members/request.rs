@@ -94,6 +94,7 @@ impl GroupState {
     }
 
     /// Stores a permitted change, so that it is carried out; returns the voters before and after it.
+    #[crate::boxed]
     async fn change_members(&self, order: ChangeOrder) -> Result<MembersAnswer, Failure> {
         let ChangeOrder { request, key, yes, dry_run, mut waiting } = order;
         // The same request may arrive through two nodes.
@@ -156,6 +157,7 @@ impl GroupState {
         Ok(disk)
     }
 
+    #[crate::boxed]
     async fn give_lead(&self, node: Option<u64>, for_ms: Option<u64>) -> Result<Led, Failure> {
         let metrics = self.metrics();
         let disk = match node {
@@ -186,6 +188,7 @@ impl GroupState {
         Ok(Led { leader, until_ms })
     }
 
+    #[crate::boxed]
     async fn prefer(&self, node: u64) -> Result<Led, Failure> {
         self.voter(node)?;
         let (version, mut members) = self.read_members()?;
@@ -303,6 +306,7 @@ impl Group {
     }
 
     /// The members, and the nodes that wait to join.
+    #[crate::boxed]
     pub async fn nodes(&self) -> Vec<NodeStatus> {
         let mut nodes = self.status().await.nodes;
         for (id, address) in self.core.waiting() {

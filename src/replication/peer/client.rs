@@ -164,6 +164,7 @@ impl PeerClient {
     }
 
     /// Sends a request and waits for its answer.
+    #[crate::boxed]
     pub(crate) async fn call(&self, request: &Request, deadline: Instant) -> Result<Response, CallError> {
         let open = self.live.try_lock().ok().and_then(|slot| self.open(&slot));
         let connection = match open {

@@ -29,6 +29,7 @@ pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Dialer {
     /// Refuses a peer at a new address while another process answers as its disk at the old one.
+    #[crate::boxed]
     pub(crate) async fn check_address(&self, headers: &HeaderMap) -> Result<(), Failure> {
         let Some(hello) = Hello::read(headers).filter(|hello| !hello.waits) else { return Ok(()) };
         let is_same_disk = self.directory.is_peer(hello.id, &hello.instance) != Some(false);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt as _;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncWriteExt as _};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
@@ -28,15 +28,14 @@ const MAX_IN_FLIGHT: usize = 1024;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves a peer's connection until it closes, or closes it gracefully when `ending` becomes true.
-pub(crate) async fn serve<I>(
+#[crate::boxed]
+pub(crate) async fn serve(
     core: Arc<GroupState>,
     local: Batcher,
     greeted: Greeted,
-    io: I,
+    io: Box<dyn ddb_world::Stream>,
     mut ending: watch::Receiver<bool>,
-) where
-    I: AsyncRead + AsyncWrite + Send + 'static,
-{
+) {
     let peer = greeted.id;
     let (reader, mut writer) = tokio::io::split(io);
     let (answers, mut queue) = mpsc::unbounded_channel();
