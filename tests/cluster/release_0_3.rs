@@ -35,11 +35,17 @@ impl Fixture {
     }
 
     async fn assert_rows(&self, cluster: &Cluster) {
+        self.assert_rows_by(cluster, |line| line).await;
+    }
+
+    /// Compares the part of each exported line that `select` returns.
+    async fn assert_rows_by(&self, cluster: &Cluster, select: fn(&str) -> &str) {
         for file in fs::read_dir(self.0.join("tables")).unwrap().map(|entry| entry.unwrap().path()) {
-            let (table, expected) = (file.file_prefix().unwrap().display(), read(&file));
+            let (table, expected) = (file.file_prefix().unwrap().display(), String::from_utf8(read(&file)).unwrap());
             for id in cluster.ids() {
                 let export = cluster.get(id, &format!("/v1/tables/{table}/export?timeout=20s")).await.expect(200);
-                assert!(export.text.as_bytes() == expected, "table {table} differs on node {id}");
+                let is_equal = export.text.split('\n').map(select).eq(expected.split('\n').map(select));
+                assert!(is_equal, "table {table} differs on node {id}");
             }
         }
     }
@@ -66,6 +72,11 @@ impl Fixture {
         self.assert_rows(cluster).await;
         self.assert_rules(cluster);
     }
+}
+
+/// An exported line without its generated row id, which is no column and so not in a dump.
+fn without_row_id(line: &str) -> &str {
+    line.strip_prefix("{\"row_id\":").and_then(|rest| rest.split_once(',')).map_or(line, |(_, columns)| columns)
 }
 
 #[tokio::test]
@@ -130,7 +141,7 @@ async fn dumps_import_with_all_rows() {
         let cluster = Cluster::start(1).await;
         fs::write(cluster.path().join("dump.sql"), read(&fixture.0.join("dump.sql.gz"))).unwrap();
         cluster.type_in("import --all dump.sql --timeout 60s", 0);
-        fixture.assert_rows(&cluster).await;
+        fixture.assert_rows_by(&cluster, without_row_id).await;
     }
 }
 
