@@ -76,10 +76,10 @@ many-shards:
 # Deliberately broken guarantees, each of which the simulation must detect. MUTANT=a,b runs some, MUTANTS=upgrades those
 # of clusters with several releases, which take some minutes more, and MUTANTS=shards those of shards.
 # ASSERTIONS=off disables the assertions of the Raft library, so that histories, replicas and restarts must reveal the
-# fault.
+# fault. SIM_PROFILE=test reuses the build of the tests, which lacks the next edition that the mutants of upgrades need.
 mutants:
 	$(if $(MUTANT),MUTANT=$(MUTANT)) $(CARGO) test --locked --profile $(SIM_PROFILE) --test sim \
-		$(if $(filter upgrades,$(MUTANTS)),--features next-edition) \
+		$(if $(filter test,$(SIM_PROFILE)),,--features next-edition) \
 		$(if $(filter off,$(ASSERTIONS)),$(foreach library,openraft validit,--config profile.$(SIM_PROFILE).package.$(library).debug-assertions=false)) -- \
 		--ignored --exact --nocapture mutants::every_broken_promise_is_found_out
 
@@ -176,7 +176,7 @@ crash:
 # Fuzzes every parser with more inputs than `make test`.
 FUZZ_ROUNDS ?= 1000000
 fuzz:
-	DDB_FUZZ_ROUNDS=$(FUZZ_ROUNDS) $(CARGO) test --locked --lib fuzz:: -- --include-ignored
+	DDB_FUZZ_ROUNDS=$(FUZZ_ROUNDS) $(CARGO) test --locked --lib fuzz::
 
 # Checks the same properties with coverage-guided fuzzing by libFuzzer (fuzz/), for SECS seconds each or with RUNS
 # reproducible inputs. Needs a C++ compiler. TARGETS="bodies words" selects targets.
