@@ -256,7 +256,7 @@ fn a_shard_that_was_given_up_takes_no_write_when_it_starts_again() {
 
 #[test]
 #[cfg(feature = "next-edition")]
-#[ignore = "make upgrade runs it"]
+#[ignore = "make upgrade-next runs it"]
 fn an_upgrade_checks_all_shards_before_it_raises_any() {
     play_seed(1, NODES, |scene| {
         let (new, old) = (ddb::model::NEWEST_EDITION, ddb::model::NEWEST_EDITION - 1);

@@ -16,7 +16,7 @@ async fn row_counts(cluster: &Cluster) -> Vec<u64> {
 }
 
 #[tokio::test]
-#[ignore = "needs the program of release 0.2: make upgrade"]
+#[ignore = "needs the program of release 0.2: make upgrade-old"]
 async fn a_majority_that_lost_writes_is_noticed_and_replaced_from_the_one_complete_node() {
     let mut cluster = old_cluster(1, json!({})).await;
     cluster.may_differ = true;

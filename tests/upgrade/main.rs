@@ -1,7 +1,8 @@
 //! Upgrades with the real programs: clusters of an earlier release are upgraded to this program node by node, and
 //! downgraded again; and clusters of this one to a program with another edition.
 //!
-//! `make upgrade` builds the other programs and runs this; `DDB_BEFORE=path` and `DDB_AFTER=path` name existing ones.
+//! `make upgrade`, `upgrade-old` and `upgrade-next` build the other programs and run this.
+//! `DDB_BEFORE=path` and `DDB_AFTER=path` name existing ones.
 
 #![allow(clippy::print_stdout, reason = "the run reports its progress")]
 

@@ -20,7 +20,7 @@ pub(crate) fn before() -> PathBuf {
 /// A program with one more edition: this tree, built with the feature `next-edition`.
 pub(crate) fn after() -> PathBuf {
     let path = std::env::var_os("DDB_AFTER").map(PathBuf::from);
-    path.expect("DDB_AFTER=path names a program that knows the next edition; make upgrade builds it")
+    path.expect("DDB_AFTER=path names a program that knows the next edition; make upgrade-next builds it")
 }
 
 /// Three nodes with these programs, which have formed a cluster; `master` is the preferred leader, and leads.

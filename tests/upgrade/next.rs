@@ -26,7 +26,7 @@ fn change_over(cluster: &mut Cluster, id: u64, program: &Path) {
 }
 
 #[tokio::test]
-#[ignore = "needs the program of the next edition: make upgrade"]
+#[ignore = "needs the program of the next edition: make upgrade-next"]
 async fn a_cluster_goes_over_to_the_next_edition_and_back_until_the_upgrade_is_finished() {
     let (own, next) = (ddb(), after());
     let mut cluster = cluster_of([&own; 3], 1, json!({"snapshot_entries": 50})).await;
@@ -67,7 +67,7 @@ async fn a_cluster_goes_over_to_the_next_edition_and_back_until_the_upgrade_is_f
 }
 
 #[tokio::test]
-#[ignore = "needs the program of the next edition: make upgrade"]
+#[ignore = "needs the program of the next edition: make upgrade-next"]
 async fn this_program_ends_with_exit_2_on_the_data_of_a_newer_one_and_touches_nothing() {
     let newer = after();
     let mut cluster = cluster_of([&newer; 3], 1, json!({})).await;
