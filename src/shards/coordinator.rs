@@ -81,6 +81,7 @@ impl Shards {
                 *lock(&self.last_contact) = Instant::now();
             }
             self.views.expire();
+            self.links.expire();
             local.iter().for_each(|local| measure(local));
             // Either is a reason to look again.
             let _ = timeout(if local.is_some() { POLL_INTERVAL } else { IDLE_INTERVAL }, self.changed.notified()).await;

@@ -21,6 +21,7 @@ mod define;
 mod link;
 mod move_tables;
 mod node;
+mod pool;
 mod propose;
 mod recovery;
 mod rollback;

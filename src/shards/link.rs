@@ -19,9 +19,10 @@ use hyper_util::rt::TokioIo;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::call::decode_reply;
+use super::pool::Pool;
 use ddb_model::{Code, Failure, ShardId, ShardNodes, io_message, without_scheme};
 use ddb_mutants::{Mutant, on};
-use ddb_world::{Network, Origin};
+use ddb_world::{Network, Origin, SocketGuard};
 
 /// The header of a request from another shard: the id of the receiver's group, the version of the sender's catalog, the
 /// origin of the client, the move by which it was split, the sender's fencing token, and the cluster's name.
@@ -43,9 +44,8 @@ const LEADER_LIFETIME: Duration = Duration::from_millis(500);
 /// How often a node is asked whether it is there while it owes an answer.
 const PROBE_INTERVAL: Duration = Duration::from_millis(400);
 
-/// The most idle connections to a node, and how long they are kept.
-const MAX_IDLE: usize = 256;
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The route of all calls.
+const CALL_PATH: &str = "/peer/shard";
 
 type Sender = SendRequest<UnsyncBoxBody<Bytes, io::Error>>;
 
@@ -101,7 +101,7 @@ pub struct Head {
 impl Head {
     /// That of the call with this name.
     pub(super) fn call(name: &str, time: Duration) -> Head {
-        let path = format!("/peer/shard?call={name}&timeout={}ms", time.as_millis().max(1));
+        let path = format!("{CALL_PATH}?call={name}&timeout={}ms", time.as_millis().max(1));
         Head { method: Method::POST, path, headers: HeaderMap::new(), caller: Caller::default() }
     }
 }
@@ -137,6 +137,7 @@ pub struct Node {
 pub struct Connection {
     pub(super) node: Node,
     sender: Sender,
+    socket: SocketGuard,
 }
 
 /// The result of the last search or probe. Those who need a new one wait for each other.
@@ -152,7 +153,7 @@ pub struct Links {
     cluster: String,
     /// How long a node may take to connect, or to tell its leader. A probe may take twice as long.
     patience: Duration,
-    idle: Mutex<BTreeMap<String, Vec<(Sender, Instant)>>>,
+    idle: Mutex<Pool<(Sender, SocketGuard)>>,
     searches: Mutex<BTreeMap<ShardId, Latest<Found>>>,
     probes: Mutex<BTreeMap<String, Latest<bool>>>,
 }
@@ -170,7 +171,7 @@ impl Links {
     /// Connects to a shard, to its leader if possible.
     ///
     /// # Errors
-    /// `no_leader`.
+    /// `no_leader`, `overloaded`.
     pub(super) async fn connect(
         self: &Arc<Self>,
         (shard, nodes): (ShardId, &ShardNodes),
@@ -183,8 +184,9 @@ impl Links {
                 let (led, any) = self.search(shard, nodes).await;
                 is_any_up |= any.is_some();
                 match led.or(any.filter(|_| freshness == Freshness::Any)) {
+                    Some(_) if let Err(failure) = self.check_room() => return Some(Err(failure)),
                     Some(node) => match self.open(&node).await {
-                        Ok(connection) => return Some(connection),
+                        Ok(connection) => return Some(Ok(connection)),
                         Err(_) => self.forget_leader(shard),
                     },
                     None if freshness == Freshness::Any => return None,
@@ -196,7 +198,17 @@ impl Links {
         let connection = timeout_at(until, attempts).await.ok().flatten();
         let why = if is_any_up { "has no leader" } else { "does not answer" };
         connection
-            .ok_or_else(|| Failure::new(Code::NoLeader, format!("shard {shard} {why}")).hint("ddb status says why"))
+            .ok_or_else(|| Failure::new(Code::NoLeader, format!("shard {shard} {why}")).hint("ddb status says why"))?
+    }
+
+    /// Refuses a request if no file is left for its connection. Pings are exempt, so that no shard seems to be down.
+    pub(super) fn check_room(&self) -> Result<(), Failure> {
+        lock(&self.idle).check_room()
+    }
+
+    /// Closes the connections that have been idle for too long.
+    pub(super) fn expire(&self) {
+        lock(&self.idle).expire();
     }
 
     /// Makes the next request search for the leader.
@@ -267,32 +279,30 @@ impl Links {
     /// An idle connection to a node, or a new one. The error continues the name of the node.
     #[crate::boxed]
     pub(super) async fn open(&self, node: &Node) -> Result<Connection, String> {
-        let take = || lock(&self.idle).get_mut(&node.address)?.pop();
-        while let Some((mut sender, since)) = take() {
-            if since.elapsed() < IDLE_TIMEOUT && sender.ready().await.is_ok() {
-                return Ok(Connection { node: node.clone(), sender });
+        let take = || lock(&self.idle).take(&node.address);
+        while let Some((mut sender, socket)) = take() {
+            if sender.ready().await.is_ok() {
+                return Ok(Connection { node: node.clone(), sender, socket });
             }
         }
+        lock(&self.idle).make_room();
+        let socket = SocketGuard::acquire();
         let stream = timeout(4 * self.patience, self.network.connect(without_scheme(&node.address))).await;
         let stream = stream.map_err(|_| "does not answer")?;
         let stream = stream.map_err(|error| format!("cannot be reached: {}", io_message(&error.to_string())))?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
         tokio::spawn(connection);
-        Ok(Connection { node: node.clone(), sender })
+        Ok(Connection { node: node.clone(), sender, socket })
     }
 
-    fn keep(&self, Connection { node, sender }: Connection) {
-        let mut idle = lock(&self.idle);
-        let idle = idle.entry(node.address).or_default();
-        let expired = idle.partition_point(|(_, since)| since.elapsed() >= IDLE_TIMEOUT);
-        idle.drain(..expired.max((idle.len() + 1).saturating_sub(MAX_IDLE)));
-        idle.push((sender, Instant::now()));
+    fn keep(&self, Connection { node, sender, socket }: Connection) {
+        lock(&self.idle).put(node.address, (sender, socket));
     }
 
     #[crate::boxed]
     async fn request(
         &self,
-        Connection { node, sender }: &mut Connection,
+        Connection { node, sender, .. }: &mut Connection,
         Head { method, path, headers, caller }: Head,
         body: Body,
     ) -> Result<http::Response<Incoming>, String> {
@@ -315,7 +325,7 @@ impl Links {
     /// Sends a request, and waits for the answer as long as the node is there. One of more than `max_whole` bytes is a stream.
     ///
     /// # Errors
-    /// `no_leader`, with an unknown outcome.
+    /// `no_leader`, with an unknown outcome; `overloaded`, before anything is sent.
     pub async fn send(
         self: &Arc<Self>,
         mut connection: Connection,
@@ -323,6 +333,11 @@ impl Links {
         body: Body,
         max_whole: u64,
     ) -> Result<Exchange, Failure> {
+        let room = if head.path.starts_with(CALL_PATH) { Ok(()) } else { lock(&self.idle).check_forwarding() };
+        if let Err(failure) = room {
+            self.keep(connection);
+            return Err(failure);
+        }
         let node = connection.node.clone();
         let exchange = async {
             let (head, body) = self.request(&mut connection, head, body).await?.into_parts();

@@ -267,6 +267,7 @@ impl Shards {
         call: &C,
         deadline: Instant,
     ) -> Result<C::Reply, Failure> {
+        self.links.check_room()?;
         let silent = |why| Failure::new(Code::NoLeader, format!("shard {} at {} {why}", node.shard, node.address));
         self.exchange(self.links.open(node).await.map_err(silent)?, call, deadline).await
     }

@@ -12,6 +12,7 @@ pub(crate) fn fit(limits: Limits) -> Limits {
         let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     }
     let files = allowed();
+    ddb_world::set_socket_limit(Limits { connections: usize::MAX, ..limits }.within(files).connections);
     let fitting = limits.within(files);
     if fitting.connections < limits.connections {
         tracing::warn!(

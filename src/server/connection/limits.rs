@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-/// The number of files reserved for the node itself, with some to spare: its log, its store, its peer connections.
+/// The number of files reserved for the node itself, with some to spare: its log, its store, its peer connections,
+/// and a few connections to other shards.
 const OWN_FILES: u64 = 64;
 
 /// The limits of the HTTP server.

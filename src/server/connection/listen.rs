@@ -104,7 +104,7 @@ pub(crate) async fn serve<L, S, B>(
                 let Some(stream) = accepted else { continue };
                 let origin = listener.origin(&stream);
                 let traffic = Arc::new(Traffic { everywhere: everywhere.clone(), ..Traffic::default() });
-                if let Some(place) = doors.enter(&traffic).await {
+                if let Some(place) = doors.enter(&traffic, origin == Origin::LocalSocket).await {
                     let (service, stopping) = (service.clone(), stopping.clone());
                     let stream = (stream, origin, tls.clone());
                     connections.spawn(connection(stream, place, traffic, limits, service, stopping));

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::connection::socket::Traffic;
+use ddb_world::{SocketGuard, free_sockets};
 
 /// How long a new connection waits for the replaced one to close: a burst of connections must not use the file
 /// descriptors kept for files.
@@ -38,7 +39,7 @@ struct ReservedConnection {
 
 /// The slot of a connection while it is open.
 pub(crate) struct ConnectionSlot {
-    _front: Option<Arc<()>>,
+    _front: Option<(Arc<()>, SocketGuard)>,
     leave: Option<watch::Receiver<bool>>,
 }
 
@@ -48,11 +49,12 @@ impl ConnectionLimiter {
         ConnectionLimiter { front: Arc::new(()), most, reserve, guests: VecDeque::new() }
     }
 
-    /// A slot for the connection with this traffic; `None` if all are in use.
-    pub(crate) async fn enter(&mut self, traffic: &Arc<Traffic>) -> Option<ConnectionSlot> {
+    /// A slot for the connection with this traffic; `None` if all are in use. An operator on the local socket
+    /// (`is_local`) gets one even if other connections have used up their files.
+    pub(crate) async fn enter(&mut self, traffic: &Arc<Traffic>, is_local: bool) -> Option<ConnectionSlot> {
         // One clone is the limiter's own.
-        if Arc::strong_count(&self.front) <= self.most.load(Ordering::Relaxed) {
-            return Some(ConnectionSlot { _front: Some(self.front.clone()), leave: None });
+        if Arc::strong_count(&self.front) <= self.most.load(Ordering::Relaxed) && (is_local || free_sockets() > 0) {
+            return Some(ConnectionSlot { _front: Some((self.front.clone(), SocketGuard::acquire())), leave: None });
         }
         self.guests.retain(|guest| !guest.leave.is_closed());
         if self.guests.len() >= self.reserve {
