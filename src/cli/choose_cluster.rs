@@ -129,6 +129,11 @@ impl ClusterChoice {
         self.local || !self.given.is_empty() || self.context_name.is_some()
     }
 
+    /// Whether `-e` does.
+    pub(super) fn has_endpoint_option(&self) -> bool {
+        self.explicit.endpoints
+    }
+
     /// Whether an option does.
     pub(super) fn is_typed(&self) -> bool {
         let Explicit { endpoints, local, context, config, .. } = self.explicit;

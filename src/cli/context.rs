@@ -270,6 +270,11 @@ impl Context {
         self.cluster.is_typed()
     }
 
+    /// Whether `-e` names the endpoints.
+    pub(crate) fn has_endpoint_option(&self) -> bool {
+        self.cluster.has_endpoint_option()
+    }
+
     /// Whether the command uses the socket of a node on this machine.
     pub(crate) fn is_local(&self) -> bool {
         self.cluster.is_local()

@@ -10,7 +10,7 @@ use crate::error::{CliError, exit, usage};
 use crate::global::Global;
 use crate::print::{Layout, View, number, text};
 use crate::signals;
-use ddb_client::Endpoint;
+use ddb_client::{Client, Endpoint};
 use ddb_config::{Config, Explained, NodeConfig};
 use ddb_model::{ConfigChange, Configured, Member, NodeStatus};
 
@@ -22,7 +22,8 @@ Examples:
 
 const RELOAD_EXAMPLES: &str = "\
 Each node reads its own file; a file with an error changes nothing. SIGHUP does
-the same for a single node.
+the same for a single node. All shards reload, unless --endpoint names only some
+nodes of one.
 
 Examples:
   ddb config reload
@@ -137,8 +138,19 @@ async fn reload(id: Option<u64>, context: &Context) -> Result<(), CliError> {
             vec![(endpoint.clone(), context.reach_members(&client, &[endpoint]).await?)]
         }
     };
-    let count = asked.len();
-    let nodes = each_node::ask(asked, context, async |client| client.reload_config().await).await?;
+    let (mut count, reload) = (asked.len(), async |client: Client| client.reload_config().await);
+    let mut nodes = each_node::ask(asked.clone(), context, reload).await?;
+    let mut problems = String::new();
+    if id.is_none() {
+        let answered: Vec<u64> = nodes.iter().map(|reloaded| reloaded.node).collect();
+        let (others, down) = each_node::remaining(&asked, &answered, context).await?;
+        count += others.len() + down.iter().map(|shard| shard.nodes.len()).sum::<usize>();
+        problems.extend(down.iter().map(|shard| format!("; shard {} does not answer", shard.id)));
+        match each_node::ask(others, context, reload).await {
+            Ok(reloaded) => nodes.extend(reloaded),
+            Err(error) => problems += &format!("; {error}"),
+        }
+    }
     let row = |node: u64, change: &ConfigChange, holds: &str| {
         vec![number(node), text(&change.key), text(&change.from), text(&change.to), text(holds)]
     };
@@ -150,7 +162,7 @@ async fn reload(id: Option<u64>, context: &Context) -> Result<(), CliError> {
     let title = if rows.is_empty() { "nothing has changed" } else { "what has changed" };
     context.done(&View::list(&["node", "key", "was", "is", "holds"], rows).layout(Layout::Titled(title.into())))?;
     if nodes.len() < count {
-        let message = format!("{} of {count} nodes kept their old configuration", count - nodes.len());
+        let message = format!("{} of {count} nodes kept their old configuration{problems}", count - nodes.len());
         return Err(CliError::Result { exit: exit::ERROR, message });
     }
     Ok(())

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use crate::context::{Context, warn};
 use crate::error::CliError;
 use ddb_client::{Client, ClientError, Endpoint};
-use ddb_model::Level;
+use ddb_model::{Level, NodeStatus, ShardStatus};
 
 /// The default timeout of a node.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,6 +26,36 @@ pub(super) async fn all(context: &Context) -> Result<Vec<(Endpoint, Client)>, Cl
         }
     }
     endpoints.into_iter().map(|endpoint| one(endpoint, context)).collect()
+}
+
+/// In a cluster with shards, whose endpoints are usually those of one shard: a client for each node that is not among
+/// `asked` and `answered`, and the shards that name no nodes because they are down. Both are empty if the user means
+/// single nodes, with `--local`, or with `-e` for a part of a shard.
+///
+/// # Errors
+/// An endpoint or the configuration is invalid.
+pub(super) async fn remaining(
+    asked: &[(Endpoint, Client)],
+    answered: &[u64],
+    context: &Context,
+) -> Result<(Vec<(Endpoint, Client)>, Vec<ShardStatus>), CliError> {
+    let client = client(&context.endpoints()?, context)?;
+    let Some(status) = client.status().await.ok().filter(|status| status.shards.len() > 1 && !context.is_local())
+    else {
+        return Ok(Default::default());
+    };
+    let unasked = |node: &NodeStatus| {
+        let is_new = |endpoint: &Endpoint| asked.iter().all(|(known, _)| known != endpoint);
+        Endpoint::parse(&node.address).ok().filter(|endpoint| is_new(endpoint) && !answered.contains(&node.id))
+    };
+    if context.has_endpoint_option() && status.nodes.iter().any(|node| unasked(node).is_some()) {
+        return Ok(Default::default());
+    }
+    let endpoints: Vec<Endpoint> = status.nodes.iter().chain(&status.other_nodes).filter_map(unasked).collect();
+    let mut members = client.until(client.timeout()).of_each_member().await;
+    members.retain(|(endpoint, _)| endpoints.contains(endpoint));
+    let is_down = |shard: &ShardStatus| shard.revision.is_none() && !shard.nodes.iter().any(|id| answered.contains(id));
+    Ok((members, status.shards.into_iter().filter(is_down).collect()))
 }
 
 /// A client for a single node.

@@ -172,9 +172,10 @@ impl Migrator<'_> {
             return Ok(None);
         }
         // Many rows are only checked for a statement that is sent alone.
-        if error.has_code(Code::BadSql)
-            && (statements.created_index().is_some() || statements.checked_table().is_some())
-        {
+        let checks_rows = statements.created_index().is_some() || statements.checked_table().is_some();
+        // The tables of the file may be in another shard than its row.
+        let crosses_shards = error.has_code(Code::CrossShard) && error.exit() != exit::UNKNOWN;
+        if crosses_shards || checks_rows && error.has_code(Code::BadSql) {
             return self.apply_alone(file, &statements).await;
         }
         let line = index.checked_sub(1).and_then(|index| statements.start_of(index)).map(|(line, _)| line);
@@ -204,7 +205,13 @@ impl Migrator<'_> {
                 Err(open(error))
             }
             Err(error) => match self.client().delete(TABLE, &file.name, claim).await {
-                Ok(_) => Err(in_file(error, file, statements.start_of(0).map(|(line, _)| line))),
+                Ok(_) => {
+                    let index = match failure_of(&error).and_then(|failure| failure.position().part) {
+                        Some(Part::Statement(index)) => Some(index),
+                        _ => (statements.count() == 1).then_some(0),
+                    };
+                    Err(in_file(error, file, index.and_then(|index| statements.start_of(index)).map(|(line, _)| line)))
+                }
                 Err(_) => Err(open(error)),
             },
         }
@@ -246,11 +253,9 @@ fn in_file(error: CliError, file: &Migration, line: Option<usize>) -> CliError {
     error.map_failure(|failure| {
         *failure = failure.clone().without_part();
         let line = line.map_or(String::new(), |line| format!(", line {line}"));
-        if failure.code == Code::CrossShard {
-            failure.hint = Some(format!(
-                "a migration changes whole tables in the shard of {TABLE}, and creates, renames or drops them only in shard 0; \
-                 for others use: ddb sql --write"
-            ));
+        if failure.code == Code::CrossShard && line.is_empty() {
+            let hint = "a file is one transaction: write one for each shard, and for each change of a hashed table";
+            failure.hint = Some(hint.into());
         }
         if matches!(failure.code, Code::TableExists | Code::ColumnExists | Code::IndexExists) {
             failure.hint = Some(baseline_hint(file));

@@ -1,13 +1,17 @@
 //! `ddb table move`: moves tables to another shard, and shows the progress.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use crate::commands::shard::{done, progress, shards_in_words};
+use serde_json::json;
+
+use crate::commands::shard::{done, joined, progress, shards_in_words};
 use crate::context::Context;
 use crate::error::{CliError, exit};
+use crate::print::{Format, View, number, text};
 use crate::progress::Progress;
 use ddb_model::Code;
-use ddb_protocol::{MoveRequest, ShardsChanged};
+use ddb_protocol::{MoveRequest, ShardsChanged, TableInfo};
 
 pub(super) const EXAMPLES: &str = "\
 The tables stay in use while they are copied, and are switched together. Those
@@ -62,12 +66,17 @@ pub(super) async fn run(
     }
     let request = MoveRequest { tables, shards, separator };
     let mut moved = match client.move_tables(&request, false).await {
-        Err(error) if error.failure().is_some_and(|failure| failure.code == Code::ConfirmationNeeded) => {
-            if dry_run || !yes {
-                context.note(&error.to_string());
-            }
+        Ok(ShardsChanged { revision }) if dry_run => {
+            let state = if revision.is_some() { "already in" } else { "already moving to" };
+            let sentence = format!("nothing to do for {names}: {state} {}", shards_in_words(&request.shards));
+            return show_plan(&request, revision, &sentence, context).await;
+        }
+        Err(error) if error.has_code(Code::ConfirmationNeeded) => {
             if dry_run {
-                return Ok(());
+                return show_plan(&request, None, &error.to_string(), context).await;
+            }
+            if !yes && (!context.format.is_json() || context.is_interactive()) {
+                context.note(&error.to_string());
             }
             context.confirm(&format!("move {names}"), yes)?;
             context.client()?.move_tables(&request, true).await?
@@ -87,6 +96,31 @@ pub(super) async fn run(
     done(&format!("moved {names} to {}", shards_in_words(&request.shards)), moved, context)
 }
 
+/// The result of a dry run. `revision` is that at which the tables are in their shards already.
+async fn show_plan(
+    request: &MoveRequest,
+    revision: Option<u64>,
+    sentence: &str,
+    context: &Context,
+) -> Result<(), CliError> {
+    if context.format == Format::Table {
+        context.note(sentence);
+        return Ok(());
+    }
+    let (MoveRequest { tables, shards, separator }, mut rows) = (request, 0);
+    let target: BTreeSet<u64> = shards.iter().copied().collect();
+    for table in context.client()?.tables().await?.tables.iter().filter(|table| tables.contains(&table.name)) {
+        let stays = table.shards.iter().map(|shard| u64::from(*shard)).eq(target.iter().copied())
+            && (separator.is_none() || *separator == table.separator.map(String::from));
+        if revision.is_none() && !stays && table.rows != TableInfo::UNKNOWN_ROWS {
+            rows += table.rows;
+        }
+    }
+    let view =
+        View::single(&["tables", "shards", "rows"], vec![text(joined(tables)), text(joined(shards)), number(rows)]);
+    context.show(&view.json(&json!({"tables": tables, "shards": shards, "rows": rows, "revision": revision})))
+}
+
 fn unfinished(why: &str) -> CliError {
     let message = format!("{why}; the move goes on, and ddb shard list shows its progress");
     CliError::Result { exit: exit::UNKNOWN, message }
@@ -99,7 +133,11 @@ async fn await_end(request: &MoveRequest, context: &Context) -> Result<ShardsCha
     let is_own = |tables: &[String]| tables.iter().all(|name| request.tables.contains(name));
     while let Some(moving) = client.until(POLL_TIMEOUT).shards().await?.moving.filter(|own| is_own(&own.tables)) {
         shown.show(progress(&moving), 0);
-        if moving.problem.is_some() && moving.problem != last_problem && !context.is_interactive() {
+        if moving.problem.is_some()
+            && moving.problem != last_problem
+            && !context.is_interactive()
+            && !context.format.is_json()
+        {
             context.note(&progress(&moving));
         }
         last_problem = moving.problem.or(last_problem);
