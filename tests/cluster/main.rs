@@ -78,6 +78,8 @@ mod schema;
 mod schemas;
 mod scripts;
 mod search;
+mod shard_commands;
+mod shard_connections;
 mod shard_limits;
 mod shards;
 mod shell;
