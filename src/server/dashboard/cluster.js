@@ -27,26 +27,67 @@ import { Shards } from './shards.js';
  * @property {Array<number | null>} memory
  */
 
-/** How the cluster is, in two sentences. @param {Status} status */
+/** The nodes that a majority is counted of. @param {NodeStatus[]} nodes */
+const voters = (nodes) => nodes.filter(({ member }) => (member ?? 'voter') === 'voter');
+
+/** The shards without a quorum. @param {Status} status */
+const downShards = (status) => (status.shards ?? []).filter(({ id, quorum }) => !(id === status.shard ? status.quorum : quorum)).map(({ id }) => id);
+
+/** How the cluster is, in two sentences. The worst shard decides. @param {Status} status */
 export function verdict(status) {
-  const { nodes, tolerates, quorum } = status;
+  const others = (status.shards ?? []).filter(({ id }) => id !== status.shard).map((shard) => {
+    const nodes = voters(status.other_nodes ?? []).filter(({ id }) => shard.nodes.includes(id));
+    const tolerates = Math.max(0, nodes.filter((node) => node.up).length - Math.floor(nodes.length / 2) - 1);
+    return { ...shard, nodes, tolerates };
+  });
+  const local = { id: status.shard, nodes: status.nodes, leader: status.leader?.id ?? null, quorum: status.quorum, tolerates: status.tolerates ?? 0 };
+  const verdicts = [local, ...others].sort((a, b) => a.tolerates - b.tolerates).map((shard) => shardVerdict(shard, status));
+  return verdicts.reduce((worst, next) => (next.severity > worst.severity ? next : worst));
+}
+
+/**
+ * How one shard is, or a cluster without shards.
+ * @param {{id?: number, nodes: NodeStatus[], leader: number | null, quorum: boolean, tolerates: number}} shard
+ * @param {Status} status
+ */
+function shardVerdict({ id, nodes, leader, quorum, tolerates }, status) {
   const up = nodes.filter((node) => node.up).length;
   const need = Math.floor(nodes.length / 2) + 1;
-  const nothing = status.shard === undefined ? 'Nothing can be written' : `Shard ${status.shard} takes no writes`;
+  const within = id === undefined ? '' : ` in shard ${id}`;
+  const nothing = id === undefined ? 'Nothing can be written' : `Shard ${id} takes no writes`;
   if (!quorum) {
-    const why = up < need ? `${up} of ${nodes.length} nodes ${up === 1 ? 'is' : 'are'} up, and ${need} are needed.` : 'The nodes are choosing a leader.';
-    return { tone: 'bad', head: nothing, text: `${why} Rows can be read as this node has them.` };
+    const down = downShards(status);
+    const head = id === undefined ? nothing : down.length > 1 ? `Shards ${down.join(', ')} are down` : `Shard ${id} is down`;
+    if (!nodes.length) return { severity: 4, tone: 'bad', head, text: `No node${within} answers.` };
+    const why = up < need ? `${up} of ${nodes.length} nodes${within} ${up === 1 ? 'is' : 'are'} up, and ${need} are needed.` : `The nodes${within} are choosing a leader.`;
+    return { severity: 4, tone: 'bad', head, text: id === status.shard ? `${why} Rows can be read as this node has them.` : why };
   }
-  const full = status.alarms.filter((alarm) => alarm.code === 'disk_full').map((alarm) => alarm.node);
-  if (full.includes(status.leader?.id ?? 0) || nodes.length - full.length < need) {
+  const full = status.alarms.filter((alarm) => alarm.code === 'disk_full' && nodes.some((node) => node.id === alarm.node)).map((alarm) => alarm.node);
+  if (full.includes(leader ?? 0) || nodes.length - full.length < need) {
     const disks = full.length === 1 ? `The disk of node ${full[0]} is` : `The disks of nodes ${full.join(', ')} are`;
-    return { tone: 'bad', head: nothing, text: `${disks} full. Rows can be read and deleted.` };
+    return { severity: 3, tone: 'bad', head: nothing, text: `${disks} full. Rows can be read and deleted.` };
   }
-  const spare = nodes.length === 1 ? 'It is a cluster of one: there is no other copy of the tables.'
-    : tolerates ? `The cluster tolerates the loss of ${tolerates === 1 ? 'one node' : `${tolerates} nodes`}.` : 'If one more node fails, nothing can be written.';
-  if (up < nodes.length) return { tone: 'warn', head: `${up} of ${nodes.length} nodes are up`, text: `Reads and writes go on. ${spare}` };
-  if (status.alarms.length || status.shard !== undefined && !status.healthy || !nodes.every((node) => node.healthy)) return { tone: 'warn', head: 'Serving, and somebody should look', text: spare };
-  return { tone: 'good', head: 'All is well', text: spare };
+  const single = id === undefined ? 'It is a cluster of one: there is no other copy of the tables.' : `Shard ${id} has one node: there is no other copy of its tables.`;
+  const subject = id === undefined ? 'The cluster' : up < nodes.length ? `Shard ${id}` : 'Each shard';
+  const spare = nodes.length === 1 ? single
+    : tolerates ? `${subject} tolerates the loss of ${tolerates === 1 ? 'one node' : `${tolerates} nodes`}.` : `If one more node fails, nothing can be written${within}.`;
+  if (up < nodes.length) return { severity: 2, tone: 'warn', head: `${up} of ${nodes.length} nodes${within} are up`, text: `Reads and writes go on. ${spare}` };
+  if (status.alarms.length || id !== undefined && !status.healthy || !nodes.every((node) => node.healthy)) return { severity: 1, tone: 'warn', head: 'Serving, and somebody should look', text: spare };
+  return { severity: 0, tone: 'good', head: 'All is well', text: spare };
+}
+
+/** The most tables that the headline names. */
+const NAMED_TABLES = 12;
+
+/** The tables of shards that are down. @param {{shards: number[]}} props */
+function AffectedTables({ shards }) {
+  const { value: names = [] } = useLoad(async (signal) => {
+    /** @type {{tables: import('./values.js').Table[]}} */
+    const { tables } = await (await send('GET', '/v1/tables', { query: [['level', 'stale']], signal })).json();
+    return tables.filter((table) => table.shards?.some((id) => shards.includes(id))).map((table) => table.name);
+  }, [shards.join()], 5_000);
+  const more = names.length - NAMED_TABLES;
+  return names.length ? html`<p>Affected tables: ${names.slice(0, NAMED_TABLES).join(', ')}${more > 0 && ` and ${count(more)} more`}</p>` : null;
 }
 
 /** What is wrong, each with what helps. @param {Status} status @returns {Trouble[]} */
@@ -56,8 +97,10 @@ export function troubles(status) {
   // An alarm says more than the problem of the same node or disk.
   const said = status.alarms.flatMap(({ code, node }) => ({ node_silent: [`node ${node} `], disk_full: [`the disk of node ${node} `] })[code] ?? []);
   for (const text of status.problems) {
-    if (said.some((begin) => text.startsWith(begin)) || found.some((trouble) => trouble.text === text)) continue;
+    const problem = text.replace(/^shard \d+: /, '');
+    if (said.some((begin) => problem.startsWith(begin)) || found.some((trouble) => [text, problem].includes(trouble.text))) continue;
     if (text.startsWith('no leader')) found.push({ text, hint: 'This waits until there is one:', command: ddb('wait', '--for', 'leader', '--timeout', '60s') });
+    else if (problem.startsWith('no leader')) found.unshift({ text, hint: '', command: ddb('shard', 'list') });
     else if (text.includes('the configured master')) found.push({ text, hint: 'It hands over by itself, some seconds after that node has caught up.', command: undefined });
     else found.push({ text, hint: '', command: ddb('doctor') });
   }
@@ -77,10 +120,12 @@ export function Cluster() {
   const status = useSignal(cluster);
   if (!status) return html`<${Title} of="Cluster" />`;
   const { tone, head, text } = verdict(status);
+  const down = downShards(status);
   return html`
     <header class=${`verdict ${tone}`}>
       <${Title} of="Cluster">${head}</${Title}>
       <p>${text}</p>
+      ${down.length > 0 && html`<${AffectedTables} shards=${down} />`}
     </header>
     <${Troubles} troubles=${troubles(status)} />
     ${status.shard !== undefined && html`<${Shards} />`}

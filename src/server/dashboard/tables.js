@@ -67,7 +67,7 @@ export function Tables() {
       <tbody>${tables.map((table) => html`<tr key=${table.name}>
         <th scope="row"><a href=${link(['tables', table.name])}>${table.name}</a></th>
         <td class="number">${count(table.rows)}</td>
-        <td class="number">${size(total(table))}</td>
+        <td class="number">${size(table.rows === null ? null : total(table))}</td>
         ${all[0].shards && html`<td>${table.shards?.join(', ')}</td>`}
         <td class="soft rest">${table.columns.map((column) => column.name).join(', ')}</td>
         <td class="act"><button type="button" class="plain" aria-label=${`Drop ${table.name}`} onClick=${() => doom(table)}>✕</button></td>

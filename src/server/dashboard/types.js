@@ -9,6 +9,7 @@
  * @property {boolean} up
  * @property {boolean} healthy
  * @property {string | null} role
+ * @property {string} [member]
  * @property {number | null} revision
  * @property {number | null} lag
  * @property {string | null} version
@@ -37,6 +38,7 @@
  * @property {number | null} tolerates
  * @property {Alarm[]} alarms
  * @property {number} [shard]
+ * @property {Shard[]} [shards]
  * @property {NodeStatus[]} [other_nodes]
  */
 
