@@ -79,6 +79,12 @@ fn without_row_id(line: &str) -> &str {
     line.strip_prefix("{\"row_id\":").and_then(|rest| rest.split_once(',')).map_or(line, |(_, columns)| columns)
 }
 
+async fn assert_upgrades(cluster: &Cluster) {
+    assert_eq!(cluster.get(1, "/v1/upgrade").await.json["edition"], 3);
+    cluster.type_in("wait --for nodes=all --timeout 60s", 0);
+    assert!(cluster.type_in("upgrade finish --yes", 0).contains("uses edition 4"));
+}
+
 #[tokio::test]
 async fn three_killed_nodes_open_whole() {
     let fixture = Fixture::new("0.3");
@@ -94,6 +100,8 @@ async fn three_killed_nodes_open_whole() {
     fixture.assert_retry_gets_stored_answer(&cluster).await;
     fixture.assert_rules(&cluster);
     cluster.post(2, "/v1/login", json!({"user": "sara", "password": "a kept password"})).await.expect(200);
+    assert_upgrades(&cluster).await;
+    fixture.assert_retry_gets_stored_answer(&cluster).await;
     cluster.verify().await;
 }
 
@@ -118,6 +126,7 @@ async fn three_killed_shards_open_whole() {
     }
     fixture.assert_retry_gets_stored_answer(&shards[0]).await;
     fixture.assert_rules(&shards[0]);
+    assert_upgrades(&shards[0]).await;
     shards[0].verify().await;
 }
 

@@ -255,8 +255,7 @@ fn a_shard_that_was_given_up_takes_no_write_when_it_starts_again() {
 }
 
 #[test]
-#[cfg(feature = "next-edition")]
-#[ignore = "make upgrade-next runs it"]
+#[ignore = "slow"]
 fn an_upgrade_checks_all_shards_before_it_raises_any() {
     play_seed(1, NODES, |scene| {
         let (new, old) = (ddb::model::NEWEST_EDITION, ddb::model::NEWEST_EDITION - 1);
@@ -276,10 +275,12 @@ fn an_upgrade_checks_all_shards_before_it_raises_any() {
         };
         let refused = send(scene, 5, "POST", "/v1/upgrade");
         assert!(refused.code() == "needs_upgrade" && refused.to_string().contains("node 203"), "{refused}");
+        #[cfg(feature = "next-edition")]
         assert_eq!(send(scene, 1, "POST", "/v1/tables/a/truncate").code(), "needs_upgrade");
         renew(scene, NODES);
         let finished = send(scene, 5, "POST", "/v1/upgrade").json;
         assert_eq!((&finished["edition"], finished["nodes"].as_array().map(Vec::len)), (&json!(new), Some(9)));
+        #[cfg(feature = "next-edition")]
         for table in TABLES {
             assert_eq!(send(scene, 1, "POST", &format!("/v1/tables/{table}/truncate")).status, 200);
         }

@@ -5,13 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use ddb::model::{NEWEST_EDITION, THIRD_EDITION};
+use ddb::model::NEWEST_EDITION;
 use serde_json::json;
 
-use super::harness::{Cluster, ddb, eventually, remark};
-use super::mixture::{ask, before, cluster_of, old_cluster, release, start, stop, verify, wait_for_all};
+use super::harness::{Cluster, ddb, eventually};
+use super::mixture::{ask, before, cluster_of, old_cluster, start, stop, verify, wait_for_all};
 use super::refusals::Refusals;
-use super::workload::Release;
 
 /// Runs `ddb upgrade …`; returns stdout and stderr together.
 #[track_caller]
@@ -59,20 +58,10 @@ pub(crate) async fn goes_on(cluster: &Cluster, id: u64) {
     }
 }
 
-/// The program of the earlier release, unless it knows the newest edition: then there is no upgrade to finish.
-fn of_an_earlier_edition() -> Option<PathBuf> {
-    let program = before();
-    if release(&program) == Release::V0_3 && NEWEST_EDITION == THIRD_EDITION {
-        remark("not run: finishing an upgrade from release 0.3 (this program has no later edition)");
-        return None;
-    }
-    Some(program)
-}
-
 #[tokio::test]
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn the_edition_is_raised_once_every_node_knows_it() {
-    let (Some(old), new) = (of_an_earlier_edition(), ddb()) else { return };
+    let (old, new) = (before(), ddb());
     let mut cluster = old_cluster(1, json!({"snapshot_entries": 50})).await;
     let mut refusals = Refusals::prepare(&cluster).await;
     refusals.ask(&cluster, 1).await;
@@ -128,7 +117,7 @@ async fn the_edition_is_raised_once_every_node_knows_it() {
 #[tokio::test]
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn a_silent_node_is_named_and_refused_until_it_has_the_new_program() {
-    let (Some(old), new) = (of_an_earlier_edition(), ddb()) else { return };
+    let (old, new) = (before(), ddb());
     let mut cluster = cluster_of([&new, &new, &old], 1, json!({"snapshot_entries": 20})).await;
     let mut refusals = Refusals::prepare(&cluster).await;
     refusals.ask(&cluster, 3).await;

@@ -12,6 +12,8 @@ mod check;
 #[path = "../chaos/clients.rs"]
 mod clients;
 mod commands;
+#[path = "../harness/feed.rs"]
+mod feed;
 mod finish;
 #[path = "../harness/mod.rs"]
 mod harness;
@@ -19,6 +21,7 @@ mod lost_writes;
 mod mixture;
 mod next;
 mod refusals;
+mod shards;
 mod snapshots;
 #[path = "../workload/mod.rs"]
 mod workload;

@@ -62,7 +62,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     context.note(&last_backup(&known, version.time_ms));
     context.confirm("finish the upgrade, after which no node can go back to its old release", yes)?;
     let upgrade = context.client_for(FINISH_TIMEOUT)?.finish_upgrade(&without).await?;
-    context.warn(UPGRADE_CLIENTS);
+    // Edition 4 adds nothing to tables or backups.
+    if known.edition < ddb_model::THIRD_EDITION {
+        context.warn(UPGRADE_CLIENTS);
+    }
     let sentence = format!("the cluster uses edition {}", upgrade.edition);
     context.done(
         &View::single(&["edition"], vec![number(u64::from(upgrade.edition))])
