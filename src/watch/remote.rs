@@ -19,7 +19,7 @@ use ddb_model::{Actor, Failure, Level, Need, Requester, ShardMap, Table, TableRi
 use ddb_mutants::{Mutant, on};
 use ddb_replication::{Group, ReadWant};
 use ddb_shards::{Call, Chunks, Raise, Shards, calls, is_batch_of, serve, serve_batch};
-use ddb_store::{View, decode_schema, encode_schema};
+use ddb_store::{StoreError, View, decode_schema, encode_schema};
 
 /// How long a shard waits for a new revision before it answers.
 pub(super) const LONG_POLL: Duration = Duration::from_secs(1);
@@ -187,34 +187,38 @@ pub(super) async fn read(
         let has_news =
             layout_in(&view, &call.selection) > call.layout || final_revision(&view, &call.selection) > call.after;
         if has_news || group.is_ending() || timeout_at(until, group.applied_beyond(view.revision())).await.is_err() {
-            return read_view(feeds, view, call).await;
+            let _encoder = feeds.memory.encoders.acquire().await;
+            return group.read_blocking(move || read_view(&view, call)).await?;
         }
     }
 }
 
-/// Answers the reads that have waited longest first. Equal ones are encoded once.
-async fn read_batch(
-    shards: &Shards,
-    feeds: &Feeds,
-    calls: Vec<(ReadReady, Instant)>,
-) -> Result<Vec<Result<Option<Changes>, Failure>>, Failure> {
+type BatchReplies = Vec<Result<Option<Changes>, Failure>>;
+
+async fn read_batch(shards: &Shards, feeds: &Feeds, calls: Vec<(ReadReady, Instant)>) -> Result<BatchReplies, Failure> {
     if let Some((to, deadline)) = calls.iter().map(|(call, deadline)| (call.read.raise_to, *deadline)).max()
         && feeds.group.local().revision() < to
     {
         shards.raise(to, deadline).await?;
     }
-    let (view, until) = (feeds.group.local(), Instant::now() + BATCH_TIME);
+    let (_encoder, view) = (feeds.memory.encoders.acquire().await, feeds.group.local());
+    feeds.group.read_blocking(move || encode_batch(&view, calls)).await
+}
+
+/// Answers the reads that have waited longest first. Equal ones are encoded once.
+fn encode_batch(view: &View, calls: Vec<(ReadReady, Instant)>) -> Result<BatchReplies, StoreError> {
+    let until = Instant::now() + BATCH_TIME;
     let (mut replies, mut encoded, mut bytes) = (vec![Ok(None); calls.len()], BTreeMap::new(), 0);
     let mut calls: Vec<_> = calls.into_iter().enumerate().collect();
     calls.sort_by_key(|(_, (_, deadline))| *deadline);
     for (index, (ReadReady { read }, _)) in calls {
-        let key = postcard::to_stdvec(&read).map_err(|error| Failure::internal(error.to_string()))?;
-        let reply = match encoded.entry(key) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(read_view(feeds, view.clone(), read).await),
+        let reply = match postcard::to_stdvec(&read).map(|key| encoded.entry(key)) {
+            Ok(Entry::Occupied(known)) => Result::clone(known.get()),
+            Ok(Entry::Vacant(new)) => new.insert(read_view(view, read)?).clone(),
+            Err(error) => Err(Failure::internal(error.to_string())),
         };
         bytes += reply.iter().flat_map(|changes| &changes.lines).map(|(_, line)| line.len()).sum::<usize>();
-        replies[index] = reply.clone().map(Some);
+        replies[index] = reply.map(Some);
         if bytes >= scaled(BATCH_BYTES) || Instant::now() >= until {
             break;
         }
@@ -222,37 +226,34 @@ async fn read_batch(
     Ok(replies)
 }
 
-async fn read_view(Feeds { group, memory, .. }: &Feeds, view: View, call: ReadChanges) -> Result<Changes, Failure> {
-    let ReadChanges { mut selection, anchor, after, layout: known, reader, max_bytes, .. } = call;
-    let layout = layout_in(&view, &selection);
-    if layout > known {
-        return Ok(Changes { layout, through: after, ..Changes::default() });
+fn read_view(view: &View, call: ReadChanges) -> Result<Result<Changes, Failure>, StoreError> {
+    let ReadChanges { mut selection, anchor, after, layout, reader, max_bytes, .. } = call;
+    let none = Changes { layout: layout_in(view, &selection), through: after, ..Changes::default() };
+    if none.layout > layout {
+        return Ok(Ok(none));
     }
-    if let Some(table) = anchor.as_deref().map(decode_schema).transpose().map_err(unreadable)? {
-        let id = view.shard().map_or(table.id, |local| local.local_id(table.id));
-        selection.anchor = Some(Arc::new(with_id(&table, id)));
-    }
-    let seen = reader.map(|actor| view.clone().seen_by(&Requester { actor, trial: None })).transpose()?;
-    let encode = move || {
-        let none = Changes { layout, through: after, ..Changes::default() };
-        if let Some(seen) = seen
-            && let Some(oldest) = seen.unreadable_through(after, |table| selection.has(table))?
-        {
-            return Ok(Changes { end: Some(compacted(after, oldest)), ..none });
-        }
-        let (upto, is_left_out, mut ends) =
-            (final_revision(&view, &selection), is_left_out(&view, &selection), Vec::new());
-        let piece = encode_changes(&view, &Arc::new(selection), after..upto, u64::MAX, |revision, end| {
-            ends.push((revision, end))
-        })?;
-        if piece.lines.len() > max_bytes && !is_left_out {
-            return Ok(Changes { needed_bytes: piece.lines.len(), ..none });
-        }
-        let mut start = 0;
-        let line = |(revision, end)| (revision, piece.lines.slice(std::mem::replace(&mut start, end)..end));
-        ends.retain(|_| !is_left_out);
-        Ok(Changes { through: piece.through, lines: ends.into_iter().map(line).collect(), end: piece.end, ..none })
+    // A bad anchor is the caller's error, and no damage of this store.
+    let anchor = anchor.as_deref().map(decode_schema).transpose().map_err(unreadable);
+    let seen = reader.map(|actor| view.clone().seen_by(&Requester { actor, trial: None })).transpose();
+    let (anchor, seen) = match (anchor, seen) {
+        (Ok(anchor), Ok(seen)) => (anchor, seen),
+        (Err(failure), _) | (_, Err(failure)) => return Ok(Err(failure)),
     };
-    let _encoder = memory.encoders.acquire().await;
-    group.read_blocking(encode).await
+    let local_id = |table: &Table| view.shard().map_or(table.id, |local| local.local_id(table.id));
+    selection.anchor = anchor.map(|table| Arc::new(with_id(&table, local_id(&table))));
+    if let Some(seen) = seen
+        && let Some(oldest) = seen.unreadable_through(after, |table| selection.has(table))?
+    {
+        return Ok(Ok(Changes { end: Some(compacted(after, oldest)), ..none }));
+    }
+    let (upto, is_left_out, mut ends) = (final_revision(view, &selection), is_left_out(view, &selection), Vec::new());
+    let piece =
+        encode_changes(view, &Arc::new(selection), after..upto, u64::MAX, |revision, end| ends.push((revision, end)))?;
+    if piece.lines.len() > max_bytes && !is_left_out {
+        return Ok(Ok(Changes { needed_bytes: piece.lines.len(), ..none }));
+    }
+    let mut start = 0;
+    let line = |(revision, end)| (revision, piece.lines.slice(std::mem::replace(&mut start, end)..end));
+    ends.retain(|_| !is_left_out);
+    Ok(Ok(Changes { through: piece.through, lines: ends.into_iter().map(line).collect(), end: piece.end, ..none }))
 }
