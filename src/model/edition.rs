@@ -5,7 +5,7 @@
 //! applied. A cluster uses one edition, which `Write::RaiseEdition` raises; docs/developing.md describes how to add a
 //! rule.
 
-use super::{Alteration, Cell, Change, ColumnSpec, OnConflict, Operation, RestoreStep, Write};
+use super::{Alteration, Cell, Change, ColumnSpec, OnConflict, Operation, RestoreStep, ShardStep, Write};
 
 /// The edition of release 0.1.
 pub const FIRST_EDITION: u32 = 1;
@@ -104,6 +104,7 @@ impl Write {
             | Write::LimitHistory(_)
             | Write::Expire { .. }
             | Write::ReserveIds { .. } => SECOND_EDITION,
+            Write::Shard(ShardStep::AdoptWithId(..) | ShardStep::Sync { .. }) => FOURTH_EDITION,
             Write::Revert { .. } | Write::AppendRows { .. } | Write::Define(_) | Write::Step(_) | Write::Shard(_) => {
                 THIRD_EDITION
             }

@@ -123,7 +123,7 @@ pub use shard_map::{
 pub use shard_status::{MoveStatus, ShardList, ShardStatus};
 pub use shard_step::{
     CatalogUpdate, CopiedAnswer, CopyPosition, DefineAction, MapChange, MoveStep, Piece, RecoveredShard, ShardCatalog,
-    ShardStep, TablePiece,
+    ShardStep, SyncPoint, TablePiece,
 };
 pub use sql::{SqlColumn, SqlParams, SqlQuery};
 pub use thresholds::Thresholds;

@@ -37,6 +37,32 @@ pub enum ShardStep {
     },
     /// Makes a main that was recovered go on without the catalog of a shard, which is then lost.
     GiveUp(ShardId),
+    /// As `Adopt`, and stores the id of that version of the catalog.
+    #[doc(hidden)]
+    AdoptWithId(Box<CatalogUpdate>, u64),
+    /// Stores the next sync point of a shard: first in that shard, then in main. It takes no revision.
+    #[doc(hidden)]
+    Sync {
+        /// The shard, which is not main.
+        shard: ShardId,
+        /// The point. Its number must follow that of the last one.
+        point: SyncPoint,
+    },
+}
+
+/// A position in a shard's log that both it and main store. If one of them lacks it later, that one was rolled back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyncPoint {
+    /// The hash of the ids of both groups. A recovery of either changes it, and the numbers begin again.
+    pub pair_id: u64,
+    /// It counts from 1.
+    pub number: u64,
+    /// A random id, as two histories can reach the same number.
+    pub id: u64,
+    /// The revision of the shard.
+    pub revision: u64,
+    /// The version of its catalog.
+    pub catalog_version: u64,
 }
 
 /// What a shard has after a recovery.

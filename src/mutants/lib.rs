@@ -129,13 +129,21 @@ pub enum Mutant {
     ConfirmEarly,
     /// A node confirms its part of a snapshot by its own state.
     ConfirmWithoutQuorum,
+    /// Catalogs are compared by their versions alone.
+    CatalogIdIgnored,
+    /// Shards do not compare their sync points.
+    SyncPointIgnored,
+    /// The only node of a shard serves at a new address without asking at its old one.
+    ShardCopyServes,
+    /// A node without a catalog ignores the calls of other shards.
+    StrayCallIgnored,
     /// A merged feed does not wait for its slowest shard.
     MergeDoesNotWait,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 62] = [
+    pub const ALL: [(&str, Mutant); 66] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -197,6 +205,10 @@ impl Mutant {
         ("batch-answers-stay", Mutant::BatchAnswersStay),
         ("new-id-routed-at-random", Mutant::NewIdRoutedAtRandom),
         ("joined-after-begin", Mutant::JoinedAfterBegin),
+        ("catalog-id-ignored", Mutant::CatalogIdIgnored),
+        ("sync-point-ignored", Mutant::SyncPointIgnored),
+        ("shard-copy-serves", Mutant::ShardCopyServes),
+        ("stray-call-ignored", Mutant::StrayCallIgnored),
         ("merge-does-not-wait", Mutant::MergeDoesNotWait),
     ];
 }

@@ -118,6 +118,12 @@ pub enum DirectoryError {
         /// The file that records this.
         file: PathBuf,
     },
+    /// The same for a node of a shard, which cannot be forked: the reason, and the file that records it.
+    #[doc(hidden)]
+    #[error(
+        "{0}; if the node has really moved, delete {1}. To copy a cluster with shards, restore a backup into a new one"
+    )]
+    ShardCopy(String, PathBuf),
 }
 
 /// An open, locked data directory.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::alarms::Cause;
 use super::group::Group;
 use super::group_state::GroupState;
+use ddb_model::OTHER_CLUSTER;
 
 /// The kind of an external alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,13 +28,19 @@ pub enum AlarmCode {
     ShardLost,
     /// A move of tables makes no progress.
     MoveStalled,
+    /// A shard serves from an older copy of its data.
+    ShardRolledBack,
+    /// This shard has stopped serving, as its data is an older copy that has missed changes of the catalog.
+    ShardFenced,
+    /// Other shards take this node for a part of their cluster, whose catalog it lacks.
+    OtherCluster,
     /// An alarm of a later release.
     #[serde(other)]
     Other,
 }
 
 impl AlarmCode {
-    fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             AlarmCode::CertExpires => "cert_expires",
             AlarmCode::ShardNotAdded => "shard_not_added",
@@ -41,6 +48,9 @@ impl AlarmCode {
             AlarmCode::ShardUnreachable => "shard_unreachable",
             AlarmCode::ShardLost => "shard_lost",
             AlarmCode::MoveStalled => "move_stalled",
+            AlarmCode::ShardRolledBack => "shard_rolled_back",
+            AlarmCode::ShardFenced => "shard_fenced",
+            AlarmCode::OtherCluster => OTHER_CLUSTER,
             AlarmCode::Other => "other",
         }
     }
@@ -75,18 +85,30 @@ impl ExternalAlarms {
 }
 
 impl GroupState {
+    /// This node's alarm that other shards call it, although it has no catalog.
+    pub(crate) fn shard_claim(&self) -> Option<AlarmReport> {
+        let (_, report) = self.alarms.external.get(self.id).into_iter().find(|own| own.0 == AlarmCode::OtherCluster)?;
+        self.store.view().shard().is_none().then_some(report)
+    }
+
     /// The external alarms of this node and of these peers.
     pub(crate) fn external_causes(&self, peers: impl Iterator<Item = u64>) -> impl Iterator<Item = Cause> {
         // Reports lag a little, and the status right after `ddb shard add` must be clean.
         let is_added = self.store.view().shard().is_some();
         let reports = [self.id].into_iter().chain(peers).flat_map(|node| self.alarms.external.get(node));
         reports
-            .filter(move |(code, _)| !(is_added && *code == AlarmCode::ShardNotAdded))
+            .filter(move |(code, _)| !(is_added && matches!(code, AlarmCode::ShardNotAdded | AlarmCode::OtherCluster)))
             .map(|(code, report)| Cause::new(code.as_str(), report.node, report.message, report.hint))
     }
 }
 
 impl Group {
+    /// This node's alarm that other shards call it, although it has no catalog.
+    #[doc(hidden)]
+    pub fn shard_claim(&self) -> Option<AlarmReport> {
+        self.core.shard_claim()
+    }
+
     /// Replaces this node's alarms of one kind, and logs those that begin or end.
     #[doc(hidden)]
     pub fn report_alarms(&self, code: AlarmCode, reports: &[AlarmReport]) {

@@ -62,6 +62,9 @@ pub struct Recovery {
     /// Whether a recovery in place has already made this node the only member, and is not complete.
     #[doc(hidden)]
     pub is_interrupted: bool,
+    /// Whether the node is in a cluster with shards.
+    #[doc(hidden)]
+    pub is_sharded: bool,
     config: Config,
     id: u64,
     fork: Option<String>,
@@ -109,6 +112,7 @@ impl Recovery {
             voters: list.membership().get_joint_config().iter().map(nodes).collect(),
             members: addresses(list),
             is_interrupted: path.join(MARKER).exists() && is_only_member(list, id),
+            is_sharded: store.view().shard().is_some(),
             config: config.clone(),
             id,
             fork: fork.map(String::from),

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::external_alarms::AlarmReports;
+use super::external_alarms::{AlarmCode, AlarmReports};
 use super::group::Group;
 use super::group_state::GroupState;
 use super::health::progress::mark_stalled;
@@ -128,7 +128,8 @@ impl Group {
         problems.extend(leader.and_then(|leader| core.deputy_problem(leader)));
         problems.extend(core.disk_space.problems(&nodes));
         let alarms = core.alarms();
-        problems.extend(alarms.iter().filter(|alarm| alarm.code == REPLICAS_DIFFER).map(|alarm| alarm.message.clone()));
+        let is_problem = |code: &str| [REPLICAS_DIFFER, AlarmCode::ShardRolledBack.as_str()].contains(&code);
+        problems.extend(alarms.iter().filter(|alarm| is_problem(&alarm.code)).map(|alarm| alarm.message.clone()));
         ClusterStatus {
             cluster: core.config.cluster.clone(),
             node: core.id,

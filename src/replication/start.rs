@@ -24,7 +24,6 @@ use super::group::Group;
 use super::group_state::{GroupState, Health, MOST_FORWARDED, OwnRaft};
 use super::health::monitor::Findings;
 use super::log::LogStore;
-use super::peer::copies::check_not_copy;
 use super::peer::dial::Dialer;
 use super::peer::handshake::Knows;
 use super::peer::network::{Factory, Network};
@@ -96,7 +95,6 @@ impl Group {
     #[crate::boxed]
     pub async fn start_in(world: World, config: Config, id: u64) -> Result<Group, StartError> {
         let directory = Arc::new(Directory::open(&world, &config.data_dir, &config.cluster, id)?);
-        check_not_copy(&directory, id)?;
         let opening = directory.clone();
         let (store, mut log) =
             spawn_blocking(move || open_files(&opening)).await.map_err(|e| StartError::Raft(e.to_string()))??;
@@ -121,6 +119,7 @@ impl Group {
         let dialer = Dialer::new(peers, &config.cluster, disk, directory.clone(), addresses, lease, knows);
         dialer.set_id(disk);
         joined.iter().for_each(|(_, cluster)| dialer.book.set_cluster(cluster));
+        dialer.check_not_copy(config.shard, store.view(), log.clone()).await?;
         let dialer = Arc::new(dialer);
         let network = Arc::new(Network::new(dialer.clone(), lease * 2));
         let (hashes, differences) = (ReplicaHashes::default(), Differences::load(&directory, disk, !waits)?);

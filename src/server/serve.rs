@@ -50,9 +50,9 @@ impl ServeError {
         match self {
             ServeError::Config(_)
             | ServeError::Removed(_)
-            | ServeError::Start(StartError::Directory(DirectoryError::Foreign { .. } | DirectoryError::Copy { .. })) => {
-                true
-            }
+            | ServeError::Start(StartError::Directory(
+                DirectoryError::Foreign { .. } | DirectoryError::Copy { .. } | DirectoryError::ShardCopy(..),
+            )) => true,
             ServeError::Start(error) => error.is_newer(),
             ServeError::Listen(_, error) => error.kind() == std::io::ErrorKind::InvalidInput,
             _ => false,

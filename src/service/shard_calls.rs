@@ -20,6 +20,7 @@ impl Session {
     /// `forbidden`; with `is_required` also if it comes from a client.
     #[doc(hidden)]
     pub fn admit_shard(&mut self, header: Option<&[u8]>, has_key: bool, is_required: bool) -> Result<(), Failure> {
+        self.service.shards.record_stray_call(header.filter(|_| is_required), has_key);
         self.caller = self.service.shards.admit(header.filter(|_| self.is_sharded()), has_key)?;
         match self.caller {
             Some(caller) => self.origin = caller.origin,
@@ -37,10 +38,10 @@ impl Session {
         if self.service.shards.has_fetched() { Ok(()) } else { self.service.shards.fetch_once().await }
     }
 
-    /// Why this node's shard serves nothing after a recovery.
+    /// Why this node's shard serves nothing after a recovery, a rollback, or a start with empty directories.
     #[doc(hidden)]
     pub fn recovery_failure(&self) -> Option<Failure> {
-        self.service.shards.recovery_failure()
+        self.service.shards.recovery_failure().or_else(|| self.service.shards.emptied_failure())
     }
 
     /// Why this node's shard serves nothing: it was recovered, or has not been added.

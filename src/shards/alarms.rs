@@ -54,19 +54,24 @@ impl Shards {
         };
         let text = |failure: Failure| (failure.message, failure.hint.unwrap_or_default());
         while !self.group.is_stopping() {
+            report(AlarmCode::OtherCluster, self.stray_call_alarm(Instant::now() + GRACE_PERIOD).await);
             let local = self.local();
             // A node that has not caught up cannot tell whether its shard was added.
             let may_wait =
                 local.is_none() && self.id() != MAIN && self.read(Instant::now() + GRACE_PERIOD).await.is_ok();
             report(AlarmCode::ShardNotAdded, self.added().err().filter(|_| may_wait).map(text));
             let recovered_as = local.as_ref().and_then(|local| local.recovered_as.as_deref());
-            let recovery = self.recovery_failure().filter(|_| recovered_as != Some(ROLLED_BACK));
-            report(AlarmCode::ShardRecovering, recovery.map(text));
+            let failure = recovered_as.and_then(|_| self.recovery_failure()).map(text);
+            let (fenced, recovering) =
+                if recovered_as == Some(ROLLED_BACK) { (failure, None) } else { (None, failure) };
+            report(AlarmCode::ShardFenced, fenced);
+            report(AlarmCode::ShardRecovering, recovering);
 
             let map =
                 local.as_ref().filter(|_| recovered_as.is_none() && self.group.is_leader()).map(|local| &local.map);
             self.group.report_alarms(AlarmCode::ShardUnreachable, &self.outages.alarms(self.id(), map));
             let map = map.filter(|_| self.id() == MAIN);
+            self.group.report_alarms(AlarmCode::ShardRolledBack, &self.rollback_alarms(map));
             report(AlarmCode::ShardLost, map.and_then(lost_tables));
             if map.and_then(|_| self.move_status()?.problem).is_none() {
                 last_progress = Instant::now();

@@ -12,8 +12,10 @@ use super::call::{
     FollowMain, GetProgress, GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Propose, Pull,
     Raise, ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, encode_reply, serve,
 };
+use super::catalog_ids::Trailing;
 use super::link::{PING, Pong, lock};
 use super::node::Shards;
+use super::sync_points::ExchangeSyncPoints;
 use ddb_model::{Code, Distribution, Failure, MAIN, NodeStatus, Refusal, ShardStep, move_restore, placement_key};
 use ddb_replication::blocking::read_error;
 use ddb_store::View;
@@ -45,13 +47,10 @@ impl Shards {
             }
             Introduce::NAME => serve(body, |Introduce {}| self.introduce()).await,
             Poll::NAME => serve(body, |poll| self.report(poll, deadline)).await,
-            Adopt::NAME => serve(body, |Adopt { shard, catalog }| self.adopt(shard, catalog, deadline)).await,
-            Fetch::NAME => {
-                let is_newer = |view: &View, known| view.shard().is_some_and(|local| local.map.version > known);
-                let fetch =
-                    async |Fetch { known }| Ok(Some(self.read(deadline).await?).filter(|view| is_newer(view, known)));
-                serve(body, async |call: Fetch| fetch(call).await.map(|view| view.as_ref().map(View::shard_catalog)))
-                    .await
+            Adopt::NAME => serve(body, |Adopt { shard, offer }| self.adopt(shard, offer, deadline)).await,
+            Fetch::NAME => serve(body, |call| self.answer_fetch(call, deadline)).await,
+            ExchangeSyncPoints::NAME => {
+                serve(body, |ExchangeSyncPoints { recorded }| self.answer_sync(recorded, deadline)).await
             }
             Raise::NAME => serve(body, |Raise { to }| self.raise(to, deadline)).await,
             Propose::NAME => serve(body, |call| self.propose_for(call, deadline)).await,
@@ -102,7 +101,7 @@ impl Shards {
                 serve(body, async |AskNodes { question }| Ok(group.ask_all(&question, ASK_TIMEOUT).await)).await
             }
             FollowMain::NAME => serve(body, |call| self.follow_main(call, deadline)).await,
-            Rejoin::NAME => serve(body, |Rejoin { recovered }| self.take_back(recovered, deadline)).await,
+            Rejoin::NAME => serve(body, |call| self.take_back(call, deadline)).await,
             GetUpgrade::NAME => {
                 serve(body, async |GetUpgrade {}| Ok((group.local().edition(), json(&group.status().await.nodes)?)))
                     .await
@@ -158,6 +157,7 @@ impl Shards {
             // A follower may not know the latest members.
             nodes: self.group.shard_nodes().filter(|_| self.group.is_leader()),
             vacant: vacant(&view, placed.collect()),
+            catalog_id: Trailing(self.stamp(&view)?.id),
         })
     }
 

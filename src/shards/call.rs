@@ -1,5 +1,5 @@
 //! The calls between shards. A call is a `POST /peer/shard` with a name, and its request and reply in postcard. Each may
-//! be repeated. They are a part of protocol 5, so a new form needs a new name.
+//! be repeated. They are a part of protocol 5, so a new form needs a new name, or a `Trailing` field.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::catalog_ids::{CatalogOffer, CatalogStamp, Trailing};
 use super::link::Node;
 use ddb_model::{
     Actor, Applied, Code, CopyPosition, DefineAction, Distribution, Failure, IdempotencyKey, MoveStatus, Piece,
@@ -44,9 +45,9 @@ calls! {
     /// Main's leader asks how far a shard is, and tells it the highest revision of all.
     pub(crate) Poll = "poll" { highest: u64, lists_vacant: bool } -> Report;
     /// Makes a shard adopt a catalog, unless it has that version or a later one.
-    pub(crate) Adopt = "adopt" { shard: ShardId, catalog: ShardCatalog } -> ();
+    pub(crate) Adopt = "adopt" { shard: ShardId, offer: CatalogOffer } -> ();
     /// Asks main for its catalog, if that is newer.
-    pub(crate) Fetch = "fetch" { known: u64 } -> Option<ShardCatalog>;
+    pub(crate) Fetch = "fetch" { known: u64, known_id: Trailing<u64> } -> Option<CatalogOffer>;
     /// Makes a shard skip to a revision unless it is there; it replies with its revision, as of a default read.
     pub Raise = "raise" { to: u64 } -> u64;
     /// Proposes a write.
@@ -83,10 +84,10 @@ calls! {
     pub Verify = "verify" {} -> String;
     /// Asks all nodes of a shard a question about themselves.
     pub AskNodes = "ask" { question: String } -> Vec<String>;
-    /// Makes a shard follow a main that was recovered; it replies with its catalog.
-    pub(crate) FollowMain = "follow-main" { nodes: ShardNodes, former_ids: BTreeSet<String> } -> Option<ShardCatalog>;
+    /// Makes a shard follow a main that was recovered; it replies with its catalog and the id of that.
+    pub(crate) FollowMain = "follow-main" { nodes: ShardNodes, former_ids: BTreeSet<String> } -> Option<(ShardCatalog, Trailing<u64>)>;
     /// Asks main to take a recovered shard back; it replies with its catalog.
-    pub(crate) Rejoin = "rejoin" { recovered: RecoveredShard } -> ShardCatalog;
+    pub(crate) Rejoin = "rejoin" { recovered: RecoveredShard, stamp: Trailing<CatalogStamp> } -> CatalogOffer;
     /// Asks for the edition of a shard, and the JSON of the status of its nodes.
     pub GetUpgrade = "upgrade" {} -> (u32, String);
     /// Switches a shard to the newest edition that its nodes know.
@@ -116,6 +117,7 @@ pub(crate) struct Report {
     pub(crate) nodes: Option<ShardNodes>,
     /// Its names without tables, if they were asked for.
     pub(crate) vacant: Vec<String>,
+    pub(crate) catalog_id: Trailing<u64>,
 }
 
 /// A table or view.

@@ -8,11 +8,13 @@ use futures::future::join_all;
 use tokio::time::{Instant, timeout_at};
 
 use super::call::{Adopt, Fetch, Raise};
+use super::catalog_ids::{CatalogOffer, CatalogStamp, Trailing};
 use super::link::lock;
 use super::node::{Shards, late, no_shard};
 use super::rollback::has_missed_move;
-use ddb_model::{Code, Failure, MAIN, ShardCatalog, ShardId, ShardStep};
+use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, ShardId, ShardStep};
 use ddb_mutants::{Mutant, on};
+use ddb_store::View;
 
 /// How often an adoption is tried while others come in between.
 const ADOPT_ATTEMPTS: u32 = 5;
@@ -25,13 +27,18 @@ const REVISION_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Shards {
     /// Makes this shard match a catalog, unless it has that version or a later one.
-    pub(super) async fn adopt(&self, shard: ShardId, catalog: ShardCatalog, deadline: Instant) -> Result<(), Failure> {
+    pub(super) async fn adopt(&self, shard: ShardId, offer: CatalogOffer, deadline: Instant) -> Result<(), Failure> {
         if shard != self.id() {
             return Err(Failure::new(Code::NodeUnfit, format!("this node is in shard {}, not {shard}", self.id())));
         }
+        let catalog = &offer.catalog;
         let (_adopting, version, mut attempts) = (self.adopting.lock().await, catalog.map.version, 0);
+        if self.version() == version {
+            self.check_offer(&offer, &self.group.local())?;
+        }
         while self.version() < version || on(Mutant::OlderCatalogAdopted) && attempts == 0 {
             let view = self.read(deadline).await?;
+            self.check_offer(&offer, &view)?;
             if view.shard().is_some_and(|local| has_missed_move(local, &catalog.map)) {
                 return Err(self.fence_rolled_back(deadline).await);
             }
@@ -40,7 +47,11 @@ impl Shards {
             if update.base >= version && !on(Mutant::OlderCatalogAdopted) {
                 break;
             }
-            match self.propose(ShardStep::Adopt(Box::new(update)), deadline).await {
+            let step = match offer.id(version).filter(|_| view.edition() >= FOURTH_EDITION) {
+                Some(id) => ShardStep::AdoptWithId(Box::new(update), id),
+                None => ShardStep::Adopt(Box::new(update)),
+            };
+            match self.propose(step, deadline).await {
                 Err(failure) if failure.code == Code::Conflict && attempts < ADOPT_ATTEMPTS => {}
                 adopted => {
                     adopted?;
@@ -50,6 +61,36 @@ impl Shards {
             }
         }
         Ok(())
+    }
+
+    /// Refuses a catalog that does not descend from this shard's. Main learns the reason from the next report.
+    fn check_offer(&self, offer: &CatalogOffer, view: &View) -> Result<(), Failure> {
+        if !offer.conflicts_with(self.stamp(view)?) {
+            return Ok(());
+        }
+        let message = format!("the catalog of shard 0 does not continue that of shard {}", self.id());
+        Err(Failure::new(Code::NoLeader, message).hint("shard 0 may run on an older copy of its data; see ddb status"))
+    }
+
+    /// Main's catalog, if that is newer than this node's.
+    async fn fetch(&self, deadline: Instant) -> Result<Option<CatalogOffer>, Failure> {
+        let view = self.group.local();
+        let CatalogStamp { version, id } = self.stamp(&view)?;
+        let offer = self.call(MAIN, &Fetch { known: version, known_id: Trailing(id) }, deadline).await?;
+        offer.map(|offer| self.check_offer(&offer, &view).map(|()| offer)).transpose()
+    }
+
+    pub(super) async fn answer_fetch(
+        &self,
+        Fetch { known, known_id }: Fetch,
+        deadline: Instant,
+    ) -> Result<Option<CatalogOffer>, Failure> {
+        // An older copy of main does not poll the shards that were added or have moved since.
+        if known_id.0.is_some() {
+            self.check_not_behind(CatalogStamp { version: known, id: known_id.0 }, deadline).await?;
+        }
+        let view = self.read(deadline).await?;
+        view.shard().filter(|local| local.map.version > known).map(|_| self.offer(&view, known)).transpose()
     }
 
     /// Makes a shard adopt this node's catalog, in main. Those who wait share one call.
@@ -68,13 +109,15 @@ impl Shards {
         if let Some((_, failure)) = failed.as_ref().filter(|(at, own)| *at > asked && own.code == Code::NoLeader) {
             return Err(failure.clone());
         } else if is_behind() {
-            let call = Adopt { shard, catalog: self.group.local().shard_catalog() };
+            let confirmed = self.sync_points(&view, shard)?[1].catalog_version;
+            let known = lock(&self.versions).get(&group).copied().unwrap_or(confirmed);
+            let call = Adopt { shard, offer: self.offer(&self.group.local(), known)? };
             let adopted = self.call(shard, &call, deadline).await;
             *failed = adopted.clone().err().map(|failure| (Instant::now(), failure));
             adopted?;
             let mut versions = lock(&self.versions);
             let known = versions.entry(group).or_default();
-            *known = call.catalog.map.version.max(*known);
+            *known = call.offer.catalog.map.version.max(*known);
         }
         Ok(())
     }
@@ -119,8 +162,8 @@ impl Shards {
             return result.clone();
         }
         let began = Instant::now();
-        let result = match self.call(MAIN, &Fetch { known: self.version() }, deadline).await {
-            Ok(Some(catalog)) => self.adopt(local.id, catalog, deadline).await,
+        let result = match self.fetch(deadline).await {
+            Ok(Some(offer)) => self.adopt(local.id, offer, deadline).await,
             result => result.map(drop),
         };
         // An error also holds for those who came meanwhile, or each would wait twice.
@@ -142,8 +185,8 @@ impl Shards {
             return Ok(());
         };
         let deadline = Instant::now() + FIRST_FETCH_TIMEOUT;
-        if let Ok(Some(catalog)) = self.call(MAIN, &Fetch { known: local.map.version }, deadline).await {
-            self.adopt(local.id, catalog, deadline + FIRST_FETCH_TIMEOUT).await?;
+        if let Ok(Some(offer)) = self.fetch(deadline).await {
+            self.adopt(local.id, offer, deadline + FIRST_FETCH_TIMEOUT).await?;
         }
         self.has_fetched.store(true, Relaxed);
         Ok(())

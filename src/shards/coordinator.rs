@@ -10,10 +10,11 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::call::{Poll, Report};
+use super::catalog_ids::CatalogStamp;
 use super::link::lock;
 use super::node::Shards;
 use super::rollback::ROLLED_BACK;
-use ddb_model::{Actor, Distribution, Failure, MAIN, MapChange, ShardId, ShardNodes};
+use ddb_model::{Actor, Distribution, FOURTH_EDITION, Failure, MAIN, MapChange, ShardId, ShardNodes};
 use ddb_store::LocalShard;
 
 /// How often the shards are polled, and how often a node without shards looks whether it has got some.
@@ -36,6 +37,7 @@ const LAST_WORDS: Duration = Duration::from_secs(1);
 enum Task {
     Poll(ShardId),
     Move(u64),
+    Sync(ShardId),
 }
 
 impl Shards {
@@ -62,7 +64,14 @@ impl Shards {
             let led = local.iter().filter(|local| local.id == MAIN && self.group.is_leader());
             let due: Vec<Task> = led
                 .flat_map(|local| {
-                    local.map.active().map(Task::Poll).chain(local.map.moves.keys().copied().map(Task::Move))
+                    let syncs = self.group.local().edition() >= FOURTH_EDITION;
+                    let others = local.map.active().filter(move |shard| syncs && *shard != MAIN).map(Task::Sync);
+                    local
+                        .map
+                        .active()
+                        .map(Task::Poll)
+                        .chain(local.map.moves.keys().copied().map(Task::Move))
+                        .chain(others)
                 })
                 .collect();
             tasks
@@ -72,6 +81,7 @@ impl Shards {
                 tasks.entry(task).or_insert_with(|| match task {
                     Task::Poll(shard) => tokio::spawn(self.clone().keep_polling(shard, highest.clone())),
                     Task::Move(job) => tokio::spawn(self.clone().drive(job)),
+                    Task::Sync(shard) => tokio::spawn(self.clone().keep_syncing(shard)),
                 });
             }
             let leads_other_shard = local.as_ref().is_some_and(|local| local.id != MAIN && self.group.is_leader());
@@ -112,8 +122,8 @@ impl Shards {
         let report =
             if shard == MAIN { self.report(poll, deadline).await } else { self.call(shard, &poll, deadline).await };
         self.outages.record(shard, report.as_ref().err());
-        let Report { version, revision, nodes, vacant } = report?;
-        self.check_not_behind(version, deadline).await?;
+        let Report { version, revision, nodes, vacant, catalog_id } = report?;
+        self.check_not_behind(CatalogStamp { version, id: catalog_id.0 }, deadline).await?;
         highest.fetch_max(revision, Relaxed);
         let local = self.required()?;
         let Some(stored) = local.map.shards.get(&shard).map(|known| &known.nodes) else { return Ok(vacant) };

@@ -3,6 +3,7 @@
 //! `link` has the connections, `call` the requests between shards, `batched_calls` the frequent ones, and `node` what a node knows and answers. Main's leader
 //! runs `coordinator`: it gives each shard the catalog (`catalog`), and drives moves (`move_tables`). `admin` adds and
 //! removes shards, `define` changes hashed tables, `recovery` brings a recovered one back, and `snapshot` reads several at one instant.
+//! `catalog_ids`, `sync_points`, `rollback` and `stray_calls` notice shards that start on older or empty directories.
 //!
 //! Invariants: a shard serves a name only by its own copy of the map, which apply checks; every step is a conditional
 //! write, so any may be repeated, late or lost; nothing depends on a clock.
@@ -15,6 +16,7 @@ mod answer;
 mod batched_calls;
 mod call;
 mod catalog;
+mod catalog_ids;
 mod catalog_limit;
 mod coordinator;
 mod define;
@@ -26,6 +28,8 @@ mod recovery;
 mod rollback;
 mod shared_snapshot;
 mod snapshot;
+mod stray_calls;
+mod sync_points;
 
 // A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
 use async_recursion::async_recursion as boxed;

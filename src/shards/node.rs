@@ -16,6 +16,7 @@ use super::call::{Call, decode_reply, invalid_call};
 use super::link::{Body, Caller, Connection, Exchange, Freshness, HEADER, Head, Links, Node};
 use super::shared_snapshot::SharedSnapshots;
 use super::snapshot::KeptViews;
+use super::sync_points::Rollback;
 use ddb_model::{
     Actor, Answer, Code, Failure, MAIN, MAX_SHARD, MapChange, Reason, Refusal, Requester, ShardId, ShardNodes,
     ShardState, ShardStep, Write, WriteOutcome,
@@ -64,6 +65,10 @@ pub struct Shards {
     pub(super) last_contact: Mutex<Instant>,
     /// Why the last attempt to come back after a recovery has failed.
     pub(super) rejoin_problem: Mutex<Option<String>>,
+    /// What main's leader has found, by the shard whose sync points do not match.
+    pub(super) rollbacks: Mutex<BTreeMap<ShardId, Rollback>>,
+    /// When another shard last called this node although it has no catalog.
+    pub(super) last_stray_call: Mutex<Option<Instant>>,
 }
 
 /// The error for a number that no shard has.
@@ -96,6 +101,8 @@ impl Shards {
             has_fetched: AtomicBool::new(false),
             last_contact: Mutex::new(Instant::now()),
             rejoin_problem: Mutex::default(),
+            rollbacks: Mutex::default(),
+            last_stray_call: Mutex::default(),
         });
         tokio::spawn(shards.clone().coordinate());
         tokio::spawn(shards.clone().raise_alarms());
@@ -121,7 +128,8 @@ impl Shards {
         self.local().ok_or_else(|| {
             let shard = self.id();
             let failure = Failure::new(Code::NoLeader, format!("shard {shard} has not been added to its cluster"));
-            failure.hint(format!("ddb shard add {shard} ADDRESS, sent to a node of shard 0"))
+            let hint = format!("ddb shard add {shard} ADDRESS, sent to a node of shard 0");
+            self.emptied_failure().unwrap_or(failure.hint(hint))
         })
     }
 

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::call::{FollowMain, Rejoin};
+use super::catalog_ids::{CatalogOffer, CatalogStamp, Trailing};
 use super::link::{Caller, lock};
 use super::node::Shards;
 use super::rollback::{ROLLED_BACK, rolled_back};
@@ -18,13 +19,32 @@ use ddb_model::{
     ShardStep, Write, next_revision,
 };
 use ddb_mutants::{Mutant, on};
-use ddb_store::LocalShard;
+use ddb_store::{LocalShard, View};
 
 /// The timeout of an attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn token_of_main(local: &LocalShard) -> Option<u64> {
     local.map.group_id(MAIN).map(|id| xxh3_64(id.as_bytes()))
+}
+
+/// The catalogs with which a recovered main can go on.
+struct Candidates {
+    own: ShardCatalog,
+    /// Those of other shards, each with whether it has changes that `own` lacks.
+    copies: Vec<(ShardCatalog, bool)>,
+}
+
+impl Candidates {
+    /// An older copy of main may have counted beyond the versions that it has missed, and a shard that lagged may have
+    /// followed it. So the latest placements come first.
+    fn newest(&self) -> &ShardCatalog {
+        // With equal versions, main's last change may never have been committed.
+        let is_superseded =
+            self.copies.iter().any(|(copy, is_unknown)| *is_unknown || copy.map.version >= self.own.map.version);
+        let best = self.copies.iter().max_by_key(|(copy, is_unknown)| (copy.map.layout, *is_unknown, copy.map.version));
+        best.filter(|_| is_superseded && !on(Mutant::RecoveredCatalogTrusted)).map_or(&self.own, |(copy, _)| copy)
+    }
 }
 
 impl Shards {
@@ -75,9 +95,18 @@ impl Shards {
         let nodes = self.group.shard_nodes().ok_or_else(|| Failure::new(Code::NoLeader, "it is still forming"))?;
         let (local, mut recovered) = (view.shard().cloned().unwrap_or_default(), view.recovered_shard(nodes));
         if local.id != MAIN {
-            return self.adopt(local.id, self.call(MAIN, &Rejoin { recovered }, deadline).await?, deadline).await;
+            let offer =
+                self.call(MAIN, &Rejoin { recovered, stamp: Trailing(Some(self.stamp(&view)?)) }, deadline).await?;
+            // This copy may be from before a recovery of main, which has just answered under its former id.
+            if let Some((main, followed)) = offer.catalog.map.shards.get(&MAIN).zip(local.map.group_id(MAIN))
+                && main.nodes.cluster != followed
+            {
+                let (nodes, former_ids) = (main.nodes.clone(), [followed.to_string()].into());
+                self.propose(ShardStep::FollowMain { nodes, former_ids }, deadline).await?;
+            }
+            return self.adopt(local.id, offer, deadline).await;
         }
-        let mut catalog = self.newest_catalog(&local, view.shard_catalog(), &recovered, deadline).await?;
+        let mut catalog = self.newest_catalog(&local, &view, &recovered, deadline).await?;
         let (map, version) = (&mut catalog.map, local.map.version);
         // Main has most names without a table, so it only misses those that were moved here unknown to it.
         let has_arrived = |own: &Placement| own.history_start > local.map.revision && own.job < own.epoch;
@@ -98,33 +127,35 @@ impl Shards {
         map.moves.clear();
         // A shard that was given up may have a higher version than all others, and has to learn of this one.
         (map.version, map.revision) = (revision.max(map.version.max(version) + 1), revision);
-        self.adopt(MAIN, catalog, deadline).await
+        self.adopt(MAIN, CatalogOffer::unconditional(catalog), deadline).await
     }
 
     /// Makes all shards follow this main, also those that only another copy lists; returns the newest copy.
     async fn newest_catalog(
         &self,
         local: &LocalShard,
-        mut newest: ShardCatalog,
+        view: &View,
         RecoveredShard { nodes, former_ids, .. }: &RecoveredShard,
         deadline: Instant,
     ) -> Result<ShardCatalog, Failure> {
         let call = FollowMain { nodes: nodes.clone(), former_ids: former_ids.clone() };
         let mut asked = BTreeMap::<ShardId, (ShardNodes, Result<(), Failure>)>::new();
+        let mut candidates = Candidates { own: view.shard_catalog(), copies: Vec::new() };
         loop {
+            let newest = candidates.newest();
             let needed = newest.map.active().filter(|id| *id != MAIN && !local.given_up.contains(id));
             let needed: Vec<(ShardId, ShardNodes)> =
                 needed.map(|id| (id, newest.map.shards[&id].nodes.clone())).collect();
             let is_new = |(id, nodes): &&(ShardId, ShardNodes)| asked.get(id).is_none_or(|(own, _)| own != nodes);
             let Some((id, nodes)) = needed.iter().find(is_new).cloned() else {
-                return needed.iter().try_for_each(|(id, _)| asked[id].1.clone()).map(|()| newest);
+                return needed.iter().try_for_each(|(id, _)| asked[id].1.clone()).map(|()| newest.clone());
             };
-            let reply = self.call_group((id, &nodes), &call, deadline).await.map(|copy| {
-                // With equal versions, this one's last change may never have been committed.
-                let is_newer = |copy: &ShardCatalog| copy.map.version >= newest.map.version;
-                if let Some(copy) = copy.filter(|copy| is_newer(copy) && !on(Mutant::RecoveredCatalogTrusted)) {
-                    newest = copy;
+            let reply = self.call_group((id, &nodes), &call, deadline).await.and_then(|copy| {
+                if let Some((copy, Trailing(id))) = copy {
+                    let is_unknown = self.is_unknown(view, CatalogStamp { version: copy.map.version, id })?;
+                    candidates.copies.push((copy, is_unknown));
                 }
+                Ok(())
             });
             asked.insert(id, (nodes, reply));
         }
@@ -135,26 +166,30 @@ impl Shards {
         &self,
         FollowMain { nodes, former_ids }: FollowMain,
         deadline: Instant,
-    ) -> Result<Option<ShardCatalog>, Failure> {
+    ) -> Result<Option<(ShardCatalog, Trailing<u64>)>, Failure> {
         let Some(local) = self.read(deadline).await?.shard().cloned() else { return Ok(None) };
         if local.map.shards.get(&MAIN).is_none_or(|main| main.nodes != nodes) {
             self.propose(ShardStep::FollowMain { nodes, former_ids }, deadline).await?;
         }
-        Ok(Some(self.read(deadline).await?.shard_catalog()))
+        let view = self.read(deadline).await?;
+        Ok(Some((view.shard_catalog(), Trailing(self.stamp(&view)?.id))))
     }
 
     /// Takes a recovered shard back, in main. One that was removed learns that from the catalog.
     pub(super) async fn take_back(
         &self,
-        recovered: RecoveredShard,
+        Rejoin { recovered, stamp }: Rejoin,
         deadline: Instant,
-    ) -> Result<ShardCatalog, Failure> {
+    ) -> Result<CatalogOffer, Failure> {
+        if let Some(stamp) = stamp.0 {
+            self.check_not_behind(stamp, deadline).await?;
+        }
         let shard = recovered.id;
         match self.change_map(&Actor::Trusted, MapChange::Rejoin(recovered), deadline).await {
             Err(failure) if failure.code != Code::ShardNotFound => return Err(failure),
             _ => self.links.forget_leader(shard),
         }
-        Ok(self.read(deadline).await?.shard_catalog())
+        self.offer(&self.read(deadline).await?, stamp.0.map_or(0, |stamp| stamp.version))
     }
 
     /// Lets a recovered main go on without a shard; returns the revision.
@@ -162,5 +197,27 @@ impl Shards {
     pub async fn give_up(&self, actor: &Actor, id: ShardId, deadline: Instant) -> Result<u64, Failure> {
         self.check_silent(id, deadline).await?;
         Ok(self.group.propose(actor, Write::Shard(ShardStep::GiveUp(id)), None, deadline).await?.revision)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recovered_main_prefers_missed_changes_to_a_higher_version() {
+        let catalog = |version, layout| {
+            let mut catalog = ShardCatalog::default();
+            (catalog.map.version, catalog.map.layout) = (version, layout);
+            catalog
+        };
+        for (case, copies, expected) in [
+            ("all shards lag", [(5, 1, false), (6, 1, false)], 9),
+            ("main has missed a revocation", [(5, 1, true), (8, 1, false)], 5),
+            ("a shard has followed a copy that missed a move", [(8, 2, false), (20, 1, true)], 8),
+        ] {
+            let copies = copies.map(|(version, layout, is_unknown)| (catalog(version, layout), is_unknown)).into();
+            assert_eq!(Candidates { own: catalog(9, 2), copies }.newest().map.version, expected, "{case}");
+        }
     }
 }

@@ -3,6 +3,7 @@
 
 use tokio::time::Instant;
 
+use super::catalog_ids::CatalogStamp;
 use super::node::Shards;
 use ddb_model::{Code, Failure, Placement, ShardId, ShardMap, ShardStep};
 use ddb_store::LocalShard;
@@ -10,10 +11,12 @@ use ddb_store::LocalShard;
 /// Takes the place of a recovered group's id. No catalog has it, so the shard adopts none.
 pub(super) const ROLLED_BACK: &str = "rolled-back";
 
+pub(super) const ROLLBACK_HINT: &str =
+    "stop its nodes; put their current directories back, or go on with this copy by ddb recover";
+
 pub(super) fn rolled_back(shard: ShardId) -> Failure {
     let message = format!("shard {shard} runs on an older copy of its data, and has missed changes of the catalog");
-    Failure::new(Code::NoLeader, message)
-        .hint("stop its nodes; put their current directories back, or go on with this copy by ddb recover")
+    Failure::new(Code::NoLeader, message).hint(ROLLBACK_HINT)
 }
 
 /// Whether `newer` has given this shard a name by a move that it does not know. No move commits before its targets know it.
@@ -36,13 +39,13 @@ impl Shards {
         self.propose(ShardStep::Recover(ROLLED_BACK.into()), deadline).await.err().unwrap_or(failure)
     }
 
-    /// Fences main if another shard has a later version of the catalog.
-    pub(super) async fn check_not_behind(&self, version: u64, deadline: Instant) -> Result<(), Failure> {
-        let is_behind = |local: &LocalShard| local.map.version < version && local.recovered_as.is_none();
+    /// Fences main if another shard has a catalog that is not in its history.
+    pub(super) async fn check_not_behind(&self, stamp: CatalogStamp, deadline: Instant) -> Result<(), Failure> {
         // This node alone may lag.
-        if self.version() < version && self.read(deadline).await?.shard().is_some_and(|local| is_behind(local)) {
-            return Err(self.fence_rolled_back(deadline).await);
+        if !self.is_unknown(&self.group.local(), stamp)? || !self.is_unknown(&self.read(deadline).await?, stamp)? {
+            return Ok(());
         }
-        Ok(())
+        self.required()?;
+        Err(self.fence_rolled_back(deadline).await)
     }
 }

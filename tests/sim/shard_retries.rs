@@ -101,7 +101,7 @@ fn retries_leave_a_table_alone_that_was_renamed_into_place() {
 fn a_hashed_table_is_dropped_on_full_disks() {
     with_hashed_table(|scene| {
         scene.ask("the writes", write_rows());
-        (1..=3).for_each(|node| scene.leave(node, 40 << 20));
+        (1..=3).for_each(|node| scene.leave(node, 48 << 20));
         scene.pass(Duration::from_secs(3));
         scene.ask("the drop", async {
             write("drop", Request::new("DELETE", "/v1/tables/t")).await;

@@ -28,7 +28,8 @@ The old directory is kept, so the disk needs room for a copy. --in-place needs
 no copy, and works on a mount point. If it is interrupted, run it again.
 
 With --fork, a copy of a data directory becomes a cluster of its own, as for
-staging. It gets the name and the address in the configuration.
+staging. It gets the name and the address in the configuration. A cluster with
+shards cannot be forked.
 
 Examples:
   ddb recover --id 1 --lost 2,3 --dry-run
@@ -142,6 +143,18 @@ async fn check_majority_lost(
     Ok(())
 }
 
+/// Refuses to recover a copy of a shard's node while the original runs: the copy would take its place in the cluster.
+async fn check_not_copy(id: u64, config: &Config, recovery: &Recovery, context: &Context) -> Result<(), CliError> {
+    let Some(stored) = recovery.members.get(&id).filter(|_| recovery.is_sharded) else { return Ok(()) };
+    let has_moved = config.node(id).is_some_and(|node| node.address != *stored);
+    // A proxy or a container's published port may accept connections for the stopped node.
+    let status = ask(id, stored, context).await.or_else(|error| if has_moved { Err(error) } else { Ok(None) })?;
+    if status.is_some_and(|status| status.cluster == config.cluster && status.node == id && !status.shards.is_empty()) {
+        return refuse(format!("node {id} still runs at {stored}, so this data directory is a copy"));
+    }
+    Ok(())
+}
+
 async fn recover(args: &Args, config: &Config, name: &str, context: &Context) -> Result<(), CliError> {
     let recovery = Recovery::inspect(config, args.id, args.fork.then_some(name)).await.map_err(ServeError::from)?;
     let is_original = |node: &NodeConfig| recovery.members.values().any(|address| *address == node.address);
@@ -150,6 +163,7 @@ async fn recover(args: &Args, config: &Config, name: &str, context: &Context) ->
         context.note("an earlier recovery of this node was interrupted");
     } else if !args.fork {
         check_majority_lost(args, config, &recovery, context).await?;
+        check_not_copy(args.id, config, &recovery, context).await?;
     } else if config.node(args.id).is_none() || config.nodes.iter().any(is_original) {
         return refuse(format!(
             "a fork needs a configuration with node {}, and with no address of the original",

@@ -10,7 +10,7 @@ use super::progress::{Progress, STALL_TIMEOUT};
 use crate::alarms::{Cause, KEY_UNUSABLE};
 use crate::group::Group;
 use crate::group_state::GroupState;
-use ddb_model::{Code, EXPIRY_OVERDUE, Failure, Impairment};
+use ddb_model::{Code, EXPIRY_OVERDUE, Failure, Impairment, MAIN};
 
 /// The pause between two checks.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -92,7 +92,9 @@ impl GroupState {
     pub(crate) fn local_alarms(&self) -> Vec<Cause> {
         let mut causes = self.split_alarms();
         causes.extend(self.findings.has_lost_files.load(Ordering::Relaxed).then(|| self.lost_files_alarm()));
-        causes.extend(self.network.dialer().copy_alarms());
+        causes.extend(
+            self.network.dialer().copy_alarms(self.config.shard != MAIN || self.store.view().shard().is_some()),
+        );
         causes.extend(self.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|error| {
             let message = format!("node {} cannot load its keys, and would not start again: {error}", self.id);
             Cause::new(KEY_UNUSABLE, self.id, message, "put the file back before any restart")

@@ -7,14 +7,21 @@ use crate::alarms::Cause;
 use crate::group_state::GroupState;
 use crate::peer::addresses::NonMember;
 use crate::read_index::missing;
-use ddb_model::{Code, Contact, Failure, OTHER_CLUSTER};
+use ddb_model::{Code, Contact, Failure, MAIN, OTHER_CLUSTER};
 
 impl GroupState {
     /// The alarms, from the handshakes of the last seconds.
     pub(super) fn split_alarms(&self) -> Vec<Cause> {
         let kinds = [NonMember::Recovered, NonMember::LeftBehind, NonMember::FormedAnew, NonMember::Claimant];
         let contacts = |kind| self.network.book().non_members(kind).into_iter().map(move |contact| (kind, contact));
-        kinds.into_iter().flat_map(contacts).map(|(kind, contact)| self.split_alarm(kind, &contact)).collect()
+        let alarms = kinds.into_iter().flat_map(contacts).map(|(kind, contact)| self.split_alarm(kind, &contact));
+        alarms.chain(self.claim_as_main()).collect()
+    }
+
+    /// The alarm that other shards take this cluster for their main. Any other shard serves nothing without a catalog.
+    fn claim_as_main(&self) -> Option<Cause> {
+        let claim = self.shard_claim().filter(|_| self.config.shard == MAIN)?;
+        Some(Cause::new(OTHER_CLUSTER, self.id, claim.message, claim.hint))
     }
 
     fn split_alarm(&self, kind: NonMember, Contact { id, address, .. }: &Contact) -> Cause {
@@ -38,18 +45,19 @@ impl GroupState {
 
     /// The other cluster for which this one refuses requests: a recovered node at a member's address, or an older cluster
     /// that claims this node while it has no tables.
-    pub(super) fn rival(&self) -> Option<(NonMember, Contact)> {
-        let first = |kind| self.network.book().non_members(kind).into_iter().next().map(|contact| (kind, contact));
-        first(NonMember::Recovered).or(first(NonMember::Claimant).filter(|_| self.store.view().table_count() == 0))
+    pub(super) fn rival(&self) -> Option<(NonMember, Cause)> {
+        let first = |kind| Some((kind, self.split_alarm(kind, self.network.book().non_members(kind).first()?)));
+        let claimant = first(NonMember::Claimant).or_else(|| Some((NonMember::Claimant, self.claim_as_main()?)));
+        first(NonMember::Recovered).or(claimant.filter(|_| self.store.view().table_count() == 0))
     }
 
     /// Refuses a request while there is a `rival`. Former members still serve reads, so that their rows can be saved.
     pub(crate) fn check_split(&self, is_write: bool) -> Result<(), Failure> {
         let rival = self.findings.has_rival.load(Ordering::Relaxed).then(|| self.rival()).flatten();
-        let Some((kind, contact)) = rival.filter(|(kind, _)| is_write || *kind == NonMember::Claimant) else {
+        let Some((_, Cause { message, hint, .. })) = rival.filter(|(kind, _)| is_write || *kind == NonMember::Claimant)
+        else {
             return Ok(());
         };
-        let Cause { message, hint, .. } = self.split_alarm(kind, &contact);
         let not_done = if is_write { "written" } else { "read" };
         Err(Failure::new(Code::NoLeader, format!("{message}; nothing was {not_done}")).hint(hint))
     }

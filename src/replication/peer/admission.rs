@@ -35,6 +35,7 @@ impl Dialer {
             return refuse("this route is for the nodes of the cluster".into());
         };
         let (id, node) = (hello.id, node_of(hello.id));
+        self.answer_startup_probe(&hello)?;
         self.check_cluster(&hello)?;
         let (knows, least) = (hello.knows, self.least_edition());
         if knows.edition < least {

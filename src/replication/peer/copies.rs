@@ -3,6 +3,7 @@
 //! A process announces one address for as long as it runs. So if a disk appears with a new address while it still
 //! announces another one at its old place, the newcomer is a copy. Peers remember nothing of that; the copy does.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -14,7 +15,7 @@ use super::dial::Dialer;
 use super::handshake::Hello;
 use crate::alarms::{Cause, NODE_COPIED};
 use crate::checksummed_json::write_json;
-use crate::directory::{Directory, DirectoryError, read_json};
+use crate::directory::DirectoryError;
 use crate::members::disk_ids::node_of;
 use ddb_model::{Code, Contact, Failure};
 
@@ -44,7 +45,7 @@ impl Dialer {
         });
         let Some(old) = join_all(probes).await.into_iter().flatten().next() else { return Ok(()) };
         let node = node_of(disk);
-        let why = format!("node {node} still runs at {old}, so the data directory at {address} is a copy");
+        let why = still_runs(node, &old, address);
         self.book.record_contact(NonMember::Copy, node, address);
         self.complain_of(disk, &why);
         Err(Failure::new(Code::Forbidden, why).hint(IS_COPY))
@@ -70,33 +71,40 @@ impl Dialer {
                 if let Err(error) = write_json(self.directory.disk(), COPY_FILE, &why) {
                     tracing::error!("cannot write {COPY_FILE}: {error}");
                 }
-                *removed = Some(refused(&self.directory, node_of(self.id()), why.into()).to_string());
+                *removed = Some(self.copy_error(why.into()).to_string());
             }
             is_first
         });
     }
 
     /// The alarms about the copies that were refused lately.
-    pub(crate) fn copy_alarms(&self) -> impl Iterator<Item = Cause> {
+    pub(crate) fn copy_alarms(&self, is_sharded: bool) -> impl Iterator<Item = Cause> {
         let copies = self.book.non_members(NonMember::Copy).into_iter();
         // One that has moved in since is no copy any more.
-        copies.filter(|copy| copy.address != self.address(self.book.disk(copy.id))).map(|Contact { id, address, .. }| {
+        copies.filter(|copy| copy.address != self.address(self.book.disk(copy.id))).map(move |Contact { id, address, .. }| {
             let admitted = self.address(self.book.disk(id));
             let message = format!("two processes have the data of node {id}: {admitted} takes part, {address} was refused");
-            let hint = format!(
-                "stop whichever is the copy. To make that a cluster of its own, give it a config.json with only new \
-                 addresses, and run there: ddb recover --id {id} --fork"
-            );
-            Cause::new(NODE_COPIED, id, message, hint)
+            let instead = if is_sharded {
+                "To copy a cluster with shards, restore a backup into a new one".into()
+            } else {
+                format!(
+                    "To make that a cluster of its own, give it a config.json with only new addresses, and run there: \
+                     ddb recover --id {id} --fork"
+                )
+            };
+            Cause::new(NODE_COPIED, id, message, format!("stop whichever is the copy. {instead}"))
         })
+    }
+
+    pub(super) fn copy_error(&self, why: String) -> DirectoryError {
+        let file = self.directory.path().join(COPY_FILE);
+        match self.is_sharded.load(Ordering::Relaxed) {
+            true => DirectoryError::ShardCopy(why, file),
+            false => DirectoryError::Copy { why, node: node_of(self.id()), file },
+        }
     }
 }
 
-fn refused(directory: &Directory, node: u64, why: String) -> DirectoryError {
-    DirectoryError::Copy { why, node, file: directory.path().join(COPY_FILE) }
-}
-
-/// Refuses the directory of a node that was found to be a copy.
-pub(crate) fn check_not_copy(directory: &Directory, node: u64) -> Result<(), DirectoryError> {
-    read_json(directory.disk(), directory.path(), COPY_FILE)?.map_or(Ok(()), |why| Err(refused(directory, node, why)))
+pub(super) fn still_runs(node: u64, old: &str, new: &str) -> String {
+    format!("node {node} still runs at {old}, so the data directory at {new} is a copy")
 }

@@ -57,6 +57,8 @@ pub(crate) struct Dialer {
     id: AtomicU64,
     /// Whether this node has no data and belongs to no cluster yet.
     waits: AtomicBool,
+    /// Whether this node is in a cluster with shards, as of its start.
+    pub(super) is_sharded: AtomicBool,
     pub(super) directory: Arc<Directory>,
     /// This node's address in its own configuration.
     address: Option<String>,
@@ -94,6 +96,7 @@ impl Dialer {
             cluster: cluster.into(),
             id: AtomicU64::new(id),
             waits: AtomicBool::new(false),
+            is_sharded: AtomicBool::new(false),
             directory,
             address: addresses.get(&node_of(id)).cloned(),
             book: AddressBook::new(addresses),

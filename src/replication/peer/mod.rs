@@ -13,4 +13,5 @@ pub(super) mod pipeline;
 pub(super) mod round_trips;
 mod send_snapshot;
 pub(super) mod server;
+mod startup_probe;
 pub(super) mod wire;

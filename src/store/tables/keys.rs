@@ -95,6 +95,16 @@ pub(crate) fn shard() -> Vec<u8> {
     vec![META, b'p']
 }
 
+/// The sync points of this shard, and which catalog ids it keeps; absent without shards, and before edition 4.
+pub(crate) fn lineage() -> Vec<u8> {
+    vec![META, b'p', b'l']
+}
+
+/// The id of a version of the catalog of shards.
+pub(crate) fn catalog_id(version: u64) -> Vec<u8> {
+    joined(META, b"pv", &version.to_be_bytes())
+}
+
 pub(crate) fn table(name: &str) -> Vec<u8> {
     joined(TABLE, name.as_bytes(), &[])
 }

@@ -39,6 +39,7 @@ pub(super) mod retype;
 pub(super) mod reverse_index_scan;
 pub(super) mod script;
 mod shard_catalog;
+mod shard_lineage;
 mod shard_recovery;
 pub(super) mod transaction;
 pub(super) mod users;

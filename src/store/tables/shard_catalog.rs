@@ -11,6 +11,7 @@ use super::catalog::Catalog;
 use super::change_record::TableChange;
 use super::local_shard::LocalShard;
 use super::records::encode;
+use super::shard_lineage::assign_catalog_id;
 use super::{history, idempotency, keys, users};
 use crate::error::StoreError;
 use ddb_model::{
@@ -39,11 +40,18 @@ pub(super) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &ShardSt
         ShardStep::Recover(group) => executor.recover_shard(group),
         ShardStep::FollowMain { nodes, former_ids } => executor.follow_main(nodes, former_ids),
         ShardStep::GiveUp(shard) => executor.give_up_shard(*shard),
+        ShardStep::AdoptWithId(update, id) => {
+            executor.adopt(update).and_then(|()| executor.store_catalog_id(update.map.version, *id))
+        }
+        ShardStep::Sync { shard, point } => executor.store_sync_point(*shard, *point),
     };
     let revision = executor.revision;
     match result {
         Ok(()) => {
             catalog.counters.revision = revision;
+            if matches!(step, ShardStep::Change(_) | ShardStep::Adopt(_)) {
+                assign_catalog_id(catalog, batch, step)?;
+            }
             Ok(Ok(Applied { revision, effect: Effect::Built }))
         }
         Err(ApplyError::Rejected(refusal)) => Ok(Err(refusal)),
@@ -72,7 +80,8 @@ pub(super) fn raise_version(
         return Ok(());
     };
     (local.map.version, local.map.revision) = (local.map.version + 1, catalog.counters.revision);
-    store(catalog, batch, local)
+    store(catalog, batch, local)?;
+    assign_catalog_id(catalog, batch, write)
 }
 
 impl WriteExecutor<'_, '_> {

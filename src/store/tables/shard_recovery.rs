@@ -10,8 +10,8 @@ use super::local_shard::LocalShard;
 use super::shard_catalog::store;
 use crate::error::StoreError;
 use ddb_model::{
-    Alteration, Constraint, Definition, Distribution, MAIN, Reason, ShardId, ShardMap, ShardNodes, ShardState, Table,
-    Write, hidden_parts, is_hidden, move_job, placement_key,
+    Alteration, Constraint, Definition, Distribution, FOURTH_EDITION, MAIN, Reason, ShardId, ShardMap, ShardNodes,
+    ShardState, Table, Write, hidden_parts, is_hidden, move_job, placement_key,
 };
 
 impl LocalShard {
@@ -65,6 +65,10 @@ impl WriteExecutor<'_, '_> {
         let mut local = self.local_shard()?;
         let former = local.recovered_as.replace(group.into());
         local.former_ids.extend(former.or(local.map.group_id(local.id).map(String::from)));
+        if self.catalog.edition >= FOURTH_EDITION {
+            // Logins on an older copy of main raise the revision beyond moves that the copy has missed.
+            local.map.revision = local.map.layout;
+        }
         let is_incomplete = |table: &Arc<Table>| {
             let job = hidden_parts(&table.name).and_then(|(restore, _)| move_job(restore));
             job.is_some_and(|job| !local.has_complete_copy(job))

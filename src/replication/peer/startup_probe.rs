@@ -1,0 +1,116 @@
+//! Keeps a copy of a data directory from starting.
+//!
+//! The only voter of a shard has no peer that would refuse it, and its catalog leads to the other shards of the original.
+//! So before it serves at a new address, it asks at its stored one whether the original still runs.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use openraft::{EntryPayload, RaftLogReader as _};
+use tokio::time::timeout;
+
+use super::copies::{COPY_FILE, IS_COPY, still_runs};
+use super::dial::Dialer;
+use super::handshake::Hello;
+use crate::directory::read_json;
+use crate::log::LogStore;
+use crate::members::disk_ids::node_of;
+use crate::snapshot::read_marks;
+use crate::start::StartError;
+use crate::types::{Item, Membership};
+use ddb_model::{Code, Failure, MAIN, Members, ShardId, Write};
+use ddb_mutants::{Mutant, on};
+use ddb_store::View;
+
+/// How long the original may take to answer. It is asked only once, and may be busy.
+const STARTUP_PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How many log entries are read at once.
+const SCAN_ENTRIES: u64 = 64;
+
+/// What a data directory says about its group.
+struct StoredGroup {
+    list: Membership,
+    /// The JSON of its `Members`.
+    members: String,
+    is_sharded: bool,
+}
+
+impl StoredGroup {
+    fn address(&self, disk: u64) -> Option<&str> {
+        self.list.nodes().find(|(own, _)| **own == disk).map(|(_, node)| node.addr.as_str())
+    }
+
+    /// Adds what the log has from index `next` on.
+    async fn scan_log(&mut self, log: &mut LogStore, mut next: u64) -> Result<(), StartError> {
+        while let entries = log.try_get_log_entries(next..next + SCAN_ENTRIES).await?
+            && let Some(last) = entries.last()
+        {
+            next = last.log_id.index + 1;
+            for entry in entries {
+                match entry.payload {
+                    EntryPayload::Membership(list) => self.list = Membership::new(Some(entry.log_id), list),
+                    EntryPayload::Normal(batch) => batch.items().flatten().for_each(|item| self.observe(&item)),
+                    EntryPayload::Blank => {}
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn observe(&mut self, item: &Item) {
+        match item.proposal().map(|proposal| &proposal.write) {
+            Some(Write::Shard(_)) => self.is_sharded = true,
+            Some(Write::SetMembers { members, .. }) => self.members.clone_from(members),
+            _ => {}
+        }
+    }
+}
+
+impl Dialer {
+    /// Refuses a directory that was found to be a copy, now or before. `shard` is that of the configuration.
+    #[crate::boxed]
+    pub(crate) async fn check_not_copy(&self, shard: ShardId, view: View, mut log: LogStore) -> Result<(), StartError> {
+        let (applied, list) = read_marks(&view.marks())?;
+        let is_sharded = shard != MAIN || view.shard().is_some();
+        let mut stored = StoredGroup { list, members: view.members()?.1, is_sharded };
+        if stored.address(self.id()) != self.own_address() {
+            stored.scan_log(&mut log, applied.map_or(0, |applied| applied.index + 1)).await?;
+        }
+        self.is_sharded.store(stored.is_sharded, Ordering::Relaxed);
+        let why = match read_json(self.directory.disk(), self.directory.path(), COPY_FILE)? {
+            None => self.probe_original(&stored).await.inspect(|why| self.end_as_copy(why)),
+            why => why,
+        };
+        why.map_or(Ok(()), |why| Err(self.copy_error(why).into()))
+    }
+
+    /// Why this is a copy, if it is the only voter of a shard and the original answers.
+    async fn probe_original(&self, stored: &StoredGroup) -> Option<String> {
+        let (node, old, new) = (node_of(self.id()), stored.address(self.id())?, self.own_address()?);
+        let is_only_voter = stored.list.membership().voter_ids().eq([self.id()]);
+        if old == new || !stored.is_sharded || !is_only_voter || on(Mutant::ShardCopyServes) {
+            return None;
+        }
+        let cluster_id = serde_json::from_str::<Members>(&stored.members).ok().map(|members| members.cluster);
+        let hello = Hello { address: None, expects: Some(node), seen_at: Some(new.into()), cluster_id, ..self.hello() };
+        let refusal = timeout(STARTUP_PROBE_TIMEOUT, self.knock_as(old, hello)).await.ok()?.err()?;
+        // Release 0.3 answers so to its own disk of its own cluster.
+        let is_older_original = refusal.message == format!("node {node} is not a peer of node {node}");
+        (refusal.hint.as_deref() == Some(IS_COPY) || is_older_original).then(|| still_runs(node, old, new))
+    }
+
+    /// Refuses a node that asks for itself, with the hint `IS_COPY` if this is its original. A node that has only taken
+    /// over its address raises no alarm.
+    pub(super) fn answer_startup_probe(&self, hello: &Hello) -> Result<(), Failure> {
+        let node = node_of(hello.id);
+        let Some(new) = hello.seen_at.as_deref().filter(|_| hello.expects == Some(node)) else { return Ok(()) };
+        if hello.instance != self.directory.instance() {
+            return Err(Failure::new(Code::Forbidden, format!("node {node} does not run here any more")));
+        }
+        let why = still_runs(node, self.own_address().unwrap_or_default(), new);
+        self.note_probe(hello);
+        self.complain_of(hello.id, &why);
+        Err(Failure::new(Code::Forbidden, why).hint(IS_COPY))
+    }
+}

@@ -1,0 +1,138 @@
+//! Notices a shard that has lost acknowledged writes, although its catalog fits.
+//!
+//! While writes go on, each shard logs sync points, and main logs each of them afterwards. A shard logs the next only when
+//! main has the last, so main's point is always one of the shard's last two. Otherwise one side runs on an older copy.
+//! Neither then logs another, so the alarm lasts until the current directories are back, or a recovery starts a new count.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use super::catalog_ids::CatalogStamp;
+use super::link::lock;
+use super::node::Shards;
+use super::rollback::ROLLBACK_HINT;
+use ddb_model::{Actor, FOURTH_EDITION, Failure, MAIN, MapChange, ShardId, ShardMap, ShardStep, SyncPoint};
+use ddb_mutants::{Mutant, on};
+use ddb_replication::AlarmReport;
+use ddb_replication::blocking::read_error;
+use ddb_store::View;
+
+/// The pause between two exchanges, and the timeout of one.
+const SYNC_INTERVAL: Duration = Duration::from_millis(250);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
+
+crate::calls! {
+    /// Tells a shard the last of its sync points that main has logged. Since protocol 6.
+    pub(crate) ExchangeSyncPoints = "sync" { recorded: SyncPoint } -> SyncReport;
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SyncReport {
+    /// The previous and the latest one.
+    points: [SyncPoint; 2],
+    stamp: CatalogStamp,
+    edition: u32,
+}
+
+/// A shard that has lost writes.
+#[derive(Clone, Copy)]
+pub(super) struct Rollback {
+    shard: ShardId,
+    /// The last point that the other side has.
+    lost: SyncPoint,
+}
+
+impl Shards {
+    pub(super) fn sync_points(&self, view: &View, shard: ShardId) -> Result<[SyncPoint; 2], Failure> {
+        view.sync_points(shard).map_err(read_error(&self.group))
+    }
+
+    /// Runs on main's leader until it is aborted.
+    pub(super) async fn keep_syncing(self: Arc<Self>, shard: ShardId) {
+        loop {
+            if let Err(failure) = self.exchange_sync_points(shard, Instant::now() + SYNC_TIMEOUT).await {
+                tracing::debug!("no sync point with shard {shard}: {failure}");
+            }
+            sleep(SYNC_INTERVAL).await;
+        }
+    }
+
+    async fn exchange_sync_points(&self, shard: ShardId, deadline: Instant) -> Result<(), Failure> {
+        let [_, recorded] = self.sync_points(&self.group.local(), shard)?;
+        let SyncReport { points: [previous, latest], stamp, edition } =
+            self.call(shard, &ExchangeSyncPoints { recorded }, deadline).await?;
+        self.check_not_behind(stamp, deadline).await?;
+        if latest.pair_id != recorded.pair_id {
+            return Ok(());
+        }
+        if recorded != previous && recorded != latest && !on(Mutant::SyncPointIgnored) {
+            // This node alone may lag.
+            if self.sync_points(&self.read(deadline).await?, shard)?[1] == recorded {
+                let rollback = match recorded.number < previous.number {
+                    true => Rollback { shard: MAIN, lost: previous },
+                    false => Rollback { shard, lost: recorded },
+                };
+                lock(&self.rollbacks).insert(shard, rollback);
+            }
+            return Ok(());
+        }
+        lock(&self.rollbacks).remove(&shard);
+        if recorded != latest {
+            self.propose(ShardStep::Sync { shard, point: latest }, deadline).await?;
+            tracing::debug!("logged a sync point of shard {shard} at revision {}", latest.revision);
+        }
+        // After an upgrade, the shard gets its first id with a change of the catalog.
+        if let Some(local) = self.local().filter(|local| local.map.version == stamp.version)
+            && let Some(main) = local.map.shards.get(&MAIN).filter(|_| stamp.id.is_none() && edition >= FOURTH_EDITION)
+        {
+            self.change_map(&Actor::Trusted, MapChange::SetNodes(MAIN, main.nodes.clone()), deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Answers main, and logs the next point first if that is due.
+    pub(super) async fn answer_sync(&self, recorded: SyncPoint, deadline: Instant) -> Result<SyncReport, Failure> {
+        let report = |view: View| -> Result<SyncReport, Failure> {
+            Ok(SyncReport {
+                points: self.sync_points(&view, self.id())?,
+                stamp: self.stamp(&view)?,
+                edition: view.edition(),
+            })
+        };
+        let (revision, local) = (self.group.local().revision(), report(self.group.local())?);
+        let [previous, latest] = local.points;
+        if latest == recorded {
+            // Two points follow the last write. The second proves that main has had the first.
+            if previous.revision >= revision || local.edition < FOURTH_EDITION {
+                return Ok(local);
+            }
+            let (number, id, catalog_version) = (latest.number + 1, ddb_world::random_u64(), local.stamp.version);
+            let point = SyncPoint { number, id, revision, catalog_version, ..latest };
+            self.propose(ShardStep::Sync { shard: self.id(), point }, deadline).await?;
+        }
+        report(self.read(deadline).await?)
+    }
+
+    /// An alarm for the first node of each shard that has lost writes. `map` is `None` unless this node leads main.
+    pub(super) fn rollback_alarms(&self, map: Option<&ShardMap>) -> Vec<AlarmReport> {
+        let (view, mut rollbacks) = (self.group.local(), lock(&self.rollbacks));
+        rollbacks.retain(|shard, rollback| {
+            map.is_some_and(|map| map.is_active(*shard))
+                && view.sync_points(*shard).is_ok_and(|[_, latest]| latest.pair_id == rollback.lost.pair_id)
+        });
+        let alarm = |&Rollback { shard, lost }: &Rollback| {
+            let message = format!(
+                "shard {shard} runs on an older copy of its data, from before revision {}; acknowledged writes may be missing",
+                lost.revision
+            );
+            let node = *map?.shards.get(&shard)?.nodes.addresses.keys().next()?;
+            Some(AlarmReport { node, message, hint: ROLLBACK_HINT.into() })
+        };
+        let mut alarms: Vec<AlarmReport> = rollbacks.values().filter_map(alarm).collect();
+        alarms.dedup_by_key(|alarm| alarm.node);
+        alarms
+    }
+}
