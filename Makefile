@@ -81,7 +81,7 @@ workload:
 # Tables that move between simulated shards under faults: SEED=7 repeats one run, SEEDS=200 runs many.
 shards:
 	SEED=$(or $(SEED),1) SEEDS=$(or $(SEEDS),1) \
-		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact shards::seeds --nocapture
+		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact shards::seeds shard_rollbacks::seeds --nocapture
 
 # Sixteen simulated shards of three nodes; prints their messages.
 many-shards:

@@ -14,7 +14,7 @@ use crate::logins::say;
 
 const FOR_READS: &str = "/readyz?for=reads";
 
-async fn await_status(cluster: &Cluster, id: u64, path: &str, status: u16) {
+pub(crate) async fn await_status(cluster: &Cluster, id: u64, path: &str, status: u16) {
     eventually(&format!("{path} is {status}"), async || (cluster.get(id, path).await.status == status).then_some(()))
         .await;
 }
@@ -28,7 +28,7 @@ async fn await_gauge(cluster: &Cluster, id: u64, (code, node): (&str, u64), valu
 }
 
 /// Waits until the alarm is in the node's log, metrics and status.
-async fn await_raised(cluster: &Cluster, id: u64, alarm: (&str, u64), words: &str) {
+pub(crate) async fn await_raised(cluster: &Cluster, id: u64, alarm: (&str, u64), words: &str) {
     cluster.says(id, &format!("alarm {}: {words}", alarm.0)).await;
     await_gauge(cluster, id, alarm, 1).await;
     await_alarm(cluster, id, alarm, words).await;

@@ -78,6 +78,7 @@ mod schema;
 mod schemas;
 mod scripts;
 mod search;
+mod shard_copies;
 mod shard_limits;
 mod shards;
 mod shell;

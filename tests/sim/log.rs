@@ -35,6 +35,8 @@ pub(crate) struct Said {
     pub(crate) granted: Arc<Mutex<Option<(u64, u64)>>>,
     /// The lines about the steps of moves, until they are taken.
     pub(crate) moves: Arc<Mutex<Vec<String>>>,
+    /// How often a shard was reported to be rolled back or emptied, until it is taken.
+    pub(crate) shard_alarms: Arc<AtomicU64>,
     /// The node that is currently running.
     running: Arc<AtomicU64>,
 }
@@ -84,6 +86,8 @@ impl<S: Subscriber> Layer<S> for Listening {
             self.said.differences.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("acknowledged log entries are gone") {
             assert!(self.said.expects_rollback.load(Ordering::Relaxed), "{text}");
+        } else if ["shard_rolled_back:", "shard_fenced:", "other_cluster:"].iter().any(|code| text.contains(code)) {
+            self.said.shard_alarms.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("move ") {
             self.said.moves.lock().unwrap().push(text.clone());
         } else if text.starts_with("the log has room again") {

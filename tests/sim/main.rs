@@ -58,6 +58,7 @@ mod shard_commands;
 mod shard_races;
 mod shard_recovery;
 mod shard_retries;
+mod shard_rollbacks;
 mod shards;
 mod subprocess;
 mod upgrades;

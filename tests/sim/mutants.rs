@@ -53,6 +53,11 @@ fn is_of_shards(mutant: Mutant) -> bool {
     (Mutant::WriteWhileClosed as usize..=Mutant::MergeDoesNotWait as usize).contains(&(mutant as usize))
 }
 
+/// Whether it hides a shard that was copied, emptied or rolled back.
+fn is_of_rollbacks(mutant: Mutant) -> bool {
+    (Mutant::CatalogIdIgnored as usize..=Mutant::StrayCallIgnored as usize).contains(&(mutant as usize))
+}
+
 /// Whether it breaks a guarantee of backups.
 fn is_of_backups(mutant: Mutant) -> bool {
     (Mutant::BackupUnasked as usize..=Mutant::KeysKept as usize).contains(&(mutant as usize))
@@ -97,7 +102,7 @@ fn hunt() {
         members::one_node_becomes_three_and_takes_writes_meanwhile();
         panic!("{name}: no scenario reveals it");
     }
-    if is_of_shards(mutant) {
+    if is_of_shards(mutant) && !is_of_rollbacks(mutant) {
         crate::shard_races::ALL.iter().for_each(|scenario| scenario());
         crate::shards::a_revocation_waits_for_all_shards();
         crate::shard_recovery::a_recovered_main_goes_on_with_the_newest_catalog();
@@ -120,7 +125,9 @@ fn hunt() {
                     if !may_show(mutant, seed) {
                         continue;
                     }
-                    if is_of_shards(mutant) {
+                    if is_of_rollbacks(mutant) {
+                        crate::shard_rollbacks::run(seed);
+                    } else if is_of_shards(mutant) {
                         crate::shards::run(seed);
                     } else if let Some(problem) = run(seed, length).problems.first() {
                         found(seed, problem);

@@ -38,6 +38,7 @@ pub(crate) fn play_seed(seed: u64, nodes: u64, play: impl FnOnce(&mut Scene)) {
         drop(scene);
         assert_eq!(shared.problems.take(), Vec::<String>::new());
         assert_eq!(said.differences.load(Ordering::Relaxed), 0, "a node reported that replicas differ");
+        assert_eq!(said.shard_alarms.load(Ordering::Relaxed), 0, "a shard was taken for rolled back or emptied");
     });
     watch_panics(None);
     assert_eq!(panics(), Vec::<String>::new());
@@ -101,7 +102,7 @@ impl Scene {
 
     /// Starts a copy of a node's disk on a new host.
     pub(crate) fn start_copy(&mut self, node: u64, disk: SimDisk) {
-        let (shared, host) = (self.shared.clone(), format!("copy{}", self.sim.elapsed().as_millis()));
+        let (shared, host) = (self.shared.clone(), format!("copy{node}-{}", self.sim.elapsed().as_millis()));
         shared.running_copies.set(shared.running_copies.get() + 1);
         self.sim.host(host.clone(), move || copy(shared.clone(), node, host.clone(), disk.clone()));
     }

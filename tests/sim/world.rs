@@ -276,12 +276,18 @@ pub(crate) async fn node(shared: Rc<Shared>, id: u64) -> turmoil::Result {
 
 /// Runs a copy of a node's disk on another host, until it is refused.
 pub(crate) async fn copy(shared: Rc<Shared>, id: u64, host: String, disk: SimDisk) -> turmoil::Result {
-    let mut config = shared.config(id);
-    config.nodes[id as usize - 1].address = format!("http://{host}:{PORT}");
+    let (mut config, id) = (shared.config(id), shared.identity(id).1);
+    config.nodes[(id % NODES_PER_SHARD) as usize - 1].address = format!("http://{host}:{PORT}");
     let clock = Arc::new(SimClock(Arc::default()));
     let world = World { network: Arc::new(SimNetwork), clock, disk: Some(Arc::new(disk)), edition: None };
     let listener = SimListener(turmoil::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?);
-    let group = Group::start_in(world, config, id).await?;
+    let group = match Group::start_in(world, config, id).await {
+        Err(error) if error.to_string().contains("is a copy") => {
+            shared.running_copies.set(shared.running_copies.get() - 1);
+            return Ok(());
+        }
+        started => started?,
+    };
     tokio::select! {
         biased;
         _refused = group.removed() => shared.running_copies.set(shared.running_copies.get() - 1),
