@@ -80,6 +80,7 @@ mod scripts;
 mod search;
 mod shard_commands;
 mod shard_connections;
+mod shard_copies;
 mod shard_limits;
 mod shards;
 mod shell;

@@ -60,6 +60,7 @@ mod shard_keys;
 mod shard_races;
 mod shard_recovery;
 mod shard_retries;
+mod shard_rollbacks;
 mod shards;
 mod subprocess;
 mod upgrades;
