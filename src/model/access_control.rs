@@ -371,5 +371,11 @@ mod tests {
         };
         assert!(!access.allows(&token(&["write"]), Need::Own("a")) && access.allows(&token(&["as:a"]), Need::Own("a")));
         assert!(!access.allows(&token(&["as:a"]), Need::Own("b")));
+        let mut access = put(&access, "a", &["admin"]).unwrap();
+        for edition in [3, 4] {
+            access.edition = edition;
+            assert_eq!(access.allows(&token(&["admin"]), Need::Own("a")), edition == 4);
+            assert!(!access.allows(&token(&["write"]), Need::Own("a")));
+        }
     }
 }

@@ -3,7 +3,9 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::access_control::{DEEPEST, roles};
-use super::{AccessControl, AccessStep, Actor, Need, Principal, Reason, Right, THIRD_EDITION, TableRight, Write};
+use super::{
+    AccessControl, AccessStep, Actor, FOURTH_EDITION, Need, Principal, Reason, Right, THIRD_EDITION, TableRight, Write,
+};
 
 impl AccessControl {
     /// Whether a principal has the right for `need`.
@@ -14,6 +16,7 @@ impl AccessControl {
             // Otherwise a token with only some rights of its user could grant itself the others.
             (Principal::Token(token), Need::Own(own)) if token.user == own => {
                 token.rights.contains(&Right::As(own.into()))
+                    || self.edition >= FOURTH_EDITION && self.allows(who, Need::Admin)
             }
             (_, Need::Own(_)) => self.allows(who, Need::Admin),
             (Principal::User(user), _) => self.user_may(user, need, 0),

@@ -6,8 +6,8 @@ use tokio::time::Instant;
 
 use crate::session::Session;
 use ddb_model::{
-    AccessControl, AccessStep, Actor, AuthMode, Failure, Need, Principal, Reason, Refusal, Requester, Right,
-    THIRD_EDITION, Token, TokenDigest, Write,
+    AccessControl, AccessStep, Actor, AuthMode, FOURTH_EDITION, Failure, Need, Principal, Reason, Refusal, Requester,
+    Right, THIRD_EDITION, Token, TokenDigest, Write,
 };
 use ddb_replication::ReadWant;
 
@@ -33,8 +33,8 @@ impl Session {
         Ok(access.tokens.get(&digest).filter(is_limited).map(|token| (digest, token.clone())))
     }
 
-    /// The session that acts on an account. For a token and its own user, apply accepts only `as:USER`, and the rules of
-    /// released editions cannot change. So this node checks a token with `admin`, and acts as the cluster itself.
+    /// The session that acts on an account. For a token and its own user, apply accepts only `as:USER` before
+    /// edition 4. Until then this node checks a token with `admin`, and acts as the cluster itself.
     pub(super) async fn for_account(&self, need: Need<'_>, deadline: Instant) -> Result<Session, Failure> {
         let mut session = self.clone();
         let Need::Own(user) = need else { return Ok(session) };
@@ -45,7 +45,9 @@ impl Session {
         if token.user != user || token.rights.contains(&right) || self.group().auth_mode() == AuthMode::Off {
             return Ok(session);
         }
-        match self.current_access(deadline).await?.check(&self.requester.actor, Need::Admin) {
+        let access = self.current_access(deadline).await?;
+        match access.check(&self.requester.actor, Need::Admin) {
+            Ok(()) if access.edition >= FOURTH_EDITION => {}
             Ok(()) => session.requester = Requester::trusted(),
             Err(Reason::TokenLacks { .. } | Reason::UserLacks { .. }) if self.requester.trial.is_none() => {
                 let reason = Reason::TokenLacks { token: token.name.clone(), right: right.to_string() };
