@@ -30,7 +30,12 @@ impl From<Failure> for BulkError {
 
 impl BulkError {
     /// An error after this many rows. If there are any, "not applied" would be wrong for the whole command.
-    pub(super) fn after(rows: u64, failure: Failure) -> BulkError {
+    pub(super) fn after(rows: u64, mut failure: Failure) -> BulkError {
+        if rows > 0 && failure.code == Code::TableMoved && failure.retryable {
+            failure = failure.hint(format!(
+                "{rows} rows stay written: send only the rest, unless you repeat the request under its idempotency key"
+            ));
+        }
         BulkError { failure: if rows > 0 { failure.unknown() } else { failure }, rows: Some(rows) }
     }
 }
@@ -139,5 +144,19 @@ impl BatchWriter {
             self.last_revision = self.last_revision.max(Some(applied.revision));
         }
         Ok(applied)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ddb_model::{Reason, Refusal};
+
+    #[test]
+    fn move_suggests_a_plain_retry_only_before_the_first_row() {
+        let moved = || Refusal::from(Reason::WrongShard { table: "t".into() }).into();
+        let hint = |rows| BulkError::after(rows, moved()).failure.hint.unwrap();
+        assert_eq!(hint(0), "send the request again");
+        assert!(hint(5).starts_with("5 rows stay written: send only the rest"));
     }
 }
