@@ -7,8 +7,8 @@ use super::error::ClientError;
 use super::request::Request;
 use ddb_model::{Code, Failure, WriteOutcome};
 use ddb_protocol::{
-    CommandList, HistoryInfo, TableInfo, Undo, UndoProgress, Undone, VersionList, decode, decode_failure,
-    decode_versions, row_path, table_path,
+    CommandList, DroppedTable, HistoryAnswer, HistoryInfo, TableInfo, Undo, UndoAnswer, UndoProgress, Undone,
+    VersionList, decode, decode_failure, decode_versions, row_path, table_path,
 };
 
 /// How often in a row an undo is sent again although it has not come further.
@@ -81,6 +81,19 @@ impl Client {
         self.ask(&if let Some(at) = at { request.param("at", at) } else { request }).await
     }
 
+    /// Whether dropped and replaced tables are retained, unless they are hashed.
+    #[doc(hidden)]
+    pub async fn retains_tables(&self) -> Result<bool, ClientError> {
+        self.ask(&self.get("/v1/history")).await.map(|answer: HistoryAnswer| answer.retains_tables)
+    }
+
+    /// As `drop_table`; with `purge`, no undo can bring the table back.
+    #[doc(hidden)]
+    pub async fn drop_or_purge_table(&self, name: &str, purge: bool) -> Result<DroppedTable, ClientError> {
+        let request = Request::write(Method::DELETE, table_path(name)?, Vec::new());
+        self.ask(&if purge { request.param("purge", "true") } else { request }).await
+    }
+
     /// Sets how much history is kept.
     ///
     /// # Errors
@@ -110,11 +123,17 @@ impl Client {
     ///
     /// # Errors
     /// As every call.
-    pub async fn undo_reporting(
+    pub async fn undo_reporting(&self, undo: &Undo, report: impl FnMut(UndoProgress)) -> Result<Undone, ClientError> {
+        Ok(self.undo_with_tables(undo, report).await?.done)
+    }
+
+    /// As `undo_reporting`, with the names of the tables that it has brought back.
+    #[doc(hidden)]
+    pub async fn undo_with_tables(
         &self,
         undo: &Undo,
         mut report: impl FnMut(UndoProgress),
-    ) -> Result<Undone, ClientError> {
+    ) -> Result<UndoAnswer, ClientError> {
         let request = undo_request(undo).header("accept", "application/x-ndjson".into());
         // The most rows that were reverted, and how many attempts have not come further.
         let (mut reverted, mut fruitless) = (0, 0);

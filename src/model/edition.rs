@@ -107,6 +107,7 @@ impl Write {
             Write::Revert { .. } | Write::AppendRows { .. } | Write::Define(_) | Write::Step(_) | Write::Shard(_) => {
                 THIRD_EDITION
             }
+            Write::Undrop(_) | Write::PurgeTable { .. } | Write::PurgeRetained { .. } => FOURTH_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
         }

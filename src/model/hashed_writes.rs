@@ -65,7 +65,7 @@ impl Write {
             }
             Write::CreateIndex { index, .. } => index.unique.then_some("unique columns and indexes"),
             Write::DropIndex { .. } | Write::DropTable { .. } | Write::Step(ScriptStep::SetKeyMode(_)) => None,
-            Write::Define(Definition::RenameTable { .. }) => None,
+            Write::Define(Definition::RenameTable { .. }) | Write::PurgeTable { .. } => None,
             _ => Some("such changes"),
         };
         what.map_or(Ok(()), |what| Err(not_for_hashed(table, what)))

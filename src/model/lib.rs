@@ -54,6 +54,7 @@ mod sql;
 mod thresholds;
 mod time;
 mod transaction;
+mod undrop;
 mod upgrade;
 mod value;
 pub mod value_from_text;
@@ -132,6 +133,7 @@ pub use transaction::{
     Change, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, OperationEffect, OperationResult, ReadRow,
     SchemaVersion, check_transaction,
 };
+pub use undrop::{Undrop, UndropTable};
 pub use upgrade::{Upgrade, UpgradeNode, editions_up_to};
 pub use value::{Cell, Misfit, Value, ValueRef};
 pub use write::{IdempotencyKey, Level, OnConflict, Precondition, Proposal, PutMode, PutRow, Write};

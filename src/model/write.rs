@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{
     AccessStep, Alteration, Cell, Change, Check, ColumnSpec, Definition, Filter, HistoryLimits, IndexSpec, Operation,
-    RangeRead, RestoreStep, SchemaVersion, Script, ScriptStep, ShardStep,
+    RangeRead, RestoreStep, SchemaVersion, Script, ScriptStep, ShardStep, Undrop,
 };
 
 /// How a put treats an existing row.
@@ -91,7 +91,7 @@ pub enum Write {
         /// Its columns, in order.
         columns: Vec<ColumnSpec>,
     },
-    /// Drops a table with all its rows.
+    /// Drops a table with all its rows. Since edition 4 it is retained for as long as the history has the drop.
     DropTable {
         /// Its name.
         name: String,
@@ -323,6 +323,18 @@ pub enum Write {
     Step(ScriptStep),
     /// A step of a cluster with shards.
     Shard(ShardStep),
+    /// Brings back dropped or replaced tables.
+    Undrop(Undrop),
+    /// Drops a table without retaining it. If there is none, it purges the retained tables of that name.
+    PurgeTable {
+        /// Its name.
+        name: String,
+    },
+    /// Purges those of these dropped tables that are still retained. It takes no revision.
+    PurgeRetained {
+        /// The revision of each drop, and the table's id.
+        tables: Vec<(u64, u32)>,
+    },
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {

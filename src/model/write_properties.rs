@@ -10,7 +10,7 @@ impl Write {
                 script.steps.is_empty() && script.choices.is_empty()
             }
             Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
-            Write::ReserveIds { .. } => true,
+            Write::ReserveIds { .. } | Write::PurgeRetained { .. } => true,
             Write::CreateTable { .. }
             | Write::DropTable { .. }
             | Write::Put { .. }
@@ -38,6 +38,8 @@ impl Write {
             | Write::Expire { .. }
             | Write::CreateKeyless { .. }
             | Write::Revert { .. }
+            | Write::Undrop(_)
+            | Write::PurgeTable { .. }
             | Write::InsertNew { .. } => false,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => false,
@@ -81,6 +83,9 @@ impl Write {
             | Write::CreateKeyless { .. }
             | Write::InsertNew { .. }
             | Write::TakeRows { .. }
+            | Write::Undrop(_)
+            | Write::PurgeTable { .. }
+            | Write::PurgeRetained { .. }
             | Write::ReserveIds { .. } => false,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => false,

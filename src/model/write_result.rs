@@ -76,6 +76,13 @@ pub enum Effect {
     ReservedIds(i64),
     /// As `Created` or `Altered`, for a schema with options, which are not stored with it.
     Defined(Table, Vec<TableOption>),
+    /// Dropped tables were brought back.
+    Undropped {
+        /// Their names.
+        tables: Vec<String>,
+        /// The number of their rows.
+        rows: u64,
+    },
 }
 
 /// The answer to a successful write.

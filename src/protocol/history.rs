@@ -213,6 +213,40 @@ pub struct Undone {
     pub revision: u64,
 }
 
+/// The answer to an undo.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoAnswer {
+    /// What it has done.
+    #[serde(flatten)]
+    pub done: Undone,
+    /// The dropped or replaced tables that it has brought back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tables: Vec<String>,
+}
+
+/// The answer to the drop of a table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DroppedTable {
+    /// The table's name.
+    pub table: String,
+    /// The revision of the drop.
+    pub revision: u64,
+    /// Whether an undo of that revision can bring it back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub undoable: bool,
+}
+
+/// The answer to `GET /v1/history`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HistoryAnswer {
+    /// The limits and the extent.
+    #[serde(flatten)]
+    pub info: HistoryInfo,
+    /// Whether dropped and replaced tables are retained, unless they are hashed.
+    #[serde(default)]
+    pub retains_tables: bool,
+}
+
 /// How far a long undo has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoProgress {

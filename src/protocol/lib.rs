@@ -44,8 +44,8 @@ pub use constraints::{ForeignKeyInfo, NamedSql};
 pub use cursor::{decode_cursor, decode_ordered_cursor, encode_cursor, encode_ordered_cursor};
 pub use error::{decode_failure, encode_failure};
 pub use history::{
-    Command, CommandList, HistoryInfo, RowVersion, Undo, UndoProgress, Undone, VersionList, decode_versions,
-    parse_history_limits, span_text,
+    Command, CommandList, DroppedTable, HistoryAnswer, HistoryInfo, RowVersion, Undo, UndoAnswer, UndoProgress, Undone,
+    VersionList, decode_versions, parse_history_limits, span_text,
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{

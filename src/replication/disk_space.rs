@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::group::Group;
 use super::members::disk_ids::node_of;
 use super::types::Item;
 use ddb_disk::Disk;
@@ -51,6 +52,8 @@ fn write_frees(write: &Write) -> bool {
         Write::Delete { .. }
         | Write::DropTable { .. }
         | Write::DropIndex { .. }
+        | Write::PurgeTable { .. }
+        | Write::PurgeRetained { .. }
         | Write::TrimHistory { .. }
         | Write::Expire { .. } => true,
         #[cfg(feature = "next-edition")]
@@ -75,6 +78,7 @@ fn write_frees(write: &Write) -> bool {
         | Write::AlterTable { .. }
         | Write::CreateIndex { .. }
         | Write::Define(_)
+        | Write::Undrop(_)
         | Write::BuildIndex { .. }
         | Write::RaiseEdition { .. }
         | Write::FitRows { .. }
@@ -91,6 +95,18 @@ fn write_frees(write: &Write) -> bool {
 /// The space that must stay free on a disk of `size` bytes; with less, writes are refused.
 pub fn least_free(size: u64) -> u64 {
     LEAST_FREE.min(size / LEAST_FREE_DIVISOR)
+}
+
+fn low_space(size: u64) -> u64 {
+    LOW_SPACE.min(size / 4)
+}
+
+impl Group {
+    /// The most bytes of dropped tables and history together; `None` while no disk is low on space.
+    #[doc(hidden)]
+    pub fn retention_room(&self) -> Option<u64> {
+        self.core.disk_space.retention_room()
+    }
 }
 
 /// The free space on this node's disk at the last check, and on its peers' disks according to their last reports.
@@ -141,7 +157,7 @@ impl DiskSpace {
 
     /// With less free space than this on a node's disk there is an alarm.
     pub(crate) fn low_of(&self, node: u64) -> u64 {
-        LOW_SPACE.min(self.size_of(node) / 4)
+        low_space(self.size_of(node))
     }
 
     /// The free space at which this node's disk would be as near to its thresholds as the peer's is with `free`.
@@ -259,6 +275,15 @@ impl DiskSpace {
         let room = |free: u64, least: u64| (free.saturating_sub(least) / 3).max(least / 4);
         let others = peers.iter().filter_map(|(id, free)| Some(room((*free)?, self.least_of(node_of(*id)))));
         others.fold(room(self.free.load(Ordering::Relaxed), self.least), u64::min)
+    }
+
+    /// The most bytes of dropped tables and history together; `None` while no disk that answers is low on space.
+    fn retention_room(&self) -> Option<u64> {
+        let room =
+            |free: u64, size: u64| (free < low_space(size)).then(|| free.saturating_sub(2 * least_free(size)) / 3);
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let others = peers.iter().filter_map(|(id, free)| room((*free)?, self.size_of(node_of(*id))));
+        others.chain(room(self.free.load(Ordering::Relaxed), self.size)).min()
     }
 
     /// Whether there is not even space for entries from the leader.

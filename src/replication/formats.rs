@@ -140,7 +140,7 @@ async fn writes_the_log_of_this_release() {
     ];
     let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();
     let scripts: Vec<(&str, Vec<Vec<Proposal>>)> = postcard::from_bytes(&scripts).unwrap();
-    for (name, batches) in scripts.into_iter().chain(own) {
+    for (name, batches) in [("dropped tables", writes::undrop_writes())].into_iter().chain(scripts).chain(own) {
         if batches.iter().map(Vec::len).sum::<usize>() <= MOST_WRITES {
             names.push(name);
             payloads.extend(part(name, batches, &mut now_ms).iter().map(|items| batch(items)));

@@ -212,7 +212,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     get(Access::Login, Endpoint::ListTables, "/v1/tables", &["sizes"]),
     write(Access::Named, Endpoint::CreateTable, "POST", "/v1/tables", BodyKind::Json),
     get(READ, Endpoint::DescribeTable, TABLE, &["at"]),
-    write(SCHEMA, Endpoint::DropTable, "DELETE", TABLE, BodyKind::Nothing),
+    Route { params: &["purge"], ..write(SCHEMA, Endpoint::DropTable, "DELETE", TABLE, BodyKind::Nothing) },
     write(SCHEMA, Endpoint::AlterTable, "PATCH", TABLE, BodyKind::Json),
     write(SCHEMA, Endpoint::CreateIndex, "POST", "/v1/tables/{table}/indexes", BodyKind::Json),
     write(SCHEMA, Endpoint::DropIndex, "DELETE", "/v1/tables/{table}/indexes/{index}", BodyKind::Nothing),

@@ -228,7 +228,7 @@ async fn tables_are_listed_described_and_dropped() {
     assert_eq!(server.send("POST", "/v1/tables", &[], create).await.summary(), "409 table_exists not_applied");
     assert_eq!(
         server.send("DELETE", "/v1/tables/students", &[], "").await.json(),
-        json!({"table": "students", "revision": 4})
+        json!({"table": "students", "revision": 4, "undoable": true})
     );
     assert_eq!(
         server.send("DELETE", "/v1/tables/students", &[], "").await.summary(),

@@ -43,7 +43,7 @@ impl Session {
             Box::pin(self.list_scattered_commands(table, &page, options)).await?
         } else {
             let view = self.read(self.consistency, options.deadline).await?;
-            view.table(table)?;
+            view.table(table).map_err(|failure| self.suggest_undo(&view, table, 0, failure))?;
             let since = page.since.map(|since| self.revision_of(&view, since)).transpose()?;
             self.list_commands(view, table, since, (page.limit, page.cursor)).await?
         };

@@ -24,6 +24,7 @@ mod change_feed;
 mod cluster;
 mod cluster_id;
 mod commit;
+mod drop_table;
 mod forwarding;
 mod hashed_routing;
 mod history;

@@ -83,12 +83,18 @@ impl Session {
         let revision = self.revision_of(&view, moment)?;
         self.tables.iter().try_for_each(|table| view.check_not_moved(table, revision))?;
         let (group, scope, reserve) = (self.group().clone(), past_scope(&view, scope), self.service.answers.reserver());
+        let current = view.clone();
         let past = blocking(move || view.at(revision, &scope, reserve).map_err(read_error(&group))?).await?;
         if let Some(name) = table.filter(|name| past.table(name).is_err()) {
             let message = format!("table \"{name}\" does not exist as of revision {revision}");
             let hint = "tables that were dropped or replaced since are not available; a backup may have it: ddb restore \
                         --table";
-            return Err(Failure::new(Code::TableNotFound, message).hint(hint));
+            return Err(self.suggest_undo(
+                &current,
+                name,
+                revision,
+                Failure::new(Code::TableNotFound, message).hint(hint),
+            ));
         }
         Ok(past)
     }

@@ -100,7 +100,7 @@ impl Shards {
         let new_name = steps.iter().find_map(Write::renamed_table).map(|(_, to)| to.to_string());
         let (action, steps) = match target {
             Some(target) => (DefineAction::Create(target), steps),
-            None if steps.iter().any(|step| matches!(step, Write::DropTable { .. })) => {
+            None if steps.iter().any(|step| matches!(step, Write::DropTable { .. } | Write::PurgeTable { .. })) => {
                 (DefineAction::Drop, Vec::new())
             }
             None if steps.iter().any(is_new) => {

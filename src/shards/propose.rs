@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::call::{Propose, Raise};
+use super::call::{Describe, Propose, Raise};
 use super::catalog_limit::growth;
 use super::node::Shards;
 use ddb_model::{
     AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, Reason, Refusal,
-    Requester, TableRight, Write, WriteOutcome,
+    Requester, TableRight, Write, WriteOutcome, placement_key,
 };
 use ddb_mutants::{Mutant, on};
 use ddb_replication::blocking::read_error;
@@ -75,6 +75,16 @@ impl Shards {
     ) -> Result<Option<(u128, Answer)>, Failure> {
         let view = self.read(deadline).await?.seen_by(&Requester { actor: actor.clone(), trial: None })?;
         Ok(view.stored_answers(key).map_err(read_error(&self.group))?.pop())
+    }
+
+    /// Whether a table or a view in any shard has this name, in any case.
+    pub async fn is_name_used(&self, name: &str, deadline: Instant) -> Result<bool, Failure> {
+        self.refresh(deadline).await?;
+        let shard = self.required()?.map.distribution(name).first();
+        Ok(!self
+            .call(shard, &Describe { names: [placement_key(name)].into(), alone: false }, deadline)
+            .await?
+            .is_empty())
     }
 
     /// Replicates a write in this shard.

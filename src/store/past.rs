@@ -79,6 +79,7 @@ impl View {
         let mut growth: BTreeMap<u32, i64> = read.map(|table| (table.id, 0)).collect();
         let (past, mut rows, mut bytes) = (snapshot.active.sibling(), 0, 0);
         let (mut records, file) = (Records::new(snapshot, revision)?, snapshot.file());
+        let mut dropped = BTreeSet::new();
         while let Some(record) = records.next()? {
             record.for_each(file, |change| {
                 match change {
@@ -93,6 +94,9 @@ impl View {
                             past.insert(0, [Hashed { hash, key, value: row.before.map(<[u8]>::to_vec) }]);
                         }
                     }
+                    Logged::Table { table, change: TableChange::Dropped, .. } => _ = dropped.insert(table),
+                    // It has come back as it was dropped.
+                    Logged::Table { table, .. } if record.head.is_undo && dropped.contains(&table) => {}
                     Logged::Table { table, change: TableChange::Created | TableChange::Replaced, .. } => {
                         tables.remove(&table);
                         growth.remove(&table);

@@ -146,29 +146,53 @@ impl View {
                 drops.insert(id, until);
             }
         }
-        // Readers are recorded by name, which an earlier user may have had.
-        let created = snapshot.look(&keys::user_created(user), |record| decode::<u64>(snapshot.file(), record))?;
         let mut through = None;
         for (id, revision) in drops {
-            if created > Some(revision) || !self.could_read(user, id, revision)? {
+            if !self.could_read(user, self.readers(id, revision)?.as_deref(), revision)? {
                 through = through.max(Some(revision));
             }
         }
         Ok(through)
     }
 
-    /// Whether `user` could read the table with this id when `revision` dropped it. Edition 2 did not record that.
-    fn could_read(&self, user: &str, id: u32, revision: u64) -> Result<bool, StoreError> {
+    /// Whether this view's reader may read tables of that name, and could when `revision` dropped this one.
+    pub(crate) fn may_read_dropped(&self, table: &Table, revision: u64) -> Result<bool, StoreError> {
+        let who = self.viewer.as_ref().and_then(|viewer| viewer.principal());
+        let Some(user) = who.as_ref().and_then(Principal::user) else { return Ok(true) };
+        Ok(self.may_see(&table.name)
+            && self.could_read(user, self.readers(table.id, revision)?.as_deref(), revision)?)
+    }
+
+    /// The number of users who may read tables of that name, and could not when `revision` dropped this one.
+    pub(crate) fn new_readers(&self, table: &Table, revision: u64) -> Result<usize, StoreError> {
+        let (access, readers, mut count) = (self.access(), self.readers(table.id, revision)?, 0);
+        for user in access.users.keys().filter(|user| access.may_see(&Principal::User(user.to_string()), &table.name)) {
+            count += usize::from(!self.could_read(user, readers.as_deref(), revision)?);
+        }
+        Ok(count)
+    }
+
+    /// Whether `user` is an admin, or was among the `readers` at that revision.
+    fn could_read(&self, user: &str, readers: Option<&[u8]>, revision: u64) -> Result<bool, StoreError> {
+        let snapshot = self.snapshot();
+        // Readers are recorded by name, which an earlier user may have had.
+        let created = snapshot.look(&keys::user_created(user), |record| decode::<u64>(snapshot.file(), record))?;
+        let is_listed = readers.is_none_or(|all| all.split(|byte| *byte == b'\n').any(|own| own == user.as_bytes()));
+        Ok(is_listed && created <= Some(revision) || self.access().allows(&Principal::User(user.into()), Need::Admin))
+    }
+
+    /// Who could read the table with this id when `revision` dropped it, one per line. Edition 2 did not record that.
+    fn readers(&self, id: u32, revision: u64) -> Result<Option<Vec<u8>>, StoreError> {
         let mut records = Records::new(self.snapshot(), revision - 1)?;
         while let Some(record) = records.next()?.filter(|record| record.head.revision == revision) {
             for change in record.changes(self.snapshot().file())? {
                 if let Logged::Table { table, change: TableChange::Readers, schema: readers } = change
                     && table == id
                 {
-                    return Ok(readers.split(|byte| *byte == b'\n').any(|reader| reader == user.as_bytes()));
+                    return Ok(Some(readers.to_vec()));
                 }
             }
         }
-        Ok(true)
+        Ok(None)
     }
 }

@@ -1,6 +1,6 @@
 //! Views: reading the tables at one revision.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
@@ -51,7 +51,7 @@ pub struct Digest {
     pub hash: u128,
     /// The number of tables hashed.
     pub tables: u64,
-    /// The number of rows hashed.
+    /// The number of their rows.
     pub rows: u64,
 }
 
@@ -360,7 +360,8 @@ impl View {
         let mut digest = Digest { hash: 0, tables: 0, rows: 0 };
         // These belong to the caller, and may differ between replicas that applied the same writes.
         let own = [keys::format(), keys::applied(), keys::membership()];
-        for pair in ReplicatedPairs::new(&self.snapshot) {
+        let live: BTreeSet<_> = self.snapshot.schemas.values().map(|table| Some(table.id)).collect();
+        for pair in ReplicatedPairs::new(&self.snapshot)? {
             let (key, value) = pair?;
             ddb_world::throttle();
             if own.contains(&key) {
@@ -368,7 +369,7 @@ impl View {
             }
             match key.first() {
                 Some(&keys::TABLE) => digest.tables += 1,
-                Some(&keys::ROW) => digest.rows += 1,
+                Some(&keys::ROW) if live.contains(&keys::table_id(&key)) => digest.rows += 1,
                 _ => {}
             }
             if key.first() == Some(&keys::CHANGE) {

@@ -35,6 +35,7 @@ mod doc_examples;
 mod doctor;
 mod doubtful_files;
 mod drain;
+mod dropped_tables;
 mod dump_round_trip;
 mod escaping;
 mod expiry;

@@ -24,6 +24,7 @@ mod check;
 mod client;
 mod clocks;
 mod divergence;
+mod dropped_tables;
 mod extra;
 mod far;
 mod feeds;

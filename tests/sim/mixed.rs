@@ -164,8 +164,10 @@ pub(crate) fn chosen_seeds() -> Vec<u64> {
 /// Three or more seeds must have every kind of write between them.
 fn run_all(seeds: &[u64]) {
     let kinds: BTreeSet<&str> = in_parallel(seeds, run).into_iter().flatten().collect();
-    // `shards` replays the steps of shards.
-    let missing: Vec<_> = replay::KINDS.iter().filter(|kind| !kinds.contains(*kind) && **kind != "Shard").collect();
+    // `shards` replays the steps of shards, and `dropped_tables` those of a full disk.
+    let elsewhere = ["Shard", "PurgeRetained"];
+    let missing: Vec<_> =
+        replay::KINDS.iter().filter(|kind| !kinds.contains(*kind) && !elsewhere.contains(kind)).collect();
     assert!(seeds.len() < 3 || missing.is_empty(), "these kinds of writes never took effect: {missing:?}");
 }
 

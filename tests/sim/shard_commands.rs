@@ -136,3 +136,24 @@ fn a_node_that_lags_changes_the_schema_of_a_new_hashed_table() {
         assert_eq!(table.json["columns"][1]["name"], "n");
     });
 }
+
+#[test]
+fn undo_of_a_command_that_crossed_a_move_is_refused() {
+    with_hashed_table(|scene| {
+        scene.ask("the undos", async {
+            let put = |id| Request::new("PUT", format!("/v1/tables/t/rows/{id}")).json(json!({"data": {"n": 1}}));
+            let undo = |body| send(1, Request::new("POST", "/v1/undo").json(body));
+            move_to(json!([0])).await;
+            let first = send(1, put(1)).await.revision();
+            move_to(json!([1])).await;
+            let last = send(1, put(2).header("ddb-command", first.to_string())).await.revision();
+            for body in [json!({"revision": first}), json!({"revision": last}), json!({"revision": last, "table": "t"})]
+            {
+                assert_eq!(undo(body).await.code(), "compacted");
+            }
+            assert_eq!(count(1, 1).await, 2);
+            let part = undo(json!({"from": last, "to": last, "table": "t"})).await;
+            assert!(part.is_ok() && part.to_string().contains("before its table moved stays"), "{part}");
+        });
+    });
+}

@@ -12,6 +12,7 @@ use rand::{Rng as _, SeedableRng as _};
 use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope, create_table};
 use super::history::Command;
 use super::table::{EXPIRED, TableState};
+use super::undrop::Removal;
 use super::{Checked, Release, Request, Response, Transport, oracle};
 
 /// How many of a table's last requests a failure shows.
@@ -161,6 +162,9 @@ impl<T: Transport> Workload<T> {
         if self.options.release > Release::V0_1 {
             names.extend(["undo", "restore", "read of the past", "feed"]);
         }
+        if self.options.release == Release::Current {
+            names.extend(Removal::ALL.into_iter().filter(|way| way.suits(self.options)).map(Removal::name));
+        }
         if self.options.is_exclusive {
             names.extend(["full restore", "trimmed history"]);
         }
@@ -194,6 +198,7 @@ impl<T: Transport> Workload<T> {
             25..29 if release > Release::V0_1 => self.back_up_or_restore(&before).await,
             29..32 if is_due("full restore") => self.restore_all().await,
             32..35 if is_due("trimmed history") => self.trim_history().await,
+            35..39 if release == Release::Current => self.remove_and_undo(&before).await,
             _ => {
                 // Those that have not taken effect yet are three times as likely.
                 let is_refused = |name| self.options.is_hashed && NOT_FOR_HASHED.contains(&name);

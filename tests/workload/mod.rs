@@ -23,6 +23,7 @@ mod oracle;
 mod spellings;
 mod table;
 mod transport;
+mod undrop;
 
 pub(crate) use background::{Background, Http};
 pub(crate) use driver::{Options, Workload};

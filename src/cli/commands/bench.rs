@@ -122,8 +122,11 @@ async fn bench(args: &Args, context: &Context) -> Result<(), CliError> {
     };
     if !args.keep {
         let client = client.until(CALL_TIME);
+        // Older nodes know no purge, and need none.
+        let purge =
+            async { client.drop_or_purge_table(&args.table, client.retains_tables().await.unwrap_or(false)).await };
         tokio::select! {
-            dropped = client.drop_table(&args.table) => drop(dropped?),
+            dropped = purge => drop(dropped?),
             code = signals.next() => return Err(CliError::Said(code)),
         }
     }

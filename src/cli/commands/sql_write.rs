@@ -36,7 +36,11 @@ pub(super) async fn run(
     let shows_rows = results.iter().any(|result| !result.columns.is_empty());
     if !shows_rows {
         let view = View::single(&["changed", "revision"], vec![number(changed), number(revision)]);
-        return context.done(&view.layout(Layout::Sentence(sentence))).map(|()| changed);
+        context.done(&view.layout(Layout::Sentence(sentence)))?;
+        if !dry_run && context.is_interactive() && all.actions().iter().any(|own| own.action == "drop_table") {
+            super::undo::suggest(revision, context).await;
+        }
+        return Ok(changed);
     }
     let is_one_document = context.format.is_json() && results.len() > 1;
     let shown = show_results(results, json, context)?;

@@ -8,6 +8,7 @@ mod sql_style;
 
 pub(crate) use alter::alter_if_not_exists;
 
+use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use self::newer_types::{declarations, has_unknown_type, unknown_type};
@@ -17,7 +18,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
 use ddb_model::{Code, ColumnSpec, ColumnType, Value};
-use ddb_protocol::{CreatedTable, ForeignKeyInfo, TableInfo, TableList, Written, decode};
+use ddb_protocol::{CreatedTable, DroppedTable, ForeignKeyInfo, TableInfo, TableList, decode};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -69,8 +70,12 @@ Examples:
   ddb table rename students alumni";
 
 const DROP_EXAMPLES: &str = "\
+ddb undo brings a dropped table back for as long as the history lasts, unless
+it was hashed or a disk has run short of space.
+
 Examples:
   ddb table drop students
+  ddb table drop students --purge
   ddb table drop students --yes --if-exists";
 
 /// The timeout for counting the sizes of tables, unless one is given.
@@ -145,6 +150,9 @@ pub(crate) enum Command {
         /// Ignore a table that does not exist
         #[arg(long)]
         if_exists: bool,
+        /// Free its space at once, also if it is already dropped; this cannot be undone
+        #[arg(long)]
+        purge: bool,
     },
 }
 
@@ -167,7 +175,7 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
         Command::Index(args) => index::run(args, context).await,
         Command::Move(args) => move_tables::run(args, context).await,
         Command::Rename { name, to } => rename(&name, &to, context).await,
-        Command::Drop { name, yes, if_exists } => drop(&name, yes, if_exists, context).await,
+        Command::Drop { name, yes, if_exists, purge } => drop(&name, yes, if_exists, purge, context).await,
     }
 }
 
@@ -326,13 +334,33 @@ fn key_text(key: &ForeignKeyInfo) -> String {
     text + if key.deferred { ", deferred" } else { "" } + if key.enforced { "" } else { ", not enforced" }
 }
 
-async fn drop(name: &str, yes: bool, if_exists: bool, context: &Context) -> Result<(), CliError> {
-    context.confirm(&format!("drop table {name} with all its rows"), yes)?;
-    match context.client()?.drop_table(name).await {
-        Ok(Written { table, revision, .. }) => context.done(
-            &View::single(&["table", "revision"], vec![text(&table), number(revision)])
-                .layout(Layout::Sentence(format!("dropped table {table} (revision {revision})"))),
-        ),
+/// Whether an undo could bring the table back after a drop.
+async fn is_undoable(name: &str, context: &Context) -> Result<bool, CliError> {
+    let client = context.client()?;
+    Ok(client.schema(name).await?.shards.len() <= 1 && client.retains_tables().await?)
+}
+
+async fn drop(name: &str, yes: bool, if_exists: bool, purge: bool, context: &Context) -> Result<(), CliError> {
+    let is_asked = !context.is_confirmed(yes) && std::io::stderr().is_terminal();
+    // Mistakes are reported by the drop itself.
+    let undoable = if is_asked && !purge { is_undoable(name, context).await.ok() } else { purge.then_some(false) };
+    let remark = match undoable {
+        Some(true) => " (ddb undo can bring it back)",
+        Some(false) => " (this cannot be undone)",
+        None => "",
+    };
+    context.confirm(&format!("drop table {name} with all its rows{remark}"), yes)?;
+    match context.client()?.drop_or_purge_table(name, purge).await {
+        Ok(DroppedTable { table, revision, undoable }) => {
+            context.done(
+                &View::single(&["table", "revision"], vec![text(&table), number(revision)])
+                    .layout(Layout::Sentence(format!("dropped table {table} (revision {revision})"))),
+            )?;
+            if undoable && context.format == Format::Table {
+                context.note(&format!("to bring it back: ddb undo {revision}"));
+            }
+            Ok(())
+        }
         Err(error) if if_exists && error.failure().is_some_and(|f| f.code == Code::TableNotFound) => {
             context.note(&format!("table {name} does not exist; nothing was written"));
             Ok(())

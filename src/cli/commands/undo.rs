@@ -1,18 +1,25 @@
 //! `ddb undo`: reverts a whole command, or the writes in a range of revisions.
 
 use std::cell::Cell;
+use std::time::Duration;
 
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, View, number, plural};
 use crate::progress::Progress;
 use crate::signals::Signals;
-use ddb_protocol::{Undo, UndoProgress, Undone};
+use ddb_protocol::{Undo, UndoAnswer, UndoProgress};
+
+/// How long a finished command waits to learn whether it can be undone.
+const SUGGESTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 const EXAMPLES: &str = "\
 Rows get back the values that they had before the command. If one has changed
 since, nothing is done. An undo is an ordinary change and can itself be undone.
 One that was interrupted continues when it is run again.
+
+The revision of a drop, or of an import with --replace-table, brings back the
+table with its rows, indexes and keys.
 
 Examples:
   ddb history students                     shows the revisions
@@ -56,19 +63,40 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         None => undo.revision = Some(number_of(&args.revision)?),
     }
     if !args.dry_run && !context.is_confirmed(args.yes) {
-        let rows = send(&undo, context).await?.rows;
-        context.confirm(&format!("revert {}", plural(rows, "row")), args.yes)?;
+        context.confirm(&describe(&send(&undo, context).await?, false), args.yes)?;
     }
     undo.dry_run = args.dry_run;
-    let done = send(&undo, context).await?;
-    let verb = if args.dry_run { "would revert" } else { "reverted" };
-    let sentence = format!("{verb} {} (revision {})", plural(done.rows, "row"), done.revision);
+    let answer = send(&undo, context).await?;
+    let (done, would) = (answer.done, if args.dry_run { "would " } else { "" });
+    let sentence = format!("{would}{} (revision {})", describe(&answer, !args.dry_run), done.revision);
     let row = vec![number(done.rows), number(done.transactions), number(done.revision)];
     context.done(&View::single(&["rows", "transactions", "revision"], row).layout(Layout::Sentence(sentence)))
 }
 
+/// Says how to bring back the tables that a revision has dropped, if a dry run finds that possible.
+pub(super) async fn suggest(revision: u64, context: &Context) {
+    let undo = Undo { revision: Some(revision), dry_run: true, ..Undo::default() };
+    if let Ok(client) = context.client()
+        && let Ok(Ok(answer)) = tokio::time::timeout(SUGGESTION_TIMEOUT, client.undo_with_tables(&undo, drop)).await
+        && !answer.tables.is_empty()
+    {
+        context.note(&format!("to {}: ddb undo {revision}", describe(&answer, false)));
+    }
+}
+
+/// What an undo does, or has done.
+fn describe(UndoAnswer { done, tables }: &UndoAnswer, is_done: bool) -> String {
+    let rows = plural(done.rows, "row");
+    let (revert, bring) = if is_done { ("reverted", "brought") } else { ("revert", "bring") };
+    match tables.as_slice() {
+        [] => format!("{revert} {rows}"),
+        [table] => format!("{bring} back table {table} with {rows}"),
+        _ => format!("{bring} back tables {} with {rows}", tables.join(", ")),
+    }
+}
+
 /// Sends the request, with its progress on a terminal. If a signal ends it, it says how far it came.
-async fn send(undo: &Undo, context: &Context) -> Result<Undone, CliError> {
+async fn send(undo: &Undo, context: &Context) -> Result<UndoAnswer, CliError> {
     let (client, mut progress) = (context.client()?, Progress::new(context, None));
     let last = Cell::new(0);
     let show = |UndoProgress { reverted, total }| {
@@ -85,7 +113,7 @@ async fn send(undo: &Undo, context: &Context) -> Result<Undone, CliError> {
         }
     };
     let done = tokio::select! {
-        done = client.undo_reporting(undo, show) => done.map_err(CliError::from),
+        done = client.undo_with_tables(undo, show) => done.map_err(CliError::from),
         exit = interrupted => {
             let message = format!("interrupted after at least {}; run it again to continue", plural(last.get(), "row"));
             Err(CliError::Result { exit, message })

@@ -8,7 +8,7 @@ use ddb_model::{
     Alteration, Cell, Check, ColumnSpec, Constraint, DefineAction, Definition, Distribution, Effect, Filter, Guard,
     IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, MoveKind, MoveStep, NEWEST_EDITION, OnConflict, Op,
     Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaUpdate, SchemaVersion, Script,
-    ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, Value, Write,
+    ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, Undrop, UndropTable, Value, Write,
 };
 use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
 use ddb_store::{RaftMetadata, Store, View};
@@ -74,6 +74,24 @@ pub(super) fn checked_writes() -> Vec<Vec<Proposal>> {
         guarded(Guard::Row { table: table(), key: RowKey(vec![0; 8]), digest: 0 }),
     ];
     writes.map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).into()
+}
+
+/// A table is dropped, brought back, and purged in each way. They name ids and revisions, so they begin the log.
+pub(super) fn undrop_writes() -> Vec<Vec<Proposal>> {
+    let name = || "u".to_string();
+    let create = || Write::CreateTable { name: name(), columns: vec![ColumnSpec::parse("v:int:unique").unwrap()] };
+    let (drop, purge) = (|| Write::DropTable { name: name() }, || Write::PurgeTable { name: name() });
+    let undrop = |dropped_at| {
+        let tables = vec![UndropTable { name: name(), id: 0, replacement: None }];
+        Write::Undrop(Undrop { dropped_at, planned_at: dropped_at, tables })
+    };
+    let insert = Write::InsertNew { table: name(), row_id: "1".into(), cells: Vec::new() };
+    let writes = [
+        vec![create(), insert, drop(), undrop(3), undrop(3), drop()],
+        vec![Write::PurgeRetained { tables: vec![(5, 0)] }, undrop(5)],
+        vec![create(), drop(), create(), purge(), purge(), purge(), create(), drop()],
+    ];
+    writes.concat().into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
 }
 
 /// Runs statements without applying their writes.

@@ -6,7 +6,7 @@ import { Failure, read, skills, write } from './api.js';
 import { both, idWord, rowPath } from './copy.js';
 import { items, members } from './exact.js';
 import { Difference } from './live.js';
-import { Copy, counted, Failed, tell, useLoad } from './parts.js';
+import { changes, Copy, counted, Failed, tell, useLoad } from './parts.js';
 import { html, useState } from './preact.js';
 import { Local, plain } from './values.js';
 
@@ -23,6 +23,11 @@ export function undoOf(revision) {
   return async () => {
     const told = await write('POST', '/v1/undo', { body, within: 600_000 });
     const commands = both(['undo', String(revision), '--yes'], 'POST', '/v1/undo', { body });
+    if (told.tables) {
+      tell({ text: `Brought back ${told.tables.join(', ')} with ${counted(told.rows, 'row')}`, commands });
+      changes.set(changes.value + 1);
+      return;
+    }
     tell({ text: `Took back the change of ${counted(told.rows, 'row')}`, commands, undo: told.rows ? undoOf(told.revision) : undefined });
   };
 }

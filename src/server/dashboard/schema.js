@@ -5,6 +5,7 @@
 import { Failure, read, write } from './api.js';
 import { go, link } from './route.js';
 import { both, identifier, isPlainName, tablePath } from './copy.js';
+import { undoOf } from './history.js';
 import { attempt, changes, Confirm, Copy, count, counted, Dialog, Failed, Stale, tell } from './parts.js';
 import { html, useState } from './preact.js';
 import { hasId, pageOf } from './values.js';
@@ -114,13 +115,13 @@ export function NewTable({ close }) {
 export function DropTable({ table, close }) {
   const commands = both(['table', 'drop', table.name], 'DELETE', tablePath(table.name));
   const act = async () => {
-    await write('DELETE', tablePath(table.name));
-    tell({ text: `Dropped the table ${table.name}`, commands });
+    const dropped = await write('DELETE', tablePath(table.name));
+    tell({ text: `Dropped the table ${table.name}`, commands, undo: dropped.undoable ? undoOf(dropped.revision) : undefined });
     changes.set(changes.value + 1);
     go(['tables']);
   };
   return html`<${Confirm} title=${`Drop ${table.name}`} action="Drop table" name=${table.name} commands=${commands} close=${close} act=${act}>
-    <p>The table goes with its ${count(table.rows)} rows and its indexes. Only a backup brings it back.</p>
+    <p>The table goes with its ${count(table.rows)} rows and its indexes. Undo can bring it back while the history lasts, unless it is hashed or an upgrade is unfinished.</p>
   </${Confirm}>`;
 }
 

@@ -5,7 +5,7 @@ use warp::reply::Response;
 use crate::reply::{at_revision, encoded, json};
 use crate::request::RequestContext;
 use ddb_model::Failure;
-use ddb_protocol::{parse_history_limits, span_text};
+use ddb_protocol::{HistoryAnswer, parse_history_limits, span_text};
 use ddb_service::{PageRequest, Revisioned, Session};
 
 /// The default number of commands or versions.
@@ -35,7 +35,8 @@ pub(crate) async fn versions(session: &Session, request: RequestContext) -> Resu
 /// `GET /v1/history?at=`.
 pub(crate) async fn info(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let info = session.history_info(&request.read_options()).await?;
-    Ok(request.read_at(encoded(200, &info.value)?, info.revision))
+    let answer = HistoryAnswer { info: info.value, retains_tables: session.retains_tables() };
+    Ok(request.read_at(encoded(200, &answer)?, info.revision))
 }
 
 /// `PUT /v1/history`.

@@ -11,7 +11,7 @@ use ddb_model::{
     check_row_id,
 };
 use ddb_protocol::{
-    Written, parse_alter_table, parse_cells, parse_create_index, parse_create_table, parse_row_body,
+    DroppedTable, Written, parse_alter_table, parse_cells, parse_create_index, parse_create_table, parse_row_body,
     parse_table_shards, parse_transaction,
 };
 use ddb_service::{Revisioned, Session, no_shard};
@@ -201,11 +201,11 @@ async fn schema(session: &Session, request: &RequestContext, write: Write, statu
     Ok(at_revision(encoded_with(status, &table, warning.as_slice())?, table.revision))
 }
 
-/// `DELETE /v1/tables/{table}`.
+/// `DELETE /v1/tables/{table}?purge=`.
 pub(crate) async fn drop_table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let Applied { revision, .. } =
-        session.write(Write::DropTable { name: request.table.clone() }, &request.write_options()?).await?;
-    Ok(at_revision(json(200, Written::encode(&request.table, None, revision)), revision))
+    let Revisioned { value: undoable, revision } =
+        session.drop_table(&request.table, request.params.flag("purge")?, &request.write_options()?).await?;
+    Ok(at_revision(encoded_with(200, &DroppedTable { table: request.table, revision, undoable }, &[])?, revision))
 }
 
 /// `POST /v1/transactions?dry_run=`.

@@ -17,6 +17,7 @@ mod restore_in_shards;
 mod restore_options;
 mod undo;
 mod undo_in_shards;
+mod undrop;
 mod upload;
 
 pub use batch_writer::BulkError;

@@ -24,8 +24,9 @@ const MAX_PLANS: u32 = 5;
 /// The name of the last transaction in its key, which shows that none is left. The others have numbers.
 pub(super) const LAST: &str = "last";
 
-/// The end of an undo: what it has done, and its warnings or the reason why it stopped.
-pub type UndoOutcome = (Undone, Result<Vec<String>, Failure>);
+/// The end of an undo: what it has done, and the tables that it has brought back and its warnings, or the reason why it
+/// stopped.
+pub type UndoOutcome = (Undone, Result<(Vec<String>, Vec<String>), Failure>);
 
 impl Session {
     /// Returns the work of an undo, which can outlive the session, and its progress.
@@ -82,6 +83,9 @@ pub(super) struct UndoTask {
     pub(super) only_plans: bool,
     request_hash: u64,
     pub(super) done: Undone,
+    /// The tables that it has brought back, and the warnings about them.
+    pub(super) tables: Vec<String>,
+    pub(super) warnings: Vec<String>,
     pub(super) progress: watch::Sender<UndoProgress>,
 }
 
@@ -89,18 +93,32 @@ impl UndoTask {
     pub(super) fn new(writer: BatchWriter, undo: Undo) -> UndoTask {
         let (request_hash, progress) = (xxh3_64(&serde_json::to_vec(&undo).unwrap_or_default()), Default::default());
         let done = Undone { rows: 0, transactions: 0, revision: 0 };
-        UndoTask { writer, undo, part: None, only_plans: false, request_hash, done, progress }
+        UndoTask {
+            writer,
+            undo,
+            part: None,
+            only_plans: false,
+            request_hash,
+            done,
+            tables: Vec::new(),
+            warnings: Vec::new(),
+            progress,
+        }
     }
 
     async fn run(mut self) -> UndoOutcome {
         let result = self.revert().await.map_err(|mut failure| {
             if self.done.rows > 0 && !self.undo.dry_run {
                 failure = failure.with_consequence(&format!("{} rows were reverted before", self.done.rows)).unknown();
+                if failure.code == Code::TableMoved {
+                    failure.hint =
+                        Some("an undo cannot continue once its table has moved; a backup may have the rest".into());
+                }
                 failure.hint.get_or_insert("run it again to continue".into());
             }
             failure
         });
-        (self.done, result.map(Findings::warnings))
+        (self.done, result.map(|findings| (self.tables, [self.warnings, findings.warnings()].concat())))
     }
 
     pub(super) async fn revert(&mut self) -> Result<Findings, Failure> {
@@ -124,15 +142,13 @@ impl UndoTask {
         let Undo { revision, from, to, table, by, on_conflict, dry_run } = self.undo.clone();
         let (skips_conflicts, part) = (on_conflict.as_deref() == Some("skip"), self.part.clone());
         let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts, part };
+        if Box::pin(self.undrop(&view, &scope)).await? {
+            return Ok(Findings::default());
+        }
         let (now_ms, mut done) =
             (self.writer.session.group().leaders_time_ms(), Undone { revision: view.revision(), ..self.done });
         let plan = blocking(move || Ok(view.plan_undo(&scope, now_ms))).await?;
-        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts } =
-            plan.map_err(|error| match error {
-                UndoError::Refused(failure) => Stop::Failed(failure),
-                UndoError::Spread(command, shards) => Stop::Spread(command, shards),
-                UndoError::Store(error) => Stop::Failed(store_failure(error)),
-            })?;
+        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts } = plan?;
         let findings = Findings { expired, conflicts, cut, refusal, shards, rows };
         if self.only_plans {
             return Ok(findings);
@@ -173,6 +189,10 @@ impl UndoTask {
             let rows = match effect {
                 Effect::Changed { rows, .. } => rows,
                 Effect::Transacted(results) => results.len() as u64,
+                Effect::Undropped { tables, rows } => {
+                    self.tables = tables;
+                    rows
+                }
                 _ => 0,
             };
             self.done = Undone { rows: self.done.rows + rows, transactions: self.done.transactions + 1, revision };
@@ -182,7 +202,7 @@ impl UndoTask {
     }
 
     /// Proposes the next transaction, and returns its revision.
-    async fn propose(&mut self, write: Write, is_last: bool) -> Result<u64, Stop> {
+    pub(super) async fn propose(&mut self, write: Write, is_last: bool) -> Result<u64, Stop> {
         // The digest tells another request from this one, and another plan's transaction from this one's.
         let digest = u128::from(self.request_hash) << 64 | idempotency_key(b"-", &write)?.digest >> 64;
         let batch = if is_last { LAST.into() } else { self.done.transactions.to_string() };
@@ -197,7 +217,7 @@ impl UndoTask {
 }
 
 /// Why an attempt stopped.
-enum Stop {
+pub(super) enum Stop {
     /// A schema has changed, or the same request is running elsewhere: a new plan may succeed.
     Outdated(Failure),
     Failed(Failure),
@@ -208,6 +228,16 @@ enum Stop {
 impl From<Failure> for Stop {
     fn from(failure: Failure) -> Stop {
         Stop::Failed(failure)
+    }
+}
+
+impl From<UndoError> for Stop {
+    fn from(error: UndoError) -> Stop {
+        match error {
+            UndoError::Refused(failure) => Stop::Failed(failure),
+            UndoError::Spread(command, shards) => Stop::Spread(command, shards),
+            UndoError::Store(error) => Stop::Failed(store_failure(error)),
+        }
     }
 }
 

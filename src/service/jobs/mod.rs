@@ -2,6 +2,7 @@
 
 mod abandoned_restores;
 mod expire_rows;
+mod purge_tables;
 mod scheduler;
 mod trim_history;
 

@@ -10,6 +10,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::abandoned_restores::RestoreCleaner;
 use super::expire_rows::Expiry;
+use super::purge_tables::TablePurger;
 use super::trim_history::HistoryTrimmer;
 use ddb_model::{Actor, Write};
 use ddb_replication::Group;
@@ -30,7 +31,7 @@ pub(crate) async fn run_jobs(group: Group) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut restores, mut trimmer) = (RestoreCleaner::default(), HistoryTrimmer::default());
-    let mut expiry = Expiry::default();
+    let (mut expiry, mut purger) = (Expiry::default(), TablePurger::default());
     while !group.is_stopping() {
         ticks.tick().await;
         while group.is_leader() && advance_builds(&group).await {}
@@ -43,6 +44,7 @@ pub(crate) async fn run_jobs(group: Group) {
         }
         if group.is_leader() {
             restores.run(&group).await;
+            purger.run(&group).await;
             trimmer.run(&group).await;
             expiry.run(&group).await;
         } else {

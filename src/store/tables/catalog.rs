@@ -188,10 +188,10 @@ impl Catalog {
         self.child_indexes.note_schema();
     }
 
-    /// Adds an empty table.
-    pub(crate) fn add_table(&mut self, table: Arc<Table>) {
+    /// Adds a table whose stored count is `rows`.
+    pub(crate) fn add_table(&mut self, table: Arc<Table>, rows: u64) {
         self.note_schema(&table.name);
-        self.tables.insert(table.name.clone(), Entry { table, rows: 0, highest_id: None, touched: false });
+        self.tables.insert(table.name.clone(), Entry { table, rows, highest_id: None, touched: false });
     }
 
     /// Replaces the schema of a table.

@@ -58,7 +58,7 @@ impl WriteExecutor<'_, '_> {
         if table.id < SHARED_TABLE_IDS {
             self.catalog.counters.next_table = next;
         }
-        self.catalog.add_table(Arc::new(table.clone()));
+        self.catalog.add_table(Arc::new(table.clone()), 0);
         self.list_as_referrer(table, true)?;
         self.log_table(None, table, TableChange::Created)?;
         Ok(())
@@ -87,15 +87,26 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn remove_table(&mut self, table: &Table) -> Result<(), StoreError> {
         self.log_readers(table);
         self.log_table(Some(table), table, TableChange::Dropped)?;
-        self.discard_table(table)
+        if self.should_retain(table)? { self.retain(table) } else { self.discard_table(table) }
     }
 
     /// Removes a table without a trace in the history.
     pub(super) fn discard_table(&mut self, table: &Table) -> Result<(), StoreError> {
+        self.discard_data(table);
+        self.unlink(table)
+    }
+
+    /// Removes a table from the catalog, and leaves what is stored under its id.
+    pub(super) fn unlink(&mut self, table: &Table) -> Result<(), StoreError> {
         self.batch.delete(keys::table(&table.name));
+        self.catalog.remove_table(&table.name);
+        self.list_as_referrer(table, false)
+    }
+
+    /// Deletes what is stored under a table's id. Rows and indexes are left to garbage collection.
+    pub(super) fn discard_data(&mut self, table: &Table) {
         self.batch.delete(keys::count(table.id));
         self.forget_ids(table);
-        self.list_as_referrer(table, false)?;
         for index in &table.indexes {
             self.batch.delete(keys::build(table.id, index.id));
         }
@@ -103,7 +114,5 @@ impl WriteExecutor<'_, '_> {
             self.batch.delete(keys::types(table.id));
         }
         self.batch.put(keys::dropped(table.id), Vec::new());
-        self.catalog.remove_table(&table.name);
-        Ok(())
     }
 }

@@ -63,7 +63,10 @@ pub(super) fn note_time(catalog: &Catalog, batch: &mut Batch<'_>, at_ms: u64) ->
 
 fn put(catalog: &mut Catalog, batch: &mut Batch<'_>, history: History) -> Result<(), StoreError> {
     batch.put_aside(keys::history(), encode(batch.file(), &history)?);
-    catalog.history = Some(history);
+    if catalog.history.replace(history).is_some_and(|before| before.oldest < history.oldest) {
+        let revision = catalog.counters.revision;
+        WriteExecutor { catalog, batch, revision }.purge_through(history.oldest, |_| true)?;
+    }
     Ok(())
 }
 

@@ -37,8 +37,10 @@ pub(crate) const DELETED_ID: u8 = 15;
 pub(crate) const USER_CREATED: u8 = 16;
 /// Table name in lower case → the names of the tables with foreign keys to it. Since edition 3.
 pub(crate) const REFERRERS: u8 = 17;
+/// Revision of a drop, table id → the schema of a dropped table whose data is retained. Since edition 4.
+pub(crate) const RETAINED: u8 = 18;
 /// After all key spaces.
-pub(crate) const END: u8 = 18;
+pub(crate) const END: u8 = 19;
 
 /// The format of the file.
 pub(crate) fn format() -> Vec<u8> {
@@ -162,6 +164,10 @@ pub(crate) fn dropped(table: u32) -> Vec<u8> {
     joined(DROPPED, &table.to_be_bytes(), &[])
 }
 
+pub(crate) fn retained(dropped_at: u64, table: u32) -> Vec<u8> {
+    joined(RETAINED, &dropped_at.to_be_bytes(), &table.to_be_bytes())
+}
+
 pub(crate) fn dropped_index(table: u32, index: u32) -> Vec<u8> {
     joined(DROPPED, &table.to_be_bytes(), &index.to_be_bytes())
 }
@@ -222,7 +228,7 @@ pub(crate) fn changes_through(revision: u64) -> Vec<u8> {
     joined(CHANGE, &revision.to_be_bytes(), &[0])
 }
 
-/// The first revision of a chunk.
+/// The first revision of a chunk, or the one that dropped a retained table.
 pub(crate) fn change_revision(key: &[u8]) -> Option<u64> {
     key.get(1..9)?.try_into().ok().map(u64::from_be_bytes)
 }

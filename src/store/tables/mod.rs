@@ -35,6 +35,7 @@ mod put_delete_row;
 pub(super) mod recorder;
 pub(super) mod records;
 pub(super) mod restore;
+mod retained_tables;
 pub(super) mod retype;
 pub(super) mod reverse_index_scan;
 pub(super) mod script;

@@ -97,7 +97,7 @@ impl WriteExecutor<'_, '_> {
             self.batch.put(keys::build(id, index.id), encode(file, &Progress::default())?);
         }
         self.catalog.counters.next_table = next;
-        self.catalog.add_table(Arc::new(table));
+        self.catalog.add_table(Arc::new(table), 0);
         Ok(())
     }
 
@@ -159,22 +159,28 @@ impl WriteExecutor<'_, '_> {
         let ids: BTreeSet<u32> = tables.iter().map(|(table, _)| table.id).collect();
         self.all_or_nothing(|step| {
             tables.iter().try_for_each(|(table, name)| step.name_hidden(table, name))?;
-            for (_, name) in tables {
-                let Some(links) = step.load(name)?.map(|table| step.links(&table)).transpose()?.flatten() else {
-                    continue;
-                };
-                for link in links.parents.iter().chain(&links.children) {
-                    let has_new_child = ids.contains(&link.child.id);
-                    if !(is_consistent
-                        && has_new_child
-                        && link.parent.as_ref().is_some_and(|parent| ids.contains(&parent.id)))
-                    {
-                        step.catalog.key_work.check_all_later(link, !has_new_child);
-                    }
-                }
-            }
-            Ok(())
+            Ok(tables.iter().try_for_each(|(_, name)| step.check_links_later(name, &ids, is_consistent))?)
         })
+    }
+
+    /// Checks the keys from and to a table at the end of the write, which adds the tables with these `ids`.
+    pub(super) fn check_links_later(
+        &mut self,
+        name: &str,
+        ids: &BTreeSet<u32>,
+        is_consistent: bool,
+    ) -> Result<(), StoreError> {
+        let Some(links) = self.load(name)?.map(|table| self.links(&table)).transpose()?.flatten() else {
+            return Ok(());
+        };
+        for link in links.parents.iter().chain(&links.children) {
+            let has_new_child = ids.contains(&link.child.id);
+            if !(is_consistent && has_new_child && link.parent.as_ref().is_some_and(|parent| ids.contains(&parent.id)))
+            {
+                self.catalog.key_work.check_all_later(link, !has_new_child);
+            }
+        }
+        Ok(())
     }
 
     /// Gives a hidden table its real name, and drops the table that had it.

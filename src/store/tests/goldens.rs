@@ -277,6 +277,7 @@ fn show_answer(answer: &Answer) -> String {
         Effect::Scripted { .. } => "scripted",
         Effect::InsertedNew(_) => "inserted new",
         Effect::Taken(_) => "taken",
+        Effect::Undropped { .. } => "undropped",
         Effect::ReservedIds(_) => "reserved ids",
         Effect::Imported(Counts { inserted, replaced, skipped }) => {
             return format!("{inserted} inserted, {replaced} replaced, {skipped} skipped, revision {revision}\n");

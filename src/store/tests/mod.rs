@@ -22,6 +22,7 @@ mod pages;
 mod reader;
 mod refusals;
 mod restore;
+mod retained;
 mod retype;
 mod runs;
 mod shrink;

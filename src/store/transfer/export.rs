@@ -8,6 +8,7 @@ use super::stream::{FrameWriter, end_frame};
 use crate::engine::base_scan::Pair;
 use crate::engine::snapshot::Snapshot;
 use crate::error::StoreError;
+use crate::retained::retained_tables;
 use crate::tables::keys;
 use crate::tables::records::decode;
 use ddb_model::{History, Table};
@@ -26,8 +27,9 @@ pub(crate) struct ReplicatedPairs {
 }
 
 impl ReplicatedPairs {
-    pub(crate) fn new(snapshot: &Arc<Snapshot>) -> ReplicatedPairs {
-        let mut tables: Vec<_> = snapshot.schemas.values().collect();
+    pub(crate) fn new(snapshot: &Arc<Snapshot>) -> Result<ReplicatedPairs, StoreError> {
+        let retained = retained_tables(snapshot)?.into_iter().map(|(_, table)| Arc::new(table));
+        let mut tables: Vec<_> = snapshot.schemas.values().cloned().chain(retained).collect();
         tables.sort_unstable_by_key(|table| table.id);
         let mut ranges = VecDeque::from([(vec![keys::META], vec![keys::ROW])]);
         let whole = |prefix: Vec<u8>| (prefix.clone(), keys::end(&prefix));
@@ -40,7 +42,7 @@ impl ReplicatedPairs {
         ranges.push_back((vec![keys::BUILD], vec![keys::CHANGE]));
         ranges.extend([keys::CHANGE, keys::SCHEMA, keys::TOMBSTONE].map(|space| whole(vec![space])));
         ranges.push_back((keys::end(&[keys::TOMBSTONE]), vec![keys::END]));
-        ReplicatedPairs { snapshot: snapshot.clone(), ranges, current: None }
+        Ok(ReplicatedPairs { snapshot: snapshot.clone(), ranges, current: None })
     }
 
     /// Only the schemas, rows, counts and highest deleted ids of these tables, and perhaps all users and tokens.
@@ -133,7 +135,7 @@ impl Export {
 
     fn chunk(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
         if let Stage::Start(snapshot) = &self.stage {
-            self.stage = Stage::Pairs(Box::new(ReplicatedPairs::new(snapshot)));
+            self.stage = Stage::Pairs(Box::new(ReplicatedPairs::new(snapshot)?));
         }
         let Stage::Pairs(pairs) = &mut self.stage else { return Ok(None) };
         let mut frame = FrameWriter::new();

@@ -97,9 +97,7 @@ impl View {
     /// The first conflict, or why the changes cannot be reverted at all.
     pub fn plan_undo(&self, scope: &UndoScope, now_ms: u64) -> Result<UndoPlan, UndoError> {
         let survey = Survey::new(self, scope)?;
-        let cut = survey
-            .whole_range
-            .map(|(from, to)| format!("the range has only a part of a command; {from}..{to} has all of it"));
+        let cut = survey.cut_warning(self);
         let shards = survey.tables.values().flat_map(|table| self.distribution(&table.name).shards()).collect();
         let is_empty = !survey.has_changes && scope.to.is_none() && scope.by.is_none();
         let (mut judge, mut left_out) = (Judge::new(self.clone(), survey)?, 0);

@@ -14,7 +14,7 @@ use crate::tables::change_record::{Head, Logged, LoggedRow};
 use crate::tables::keys;
 use crate::tables::records::{decode, row_revision};
 use crate::{StoreError, View};
-use ddb_model::{Code, Distribution, Failure, MAX_OPERATIONS, ShardId, Table, TableRight, Thresholds};
+use ddb_model::{Code, Distribution, Failure, MAX_OPERATIONS, SchemaChange, ShardId, Table, TableRight, Thresholds};
 
 /// Identifies a row of any table in a fixed size.
 pub(super) type RowHash = u128;
@@ -61,6 +61,16 @@ impl Selector {
         Ok(Selector { revisions: before(command.first)..view.revision(), command: Some(command), by })
     }
 
+    /// Refuses a selection that begins before a table's last move, as no shard has the changes from both sides of it.
+    fn check_not_moved(&self, view: &View, table: &str) -> Result<(), Failure> {
+        view.check_not_moved(table, self.revisions.start).map_err(|failure| {
+            let first = view.moved_at(table) + 1;
+            failure.with_consequence("nothing was written").hint(format!(
+                "only later changes can be reverted: ddb undo {first}..LAST --table {table}; a backup may have the rest"
+            ))
+        })
+    }
+
     /// Refuses to go on alone if other shards have rows of these tables.
     fn check_whole<'t>(
         &self,
@@ -94,7 +104,7 @@ pub(super) struct Survey {
     /// The rows that may have more than one selected change.
     pub(super) rewritten: BTreeSet<RowHash>,
     /// If a range has only a part of some command: the first and the last revision of one that has them whole.
-    pub(super) whole_range: Option<(u64, u64)>,
+    whole_range: Option<(u64, u64)>,
     /// Whether any change is selected, of whatever table.
     pub(super) has_changes: bool,
 }
@@ -103,7 +113,7 @@ impl Survey {
     pub(super) fn new(view: &View, scope: &UndoScope) -> Result<Survey, UndoError> {
         scope.table.iter().try_for_each(|table| view.table(table).map(drop))?;
         let selector = Selector::new(view, scope)?;
-        scope.table.iter().try_for_each(|table| view.check_not_moved(table, selector.revisions.start))?;
+        scope.table.iter().try_for_each(|table| selector.check_not_moved(view, table))?;
         selector.check_whole(view, scope, scope.table.as_deref())?;
         let (snapshot, revisions) = (view.snapshot(), selector.revisions.clone());
         let mut survey = Survey {
@@ -124,8 +134,8 @@ impl Survey {
                 let row = match change {
                     Logged::Row(row) => row,
                     Logged::Table { table, change, schema } => match schemas.change(table, revision, change, schema)? {
-                        Some((table, _)) if is_selected && wanted(&table) => {
-                            return Err(schema_changed(revision).into());
+                        Some((table, change)) if is_selected && wanted(&table) => {
+                            return Err(schema_changed(view, &table, change, revision)?.into());
                         }
                         _ => continue,
                     },
@@ -135,7 +145,7 @@ impl Survey {
                     && wanted(&table)
                 {
                     if let Entry::Vacant(new) = survey.tables.entry(row.table) {
-                        view.check_not_moved(&table.name, revision)?;
+                        survey.selector.check_not_moved(view, &table.name)?;
                         new.insert(current_table(view, &table, revision)?);
                         survey.selector.check_whole(view, scope, [table.name.as_str()])?;
                     }
@@ -154,6 +164,15 @@ impl Survey {
             survey.selector.check_whole(view, scope, view.shown().map(|table| table.name.as_str()))?;
         }
         Ok(survey)
+    }
+
+    /// The warning if a range has only a part of some command.
+    pub(super) fn cut_warning(&self, view: &View) -> Option<String> {
+        let (from, to) = self.whole_range?;
+        Some(match self.tables.values().any(|table| view.moved_at(&table.name) >= from) {
+            true => "the range has only a part of a command; what it wrote before its table moved stays".into(),
+            false => format!("the range has only a part of a command; {from}..{to} has all of it"),
+        })
     }
 
     /// The range around the selected one that has all rows of its commands, unless that is the same.
@@ -199,27 +218,36 @@ fn was_written_after(view: &View, row: &LoggedRow<'_>, start: u64, has_deletions
     Ok(written > Some(start))
 }
 
-fn schema_changed(revision: u64) -> Failure {
+fn schema_changed(view: &View, table: &Table, change: SchemaChange, revision: u64) -> Result<Failure, StoreError> {
+    if view.retained_drops(&table.name)?.contains(&revision) {
+        let message = format!("revision {revision} dropped or replaced a table, which a range cannot revert");
+        return Ok(Failure::new(Code::BadRequest, message).hint(format!("ddb undo {revision} brings it back")));
+    }
     let message = format!("revision {revision} changed a table itself, which cannot be reverted");
-    let before = revision.saturating_sub(1);
-    let hint =
-        format!("ddb export TABLE --at {before} shows it as it was; --table NAME reverts the rows of another table");
-    Failure::new(Code::BadRequest, message).hint(hint)
+    let mut hint = "--table NAME reverts the rows of another table".to_string();
+    if change == SchemaChange::Altered {
+        hint = format!("ddb export TABLE --at {} shows it as it was; {hint}", revision - 1);
+    }
+    Ok(Failure::new(Code::BadRequest, message).hint(hint))
 }
 
 /// The table that `revision` changed, if it still exists and the reader may write it.
-fn current_table(view: &View, then: &Table, revision: u64) -> Result<Arc<Table>, Failure> {
+fn current_table(view: &View, then: &Table, revision: u64) -> Result<Arc<Table>, UndoError> {
     let now = match view.table(&then.name) {
         Err(failure) if failure.code == Code::Forbidden => {
             let message = format!("revision {revision} changed a table that this login may not read");
-            return Err(Failure::new(Code::Forbidden, message));
+            return Err(Failure::new(Code::Forbidden, message).into());
         }
         now => now.ok(),
     };
     if now.is_some_and(|now| now.id == then.id) {
-        return view.table_to(TableRight::Write, &then.name);
+        return Ok(view.table_to(TableRight::Write, &then.name)?);
     }
     let name = &then.name;
     let message = format!("table \"{name}\" was dropped or replaced after revision {revision}; nothing was written");
-    Err(Failure::new(Code::TableNotFound, message).hint("a backup may have it: ddb restore --table"))
+    let hint = match view.retained_drops(name)?.into_iter().find(|dropped_at| *dropped_at > revision) {
+        Some(dropped_at) => format!("bring it back first: ddb undo {dropped_at}"),
+        None => "a backup may have it: ddb restore --table".into(),
+    };
+    Err(Failure::new(Code::TableNotFound, message).hint(hint).into())
 }

@@ -79,7 +79,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         replacement: None,
     };
     let mut sender = Sender::new(client.clone(), import, args, context);
-    let mut has_key = false;
+    let (mut has_key, mut old_rows) = (false, 0);
     let columns = match client.schema(table).await {
         Ok(info) => {
             replace::confirm(args, &info, files, context)?;
@@ -94,6 +94,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
                 columns = add_columns::run(&mut inputs, (&target, columns), &mut sender, args, context).await?;
             }
             if args.replace_table {
+                old_rows = info.rows;
                 sender.import.replacement = Some(sender.next_client().begin_replacement(table).await?);
             }
             Some(columns)
@@ -124,7 +125,12 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         }
         None => sent?,
     };
-    report(&imported, args, &files.join("\", \""), context)
+    let reported = report(&imported, args, &files.join("\", \""), context);
+    // A failure with -o json prints only its error.
+    if !args.dry_run && (reported.is_ok() || imported.rows > 0 && !context.format.is_json()) {
+        replace::warn_if_cut(&imported, old_rows, files, &client, context).await;
+    }
+    reported
 }
 
 /// Adds matching by the primary key to the ways in which a file without row ids can be imported.
