@@ -25,6 +25,7 @@ mod cluster;
 mod cluster_id;
 mod commit;
 mod contention;
+mod drop_table;
 mod history;
 mod inline_sql;
 mod jobs;

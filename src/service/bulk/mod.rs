@@ -18,6 +18,7 @@ mod restore_plan;
 mod restore_staging;
 mod undo;
 mod undo_in_shards;
+mod undrop;
 mod upload;
 
 pub use batch_writer::BulkError;
