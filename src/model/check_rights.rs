@@ -8,6 +8,21 @@ use super::{
 };
 
 impl AccessControl {
+    /// Whether there is any table, existing or not, that `who` may write to.
+    #[doc(hidden)]
+    pub fn may_write_any(&self, who: &Principal) -> bool {
+        let mut rights = who.user().map(|user| self.rights_of(user)).unwrap_or_default();
+        if let Principal::Token(token) = who {
+            rights.extend(token.rights.iter().flat_map(|right| match right {
+                Right::As(other) => self.rights_of(other),
+                right => [right.clone()].into(),
+            }));
+        }
+        let patterns =
+            rights.iter().filter_map(|right| if let Right::Table(_, name) = right { Some(&**name) } else { None });
+        patterns.chain(["%"]).any(|name| self.allows(who, Need::Table(TableRight::Insert, name)))
+    }
+
     /// Whether a principal has the right for `need`.
     pub fn allows(&self, who: &Principal, need: Need<'_>) -> bool {
         match (who, need) {

@@ -214,6 +214,17 @@ impl NodeStatus {
     }
 }
 
+/// An open transaction that has the write lock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LockHolder {
+    /// The node on which it runs.
+    pub node: u64,
+    /// Its user; `None` without logins.
+    pub user: Option<String>,
+    /// How long it has had the lock.
+    pub seconds: u64,
+}
+
 /// The cluster, as the answering node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStatus {
@@ -249,6 +260,9 @@ pub struct ClusterStatus {
     /// Conditions that need attention although the cluster serves requests. Each clears when its cause is gone.
     #[serde(default)]
     pub alarms: Vec<Alarm>,
+    /// The open transactions that have had the write lock of their shards for more than five seconds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lock_holders: Vec<LockHolder>,
     /// The history of changes that the answering node has; none before the edition that has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<HistoryStatus>,

@@ -150,6 +150,8 @@ codes! {
     TableMoved = "table_moved",
     /// The table's shard was removed as lost.
     ShardLost = "shard_lost",
+    /// An open transaction was rolled back without being asked to; the message says why.
+    TransactionLost = "transaction_lost",
 }
 
 impl Code {

@@ -73,7 +73,7 @@ pub use backup::{BackupHeader, Restored, RestoredFrom, TableRows};
 pub use base64::{decode_base64, encode_base64};
 pub use cluster::{
     Alarm, ClusterStatus, Configured, Contact, EXPIRY_OVERDUE, FILES_LOST, HistoryStatus, Impairment, Leader,
-    NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
+    LockHolder, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
 };
 pub use compare::compare_numbers;
 pub use condition::Condition;
@@ -126,7 +126,7 @@ pub use shard_step::{
     CatalogUpdate, CopiedAnswer, CopyPosition, DefineAction, MapChange, MoveStep, Piece, RecoveredShard, ShardCatalog,
     ShardStep, SyncPoint, TablePiece,
 };
-pub use sql::{SqlColumn, SqlParams, SqlQuery};
+pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, TransactionMode};
 pub use thresholds::Thresholds;
 pub use time::{instant, is_date, relative_time, span_ms, utc, utc_ms};
 pub use transaction::{

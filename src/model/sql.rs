@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ColumnType, Value};
+use super::{ColumnType, KeyMode, Value};
 
 /// One read-only SQL query.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -40,4 +40,51 @@ pub struct SqlColumn {
     pub name: String,
     /// The type of the table column that it comes from; `Any` for a computed value.
     pub kind: ColumnType,
+}
+
+/// When an open transaction takes the write lock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TransactionMode {
+    /// At its first write.
+    Deferred,
+    /// When it begins.
+    #[default]
+    Immediate,
+    /// Never; it cannot write.
+    ReadOnly,
+}
+
+/// What a statement takes from the connection on which it runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SqlContext {
+    /// A driver gets SQLite's values and messages, and after the result of an INSERT one more with `last_insert_rowid()`.
+    pub is_driver: bool,
+    /// How foreign keys work.
+    pub key_mode: KeyMode,
+    /// How long a write waits for the write lock, or for a leader.
+    pub busy_timeout_ms: u32,
+    /// A driver's `last_insert_rowid()`; `None` after a row without an integer id.
+    pub last_insert_rowid: Option<i64>,
+    /// A driver's `changes()`.
+    pub changes: u32,
+}
+
+impl SqlContext {
+    /// `busy_timeout_ms` as a duration.
+    pub fn busy_timeout(&self) -> std::time::Duration {
+        std::time::Duration::from_millis(self.busy_timeout_ms.into())
+    }
+}
+
+/// What a statement takes and returns.
+#[derive(Clone, Debug, Default)]
+pub struct StatementDescription {
+    /// The names of its parameters, with their signs; `None` for `?`.
+    pub parameters: Vec<Option<String>>,
+    /// Its result columns.
+    pub columns: Vec<SqlColumn>,
+    /// Whether it is an `EXPLAIN`.
+    pub is_explain: bool,
+    /// Whether it writes nothing.
+    pub is_read_only: bool,
 }

@@ -368,6 +368,20 @@ pub struct IdempotencyKey {
     pub digest: u128,
 }
 
+impl IdempotencyKey {
+    /// A key that a node makes for one commit. Keys that are made one after the other are stored next to each other.
+    #[doc(hidden)]
+    pub fn for_fence(now_ms: u64, secret: u128) -> IdempotencyKey {
+        IdempotencyKey { key: format!("~{now_ms:x}{:x}", secret as u64), digest: u128::MAX }
+    }
+
+    /// Whether it is such a key, whose proposer has to learn of each attempt with an unknown outcome.
+    #[doc(hidden)]
+    pub fn is_for_fence(&self) -> bool {
+        self.digest == u128::MAX
+    }
+}
+
 /// A write with everything that its node adds to it, so that applying it needs no clock.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Proposal {

@@ -139,11 +139,19 @@ pub enum Mutant {
     StrayCallIgnored,
     /// A merged feed does not wait for its slowest shard.
     MergeDoesNotWait,
+    /// A statement of a lost transaction runs outside of it.
+    LostStatementRunsAlone,
+    /// A transaction trusts its write lock, and does not check its read set.
+    LockTrusted,
+    /// A rollback to a savepoint keeps a write.
+    SavepointKeepsWrite,
+    /// A commit whose answer was lost is said not to have taken effect.
+    CommitNotFenced,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 66] = [
+    pub const ALL: [(&str, Mutant); 70] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -210,6 +218,10 @@ impl Mutant {
         ("shard-copy-serves", Mutant::ShardCopyServes),
         ("stray-call-ignored", Mutant::StrayCallIgnored),
         ("merge-does-not-wait", Mutant::MergeDoesNotWait),
+        ("lost-statement-runs-alone", Mutant::LostStatementRunsAlone),
+        ("lock-trusted", Mutant::LockTrusted),
+        ("savepoint-keeps-write", Mutant::SavepointKeepsWrite),
+        ("commit-not-fenced", Mutant::CommitNotFenced),
     ];
 }
 

@@ -36,11 +36,30 @@ pub fn bodies() -> Vec<Vec<u8>> {
         r#"{"changes":[{"add":"c:text:unique"},{"rename":{"from":"a","to":"b"}},{"drop":"x"}]}"#,
         r#"{"sql":"select 1","parameters":[1,null,"x"]}"#,
         r#"{"table_name":"t","row_id":"x"}"#,
+        r#"{"baton":null,"requests":[{"type":"store_sql","sql_id":1,"sql":"SELECT ?"},{"type":"execute","stmt":{"sql_id":1,"args":[{"type":"integer","value":"-7"},{"type":"float","value":2.5e-3},{"type":"blob","base64":"AQI="},{"type":"text","value":"a\u2028\"\u0085"},{"type":"null"}]}},{"type":"close"}]}"#,
+        r#"{"batch":{"steps":[{"stmt":{"sql":"BEGIN","named_args":[{"name":"a","value":{"type":"null"}}]}},{"condition":{"type":"and","conds":[{"type":"not","cond":{"type":"is_autocommit"}},{"type":"ok","step":0}]},"stmt":{"sql":"END","want_rows":false}}]}}"#,
     ])
+}
+
+/// A driver's arguments come back unchanged, on one line.
+fn hrana_body(body: &[u8]) {
+    let arguments = |body: &[u8]| -> Vec<Value> {
+        let requests = hrana::parse_pipeline(body).into_iter().flat_map(|pipeline| pipeline.requests);
+        requests.flat_map(|own| if let hrana::Request::Execute(own) = own { own.listed } else { Vec::new() }).collect()
+    };
+    let (sent, mut echo) = (arguments(body), br#"{"requests":[{"type":"execute","stmt":{"sql":"","args":"#.to_vec());
+    hrana::RowFormat { step: None, wants_rows: true }.row(&mut echo, &sent, true);
+    echo.extend(b"}}]}");
+    assert_eq!(arguments(&echo), sent);
+    assert!(!str::from_utf8(&echo).unwrap().contains(['\n', '\u{85}', '\u{2028}', '\u{2029}']));
+    for step in hrana::parse_cursor(body).into_iter().flat_map(|cursor| cursor.steps) {
+        let _ = step.condition.map(|condition| condition.holds(&[Some(true)], false));
+    }
 }
 
 /// No request body makes a node panic.
 pub fn body(body: &[u8]) {
+    hrana_body(body);
     let _ = parse_create_table(body);
     let _ = parse_create_table_v0(body);
     let _ = parse_insert(body);

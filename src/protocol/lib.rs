@@ -15,6 +15,7 @@ mod error;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzz;
 mod history;
+pub mod hrana;
 mod idempotency_key;
 mod json;
 mod lines;

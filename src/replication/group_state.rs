@@ -34,6 +34,7 @@ use super::peer::network::Network;
 use super::peer::wire::Refusal;
 use super::types::{Answers, Batch, Item, Raft, RaftMetrics};
 use super::write_gate::WriteGate;
+use super::write_lock::LockClient;
 use ddb_config::Config;
 use ddb_disk::fail_point;
 use ddb_model::{Code, Configured, Failure, NodeStatus, Role, editions_up_to};
@@ -116,6 +117,7 @@ pub(crate) struct GroupState {
     /// The batches from other nodes: each holds a permit until it is answered.
     pub(crate) forwarded: Semaphore,
     pub(crate) write_gate: WriteGate,
+    pub(crate) lock_client: LockClient,
     pub(crate) started: Instant,
     /// Answers other nodes' questions to the layers above.
     pub(crate) responder: OnceLock<Responder>,

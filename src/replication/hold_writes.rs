@@ -15,21 +15,16 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::group::Group;
 use super::group_state::GroupState;
 use super::peer::wire::{Request, Response};
-use super::write_gate::HoldScope;
-use ddb_model::THIRD_EDITION;
+use super::write_gate::{HoldScope, WRITER, Writer, current_writer};
+use ddb_model::{FOURTH_EDITION, THIRD_EDITION};
 use ddb_world::random_u64;
 
 /// How often a hold is renewed, well within its lease, and how long a node waits before it answers that the hold is not granted yet.
-const INTERVAL: Duration = Duration::from_millis(250);
-
-tokio::task_local! {
-    /// Set while a task runs the work for which writes are held back.
-    static IS_HOLDER: ();
-}
+pub(super) const INTERVAL: Duration = Duration::from_millis(250);
 
 /// Whether the writes of the current task pass all holds.
 pub(super) fn is_holder() -> bool {
-    IS_HOLDER.try_with(|()| ()).is_ok()
+    current_writer() == Some(Writer::Holder)
 }
 
 /// What a holder asks of a node.
@@ -57,6 +52,12 @@ impl Drop for Holder {
 }
 
 impl Group {
+    /// Runs `work`, whose writes wait for an open transaction only until `deadline`.
+    #[doc(hidden)]
+    pub fn with_busy_deadline<T>(deadline: Instant, work: impl Future<Output = T>) -> impl Future<Output = T> {
+        WRITER.scope(Writer::BusyDeadline(deadline), work)
+    }
+
     /// Runs `work` while all other writes in `scope` wait; `None` if its turn did not come before the deadline. Before
     /// edition 3 nothing waits, as peers may not know how.
     pub async fn holding_writes<T>(
@@ -70,14 +71,22 @@ impl Group {
         }
         let Holder { core, token } = &Holder { core: self.core.clone(), token: random_u64() };
         let acquire = async {
-            let step = HoldStep::Acquire(scope);
+            let is_unknown = scope == HoldScope::Snapshot && self.local().edition() < FOURTH_EDITION;
+            let step = HoldStep::Acquire(if is_unknown { HoldScope::All } else { scope });
             for disk in core.disks_in_order() {
-                while core.ask_to_hold(disk, *token, &step).await == Some(false) {}
+                while core.ask_to_hold(disk, *token, &step).await == Some(false) {
+                    let is_late =
+                        matches!(current_writer(), Some(Writer::BusyDeadline(busy)) if Instant::now() >= busy);
+                    if is_late && self.lock_holder().is_some() {
+                        return None;
+                    }
+                }
             }
+            Some(())
         };
         let run = async {
-            timeout_at(deadline, acquire).await.ok()?;
-            Some(IS_HOLDER.scope((), work).await)
+            timeout_at(deadline, acquire).await.ok()??;
+            Some(WRITER.scope(Writer::Holder, work).await)
         };
         let renew = async {
             loop {
@@ -96,7 +105,7 @@ impl Group {
 
 impl GroupState {
     /// The disks of all nodes, by node id.
-    fn disks_in_order(&self) -> Vec<u64> {
+    pub(super) fn disks_in_order(&self) -> Vec<u64> {
         let mut nodes: BTreeMap<u64, u64> = self.network.book().nodes().into_iter().collect();
         nodes.insert(self.id, self.disk());
         nodes.into_values().collect()
@@ -108,7 +117,7 @@ impl GroupState {
 
     /// Whether the step is done at a node; `None` if that does not answer.
     #[crate::boxed]
-    async fn ask_to_hold(&self, disk: u64, token: u64, step: &HoldStep) -> Option<bool> {
+    pub(super) async fn ask_to_hold(&self, disk: u64, token: u64, step: &HoldStep) -> Option<bool> {
         if disk == self.disk() {
             return Some(self.hold(token, step).await);
         }

@@ -55,6 +55,7 @@ mod timer;
 mod types;
 mod upgrade;
 mod write_gate;
+mod write_lock;
 
 // A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
 use async_recursion::async_recursion as boxed;
@@ -76,3 +77,4 @@ pub use start::StartError;
 pub use types::{Answers, Batch};
 pub use upgrade::upgrade_obstacle;
 pub use write_gate::HoldScope;
+pub use write_lock::WriteLock;

@@ -37,7 +37,7 @@ impl Group {
         // The second round of a snapshot is what its hold waits for.
         let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
         let _permit = if passes { None } else { Some(self.core.write_gate.admit(&write, deadline).await?) };
-        let repeatable = key.is_some();
+        let repeatable = key.as_ref().is_some_and(|key| !key.is_for_fence());
         let proposal = Proposal { write, key, at_ms: self.core.world.clock.now_ms() };
         let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.store.view().edition() };
         self.propose_item(Item::write(actor, proposal, edition), repeatable, deadline).await

@@ -131,6 +131,7 @@ impl Group {
         let is_problem = |code: &str| [REPLICAS_DIFFER, AlarmCode::ShardRolledBack.as_str()].contains(&code);
         problems.extend(alarms.iter().filter(|alarm| is_problem(&alarm.code)).map(|alarm| alarm.message.clone()));
         ClusterStatus {
+            lock_holders: self.lock_holder().into_iter().filter(|holder| holder.seconds >= 5).collect(),
             cluster: core.config.cluster.clone(),
             node: core.id,
             leader: leading.map(|disk| Leader { id: node_of(disk), address: core.configured(disk).0 }),

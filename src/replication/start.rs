@@ -171,6 +171,7 @@ impl Group {
             responder: OnceLock::new(),
             delegate: OnceLock::new(),
             write_gate: WriteGate::default(),
+            lock_client: Default::default(),
         });
         core.learn_members();
         if core.is_quarantined() {

@@ -3,19 +3,42 @@
 //! Writes and holds are served in the order of their arrival: a write waits for the earlier holds of its tables, and a
 //! hold for the earlier writes and holds. A hold is a lease, which ends unless it is renewed. No guarantee depends on
 //! it except progress, as conflicts are still detected.
+//!
+//! The lock of an open transaction is a hold whose tables are not known in advance, so no other hold runs beside it. It may
+//! last for minutes, so the holds behind it stop no writes. The writes that it has stopped pass before the next lock.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use ddb_model::{Code, Failure, Need, TableRight, Write};
+use ddb_model::{Code, Failure, Need, RestoreStep, TableRight, Write};
 
-/// How long a hold lasts after its last renewal.
+/// How long a hold lasts after its last renewal. Losing a lock may fail its transaction, so that lasts longer.
 const LEASE: Duration = Duration::from_secs(1);
+const LOCK_LEASE: Duration = Duration::from_secs(2);
+
+tokio::task_local! {
+    /// How the writes of the current task pass the gate, if not as usual.
+    pub(super) static WRITER: Writer;
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Writer {
+    /// It has a hold, and waits for nothing.
+    Holder,
+    /// It has the lock, and only waits for snapshots.
+    LockHolder,
+    /// It waits for an open transaction until then.
+    BusyDeadline(Instant),
+}
+
+pub(super) fn current_writer() -> Option<Writer> {
+    WRITER.try_with(|writer| *writer).ok()
+}
 
 /// The writes that are held back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,11 +47,18 @@ pub enum HoldScope {
     Tables(BTreeSet<String>),
     /// All.
     All,
+    /// All, for a moment in which shards take a snapshot. It never waits for an open transaction. Since protocol 6.
+    Snapshot,
 }
 
 impl HoldScope {
     /// The tables that a write changes.
     fn of(write: &Write) -> HoldScope {
+        if let Write::Restore(RestoreStep::Show { replace: true, .. } | RestoreStep::ShowAll { replace: true, .. }) =
+            write
+        {
+            return HoldScope::All;
+        }
         let mut tables = BTreeSet::new();
         if let Write::Expire { table, .. } | Write::BuildIndex { table, .. } | Write::FitRows { table, .. } = write {
             tables.insert(table.to_lowercase());
@@ -54,6 +84,36 @@ impl HoldScope {
     }
 }
 
+/// Whose transaction has the lock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LockOwner {
+    /// The node on which it runs.
+    pub(crate) node: u64,
+    /// `None` without logins.
+    pub(crate) user: Option<String>,
+}
+
+/// Queues for the lock or renews it, and adds these tables to it once it is first.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct LockRequest {
+    pub(crate) token: u64,
+    pub(crate) owner: LockOwner,
+    pub(crate) tables: BTreeSet<String>,
+    /// How long the node may wait for the grant before it answers.
+    pub(crate) wait: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum LockState {
+    /// Another lock or hold is ahead.
+    Queued,
+    /// It is first, and writes to its tables are still in flight.
+    Draining,
+    Granted {
+        has_waiters: bool,
+    },
+}
+
 /// The writes in flight and the holds of one node.
 #[derive(Default)]
 pub(crate) struct WriteGate {
@@ -67,7 +127,8 @@ pub(crate) struct WriteGate {
 #[derive(Default)]
 struct Queue {
     last: u64,
-    writes: BTreeMap<u64, HoldScope>,
+    in_flight: BTreeMap<u64, HoldScope>,
+    waiting: BTreeMap<u64, (HoldScope, Option<Writer>)>,
     holds: BTreeMap<u64, Hold>,
 }
 
@@ -75,20 +136,97 @@ struct Hold {
     token: u64,
     scope: HoldScope,
     until: Instant,
+    lock: Option<Lock>,
+}
+
+struct Lock {
+    owner: LockOwner,
+    granted_at: Option<Instant>,
+    /// Only the first of many waiting locks is woken.
+    wake: Arc<Notify>,
+}
+
+impl Hold {
+    fn is_snapshot(&self) -> bool {
+        self.scope == HoldScope::Snapshot
+    }
 }
 
 impl Queue {
-    /// When the first hold before `position` that overlaps `scope` may end; `None` if there is none.
-    fn held_until(&self, position: u64, scope: &HoldScope) -> Option<Instant> {
-        let mut earlier = self.holds.range(..position).map(|(_, hold)| hold);
-        earlier.find(|hold| hold.scope.overlaps(scope) && hold.until > Instant::now()).map(|hold| hold.until)
+    /// The holds and locks that take turns.
+    fn turns(&self) -> impl Iterator<Item = (&u64, &Hold)> {
+        self.holds.iter().filter(|(_, hold)| !hold.is_snapshot())
+    }
+
+    fn first_lock(&self) -> Option<(u64, &Hold)> {
+        self.holds.iter().find(|(_, hold)| hold.lock.is_some()).map(|(position, hold)| (*position, hold))
+    }
+
+    fn is_locked(&self, scope: &HoldScope) -> bool {
+        self.first_lock().is_some_and(|(_, lock)| lock.scope.overlaps(scope))
+    }
+
+    /// Whether an earlier hold that is not behind a lock overlaps `scope`.
+    fn is_held(&self, position: u64, scope: &HoldScope) -> bool {
+        let mut ahead = self.holds.range(..position).map(|(_, hold)| hold).take_while(|hold| hold.lock.is_none());
+        ahead.any(|hold| hold.scope.overlaps(scope)) || self.follows_snapshot(position)
+    }
+
+    fn follows_snapshot(&self, position: u64) -> bool {
+        self.holds.range(..position).any(|(_, hold)| hold.is_snapshot())
+    }
+
+    fn blocks_write(&self, position: u64, scope: &HoldScope, writer: Option<Writer>) -> bool {
+        match writer {
+            Some(Writer::LockHolder) => self.follows_snapshot(position),
+            _ => self.is_locked(scope) || self.is_held(position, scope),
+        }
+    }
+
+    fn is_in_flight(&self, scope: &HoldScope) -> bool {
+        self.in_flight.values().any(|write| write.overlaps(scope))
+    }
+
+    fn blocks_hold(&self, position: u64, scope: &HoldScope) -> bool {
+        let follows_lock = self.first_lock().is_some_and(|(lock, _)| lock < position);
+        let follows_write = || self.waiting.range(..position).any(|(_, (write, _))| write.overlaps(scope));
+        self.is_held(position, scope)
+            || self.is_in_flight(scope)
+            || *scope != HoldScope::Snapshot && (follows_lock || follows_write())
     }
 
     fn renew(&mut self, token: u64) -> Option<u64> {
-        self.holds.retain(|_, hold| hold.until > Instant::now());
         let (position, hold) = self.holds.iter_mut().find(|(_, hold)| hold.token == token)?;
-        hold.until = Instant::now() + LEASE;
+        hold.until = Instant::now() + if hold.lock.is_some() { LOCK_LEASE } else { LEASE };
         Some(*position)
+    }
+
+    /// The position of the hold with this token, which is renewed or added.
+    fn enter(&mut self, token: u64, scope: &HoldScope, lock: Option<Lock>) -> u64 {
+        if !self.holds.values().any(|hold| hold.token == token) {
+            self.last += 1;
+            self.holds.insert(self.last, Hold { token, scope: scope.clone(), until: Instant::now(), lock });
+        }
+        self.renew(token).unwrap_or(self.last)
+    }
+
+    /// Moves `tables` into the lock at `position`, if its turn has come.
+    fn try_lock(&mut self, position: u64, tables: &mut BTreeSet<String>) -> LockState {
+        let is_first = self.turns().next().is_some_and(|(first, _)| *first == position);
+        let Some(Hold { scope: HoldScope::Tables(locked), lock: Some(lock), .. }) =
+            self.holds.get_mut(&position).filter(|_| is_first)
+        else {
+            return LockState::Queued;
+        };
+        locked.append(tables);
+        lock.granted_at.get_or_insert_with(Instant::now);
+        let scope = &self.holds[&position].scope;
+        if self.is_in_flight(scope) {
+            return LockState::Draining;
+        }
+        let has_waiters =
+            self.turns().nth(1).is_some() || self.waiting.values().any(|(write, _)| write.overlaps(scope));
+        LockState::Granted { has_waiters }
     }
 }
 
@@ -101,16 +239,44 @@ pub(super) struct WritePermit<'a> {
 impl Drop for WritePermit<'_> {
     fn drop(&mut self) {
         let mut queue = self.gate.queue();
-        queue.writes.remove(&self.position);
-        if queue.holds.range(self.position..).next().is_some() {
-            self.gate.for_holds.notify_waiters();
+        queue.in_flight.remove(&self.position);
+        queue.waiting.remove(&self.position);
+        if !queue.holds.is_empty() {
+            self.gate.wake_holds(&queue);
         }
     }
 }
 
 impl WriteGate {
+    /// The queue, without expired holds.
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        if !queue.holds.is_empty() {
+            let now = Instant::now();
+            self.remove_holds(&mut queue, |hold| hold.until <= now);
+        }
+        queue
+    }
+
+    /// Admits the writes that these holds have stopped, before the next lock can stop them again.
+    fn remove_holds(&self, queue: &mut Queue, is_removed: impl Fn(&Hold) -> bool) {
+        if queue.holds.extract_if(.., |_, hold| is_removed(hold)).count() == 0 {
+            return;
+        }
+        for (position, (scope, writer)) in std::mem::take(&mut queue.waiting) {
+            if queue.blocks_write(position, &scope, writer) {
+                queue.waiting.insert(position, (scope, writer));
+            } else {
+                queue.in_flight.insert(position, scope);
+            }
+        }
+        self.for_writes.notify_waiters();
+        self.wake_holds(queue);
+    }
+
+    fn wake_holds(&self, queue: &Queue) {
+        self.for_holds.notify_waiters();
+        queue.first_lock().iter().flat_map(|(_, hold)| &hold.lock).for_each(|lock| lock.wake.notify_waiters());
     }
 
     /// Waits until no earlier hold concerns this write.
@@ -118,19 +284,26 @@ impl WriteGate {
     /// # Errors
     /// `timeout`.
     pub(super) async fn admit(&self, write: &Write, deadline: Instant) -> Result<WritePermit<'_>, Failure> {
-        let scope = HoldScope::of(write);
-        let (position, is_held) = {
+        let (scope, writer) = (HoldScope::of(write), current_writer());
+        let (position, deadline) = {
             let mut queue = self.queue();
             queue.last += 1;
             let position = queue.last;
-            let is_held = queue.held_until(position, &scope).is_some();
-            queue.writes.insert(position, scope);
-            (position, is_held)
+            if !queue.blocks_write(position, &scope, writer) {
+                queue.in_flight.insert(position, scope);
+                return Ok(WritePermit { gate: self, position });
+            }
+            let deadline = match writer {
+                Some(Writer::BusyDeadline(busy)) if queue.is_locked(&scope) => deadline.min(busy),
+                _ => deadline,
+            };
+            queue.waiting.insert(position, (scope, writer));
+            (position, deadline)
         };
         let permit = WritePermit { gate: self, position };
-        let blocked = |queue: &Queue| queue.held_until(position, queue.writes.get(&position)?);
+        let is_admitted = |queue: &mut Queue| queue.in_flight.contains_key(&position);
         // Boxed, because it would make the future of every write larger.
-        if is_held && !Box::pin(self.wait(&self.for_writes, blocked, deadline)).await {
+        if !Box::pin(self.wait(&self.for_writes, is_admitted, deadline)).await {
             let message = "a long transaction held back this write until the time was up; nothing was written";
             return Err(Failure::new(Code::Timeout, message).hint("send it again, or give it more time: --timeout 30s"));
         }
@@ -139,20 +312,29 @@ impl WriteGate {
 
     /// Begins or renews the hold with this token, and returns whether all that came before it has ended by the deadline.
     pub(super) async fn acquire(&self, token: u64, scope: &HoldScope, deadline: Instant) -> bool {
-        let position = {
-            let mut queue = self.queue();
-            queue.renew(token).unwrap_or_else(|| {
-                queue.last += 1;
-                let position = queue.last;
-                queue.holds.insert(position, Hold { token, scope: scope.clone(), until: Instant::now() + LEASE });
-                position
-            })
+        let position = self.queue().enter(token, scope, None);
+        self.wait(&self.for_holds, |queue| !queue.blocks_hold(position, scope), deadline).await
+    }
+
+    pub(crate) async fn lock(&self, LockRequest { token, owner, mut tables, wait }: LockRequest) -> LockState {
+        let (position, wake) = {
+            let (mut queue, lock) = (self.queue(), Lock { owner, granted_at: None, wake: Arc::default() });
+            let position = queue.enter(token, &HoldScope::Tables(BTreeSet::new()), Some(lock));
+            (position, queue.holds[&position].lock.as_ref().map(|lock| lock.wake.clone()).unwrap_or_default())
         };
-        let blocked = |queue: &Queue| {
-            let has_write = queue.writes.range(..position).any(|(_, write)| write.overlaps(scope));
-            queue.held_until(position, scope).or(has_write.then_some(deadline))
+        let mut state = LockState::Queued;
+        let is_granted = |queue: &mut Queue| {
+            state = queue.try_lock(position, &mut tables);
+            matches!(state, LockState::Granted { .. })
         };
-        self.wait(&self.for_holds, blocked, deadline).await
+        self.wait(&wake, is_granted, Instant::now() + wait.min(LEASE)).await;
+        state
+    }
+
+    pub(super) fn lock_holder(&self) -> Option<(LockOwner, Duration)> {
+        let queue = self.queue();
+        let lock = queue.first_lock()?.1.lock.as_ref()?;
+        Some((lock.owner.clone(), lock.granted_at?.elapsed()))
     }
 
     pub(super) fn renew(&self, token: u64) {
@@ -160,68 +342,28 @@ impl WriteGate {
     }
 
     pub(super) fn release(&self, token: u64) {
-        self.queue().holds.retain(|_, hold| hold.token != token);
-        self.for_writes.notify_waiters();
-        self.for_holds.notify_waiters();
+        self.remove_holds(&mut self.queue(), |hold| hold.token == token);
     }
 
-    /// Waits while `blocked` gives a time at which to look again. False at the deadline.
-    async fn wait(&self, wake: &Notify, blocked: impl Fn(&Queue) -> Option<Instant>, deadline: Instant) -> bool {
+    /// Waits until `is_done`. False at the deadline.
+    async fn wait(&self, wake: &Notify, mut is_done: impl FnMut(&mut Queue) -> bool, deadline: Instant) -> bool {
         loop {
             let woken = wake.notified();
-            let Some(until) = blocked(&self.queue()) else { return true };
+            let next_expiry = {
+                let mut queue = self.queue();
+                if is_done(&mut queue) {
+                    return true;
+                }
+                queue.holds.values().map(|hold| hold.until).fold(deadline, Instant::min)
+            };
             if Instant::now() >= deadline {
                 return false;
             }
             // Either way there is a reason to look again.
-            let _ = timeout_at(until.min(deadline), woken).await;
+            let _ = timeout_at(next_expiry, woken).await;
         }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use futures::poll;
-
-    use super::*;
-
-    fn write(table: &str) -> Write {
-        Write::DropTable { name: table.into() }
-    }
-
-    fn in_a_minute() -> Instant {
-        Instant::now() + Duration::from_secs(60)
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn writes_and_holds_of_a_table_take_turns() {
-        let (gate, write_a) = (WriteGate::default(), write("A"));
-        let scope = HoldScope::Tables(["a".to_string()].into());
-        let in_flight = gate.admit(&write_a, in_a_minute()).await.unwrap();
-        let mut first = Box::pin(gate.acquire(1, &scope, in_a_minute()));
-        let mut later = Box::pin(gate.admit(&write_a, in_a_minute()));
-        let mut second = Box::pin(gate.acquire(2, &scope, in_a_minute()));
-        assert!(poll!(&mut first).is_pending() && poll!(&mut later).is_pending() && poll!(&mut second).is_pending());
-        let _other_table = gate.admit(&write("b"), Instant::now()).await.unwrap();
-        drop(in_flight);
-        assert!(poll!(&mut first).is_ready() && poll!(&mut later).is_pending());
-        gate.release(1);
-        assert!(poll!(&mut second).is_pending(), "the write came first");
-        assert!(poll!(&mut later).is_ready() && poll!(&mut second).is_ready());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_hold_ends_unless_it_is_renewed() {
-        let (gate, began) = (WriteGate::default(), Instant::now());
-        assert!(gate.acquire(1, &HoldScope::All, began).await);
-        assert_eq!(
-            gate.admit(&write("a"), began + LEASE / 2).await.err().map(|failure| failure.code),
-            Some(Code::Timeout)
-        );
-        gate.renew(1);
-        assert!(gate.admit(&write("a"), in_a_minute()).await.is_ok());
-        assert_eq!(began.elapsed(), LEASE * 3 / 2);
-        gate.renew(1);
-        assert!(gate.admit(&write("a"), Instant::now()).await.is_ok(), "a late renewal begins no hold");
-    }
-}
+mod tests;

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 
+use super::routes::Route;
 use ddb_model::{Code, Failure};
 use ddb_service::Credentials;
 
@@ -15,6 +16,16 @@ pub(super) fn credentials(headers: &HeaderMap) -> Credentials {
         let failure = Failure::new(Code::Unauthenticated, "the Authorization header must be Bearer TOKEN or Basic");
         Credentials::Malformed(Box::new(failure.hint("curl -H \"Authorization: Bearer $DDB_TOKEN\", or curl -u USER")))
     })
+}
+
+/// Drivers without a token send an empty one.
+pub(super) fn credentials_for(route: &Route, headers: &HeaderMap) -> Credentials {
+    let is_empty = |value: &HeaderValue| value.as_bytes().trim_ascii().eq_ignore_ascii_case(b"bearer");
+    if route.is_hrana() && headers.get_all(AUTHORIZATION).iter().all(is_empty) {
+        Credentials::None
+    } else {
+        credentials(headers)
+    }
 }
 
 fn parse(value: &HeaderValue) -> Option<Credentials> {

@@ -15,15 +15,15 @@ use warp::reply::Response;
 
 use super::app::App;
 use super::audit_details::audit_details;
-use super::authorization_header::credentials;
+use super::authorization_header::credentials_for;
 use super::body;
 use super::body::Received;
 use super::connection::listen::ConnectionInfo;
 use super::forward::{self, Forwarded};
 use super::guarded_body::until_revoked;
 use super::handlers::{
-    activity, backup, bulk_change, change_feed, cluster, export, history, import, login, peer, probes, read,
-    replace_table, restore, search, shards, sql, undo, users, write,
+    activity, backup, bulk_change, change_feed, cluster, export, history, hrana, import, login, peer, probes, read,
+    replace_table, restore, search, shards, sql, transactions, undo, users, write,
 };
 use super::params::Params;
 use super::request::{RequestContext, check_headers, host, is_encoded};
@@ -83,7 +83,7 @@ impl App {
                     if let Some(table) = table_in(request.path.as_str(), route) {
                         failure = session.redact(&table, failure);
                     }
-                    self.refused(&App::worded(failure, &request), route.is_write())
+                    self.refused(&App::worded(failure, &request), route)
                 });
                 if answer.extensions().get::<Forwarded>().is_some() {
                     (Some(route), answer)
@@ -139,7 +139,7 @@ impl App {
         if !route.is_vital() && !matches!(route.endpoint, Endpoint::Status | Endpoint::Nodes) && session.is_sharded() {
             session.await_catalog().await?;
         }
-        session.authenticate(credentials(&request.headers)).await?;
+        session.authenticate(credentials_for(route, &request.headers)).await?;
         let [table, row_id] = names?;
         let params = Params::parse(&request.query, route.params)?;
         check_headers(route, &request.headers)?;
@@ -217,8 +217,10 @@ impl App {
 
     /// The answer for an error. If the history does not reach back far enough, it includes the beginning of the
     /// history.
-    fn refused(&self, failure: &Failure, write: bool) -> Response {
+    fn refused(&self, failure: &Failure, route: &Route) -> Response {
+        let write = route.is_write();
         match self.service.history_start().filter(|_| failure.code == Code::Compacted) {
+            _ if route.is_hrana() => reply::failure_body(failure, ddb_protocol::hrana::http_error(failure)),
             Some(oldest) => reply::failure_with(failure, write, ("oldest", oldest)),
             None => reply::failure(failure, write),
         }
@@ -269,6 +271,13 @@ impl App {
             Endpoint::LimitHistory => Box::pin(history::limit_history(session, request)),
             Endpoint::Undo => Box::pin(undo::undo(session, request)),
             Endpoint::Sql => Box::pin(sql::sql(session, request)),
+            Endpoint::Pipeline2 | Endpoint::Pipeline3 => Box::pin(hrana::pipeline::pipeline(session, request)),
+            Endpoint::Cursor => Box::pin(hrana::cursor::cursor(session, request)),
+            Endpoint::Hrana2 | Endpoint::Hrana3 => at_once(Ok(reply::text(200, "Hrana over HTTP\n"))),
+            Endpoint::BeginTransaction => Box::pin(transactions::begin(session, request)),
+            Endpoint::KeepTransaction => Box::pin(transactions::keep_alive(session, request)),
+            Endpoint::CommitTransaction => Box::pin(transactions::commit(session, request)),
+            Endpoint::RollBackTransaction => Box::pin(transactions::roll_back(session, request)),
             Endpoint::ListTables => Box::pin(read::tables(session, request)),
             Endpoint::CreateTable => Box::pin(write::create_placed_table(session, request)),
             Endpoint::DescribeTable => Box::pin(read::table(session, request)),

@@ -69,7 +69,10 @@ fn described(route: &Route, mut operation: Value) -> Result<Value, String> {
         codes.push(known.ok_or_else(|| format!("{} {}: there is no code {code}", route.method, route.path))?);
     }
     let responses = operation["responses"].as_object_mut().ok_or("an operation without responses")?;
-    for (status, refusal) in refusals(&codes) {
+    for (status, mut refusal) in refusals(&codes) {
+        if route.is_hrana() && status != 405 {
+            refusal["content"]["application/json"]["schema"] = json!({"$ref": "#/components/schemas/HranaError"});
+        }
         // An existing description is more specific: `/readyz` has its own 503.
         responses.entry(status.to_string()).or_insert(refusal);
     }

@@ -116,7 +116,7 @@ pub(super) fn check_headers(route: &Route, headers: &HeaderMap) -> Result<(), Fa
     if is_encoded(headers) {
         return refuse("the body is compressed, which is not supported".into());
     }
-    let Some(given) = single(headers, &CONTENT_TYPE)? else { return Ok(()) };
+    let Some(given) = single(headers, &CONTENT_TYPE)?.filter(|_| !route.is_hrana()) else { return Ok(()) };
     let kind = given.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
     let form = route.body == BodyKind::JsonOrForm && kind.eq_ignore_ascii_case(b"application/x-www-form-urlencoded");
     if kind.eq_ignore_ascii_case(b"application/json") || form {

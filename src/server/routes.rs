@@ -32,6 +32,9 @@ pub(super) enum Endpoint {
     LimitHistory,
     Undo,
     Sql,
+    Pipeline2,
+    Pipeline3,
+    Cursor,
     ListTables,
     CreateTable,
     DescribeTable,
@@ -84,6 +87,12 @@ pub(super) enum Endpoint {
     BeginMove,
     CancelMove,
     ShardCall,
+    BeginTransaction,
+    KeepTransaction,
+    CommitTransaction,
+    RollBackTransaction,
+    Hrana2,
+    Hrana3,
     #[cfg(feature = "next-edition")]
     Truncate,
 }
@@ -151,6 +160,7 @@ const ALL_CHANGES_PARAMS: &[&str] =
     &["table", "since", "initial", "follow", "wait", "limit", "format", "report_replaced", "shard"];
 const REPLACEMENT: &str = "/v1/tables/{table}/replacements/{replacement}";
 const TABLE: &str = "/v1/tables/{table}";
+const TRANSACTION: &str = "/v1/sql/transactions/{transaction}";
 const USER: &str = "/v1/users/{name}";
 const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl", "users", "beside", "shards"];
 
@@ -168,7 +178,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(super) const RELEASED: usize = 78;
+pub(super) const RELEASED: usize = 87;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -206,9 +216,12 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     write(Access::Admin, Endpoint::LimitHistory, "PUT", "/v1/history", BodyKind::Json),
     write(Access::Named, Endpoint::Undo, "POST", "/v1/undo", BodyKind::Json),
     Route {
-        params: &["format", "dry_run", "at", "shard"],
+        params: &["format", "dry_run", "at", "shard", "transaction"],
         ..write(Access::Named, Endpoint::Sql, "POST", "/v1/sql", BodyKind::Json)
     },
+    write(Access::Named, Endpoint::Pipeline2, "POST", "/v2/pipeline", BodyKind::Json),
+    write(Access::Named, Endpoint::Pipeline3, "POST", "/v3/pipeline", BodyKind::Json),
+    write(Access::Named, Endpoint::Cursor, "POST", "/v3/cursor", BodyKind::Json),
     get(Access::Login, Endpoint::ListTables, "/v1/tables", &["sizes"]),
     write(Access::Named, Endpoint::CreateTable, "POST", "/v1/tables", BodyKind::Json),
     get(READ, Endpoint::DescribeTable, TABLE, &["at"]),
@@ -279,6 +292,15 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     Route { params: &["yes"], ..write(Access::Admin, Endpoint::BeginMove, "POST", "/v1/move", BodyKind::Json) },
     write(Access::Admin, Endpoint::CancelMove, "DELETE", "/v1/move", BodyKind::Nothing),
     Route { params: &["call"], ..write(Access::Anybody, Endpoint::ShardCall, "POST", "/peer/shard", BodyKind::Json) },
+    Route {
+        params: &["mode"],
+        ..write(Access::Named, Endpoint::BeginTransaction, "POST", "/v1/sql/transactions", BodyKind::Nothing)
+    },
+    write(Access::Named, Endpoint::KeepTransaction, "PATCH", TRANSACTION, BodyKind::Nothing),
+    write(Access::Named, Endpoint::CommitTransaction, "POST", TRANSACTION, BodyKind::Nothing),
+    write(Access::Named, Endpoint::RollBackTransaction, "DELETE", TRANSACTION, BodyKind::Nothing),
+    get(Access::Anybody, Endpoint::Hrana2, "/v2", &[]),
+    get(Access::Anybody, Endpoint::Hrana3, "/v3", &[]),
     #[cfg(feature = "next-edition")]
     write(WRITE, Endpoint::Truncate, "POST", "/v1/tables/{table}/truncate", BodyKind::Nothing),
 ];
@@ -295,14 +317,24 @@ impl Route {
                 | Endpoint::Logout
                 | Endpoint::PreviewImport
                 | Endpoint::ShardCall
+                | Endpoint::BeginTransaction
+                | Endpoint::KeepTransaction
+                | Endpoint::RollBackTransaction
         );
-        self.method != "GET" && !changes_nothing
+        self.method != "GET" && !changes_nothing && !self.is_hrana()
+    }
+
+    /// Whether it is for libSQL's drivers, whose errors have their own format.
+    pub(super) fn is_hrana(&self) -> bool {
+        use Endpoint::{Cursor, Hrana2, Hrana3, Pipeline2, Pipeline3};
+        matches!(self.endpoint, Pipeline2 | Pipeline3 | Cursor | Hrana2 | Hrana3)
     }
 
     /// Whether it reads tables.
     pub(super) fn reads_tables(&self) -> bool {
         use Endpoint::{DescribeTable, Export, GetRow, ListTables, QuerySql, Rows, SearchV0, Sql};
         matches!(self.endpoint, GetRow | Rows | SearchV0 | Export | Sql | QuerySql | ListTables | DescribeTable)
+            || self.is_hrana()
     }
 
     /// Whether its path names a table.
@@ -355,7 +387,9 @@ impl Route {
         match self.endpoint {
             Endpoint::Transaction => Some(MAX_TRANSACTION_BYTES),
             // The same amount of values, with the SQL around them and as JSON.
-            Endpoint::Sql => Some(2 * MAX_TRANSACTION_BYTES),
+            Endpoint::Sql | Endpoint::Pipeline2 | Endpoint::Pipeline3 | Endpoint::Cursor => {
+                Some(2 * MAX_TRANSACTION_BYTES)
+            }
             // A batch of a restore, or a catalog with all users.
             Endpoint::ShardCall => Some(64 << 20),
             _ => None,

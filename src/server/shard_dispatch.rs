@@ -54,7 +54,9 @@ impl App {
         head: impl Fn(&HeaderMap) -> Head + Copy,
     ) -> Result<Response, Failure> {
         let (endpoint, (target, sql_may_write)) = (route.endpoint, target(route.endpoint, &request)?);
-        if matches!(target, Target::Node) {
+        if matches!(target, Target::Statements) {
+            return self.route(endpoint, session, request).await;
+        } else if matches!(target, Target::Node) {
             return self.route(endpoint, &session.routed(&target, None, request.deadline).await?, request).await;
         }
         let (request, target, is_write) = (&request, &target, route.is_write() || sql_may_write);

@@ -51,10 +51,14 @@ fn rows(write: &Write) -> Target {
 ///
 /// # Errors
 /// Its body is invalid.
+#[expect(clippy::too_many_lines, reason = "it is a list of the endpoints")]
 pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Target, bool), Failure> {
     use Endpoint::*;
     let (body, table) = (&request.body, |used| Target::Table(request.table.clone(), used));
     let target = match endpoint {
+        Pipeline2 | Pipeline3 | Cursor | Hrana2 | Hrana3 => Target::Statements,
+        BeginTransaction | KeepTransaction | CommitTransaction | RollBackTransaction => Target::Statements,
+        Sql if request.params.get("transaction").is_some() => Target::Statements,
         Sql => {
             return parse_sql(body)
                 .and_then(|(query, may_write)| Ok((Target::sql(&query.text, Some(&query.params))?, may_write)));

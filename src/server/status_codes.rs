@@ -18,7 +18,7 @@ pub(super) fn status(code: Code) -> u16 {
         Code::MethodNotAllowed => 405,
         Code::TableExists | Code::RowExists | Code::IdempotencyKeyReused | Code::UniqueViolation => 409,
         Code::ColumnExists | Code::IndexExists | Code::NeedsUpgrade | Code::ForeignKeyViolation => 409,
-        Code::NotEmpty | Code::ConfirmationNeeded | Code::Conflict => 409,
+        Code::NotEmpty | Code::ConfirmationNeeded | Code::Conflict | Code::TransactionLost => 409,
         Code::NodeExists | Code::NodeUnfit | Code::WouldLoseQuorum | Code::ChangeInProgress => 409,
         Code::UserExists | Code::TokenExists | Code::LastAdmin | Code::ShardInUse | Code::TableMoved => 409,
         Code::Compacted | Code::ShardLost => 410,

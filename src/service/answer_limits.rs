@@ -151,6 +151,13 @@ impl ReservedMemory {
         self.answers.reserved.fetch_add(more, Ordering::Relaxed);
     }
 
+    /// As `grow_to`, unless the other answers have reached the limit.
+    pub(super) fn try_grow_to(&self, bytes: usize) -> Result<(), Failure> {
+        self.grow_to(bytes);
+        let others = self.answers.reserved.load(Ordering::Relaxed).saturating_sub(self.bytes.load(Ordering::Relaxed));
+        if others < self.answers.max_bytes { Ok(()) } else { Err(out_of_memory()) }
+    }
+
     /// A piece of the answer, which keeps the memory reserved until it was handed over.
     fn chunk(self: &Arc<Self>, bytes: Vec<u8>) -> Bytes {
         with_guard(bytes, self.clone())

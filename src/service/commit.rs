@@ -96,6 +96,20 @@ impl Prepared {
         }
     }
 
+    /// As `commit`, for a client that cannot repeat it.
+    pub(super) async fn commit_fenced(
+        mut self,
+        session: &Session,
+        key: IdempotencyKey,
+        busy_deadline: Instant,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
+        match self.write.take() {
+            Some(write) => self.with_answer(session.propose_fenced(write, key, busy_deadline, deadline).await?),
+            None => Ok(self.committed),
+        }
+    }
+
     /// The results of an applied script: the stored ones, else those of the choice that took effect, else its own.
     fn with_answer(mut self, Applied { revision, effect }: Applied) -> Result<Committed, Failure> {
         let Effect::Scripted { answer, choice } = effect else {

@@ -6,7 +6,7 @@
 //! methods to it, by subject. A deadline, an idempotency key and a dry run are arguments (`request_options`).
 //!
 //! SQL that writes passes `sql` (parse, wait for a thread), `transaction_retry` (run again after a conflict),
-//! `transaction` (begin, execute) and `commit`.
+//! `transaction` (begin, execute) and `commit`. Transactions that span requests are `interactive`; a `driver` uses both.
 //!
 //! Invariants: no call waits without a deadline; every queue has a limit; no two files import each other, not even
 //! through others (`tests/tidy.rs`).
@@ -25,11 +25,16 @@ mod cluster;
 mod cluster_id;
 mod commit;
 mod contention;
+mod driver;
 mod drop_table;
+mod fenced_commit;
 mod history;
 mod inline_sql;
+mod interactive;
 mod jobs;
 mod key_warning;
+mod open_streams;
+mod open_transactions;
 mod operation;
 mod output;
 mod password_hashing;
@@ -70,8 +75,11 @@ pub use bulk::{
 pub use commit::Committed;
 pub use ddb_ingest::Options as FileOptions;
 pub use ddb_shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
-pub use ddb_sql::Statements;
+pub use ddb_sql::{Control, Statements, each_statement};
+pub use driver::connection::Connection;
+pub use driver::execute::{DriverQuery, StatementOutput};
 pub use history::PageRequest;
+pub use interactive::messages::TransactionId;
 pub use operation::{Access, Operation};
 pub use output::{ByteStream, Payload, Revisioned};
 pub use request_options::RequestOptions;

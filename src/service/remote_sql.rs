@@ -16,7 +16,7 @@ use super::routing::target::Target;
 use super::session::Session;
 use super::state::Service;
 use super::trace::Wait;
-use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, ShardId, SqlQuery, SqlResult, WriteOutcome};
+use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, ShardId, SqlContext, SqlQuery, SqlResult, WriteOutcome};
 use ddb_replication::BatchRefusal;
 use ddb_shards::{Caller, calls, decode_reply, serve};
 use ddb_sql::TableReferences;
@@ -28,7 +28,8 @@ const GRACE: Duration = Duration::from_millis(250);
 calls! {
     /// Runs statements as one transaction. Without a key it must not be repeated. Since protocol 6.
     pub(crate) ExecuteSql = "execute-sql" {
-        actor: Actor, query: SqlQuery, key: Option<String>, dry_run: bool, timeout: Duration, route: Route
+        actor: Actor, query: SqlQuery, context: SqlContext, key: Option<String>, dry_run: bool, timeout: Duration,
+        route: Route
     } -> SqlReply;
 }
 
@@ -46,10 +47,11 @@ impl Session {
             && self.group().local().edition() >= FOURTH_EDITION
     }
 
-    fn sql_call(&self, query: &SqlQuery, options: &RequestOptions<'_>) -> ExecuteSql {
+    fn sql_call(&self, query: &SqlQuery, context: SqlContext, options: &RequestOptions<'_>) -> ExecuteSql {
         ExecuteSql {
             actor: self.requester.actor.clone(),
             query: query.clone(),
+            context,
             key: options.key.map(String::from),
             dry_run: options.dry_run,
             timeout: options.deadline.saturating_duration_since(Instant::now()),
@@ -62,11 +64,12 @@ impl Session {
         &self,
         shard: ShardId,
         query: &SqlQuery,
+        context: SqlContext,
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         self.group().await_edition(FOURTH_EDITION, options.deadline).await?;
         let call = async |callee, retry_shard| {
-            let mut call = self.sql_call(query, options);
+            let mut call = self.sql_call(query, context, options);
             call.route.retry_shard = retry_shard;
             let reply = self.service.shards.call_once(callee, &call, options.deadline + GRACE);
             self.trace.measure(Wait::Write, reply).await.map(Committed::from_parts)
@@ -82,7 +85,7 @@ impl Session {
 
     /// Answers `execute_in`. This node routes the statements again, by a catalog that is at least as new as the sender's.
     pub(super) async fn execute_for_shard(&self, call: ExecuteSql) -> Result<SqlReply, Failure> {
-        let ExecuteSql { actor, query, key, dry_run, timeout, route } = call;
+        let ExecuteSql { actor, query, context, key, dry_run, timeout, route } = call;
         let (query, options) =
             (Arc::new(query), RequestOptions { key: key.as_deref(), dry_run, ..RequestOptions::new(timeout) });
         let mut session = self.on_behalf_of(actor);
@@ -94,7 +97,7 @@ impl Session {
             return Err(Failure::new(Code::TableMoved, "the rows are in another shard").hint("send the request again"));
         }
         session.route.retry_shard = route.retry_shard;
-        let statements = session.parse(&query, options.deadline).await?;
+        let statements = session.parse_in(&query, context, options.deadline).await?;
         session.execute(&query, &statements, &options).await.map(Committed::into_parts)
     }
 
@@ -102,11 +105,12 @@ impl Session {
     pub(super) async fn execute_on_leader(
         &self,
         query: &SqlQuery,
+        context: SqlContext,
         options: &RequestOptions<'_>,
     ) -> Option<Result<Committed, Failure>> {
         self.can_call_with(&*TableReferences::of(&query.text).ok()?, options.key.is_some()).then_some(())?;
         let permit = self.service.delegation_permits.clone().try_acquire_owned().ok()?;
-        let request = postcard::to_stdvec(&self.sql_call(query, options)).ok()?;
+        let request = postcard::to_stdvec(&self.sql_call(query, context, options)).ok()?;
         let reply = self.group().delegate(request.into(), permit, options.deadline + GRACE);
         match self.trace.measure(Wait::Write, reply).await {
             Ok(reply) => Some(decode_reply(&reply).map(Committed::from_parts)),
@@ -139,12 +143,12 @@ impl Service {
     }
 
     async fn execute_for_follower(self: Arc<Self>, call: ExecuteSql) -> Result<SqlReply, Failure> {
-        let ExecuteSql { actor, query, key, dry_run, timeout, route } = call;
+        let ExecuteSql { actor, query, context, key, dry_run, timeout, route } = call;
         let (query, options) =
             (Arc::new(query), RequestOptions { key: key.as_deref(), dry_run, ..RequestOptions::new(timeout) });
         let mut session = Session::new(self, Origin::Unknown, Operation::SQL, Instant::now());
         (session.requester.actor, session.route) = (actor, route);
-        let statements = session.parse(&query, options.deadline).await?;
+        let statements = session.parse_in(&query, context, options.deadline).await?;
         session.execute_here(&query, &statements, &options).await.map(Committed::into_parts)
     }
 }

@@ -152,11 +152,29 @@ impl Session {
         self.service.answers.hold(answer)
     }
 
+    /// As `hold`, for the answer to what has already taken effect.
+    #[doc(hidden)]
+    pub fn hold_regardless(&self, answer: Vec<u8>) -> Bytes {
+        let reserved = self.service.answers.reserver();
+        let _ = reserved(answer.capacity());
+        ddb_memory::with_guard(answer, reserved)
+    }
+
     /// The session of a client of another node, which has routed its operation.
     pub(super) fn on_behalf_of(&self, actor: Actor) -> Session {
         let trial = (self.group().auth_mode() == AuthMode::Trial).then(Default::default);
         let route = Route { catalog_version: self.service.shards.version().max(1), ..Route::default() };
         Session { requester: Requester { actor, trial }, ..self.with_route(route) }
+    }
+
+    /// The session for one of a request's statements, which is logged as an operation of its own.
+    pub(super) fn for_statement(&self) -> Session {
+        let mut session = Session {
+            trace: Trace::begin(&self.service.slow_log, self.trace.operation, Instant::now()),
+            ..self.clone()
+        };
+        session.requester.trial.iter_mut().for_each(|lacks| *lacks = Default::default());
+        session
     }
 
     pub(super) fn with_route(&self, route: Route) -> Session {

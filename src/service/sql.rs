@@ -20,7 +20,7 @@ use super::session::Session;
 use super::state::{MAX_SQL_THREADS, Service};
 use super::time_travel::Scope;
 use super::trace::Trace;
-use ddb_model::{Code, Failure, SqlColumn, SqlQuery, Value};
+use ddb_model::{Code, Failure, SqlColumn, SqlContext, SqlQuery, Value};
 use ddb_replication::Group;
 use ddb_sql::{
     Answered, QueryCancellation, RemoteTables, Sink, SqlError, Statements, late, run, run_remote, thread_cpu_time,
@@ -47,7 +47,10 @@ const MEMORY_RETRIES: usize = 3;
 const RETRY_WAIT: Duration = Duration::from_secs(2);
 
 /// Writes the answer to a query in the format of a front end.
-pub trait RowEncoder: Copy + Send + Sync + 'static {
+pub trait RowEncoder: Clone + Send + Sync + 'static {
+    /// Whether it takes values as SQLite has them.
+    const IS_VERBATIM: bool = false;
+
     /// Writes what precedes the rows.
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64);
     /// Writes one row.
@@ -97,6 +100,32 @@ impl Session {
         }
     }
 
+    /// As `parse`, for statements on a connection.
+    pub(super) async fn parse_in(
+        &self,
+        query: &Arc<SqlQuery>,
+        context: SqlContext,
+        deadline: Instant,
+    ) -> Result<Arc<Statements>, Failure> {
+        let mut statements = self.parse(query, deadline).await?;
+        Arc::get_mut(&mut statements).into_iter().for_each(|new| new.context = context);
+        Ok(statements)
+    }
+
+    /// Runs work whose time grows with the length of a text, on a thread for SQL if that is long.
+    pub(super) async fn analyze<T: Send + 'static>(
+        &self,
+        text_bytes: usize,
+        deadline: Instant,
+        work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        if text_bytes < LONG_TEXT {
+            return work();
+        }
+        let (permit, _) = Box::pin(self.admit_statements(text_bytes, deadline)).await?;
+        ddb_replication::blocking::blocking(move || work().inspect(|_| drop(permit))).await
+    }
+
     /// Waits until statements that may write can use a thread, for the rest of their time.
     pub(super) async fn admit_statements(
         &self,
@@ -131,13 +160,13 @@ impl Session {
         if !self.needs_route() {
             return self.query_by_route(query, encoder, options).await;
         }
-        let (target, query) = (Target::sql(&query.text, Some(&query.params))?, &query);
+        let (target, query, encoder) = (Target::sql(&query.text, Some(&query.params))?, &query, &encoder);
         let attempt = move |mut session: Session| async move {
             // Only a forwarded request can stream its answer from another shard, so the rows are fetched.
             if session.route.remote_shard().is_some() {
                 session.route.destination = Destination::Scattered;
             }
-            session.query_by_route(query.clone(), encoder, options).await
+            session.query_by_route(query.clone(), encoder.clone(), options).await
         };
         Box::pin(self.dispatch(Dispatch::new(&target, None, options.deadline), attempt)).await
     }
@@ -155,7 +184,7 @@ impl Session {
         };
         let text = TextHash::of(&query).filter(|_| latest.is_some());
         if let Some((text, view)) = text.zip(latest.as_ref())
-            && let Some(whole) = self.query_inline(text, &query, view, encoder)
+            && let Some(whole) = self.query_inline(text, &query, view, encoder.clone())
         {
             return Ok(Revisioned { value: Payload::Complete(whole), revision: view.revision() });
         }
@@ -178,7 +207,8 @@ impl Session {
     ) -> Result<Revisioned<Payload>, Failure> {
         let mut turn = None;
         for _ in 0..MEMORY_RETRIES {
-            let failure = match self.query_on_thread(query.clone(), Some(view.clone()), encoder, options).await {
+            let failure = match self.query_on_thread(query.clone(), Some(view.clone()), encoder.clone(), options).await
+            {
                 Err(failure) if failure.code == Code::Overloaded => failure,
                 answer => return answer,
             };
@@ -203,7 +233,7 @@ impl Session {
             let Answered { rows, warnings } = run(view, query, cancellation, self.group().now_ms(), &mut sink).ok()?;
             let tables = cancellation.tables();
             self.check_routed(&tables).ok()?;
-            encoder.end(&mut sink.out, rows, view.revision(), &warnings);
+            sink.encoder.end(&mut sink.out, rows, view.revision(), &warnings);
             self.trace.record_scans(&cancellation.scans());
             self.trace.add_rows(0, rows);
             self.trace.audit.lock().tables = Some(tables);
@@ -321,6 +351,10 @@ struct BufferSink<E> {
 }
 
 impl<E: RowEncoder> Sink for BufferSink<E> {
+    fn is_verbatim(&self) -> bool {
+        E::IS_VERBATIM
+    }
+
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
         self.encoder.begin(&mut self.out, &columns, self.revision);
         true
@@ -386,6 +420,10 @@ impl<E: RowEncoder> ChunkSink<E> {
 }
 
 impl<E: RowEncoder> Sink for ChunkSink<E> {
+    fn is_verbatim(&self) -> bool {
+        E::IS_VERBATIM
+    }
+
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
         self.buffer.columns(columns)
     }

@@ -2,10 +2,11 @@
 //! of sessions pass here.
 
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
 
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::answer_limits::AnswerLimits;
 use super::audit_log::AuditLevel;
@@ -14,6 +15,8 @@ use super::blocking::{blocking, read_error};
 use super::contention::Contention;
 use super::inline_sql::Behaviors;
 use super::jobs::run_jobs;
+use super::open_streams::OpenStreams;
+use super::open_transactions::OpenTransactions;
 use super::slow_log::SlowLog;
 use super::table_locks::TableLocks;
 use super::table_sizes::SizeCache;
@@ -41,6 +44,9 @@ const MAX_LARGE_SQL_THREADS: usize = 2;
 
 /// Delegated transactions may take half of the requests that the leader accepts on a connection; reads need the rest.
 const MAX_DELEGATED: usize = 512;
+
+/// How often the limits of open transactions are checked.
+const EXPIRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The database on one node.
 pub struct Service {
@@ -74,6 +80,8 @@ pub struct Service {
     pub(super) delegation_permits: Arc<Semaphore>,
     /// Cloned by each request that takes the next row of a queue by SQL, to count them.
     pub(super) queue_workers: Arc<()>,
+    pub(super) transactions: OpenTransactions,
+    pub(super) streams: OpenStreams,
     pub(super) sizes: SizeCache,
     pub(super) feeds: Arc<Feeds>,
     pub(super) slow_log: Arc<SlowLog>,
@@ -103,6 +111,8 @@ impl Service {
             contention: Contention::new(),
             delegation_permits: Arc::new(Semaphore::new(MAX_DELEGATED)),
             queue_workers: Arc::default(),
+            transactions: OpenTransactions::default(),
+            streams: OpenStreams::new(),
             sizes: SizeCache::default(),
             feeds: Feeds::new(group.clone()),
             slow_log: SlowLog::new(group.id(), config.slow_ms, move || clock.now_ms()),
@@ -110,7 +120,17 @@ impl Service {
             group,
         });
         service.accept_delegated_sql();
+        tokio::spawn(Service::expire_clients(Arc::downgrade(&service)));
         service
+    }
+
+    async fn expire_clients(service: Weak<Service>) {
+        while let Some(service) = service.upgrade() {
+            service.transactions.enforce_limits(&service.group, EXPIRY_INTERVAL);
+            service.streams.expire();
+            drop(service);
+            sleep(EXPIRY_INTERVAL).await;
+        }
     }
 
     /// Applies the settings of its logs.

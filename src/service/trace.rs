@@ -145,6 +145,10 @@ impl Trace {
         self.returned.store(returned, Ordering::Relaxed);
     }
 
+    pub(super) fn rows_examined(&self) -> u64 {
+        self.examined.load(Ordering::Relaxed)
+    }
+
     /// Adds to the number of rows read and returned.
     pub(super) fn add_rows(&self, examined: u64, returned: u64) {
         self.examined.fetch_add(examined, Ordering::Relaxed);

@@ -26,7 +26,7 @@ const CHOICES_PER_WORKER: usize = 4;
 const MAX_CHOICES: usize = 64;
 
 /// The most actions of an open transaction that are kept for the audit log, which shows no more.
-const MAX_ACTIONS: usize = 1_000;
+pub(super) const MAX_ACTIONS: usize = 1_000;
 
 /// An open transaction. Its methods take the session that began it, and count as that session's current operation. It
 /// keeps its snapshot and its draft until it is dropped, so a front end must limit how long it may be idle.
@@ -247,7 +247,7 @@ impl Transaction {
 }
 
 /// Runs `work` on a thread for SQL. It is cancelled at the deadline, or if this future is dropped.
-async fn run_blocking<T: Send + 'static>(
+pub(super) async fn run_blocking<T: Send + 'static>(
     session: &Session,
     text_bytes: usize,
     deadline: Instant,

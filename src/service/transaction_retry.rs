@@ -6,12 +6,14 @@
 //! not rise in the order of commits.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::commit::{Committed, Prepared, changed_rows};
+use super::fenced_commit::new_secret;
 use super::inline_sql::{Behavior, TextHash};
 use super::request_options::RequestOptions;
 use super::routing::dispatch::Dispatch;
@@ -23,11 +25,14 @@ use super::wait_for_index::wait_for_index;
 use super::warnings::history_lost;
 use ddb_model::{Code, Detail, Failure, IdempotencyKey, Principal, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
 use ddb_protocol::sql_key;
-use ddb_replication::HoldScope;
+use ddb_replication::{Group, HoldScope};
 use ddb_sql::Statements;
 
 /// After a conflict, nothing is proposed any more this long before the deadline.
 const COMMIT_MARGIN: Duration = Duration::from_millis(100);
+
+/// How often a run with locked tables looks for an open transaction.
+const UNLOCK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// After this many conflicts, a small transaction is not pipelined any more.
 const PIPELINED_RUNS: u32 = 3;
@@ -48,6 +53,8 @@ struct Runs {
     /// Whether ordinary runs lock the tables, and these locks.
     needs_locks: bool,
     locks: Option<TableGuards>,
+    /// For a driver: until when it waits for an open transaction, or for a leader.
+    busy_deadline: Option<Instant>,
 }
 
 impl Runs {
@@ -87,13 +94,17 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         if let Some(shard) = self.route.remote_shard() {
-            return Box::pin(self.execute_in(shard, query, options)).await;
+            return Box::pin(self.execute_in(shard, query, statements.context, options)).await;
         }
         let is_quick = |text| self.service.behaviors.get(text) != Some(Behavior::Slow);
-        let is_delegated = !self.group().is_leader()
-            && self.service.contention.is_any_contended(&statements.changed_tables())
+        let is_delegated = self.is_contended_follower(statements)
+            && (options.key.is_some() || !statements.context.is_driver)
             && self.pipelined_text(query, statements, options).is_some_and(is_quick);
-        let delegated = if is_delegated { Box::pin(self.execute_on_leader(query, options)).await } else { None };
+        let delegated = if is_delegated {
+            Box::pin(self.execute_on_leader(query, statements.context, options)).await
+        } else {
+            None
+        };
         // If the leader has gone, this node runs the statements and waits for the next one.
         let is_lost = |failure: &Failure| matches!(failure.code, Code::NoLeader | Code::ShuttingDown);
         let unknown = match delegated {
@@ -104,6 +115,10 @@ impl Session {
         };
         let result = self.execute_here(query, statements, options).await;
         result.map_err(|failure| unknown.filter(|_| !failure.settled).unwrap_or(failure))
+    }
+
+    pub(super) fn is_contended_follower(&self, statements: &Statements) -> bool {
+        self.service.contention.is_any_contended(&statements.changed_tables()) && !self.group().is_leader()
     }
 
     /// The text of statements that `pipelining` may run.
@@ -129,7 +144,10 @@ impl Session {
         let principal = self.group().access().principal(&self.requester.actor);
         let user = principal.as_ref().and_then(Principal::user);
         let key = options.key.map(|key| sql_key(key.as_bytes(), query, user)).transpose()?;
-        let mut committed = self.run_until_committed(query, statements, key.as_ref(), options).await?;
+        let busy_deadline = statements.context.is_driver.then(|| Instant::now() + statements.context.busy_timeout());
+        let runs = Runs { text: self.pipelined_text(query, statements, options), busy_deadline, ..Runs::default() };
+        let run = self.run_until_committed(statements, key.as_ref(), runs, options);
+        let mut committed = Group::with_busy_deadline(busy_deadline.unwrap_or(deadline), run).await?;
         let created_index = statements.created_index().filter(|_| !statements.roll_back());
         if options.dry_run {
             let unchecked =
@@ -153,14 +171,13 @@ impl Session {
     /// Runs the statements until they are committed without a conflict.
     async fn run_until_committed(
         &self,
-        query: &SqlQuery,
         statements: &Arc<Statements>,
         key: Option<&IdempotencyKey>,
+        mut runs: Runs,
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         let (service, deadline, tables) = (&self.service, options.deadline, statements.changed_tables());
         let _worker = statements.takes_next().then(|| service.queue_workers.clone());
-        let mut runs = Runs { text: self.pipelined_text(query, statements, options), ..Runs::default() };
         loop {
             let pipelined = self.attempt_pipelined(statements, &tables, key, &mut runs, deadline).await;
             let is_pipelined = pipelined.is_some();
@@ -170,6 +187,7 @@ impl Session {
                 None => Box::pin(self.attempt_on_thread(statements, &tables, key, &mut runs, options)).await,
             };
             match result {
+                Err(failure) if failure.fate == WriteOutcome::Unknown => return Err(failure),
                 Err(failure) if failure.code == Code::Conflict && Instant::now() < deadline => {
                     runs.conflicts += 1;
                     service.contention.record_conflict(&tables);
@@ -230,7 +248,7 @@ impl Session {
         if runs.locks.is_none() && (runs.needs_locks || service.table_locks.is_any_locked(tables)) {
             runs.locks = Some(service.table_locks.lock(tables, deadline).await.ok_or_else(retries_exhausted)?);
         }
-        let scope = runs.hold_scope();
+        let (scope, mut locks) = (runs.hold_scope(), runs.locks.take());
         let run = async {
             let transaction = self.begin(deadline).await?;
             let prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
@@ -239,17 +257,35 @@ impl Session {
             }
             self.commit_run(prepared, key, runs, deadline).await
         };
-        match scope {
-            Some(scope) => self.group().holding_writes(scope, deadline, run).await.ok_or_else(retries_exhausted)?,
-            None => run.await,
+        let run = async {
+            match scope {
+                Some(scope) => self.group().holding_writes(scope, deadline, run).await.ok_or_else(retries_exhausted)?,
+                None => run.await,
+            }
+        };
+        let result = tokio::select! {
+            biased;
+            result = run => result,
+            never = self.unlock_behind_transaction(&mut locks) => match never {},
+        };
+        runs.locks = locks;
+        result
+    }
+
+    /// A run may wait long for an open transaction, and must not keep others from its remaining tables meanwhile.
+    async fn unlock_behind_transaction(&self, locks: &mut Option<TableGuards>) -> Infallible {
+        while locks.is_some() {
+            locks.take_if(|_| self.group().lock_holder().is_some());
+            sleep(UNLOCK_INTERVAL).await;
         }
+        std::future::pending().await
     }
 
     async fn commit_run(
         &self,
         mut prepared: Prepared,
         key: Option<&IdempotencyKey>,
-        Runs { conflicts, tables, .. }: &mut Runs,
+        Runs { conflicts, tables, busy_deadline, .. }: &mut Runs,
         deadline: Instant,
     ) -> Result<Committed, Failure> {
         tables.extend(std::mem::take(&mut prepared.tables));
@@ -258,7 +294,11 @@ impl Session {
         if prepared.writes() && is_too_late {
             return Err(retries_exhausted());
         }
-        prepared.commit(self, key.cloned(), deadline).await
+        let Some(busy_deadline) = busy_deadline.filter(|_| key.is_none()) else {
+            return prepared.commit(self, key.cloned(), deadline).await;
+        };
+        let key = IdempotencyKey::for_fence(self.group().now_ms(), new_secret());
+        Box::pin(prepared.commit_fenced(self, key, busy_deadline, deadline)).await
     }
 }
 

@@ -23,6 +23,7 @@ mod define;
 mod link;
 mod move_tables;
 mod node;
+mod node_calls;
 mod pool;
 mod propose;
 mod recovery;
@@ -43,6 +44,7 @@ pub use call::{
     parse, serve,
 };
 pub use catalog_limit::check_catalog_size;
-pub use link::{Body, Caller, Exchange, Freshness, HEADER, Head};
-pub use node::{Shards, no_shard};
+pub use link::{Body, Caller, Exchange, Freshness, HEADER, Head, PING};
+pub use node::{Shards, WITHIN_GROUP, no_shard};
+pub use node_calls::NodeId;
 pub use snapshot::{ChunkReader, Chunks, Snapshot};

@@ -29,7 +29,7 @@ use ddb_world::{Network, Origin, SocketGuard};
 pub const HEADER: HeaderName = HeaderName::from_static("ddb-shard");
 
 /// The request for a node's `Pong`.
-pub(super) const PING: &str = "ping";
+pub const PING: &str = "ping";
 
 /// The id of a node, and that of its leader if it has one; `None` from a node that is about to stop.
 pub(super) type Pong = Option<(u64, Option<u64>)>;

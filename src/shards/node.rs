@@ -28,6 +28,9 @@ use ddb_store::{LocalShard, View};
 /// Stands for the id of a group that the sender does not know yet.
 pub(super) const UNKNOWN_GROUP: &str = "-";
 
+/// Precedes the id of the group in a call between two of its own nodes. Since protocol 6.
+pub const WITHIN_GROUP: &str = "=";
+
 /// What the leader of main knows about a move beyond the catalog.
 #[derive(Clone, Default)]
 pub(super) struct Progress {
@@ -194,7 +197,7 @@ impl Shards {
         };
         let own = &self.group.config().cluster;
         // A group that waits to be added has no data, and only tells who it is.
-        let is_known = Some(group) == self.group.random_id().as_deref()
+        let is_known = Some(group.trim_start_matches(WITHIN_GROUP)) == self.group.random_id().as_deref()
             || group == UNKNOWN_GROUP && self.id() != MAIN
             || self.local().is_some_and(|local| local.former_ids.contains(group));
         if !has_key && self.group.peers_need_key() {

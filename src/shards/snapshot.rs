@@ -313,7 +313,7 @@ impl Shards {
                     drop(grant);
                     released.await
                 };
-                timeout(time, group.holding_writes(HoldScope::All, Instant::now() + time, wait)).await
+                timeout(time, group.holding_writes(HoldScope::Snapshot, Instant::now() + time, wait)).await
             });
             // It is dropped as well if the hold has lapsed.
             let _ = granted.await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::link::{Caller, lock};
-use super::node::{Shards, UNKNOWN_GROUP};
+use super::node::{Shards, UNKNOWN_GROUP, WITHIN_GROUP};
 use ddb_model::{Code, Failure, MAIN};
 use ddb_mutants::{Mutant, on};
 
@@ -23,7 +23,7 @@ impl Shards {
         // A main that is called by its own id is a copy from before its first shard was added.
         let is_stray =
             group != UNKNOWN_GROUP && self.group.random_id().is_some_and(|own| own != group || self.id() == MAIN);
-        if is_trusted && is_stray && !on(Mutant::StrayCallIgnored) {
+        if is_trusted && is_stray && !group.starts_with(WITHIN_GROUP) && !on(Mutant::StrayCallIgnored) {
             *lock(&self.last_stray_call) = Some(Instant::now());
         }
     }

@@ -214,7 +214,8 @@ fn at(mut failure: Failure, line: usize, column: Option<usize>, text: &str) -> F
     failure.with_cause(&cause)
 }
 
-fn only_reading(what: &str) -> Failure {
+/// The error of SQL that may only read, and would do this.
+pub fn only_reading(what: &str) -> Failure {
     if what.starts_with(SCHEMA) || what.starts_with("run the PRAGMA") {
         return bad_sql(SqlErrorKind::Unsupported, format!("a query cannot {}", shown(what)))
             .hint("ddb table list shows the tables, and ddb table show NAME the columns of one");
@@ -241,6 +242,7 @@ pub fn late(gate: &QueryCancellation) -> Failure {
         .map(|column| format!("an index on {column} may help; otherwise "))
         .unwrap_or_default();
     Failure::new(Code::Timeout, format!("the query did not finish within {time} s"))
+        .with_detail(Detail::Sql(SqlErrorKind::Interrupted))
         .hint(format!("{index}ask for less, or give it more time: --timeout 60s, or timeout=60s in the URL"))
 }
 

@@ -45,6 +45,7 @@ mod coercion;
 mod column_types;
 mod connection;
 mod cursor;
+mod driver_statement;
 mod dump;
 mod error;
 mod exact_bounds;
@@ -79,6 +80,7 @@ mod shard_keys;
 mod shortcut;
 mod simple_select;
 mod split_aggregates;
+mod sqlite_messages;
 mod statistics;
 mod table_references;
 mod text_cache;
@@ -103,8 +105,9 @@ mod plan_tests;
 mod tests;
 
 pub use cancellation::{QueryCancellation, thread_cpu_time};
+pub use driver_statement::DriverStatement;
 pub use dump::{Dump, StagedDump};
-pub use error::{SqlError, late};
+pub use error::{SqlError, late, only_reading};
 pub use lexer::{Unterminated, find_semicolon, unquoted_tokens};
 pub use memory::Reservation;
 pub use read_sqlite_file::SqliteFile;
@@ -115,8 +118,10 @@ pub use scans::Scan;
 pub use script::first_id::IdHint;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use script::fuzz;
+pub use script::{Control, InteractiveTransaction, Setting, describe, each_statement};
 pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Syntax, Transaction};
 pub use search_plan::search_index;
+pub use sqlite_messages::in_sqlite_words;
 pub use table_references::TableReferences;
 // The names of release 0.2.
 #[doc(hidden)]

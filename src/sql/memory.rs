@@ -93,6 +93,10 @@ impl HeapAllowance {
 pub(super) struct Budget(Arc<AtomicUsize>);
 
 impl Budget {
+    pub(super) fn used(&self) -> usize {
+        self.0.load(Relaxed)
+    }
+
     /// A reservation of nothing, which can grow.
     pub(super) fn empty(&self) -> Reservation {
         Reservation { budget: self.clone(), bytes: 0 }
@@ -155,6 +159,10 @@ pub struct Reservation {
 }
 
 impl Reservation {
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Reserves more.
     ///
     /// # Errors

@@ -16,7 +16,7 @@ use ddb_model::{SqlParams, Value};
 const MAX_KEPT: usize = 500;
 
 /// SQLite's limit on the number of parameters.
-const MAX_PARAMETERS: usize = 32_766;
+pub(super) const MAX_PARAMETERS: usize = 32_766;
 
 /// Whether the value of any parameter is a text that passes `predicate`.
 pub(super) fn any_text(params: &SqlParams, predicate: fn(&str) -> bool) -> bool {

@@ -17,10 +17,10 @@ const MAX_FILTER_LISTS: usize = 16;
 const MAX_FILTER_BYTES: usize = 256;
 
 /// The ranges, grouped by index and filters.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ReadRanges {
     groups: Vec<RangeRead>,
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 fn size(range: &KeyRange) -> usize {

@@ -29,7 +29,7 @@ pub(super) struct ReadSet {
 }
 
 /// What a script read and changed in one table.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct OfTable {
     id: u32,
     /// The revision of its schema, and the ids of its indexes, before the script changed them.
@@ -104,9 +104,42 @@ impl ReadSet {
     /// change the same rows, so it depends on all rows of the tables in between.
     pub(super) fn depend_on_actions(&self) {
         let tables = std::mem::take(&mut *self.intermediate.lock().unwrap_or_else(PoisonError::into_inner));
-        for table in tables {
-            self.of(&table, |own| own.ranges.add(None, Vec::new(), [KeyRange::default()].into_iter()));
-        }
+        tables.iter().for_each(|table| self.add_whole(table));
+    }
+
+    /// Records that all rows of a table count as read.
+    pub(super) fn add_whole(&self, table: &Table) {
+        self.of(table, |own| own.ranges.add(None, Vec::new(), [KeyRange::default()].into_iter()));
+    }
+
+    pub(super) fn table_names(&self) -> Vec<String> {
+        self.tables().keys().cloned().collect()
+    }
+
+    /// About its memory.
+    pub(super) fn bytes(&self) -> usize {
+        let keys =
+            |keys: &BTreeSet<RowKey>| keys.len() * keys.first().map_or(0, |key| 2 * size_of::<RowKey>() + key.0.len());
+        self.tables().values().map(|own| 3 * own.ranges.bytes + keys(&own.keys) + keys(&own.changed)).sum()
+    }
+
+    /// A copy of the reads of some tables.
+    pub(super) fn filtered(&self, is_kept: impl Fn(&str) -> bool) -> ReadSet {
+        let kept = self
+            .tables()
+            .iter()
+            .filter(|(name, _)| is_kept(name))
+            .map(|(name, own)| (name.clone(), own.clone()))
+            .collect();
+        ReadSet { tables: Mutex::new(kept), ..ReadSet::default() }
+    }
+
+    /// Forgets the tables that `view` does not have, because the script has created them.
+    pub(super) fn forget_new_tables(&self, view: &View) {
+        self.depend_on_actions();
+        let exists = |name: &str, id: u32| view.named_ignoring_case(name).iter().any(|table| table.id == id);
+        self.tables().retain(|name, own| exists(name, own.id));
+        self.first_names.lock().unwrap_or_else(PoisonError::into_inner).retain(|id, name| exists(name, *id));
     }
 
     /// Records that a row is changed. Such rows are checked however much was read.

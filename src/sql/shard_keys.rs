@@ -82,6 +82,13 @@ impl ShardKeys {
         self.used().generated.extend(self.hashed(table).map(|_| id.into()));
     }
 
+    /// Forgets the keys for which a statement was refused.
+    pub(super) fn forget_stray(&self) {
+        let mut used = self.used();
+        used.strayed_in = None;
+        used.first.take_if(|(key, shards)| shards.shard_of(key) != self.local.id);
+    }
+
     /// Whether nothing has decided yet which shard has to run the statements.
     pub(super) fn is_undecided(&self) -> bool {
         matches!(*self.used(), Used { first: None, strayed_in: None, .. })

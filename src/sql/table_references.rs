@@ -94,16 +94,24 @@ impl TableReferences {
     /// # Errors
     /// There is no memory for its tokens.
     pub fn of(text: &str) -> Result<Arc<TableReferences>, Failure> {
-        if let Some(known) = CACHE.get(text) {
-            return Ok(known);
-        }
+        CACHE.get(text).map_or_else(|| Ok(CACHE.insert(text, TableReferences::parse(text)?)), Ok)
+    }
+
+    /// Those of a text that is routed like one of several statements.
+    #[doc(hidden)]
+    pub fn in_transaction(text: &str) -> Result<Arc<TableReferences>, Failure> {
+        TableReferences::parse(text)
+            .map(|found| Arc::new(TableReferences { statements: found.statements + 1, ..found }))
+    }
+
+    fn parse(text: &str) -> Result<TableReferences, Failure> {
         let (normalized, mut found) = (with_normalized_names(text), TableReferences::default());
         let (tokens, mut start) = (Tokens::new(&normalized, &Budget::default())?, 0);
         for end in tokens.indexes().filter(|at| tokens.kind(*at) == TK_SEMI).chain([tokens.len()]) {
             found.add_statement(&tokens, std::mem::replace(&mut start, end + 1), end);
         }
         found.id_condition = SimpleSelect::parse(&tokens).and_then(|select| select.id_condition(&tokens));
-        Ok(CACHE.insert(text, found))
+        Ok(found)
     }
 
     /// For a query of one table: the filter for `id` or `row_id` that all its rows pass, if there is one.

@@ -11,6 +11,7 @@ use super::tables::apply::{ApplyError, WriteExecutor, apply_write};
 use super::tables::batch::Batch;
 use super::tables::catalog::{Catalog, Finished};
 use super::tables::existing_keys::ExistingKeyCache;
+use super::tables::foreign_keys::KeyWorkMark;
 use super::tables::idempotency;
 use super::tables::keys;
 use super::tables::limits::MAX_TABLES;
@@ -24,6 +25,12 @@ pub struct Draft {
     known: ExistingKeyCache,
     /// The view that the draft started from.
     before: View,
+}
+
+/// A state of a draft between two statements, to which it can return.
+pub struct DraftMark {
+    snapshot: Arc<Snapshot>,
+    key_work: KeyWorkMark,
 }
 
 impl Draft {
@@ -50,8 +57,47 @@ impl Draft {
         Ok(draft)
     }
 
-    /// Applies a write to any tables, unless it is refused.
-    pub(super) fn apply_whole(&mut self, write: &Write) -> Result<(), StoreError> {
+    #[doc(hidden)]
+    pub fn mark(&self) -> DraftMark {
+        DraftMark { snapshot: self.snapshot.clone(), key_work: self.catalog.key_work.mark() }
+    }
+
+    /// Undoes the writes since a mark, also after an error; later marks and views become invalid. If a schema has changed
+    /// since, which may have rewritten the deferred checks, it does nothing and returns false.
+    #[doc(hidden)]
+    pub fn roll_back(&mut self, mark: &DraftMark) -> Result<bool, StoreError> {
+        if !self.snapshot.schemas.ptr_eq(&mark.snapshot.schemas) {
+            return Ok(false);
+        }
+        let mut catalog = Catalog::without_tables(&mark.snapshot)?;
+        (catalog.history, catalog.asks) = (None, self.catalog.asks.take());
+        catalog.key_work = std::mem::take(&mut self.catalog.key_work).rolled_back(mark.key_work);
+        if !Arc::ptr_eq(&self.snapshot, &mark.snapshot) {
+            mark.snapshot.draft.iter().for_each(|(changes, seq)| changes.truncate(*seq));
+        }
+        (self.snapshot, self.catalog, self.known) = (mark.snapshot.clone(), catalog, ExistingKeyCache::default());
+        Ok(true)
+    }
+
+    /// Continues with the rights that the reader has in a later view.
+    #[doc(hidden)]
+    pub fn read_like(&mut self, later: &View) {
+        self.before.viewer.clone_from(&later.viewer);
+        self.catalog.access = later.access().clone();
+    }
+
+    /// Checks the deferred foreign keys, which stay due.
+    #[doc(hidden)]
+    pub fn check_deferred_keys(&mut self) -> Result<Result<(), Refusal>, StoreError> {
+        let checks = self.catalog.key_work.checks.clone();
+        let result = self.check_keys(true);
+        self.catalog.key_work.checks = checks;
+        result
+    }
+
+    /// Applies a write to any tables; false if it is refused.
+    #[doc(hidden)]
+    pub fn apply_whole(&mut self, write: &Write) -> Result<bool, StoreError> {
         let mut tables = Vec::new();
         // It refuses nothing.
         let _ = write.each_need(&mut |need| {
@@ -61,7 +107,7 @@ impl Draft {
             Ok(())
         });
         tables.iter().try_for_each(|table| self.catalog.load_table(&self.snapshot, table))?;
-        self.apply_to(tables.first().unwrap_or(&""), std::slice::from_ref(write)).map(drop)
+        Ok(self.apply_to(tables.first().unwrap_or(&""), std::slice::from_ref(write))?.iter().all(Result::is_ok))
     }
 
     /// A new draft of the same view.

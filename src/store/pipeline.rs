@@ -51,7 +51,7 @@ impl Pipeline {
             }
         };
         // One that the store has applied already, before its answer has come, now conflicts with itself.
-        self.scripts.range(guess.next..).try_for_each(|(_, (write, _))| guess.draft.apply_whole(write))?;
+        self.scripts.range(guess.next..).try_for_each(|(_, (write, _))| guess.draft.apply_whole(write).map(drop))?;
         guess.next = self.next;
         let view = guess.draft.view();
         self.guess = Some(guess).filter(|_| self.awaits_answers());

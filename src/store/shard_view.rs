@@ -121,7 +121,7 @@ impl View {
             table.id = id;
             schemas.insert_mut(table.name.clone(), Arc::new(table));
         }
-        let (summary, past) = (CatalogSummary::new(&schemas), Some(Arc::new(counts)));
+        let (summary, past) = (CatalogSummary::new(&schemas, self.revision()), Some(Arc::new(counts)));
         Ok(View::new(Arc::new(Snapshot { schemas, summary, past, ..Snapshot::clone(self.snapshot()) })).read_like(self))
     }
 

@@ -77,7 +77,8 @@ impl Viewer {
 
 impl View {
     /// The same view with the reader of `other`.
-    pub(super) fn read_like(mut self, other: &View) -> View {
+    #[doc(hidden)]
+    pub fn read_like(mut self, other: &View) -> View {
         self.viewer.clone_from(&other.viewer);
         self
     }

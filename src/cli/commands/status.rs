@@ -268,6 +268,7 @@ mod tests {
         };
         let down = NodeStatus::silent(2, up.address.clone(), Configured::Slave, Some(3_400));
         ClusterStatus {
+            lock_holders: Vec::new(),
             cluster: "demo".into(),
             node: 1,
             leader: Some(Leader { id: 1, address: "http://127.0.0.1:8080".into() }),

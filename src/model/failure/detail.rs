@@ -57,6 +57,8 @@ pub enum SqlErrorKind {
     TransactionState,
     /// Anything else.
     Other,
+    /// It ran out of time.
+    Interrupted,
 }
 
 /// A place in a request.

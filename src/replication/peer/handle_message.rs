@@ -63,6 +63,7 @@ impl GroupState {
             Request::Digest(token) => Response::Digest(self.own_digest(token)),
             Request::Checksum(index) => Response::Checksum(self.hashes.checksum_up_to(index)),
             Request::Hold(token, step) => Response::Held(Box::pin(self.hold(token, &step)).await),
+            Request::Lock(request) => Response::Locked(Box::pin(self.write_gate.lock(request)).await),
             Request::Delegate(request) => Response::Delegated(self.run_delegated(request).await),
             Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd => {
                 fault("a snapshot message out of place".into())

@@ -18,6 +18,7 @@ use crate::encoding;
 use crate::hold_writes::HoldStep;
 use crate::members::join::Invitation;
 use crate::types::{Answers, Batch, Entry, TypeConfig, Vote, entry_size};
+use crate::write_gate::{HoldScope, LockRequest, LockState};
 use ddb_model::{Applied, Failure, NodeDigest, NodeStatus, Position, StoredFailure};
 
 /// The largest frame that is accepted.
@@ -70,6 +71,8 @@ pub(crate) enum Request {
     Hold(u64, HoldStep),
     /// A write for the layers above, which the leader prepares and proposes. Since protocol 6.
     Delegate(Bytes),
+    /// Queue for the write lock, or renew it; `Hold` releases it. Since protocol 6.
+    Lock(LockRequest),
 }
 
 /// An answer.
@@ -117,6 +120,8 @@ pub(crate) enum Response {
     Held(bool),
     /// To `Delegate`.
     Delegated(Result<Bytes, Refusal>),
+    /// To `Lock`.
+    Locked(LockState),
 }
 
 impl Response {
@@ -198,7 +203,7 @@ impl Request {
     /// The first protocol that has this request: the sender must make sure that the peer knows it.
     pub(crate) fn protocol(&self) -> u32 {
         match self {
-            Request::Delegate(_) => 6,
+            Request::Delegate(_) | Request::Lock(_) | Request::Hold(_, HoldStep::Acquire(HoldScope::Snapshot)) => 6,
             Request::Checksum(_) | Request::Hold(..) => 5,
             Request::Describe | Request::Upgrade { .. } | Request::Ask(_) | Request::Join(_) | Request::Order(_) => 4,
             Request::Append(append) if append.entries.iter().any(is_timed) => 4,

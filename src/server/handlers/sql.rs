@@ -11,10 +11,14 @@ use ddb_model::{Failure, SqlColumn, SqlParams, SqlQuery, Value};
 use ddb_protocol::{SqlShape, encode_sql_answer, parse_sql, parse_sql_params};
 use ddb_service::{RowEncoder, Session, Statements};
 
-/// `POST /v1/sql?format=&dry_run=&at=`.
+/// `POST /v1/sql?format=&dry_run=&at=&transaction=`.
 pub(crate) async fn sql(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let (query, may_write) = parse_sql(&request.body)?;
     let query = Arc::new(query);
+    if let Some(id) = request.params.get("transaction") {
+        let answer = Box::pin(in_transaction(session, &request, id, query, may_write)).await;
+        return Ok(answer.unwrap_or_else(|failure| reply::failure(&failure, may_write)));
+    }
     if may_write {
         let answer = match session.parse(&query, request.deadline).await {
             // It streams its rows.
@@ -62,7 +66,7 @@ async fn write(
     let decode = || {
         let shape = shape(request)?;
         if shape.is_csv() && statements.count() > 1 {
-            return Err(bad("several statements are answered in JSON").hint("leave \"format\" out, or send them apart"));
+            return Err(several_as_csv());
         }
         Ok((shape, request.keyed_options()?))
     };
@@ -71,6 +75,33 @@ async fn write(
     let (revision, actions) = (committed.revision, if options.dry_run { statements.actions() } else { Vec::new() });
     let body = encode_sql_answer(&committed.results, &actions, &committed.warnings, revision, shape);
     Ok(at_revision(bytes(200, shape.content_type(), committed.into_answer(body)), revision))
+}
+
+async fn in_transaction(
+    session: &Session,
+    request: &RequestContext,
+    id: &str,
+    query: Arc<SqlQuery>,
+    may_write: bool,
+) -> Result<Response, Failure> {
+    if let Some(name) = ["at", "dry_run", "shard"].into_iter().find(|name| request.params.get(name).is_some()) {
+        return Err(bad(format!("parameter \"{name}\" cannot be used in an open transaction")));
+    } else if request.key()?.is_some() {
+        return Err(
+            bad("a statement in an open transaction takes no idempotency key").hint("if its answer is lost, roll back")
+        );
+    }
+    let shape = shape(request)?;
+    if shape.is_csv() && session.parse(&query, request.deadline).await.is_ok_and(|statements| statements.count() > 1) {
+        return Err(several_as_csv());
+    }
+    let done = session.execute_in_transaction(id.parse()?, query, may_write, request.deadline).await?;
+    let body = encode_sql_answer(&done.results, &[], &done.warnings, done.revision, shape);
+    Ok(at_revision(bytes(200, shape.content_type(), session.hold_regardless(body)), done.revision))
+}
+
+fn several_as_csv() -> Failure {
+    bad("several statements are answered in JSON").hint("leave \"format\" out, or send them apart")
 }
 
 /// Encodes rows in the format that the request names.

@@ -27,6 +27,12 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
         E::Livez | E::Readyz | E::Root | E::Asset | E::Peer | E::ShardCall | E::Login => (NOTHING, "", none),
         E::History | E::ListTables | E::Status | E::Nodes | E::Version | E::OpenApi => (LOGIN, "", none),
         E::ListShards | E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
+        E::Hrana2 | E::Hrana3 => (NOTHING, "", none),
+        E::BeginTransaction => (LOGIN, "mode=deferred", none),
+        E::KeepTransaction | E::CommitTransaction | E::RollBackTransaction => (LOGIN, "", none),
+        // The refusals of their statements come with status 200.
+        E::Pipeline2 | E::Pipeline3 => (LOGIN, "", json!({"requests": []})),
+        E::Cursor => (LOGIN, "", json!({"batch": {"steps": []}})),
         E::PreviewImport => (LOGIN, "", json!({"id": 8, "x": "a"})),
         E::GetRow | E::TableHistory | E::RowHistory | E::DescribeTable => ("read:t", "", none),
         E::Rows | E::Export => ("read:big", "", none),

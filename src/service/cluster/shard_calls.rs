@@ -4,6 +4,8 @@ use tokio::time::Instant;
 
 use super::shard_reports::ListTables;
 use crate::bulk::UndoPart;
+use crate::driver::connection::CallStream;
+use crate::interactive::messages::CallTransaction;
 use crate::remote_sql::ExecuteSql;
 use crate::routing::resolve::HasAnswer;
 use crate::rows::GetRow;
@@ -11,7 +13,7 @@ use crate::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, Sear
 use crate::session::Session;
 use crate::table_snapshot::OpenTables;
 use ddb_model::{Code, Failure, Level};
-use ddb_shards::{Call, is_batch_of, serve, serve_batch};
+use ddb_shards::{Call, PING, WITHIN_GROUP, is_batch_of, serve, serve_batch};
 
 impl Session {
     /// Admits a request if it comes from another shard; it is then that of the client who has sent it there. `has_key`
@@ -22,7 +24,9 @@ impl Session {
     #[doc(hidden)]
     pub fn admit_shard(&mut self, header: Option<&[u8]>, has_key: bool, is_required: bool) -> Result<(), Failure> {
         self.service.shards.record_stray_call(header.filter(|_| is_required), has_key);
-        self.caller = self.service.shards.admit(header.filter(|_| self.is_sharded()), has_key)?;
+        let is_expected =
+            |header: &&[u8]| self.is_sharded() || is_required && header.starts_with(WITHIN_GROUP.as_bytes());
+        self.caller = self.service.shards.admit(header.filter(is_expected), has_key)?;
         match self.caller {
             Some(caller) => self.origin = caller.origin,
             None if is_required => {
@@ -60,6 +64,9 @@ impl Session {
             self.trace.pause();
         }
         match name {
+            CallTransaction::NAME => serve(body, |call| self.answer_transaction(call)).await,
+            CallStream::NAME => serve(body, async |call| Ok(self.answer_stream(call))).await,
+            _ if name != PING && !self.is_sharded() => Err(Failure::new(Code::Forbidden, "this cluster has no shards")),
             _ if is_batch_of::<GetRow>(name) => serve_batch(body, |calls| self.get_for_others(calls, deadline)).await,
             HasAnswer::NAME => serve(body, |call| self.has_answer(call, deadline)).await,
             ExecuteSql::NAME => serve(body, |call| self.execute_for_shard(call)).await,

@@ -134,6 +134,7 @@ impl Session {
                     };
                     status.problems.extend(other.problems.into_iter().map(named));
                     status.alarms.extend(other.alarms);
+                    status.lock_holders.extend(other.lock_holders);
                     status.other_nodes.extend(other.nodes);
                 }
                 Err(failure) => status.problems.push(failure.message),

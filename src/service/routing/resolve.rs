@@ -73,7 +73,7 @@ pub(crate) fn split(map: &ShardMap, tables: &[String]) -> Failure {
 }
 
 /// The tables that SQL reads or writes, also through views, and the views that it defines.
-fn expand_views(view: &View, references: &TableReferences) -> Result<Vec<String>, Failure> {
+pub(crate) fn expand_views(view: &View, references: &TableReferences) -> Result<Vec<String>, Failure> {
     let (mut tables, mut seen) = (references.defined_views.clone(), BTreeSet::new());
     let mut pending: Vec<String> = references.tables.iter().cloned().collect();
     while let Some(name) = pending.pop() {

@@ -29,6 +29,8 @@ pub enum TableUse {
 pub enum Target {
     /// Only the node that gets it.
     Node,
+    /// Whatever its statements need, each of which is routed by itself.
+    Statements,
     /// Any shards, which this node asks itself.
     Cluster,
     /// Main.

@@ -60,7 +60,7 @@ impl Executor<'_> {
             return Ok(Vec::new());
         }
         // Release 0.2 ignored these keys. It could not rename, as migrations that rebuild a table do.
-        let is_enforced = !key_mode.is_off || self.statements.rename_a_table();
+        let is_enforced = !key_mode.is_off || self.statements.context.is_driver || self.statements.rename_a_table();
         if !is_enforced {
             let table = child.map_or("TABLE".into(), |child| ddb_model::quote_if_needed(&child.name));
             self.notes.warn(format!("foreign keys that are declared after PRAGMA foreign_keys = OFF are not enforced until: ddb table alter {table} enforce"));

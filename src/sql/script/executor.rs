@@ -47,13 +47,13 @@ pub(super) struct Workspace {
     pub(super) read_set: Arc<ReadSet>,
     pub(super) write_set: WriteSet,
     last: LastWrite,
-    index_owners: Option<IndexOwners>,
+    pub(super) index_owners: Option<IndexOwners>,
     /// The memory for the results, and for the draft.
     pub(super) result_memory: Reservation,
     pub(super) draft_memory: Reservation,
     budget: Budget,
     /// The time that `'now'` means, in milliseconds since 1970.
-    now_ms: u64,
+    pub(super) now_ms: u64,
 }
 
 impl Workspace {
@@ -101,6 +101,9 @@ impl<'a> Executor<'a> {
         statements: &'a Statements,
         cancellation: &'a Arc<QueryCancellation>,
     ) -> Result<Executor<'a>, SqlError> {
+        if statements.context.is_driver {
+            workspace.last.resume(&statements.context);
+        }
         let notes = Arc::new(Notes {
             spelled: statements.words.clone(),
             reads: Some(workspace.read_set.clone()),
@@ -138,12 +141,15 @@ impl<'a> Executor<'a> {
         for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
             self.session.position.set(Some(*place));
-            results.push(self.statement(statement, statements.key_modes[index]).map_err(|error| match error {
+            results.push(self.statement(statement, statements.key_mode(index)).map_err(|error| match error {
                 SqlError::Refused(failure) if statements.all.len() > 1 => {
                     Part::Statement(index).says(at_statement(failure, *place)).into()
                 }
                 error => error,
             })?);
+        }
+        if statements.context.is_driver && matches!(statements.all[..], [Statement::Insert(_)]) {
+            results.push(self.last.to_result());
         }
         Ok(results)
     }

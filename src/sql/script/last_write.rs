@@ -6,13 +6,25 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, Error, Result};
 
 use crate::connection::Shared;
-use ddb_model::Value;
+use ddb_model::{SqlContext, SqlResult, Value};
 
 /// What the previous statements have written.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LastWrite(Arc<Mutex<(Option<i64>, Option<i64>)>>);
 
 impl LastWrite {
+    /// Continues where a driver's connection has left off.
+    pub(super) fn resume(&self, context: &SqlContext) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) =
+            (context.last_insert_rowid, Some(context.changes.into()));
+    }
+
+    /// A result whose only value is `last_insert_rowid()`.
+    pub(super) fn to_result(&self) -> SqlResult {
+        let id = self.0.lock().unwrap_or_else(PoisonError::into_inner).0;
+        SqlResult { rows: vec![vec![id.map_or(Value::Null, Value::Int)]], ..SqlResult::default() }
+    }
+
     /// Records that a row was inserted. In SQLite, the id of a row is always an integer.
     pub(super) fn inserted(&self, row_id: &Value) {
         let row_id = if let Value::Int(number) = row_id { Some(*number) } else { None };

@@ -14,20 +14,26 @@
 //! 4. `insert`, `upsert`, `update_delete`, `take_next`, `execute_ddl`, `add_constraints` and `indexes`
 //!    write to the draft, which follows the
 //!    rules of the store, and add to the `write_set` for the log.
+//!
+//! An `interactive` transaction gets its statements one by one, between those that `control` it.
 
 mod add_constraints;
 mod check_comparisons;
 mod clauses;
 mod compile_expression;
+mod control;
 mod convert_constants;
 pub(super) mod convert_value;
+mod describe;
 mod detect_queue;
+mod driver_errors;
 mod execute_ddl;
 mod executor;
 pub(crate) mod first_id;
 mod generated_values;
 mod indexes;
 mod insert;
+mod interactive;
 mod last_write;
 mod new_ids;
 mod new_values;
@@ -76,6 +82,9 @@ mod update_delete_tests;
 pub(super) use executor::{INPUT, column_of};
 pub(super) use update_delete::row_id;
 
+pub use control::{Control, Setting, each_statement};
+pub use describe::describe;
+pub use interactive::InteractiveTransaction;
 pub(super) use last_write::LastWrite;
 pub(super) use new_ids::ID_SEQUENCE;
 pub use new_ids::{NewIds, ReservedIds};

@@ -8,15 +8,12 @@ use super::executor::{Executor, Workspace, check_keys};
 use super::new_ids::NewIds;
 use super::statements::Statements;
 use super::take_next::Taken;
-use super::unsupported::refused_as;
 use crate::cancellation::QueryCancellation;
 use crate::error::SqlError;
 use crate::memory::{Budget, Reservation};
 use crate::shard_keys::ShardKeys;
 use crate::watchdog::supervise;
-use ddb_model::{
-    Answer, Filter, Guard, IdempotencyKey, RangeRead, Script, SqlErrorKind, SqlResult, THIRD_EDITION, TableRight,
-};
+use ddb_model::{Answer, Filter, Guard, IdempotencyKey, RangeRead, Script, SqlResult, THIRD_EDITION, TableRight};
 use ddb_store::{StoreError, View};
 
 /// What a transaction has to commit.
@@ -54,13 +51,15 @@ pub struct ExecutionContext<'a> {
 /// An open transaction. All its methods may block.
 pub struct Transaction {
     /// The snapshot that it reads.
-    view: View,
-    workspace: Workspace,
-    ids: NewIds,
-    budget: Budget,
+    pub(super) view: View,
+    pub(super) workspace: Workspace,
+    pub(super) ids: NewIds,
+    pub(super) budget: Budget,
     now_ms: u64,
     is_dry_run: bool,
-    warnings: Vec<String>,
+    /// Whether its statements arrive one by one, and so never run again.
+    pub(super) is_interactive: bool,
+    pub(super) warnings: Vec<String>,
 }
 
 impl Transaction {
@@ -71,7 +70,16 @@ impl Transaction {
     pub fn begin(view: View, ids: NewIds, now_ms: u64) -> Result<Transaction, StoreError> {
         let budget = Budget::default();
         let workspace = Workspace::new(&view, &budget, now_ms)?;
-        Ok(Transaction { view, workspace, ids, budget, now_ms, is_dry_run: false, warnings: Vec::new() })
+        Ok(Transaction {
+            view,
+            workspace,
+            ids,
+            budget,
+            now_ms,
+            is_dry_run: false,
+            is_interactive: false,
+            warnings: Vec::new(),
+        })
     }
 
     /// Says whether it will be discarded. It then only warns about rows that a comparison has found by mistake.
@@ -105,10 +113,7 @@ impl Transaction {
         statements: &Statements,
         cancellation: &Arc<QueryCancellation>,
     ) -> Result<(Transaction, Vec<SqlResult>), SqlError> {
-        if statements.ends_transaction {
-            let message = "COMMIT and ROLLBACK cannot be among the statements of an open transaction";
-            return Err(refused_as(SqlErrorKind::TransactionState, message, "send them on their own").into());
-        }
+        statements.check_stays_open()?;
         let results = self.with_executor(statements, cancellation, Executor::run)?;
         // The results are the caller's from now on.
         self.workspace.result_memory.shrink_to(0);
@@ -124,7 +129,7 @@ impl Transaction {
         statements: &Statements,
         ExecutionContext { cancellation, choices }: ExecutionContext<'_>,
     ) -> Result<(ScriptOutput, NewIds), SqlError> {
-        if statements.takes_next() && !statements.rolls_back {
+        if statements.takes_next() && !statements.rolls_back && statements.context.key_mode == Default::default() {
             match self
                 .with_executor(statements, cancellation, |executor| executor.take_next(&statements.all[0], choices))
             {
@@ -159,21 +164,26 @@ impl Transaction {
         self.into_output(Vec::new(), Taken::default()).map(|(output, _)| output)
     }
 
-    fn with_executor<'a, T>(
+    pub(super) fn with_executor<'a, T>(
         &'a mut self,
         statements: &'a Statements,
         cancellation: &'a Arc<QueryCancellation>,
         work: impl FnOnce(&mut Executor<'a>) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
-        let Transaction { view, workspace, ids, budget, warnings, is_dry_run, .. } = self;
+        let Transaction { view, workspace, ids, budget, warnings, is_dry_run, is_interactive, .. } = self;
         let reads = workspace.read_set.clone();
-        let is_first = reads.shard_keys.as_ref().is_some_and(ShardKeys::is_undecided);
+        let is_first = !*is_interactive && reads.shard_keys.as_ref().is_some_and(ShardKeys::is_undecided);
         let is_stable = |shards, key: &str| !is_first || statements.is_stable_key(view, shards, key);
         let result = budget.including(&statements.budget, || {
             supervise(statements.longest, cancellation, budget, move || {
                 let mut executor = Executor::new(workspace, ids, statements, cancellation)?;
                 executor.is_dry_run |= *is_dry_run;
-                let result = work(&mut executor)?;
+                let result = work(&mut executor).map_err(|error| match error {
+                    SqlError::Refused(failure) if statements.context.is_driver => {
+                        statements.driver_error(failure, &executor.draft.view()).into()
+                    }
+                    error => error,
+                })?;
                 warnings.extend(executor.notes.take_warnings());
                 executor.finish();
                 Ok(result)
@@ -184,20 +194,28 @@ impl Transaction {
         result
     }
 
-    fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {
+    /// The guards that the ids which it has generated are still unused.
+    pub(super) fn id_guards(&self) -> Vec<Guard> {
+        let (Transaction { view, workspace, ids, .. }, mut guards) = (self, Vec::new());
+        // A table that the script has created or replaced has no earlier ids.
+        let table_id = |view: &View, name: &str| view.table_to(TableRight::Insert, name).ok().map(|table| table.id);
+        for (table, id) in ids.unreserved.iter().filter(|_| view.edition() >= THIRD_EDITION) {
+            if table_id(view, table).is_some_and(|own| Some(own) == table_id(&workspace.draft.view(), table)) {
+                guards.push(Guard::UnusedId { table: table.clone(), id: *id });
+            }
+        }
+        guards
+    }
+
+    pub(super) fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {
+        let id_guards = self.id_guards();
         let Transaction { view, workspace, ids, warnings, .. } = self;
         let Taken { choices, answers, filters } = taken;
         let (seen, reads, mut guards) = workspace.read_set.seen(&view)?;
         let reads_only_by_id = reads.is_empty()
             && seen.iter().all(|seen| seen.parts.is_empty())
             && !workspace.read_set.has_revision.load(Relaxed);
-        // A table that the script has created or replaced has no earlier ids.
-        let table_id = |view: &View, name: &str| view.table_to(TableRight::Insert, name).ok().map(|table| table.id);
-        for (table, id) in ids.unreserved.iter().filter(|_| view.edition() >= THIRD_EDITION) {
-            if table_id(&view, table).is_some_and(|own| Some(own) == table_id(&workspace.draft.view(), table)) {
-                guards.push(Guard::UnusedId { table: table.clone(), id: *id });
-            }
-        }
+        guards.extend(id_guards);
         let (mut steps, mut memory) = workspace.write_set.finish();
         if !choices.is_empty() {
             steps = Vec::new();

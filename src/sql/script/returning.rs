@@ -85,7 +85,11 @@ impl Executor<'_> {
             for (at, column) in columns.iter().enumerate() {
                 let value = row.get_ref(at).unwrap_or(ValueRef::Null);
                 self.answers.grow(value::answer_bytes(value))?;
-                values.push(value::told(column.kind, value));
+                values.push(if self.statements.context.is_driver {
+                    value::verbatim(value)
+                } else {
+                    value::told(column.kind, value)
+                });
             }
             bytes += values.iter().map(Value::size).sum::<usize>();
             rows.push(values);

@@ -19,7 +19,7 @@ use crate::pool::{PoolKey, Purpose};
 use crate::text_cache::TextCache;
 use crate::watchdog::supervise;
 use crate::words;
-use ddb_model::{Alteration, Failure, KeyMode, Part, SqlAction, SqlErrorKind, SqlParams, SqlQuery, Value};
+use ddb_model::{Alteration, Failure, KeyMode, Part, SqlAction, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value};
 
 /// How long parsing may take outside of a request.
 const PARSE_TIME: Duration = Duration::from_secs(60);
@@ -30,6 +30,9 @@ const PARAMETER_BYTES: usize = 128;
 /// Statements that run as one transaction.
 pub struct Statements {
     syntax: Arc<Syntax>,
+    /// That of their connection, if they have one.
+    #[doc(hidden)]
+    pub context: SqlContext,
     /// The values of the parameters, by the names in the statements.
     pub(super) given: HashMap<String, Value>,
     pub(super) flags: ParameterFlags,
@@ -113,7 +116,12 @@ impl Statements {
         };
         let flags = ParameterFlags::of(&query.params);
         let pool_key = PoolKey::new(&text, Purpose::Script, flags).filter(|_| !syntax.declare());
-        Ok(Statements { syntax, given, flags, pool_key, budget, _memory: memory })
+        Ok(Statements { syntax, context: SqlContext::default(), given, flags, pool_key, budget, _memory: memory })
+    }
+
+    pub(super) fn key_mode(&self, index: usize) -> KeyMode {
+        let (own, outer) = (self.key_modes[index], self.context.key_mode);
+        KeyMode { is_off: own.is_off || outer.is_off, is_deferred: own.is_deferred || outer.is_deferred }
     }
 }
 
@@ -177,6 +185,35 @@ impl Syntax {
     /// Whether there is a single statement, without BEGIN or PRAGMA, which only reads the tables.
     pub fn is_query(&self) -> bool {
         self.is_query
+    }
+
+    pub(super) fn check_stays_open(&self) -> Result<(), Failure> {
+        let message = "COMMIT and ROLLBACK cannot be among the statements of an open transaction";
+        if self.ends_transaction {
+            Err(refused_as(SqlErrorKind::TransactionState, message, "send them on their own"))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// The tables whose rows or schemas they change, also by the names that they give them.
+    #[doc(hidden)]
+    pub fn written_tables(&self) -> impl Iterator<Item = String> {
+        let new_names = self.all.iter().filter_map(|statement| match statement.declared()? {
+            Declared::Rename { to, .. } => Some(to.clone()),
+            _ => None,
+        });
+        self.actions()
+            .into_iter()
+            .filter(|action| action.action != "drop_index")
+            .filter_map(|action| action.name)
+            .chain(new_names)
+    }
+
+    /// Whether a statement may return rows.
+    #[doc(hidden)]
+    pub fn returns_rows(&self) -> bool {
+        self.all.iter().any(|own| own.dml().map_or(own.declared().is_none(), |dml| dml.returning.is_some()))
     }
 
     /// The length of the whole text.

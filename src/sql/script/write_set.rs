@@ -1,6 +1,6 @@
 //! The writes of a transaction so far, within its limits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::SqlError;
 use crate::memory::Reservation;
@@ -17,15 +17,26 @@ pub(super) struct WriteSet {
     all: BTreeMap<Position, Write>,
     /// The steps of each table since it was last created.
     by_table: BTreeMap<String, Vec<Position>>,
+    /// For a rollback, the lists that the step at each position has replaced by creating or renaming a table.
+    replaced: Vec<(usize, String, Vec<Position>)>,
     /// The numbers of changed rows and of written bytes.
     rows: usize,
     bytes: usize,
     memory: Reservation,
 }
 
+/// The size of a write set between two statements.
+#[derive(Clone, Copy, Default)]
+pub(super) struct WriteSetMark {
+    steps: usize,
+    rows: usize,
+    bytes: usize,
+    memory: usize,
+}
+
 impl WriteSet {
     pub(super) fn new(memory: Reservation) -> WriteSet {
-        WriteSet { all: BTreeMap::new(), by_table: BTreeMap::new(), rows: 0, bytes: 0, memory }
+        WriteSet { all: BTreeMap::new(), by_table: BTreeMap::new(), replaced: Vec::new(), rows: 0, bytes: 0, memory }
     }
 
     /// Adds the write of one more row.
@@ -47,7 +58,7 @@ impl WriteSet {
         self.memory.grow(2 * size_of::<Write>() + size_of_val(cells) + names + bytes)?;
         let (position, positions) = ((self.all.len(), 0), self.by_table.entry(table.into()).or_default());
         if creates_table(&step) {
-            positions.clear();
+            self.replaced.push((position.0, table.into(), std::mem::take(positions)));
         }
         positions.push(position);
         self.all.insert(position, step);
@@ -65,7 +76,43 @@ impl WriteSet {
     /// Counts the steps of a table as those of its new name.
     pub(super) fn rename(&mut self, from: &str, to: &str) {
         let positions = self.by_table.remove(from).unwrap_or_default();
-        self.by_table.insert(to.into(), positions);
+        let (step, earlier) = (self.all.len() - 1, self.by_table.insert(to.into(), positions));
+        self.replaced.push((step, to.into(), earlier.unwrap_or_default()));
+    }
+
+    pub(super) fn mark(&self) -> WriteSetMark {
+        WriteSetMark { steps: self.all.len(), rows: self.rows, bytes: self.bytes, memory: self.memory.bytes() }
+    }
+
+    /// Removes the steps after a mark. None may have been inserted, as only edition 2 does.
+    pub(super) fn truncate(&mut self, mark: WriteSetMark) {
+        let removed = self.all.split_off(&(mark.steps, 0));
+        while let Some((step, table, earlier)) = self.replaced.pop_if(|(step, ..)| *step >= mark.steps) {
+            let later = self.by_table.insert(table, earlier).unwrap_or_default();
+            if let Some((from, _)) = removed.get(&(step, 0)).and_then(Write::renamed_table) {
+                self.by_table.insert(from.into(), later);
+            }
+        }
+        for positions in self.by_table.values_mut() {
+            positions.truncate(positions.partition_point(|position| position.0 < mark.steps));
+        }
+        (self.rows, self.bytes) = (mark.rows, mark.bytes);
+        self.memory.shrink_to(mark.memory);
+    }
+
+    pub(super) fn between(&self, from: WriteSetMark, to: WriteSetMark) -> impl Iterator<Item = &Write> {
+        self.all.range((from.steps, 0)..(to.steps, 0)).map(|(_, step)| step)
+    }
+
+    /// The tables that have steps after a mark.
+    pub(super) fn tables_since(&self, mark: WriteSetMark) -> BTreeSet<String> {
+        let later =
+            self.by_table.iter().filter(|(_, positions)| positions.last().is_some_and(|last| last.0 >= mark.steps));
+        later.map(|(table, _)| table.clone()).collect()
+    }
+
+    pub(super) fn has_effect(&self) -> bool {
+        self.all.values().any(|step| !matches!(step, Write::Step(ScriptStep::SetKeyMode(_))))
     }
 
     /// The steps of a table, from its creation on if that is one of them.
@@ -75,8 +122,7 @@ impl WriteSet {
 
     /// The writes for the log, and their memory.
     pub(super) fn finish(self) -> (Vec<Write>, Reservation) {
-        let has_effect = self.all.values().any(|step| !matches!(step, Write::Step(ScriptStep::SetKeyMode(_))));
-        (if has_effect { together(self.all.into_values()) } else { Vec::new() }, self.memory)
+        (if self.has_effect() { together(self.all.into_values()) } else { Vec::new() }, self.memory)
     }
 }
 

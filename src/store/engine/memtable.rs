@@ -269,6 +269,20 @@ impl MemTable {
         });
     }
 
+    /// Removes the versions after `seq` from the memtable of a draft. Their memory stays in use.
+    pub(crate) fn truncate(&self, seq: u64) {
+        let map = &mut *self.write();
+        let mut kept = 0;
+        // Entries are in the order of their first versions.
+        while let Some(version) = (kept < map.entries.len()).then(|| map.at(kept as u32, seq)).flatten() {
+            map.entries[kept].newest = version;
+            kept += 1;
+        }
+        map.entries.truncate(kept);
+        map.by_key.retain(|slot| (slot.entry as usize) < kept);
+        map.in_order.retain(|ranked| (ranked.entry as usize) < kept);
+    }
+
     /// Adds the newest version of each key in `newer`, a later memtable that is complete. A snapshot that scans both
     /// finds those keys in `newer` first.
     pub(crate) fn absorb(&self, newer: &MemTable) {

@@ -70,7 +70,7 @@ impl Snapshot {
         Ok(Snapshot {
             draft,
             lower_draft: None,
-            summary: CatalogSummary::new(&schemas),
+            summary: CatalogSummary::new(&schemas, tip.revision),
             active,
             past,
             _past_reservation,

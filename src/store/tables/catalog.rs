@@ -304,7 +304,16 @@ impl Catalog {
             all.membership = Some(membership);
         }
         let (mut schemas, mut summary) = (batch.snapshot.schemas.clone(), batch.snapshot.summary.clone());
+        for table in std::mem::take(&mut self.log.changed_tables) {
+            summary.last_changes.insert_mut(table, self.counters.revision);
+        }
+        for old in self.schemas_changed.iter().filter_map(|name| schemas.get(name)) {
+            summary.last_changes.remove_mut(&old.id);
+        }
         for name in self.schemas_changed.drain(..) {
+            if let Some(entry) = self.tables.get(&name) {
+                summary.last_changes.insert_mut(entry.table.id, self.counters.revision);
+            }
             summary.replace(schemas.get(&name).map(Arc::as_ref), self.tables.get(&name).map(|entry| &*entry.table));
             match self.tables.get(&name) {
                 Some(entry) => schemas.insert_mut(name, entry.table.clone()),

@@ -15,12 +15,25 @@ pub(crate) struct CatalogSummary {
     pub(crate) fingerprint: u64,
     /// The highest integer row id that has ever existed, by table id, as far as the writer has needed it.
     pub(crate) highest_ids: RedBlackTreeMapSync<u32, i64>,
+    /// The revision of the last batch that changed each table, by table id, since the store was opened at `opened_at`.
+    pub(crate) last_changes: RedBlackTreeMapSync<u32, u64>,
+    opened_at: u64,
 }
 
 impl CatalogSummary {
-    pub(crate) fn new(schemas: &Schemas) -> CatalogSummary {
+    pub(crate) fn new(schemas: &Schemas, revision: u64) -> CatalogSummary {
         let fingerprint = schemas.values().fold(0, |all, table| all ^ fingerprint(table));
-        CatalogSummary { fingerprint, highest_ids: RedBlackTreeMapSync::default() }
+        CatalogSummary {
+            fingerprint,
+            highest_ids: Default::default(),
+            last_changes: Default::default(),
+            opened_at: revision,
+        }
+    }
+
+    /// A revision after which the rows of a table have not changed.
+    pub(crate) fn last_change(&self, table: u32) -> u64 {
+        self.last_changes.get(&table).copied().unwrap_or(self.opened_at)
     }
 
     /// Records that a name stands for another schema.

@@ -70,7 +70,30 @@ struct ParentChange {
     new: Option<Vec<Value>>,
 }
 
+/// The extent of a draft's `KeyWork` between two statements, when all its checks are deferred.
+#[derive(Clone, Copy)]
+pub(crate) struct KeyWorkMark {
+    mode: KeyMode,
+    checks: usize,
+    rewritten: usize,
+    rows: usize,
+    bytes: usize,
+}
+
 impl KeyWork {
+    pub(crate) fn mark(&self) -> KeyWorkMark {
+        let KeyWork { mode, rows, bytes, .. } = *self;
+        KeyWorkMark { mode, checks: self.checks.len(), rewritten: self.rewritten.len(), rows, bytes }
+    }
+
+    /// The work as it was at the mark.
+    pub(crate) fn rolled_back(self, mark: KeyWorkMark) -> KeyWork {
+        let (KeyWork { mut checks, mut rewritten, is_draft, .. }, KeyWorkMark { mode, rows, bytes, .. }) = (self, mark);
+        checks.truncate(mark.checks);
+        rewritten.truncate(mark.rewritten);
+        KeyWork { mode, is_draft, checks, rewritten, rows, bytes, ..KeyWork::default() }
+    }
+
     /// Forgets the previous write.
     pub(super) fn begin_write(&mut self) {
         if !self.is_draft {

@@ -19,7 +19,7 @@ pub(super) mod delete_expired;
 pub(super) mod detect_conflicts;
 mod detect_range_conflicts;
 pub(super) mod existing_keys;
-mod foreign_keys;
+pub(crate) mod foreign_keys;
 pub(super) mod garbage_collection;
 mod hashed_parts;
 pub(super) mod history;

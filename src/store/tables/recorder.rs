@@ -1,6 +1,6 @@
 //! Writes the change log: the changes of a write become one record, unless the write is refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -35,6 +35,8 @@ pub(crate) struct Recorder {
     first: Option<u64>,
     /// The current record.
     now: Option<Now>,
+    /// The ids of the tables whose rows the batch may have changed.
+    pub(crate) changed_tables: BTreeSet<u32>,
 }
 
 /// The current record.
@@ -114,6 +116,7 @@ impl Recorder {
         if let Some(now) = self.open() {
             now.changes += 1;
             let expired = now.expires;
+            self.changed_tables.insert(row.table);
             put_row(&mut self.records, LoggedRow { expired, ..row });
         }
     }

@@ -1,0 +1,7 @@
+//! The JSON of Hrana 2 and 3 over HTTP, the protocol of libSQL's drivers. Unlike in ddb's own API, unknown fields are ignored.
+
+mod decode;
+mod encode;
+
+pub use decode::{Condition, Cursor, Pipeline, Request, Sql, Statement, Step, parse_cursor, parse_pipeline};
+pub use encode::{Counts, RowFormat, http_error, write_description, write_error, write_head};

@@ -1,0 +1,65 @@
+//! `POST /v3/cursor`: a batch whose results are streamed as lines.
+//!
+//! The first line has the baton, which depends on the statements. So only the queries at the end of a batch are streamed,
+//! outside of a transaction, where they cannot change the connection.
+
+use futures::channel::mpsc::channel;
+use futures::future::{Either, select};
+use futures::{FutureExt as _, SinkExt as _, StreamExt as _, stream};
+use warp::reply::Response;
+
+use super::runner::Runner;
+use crate::reply;
+use crate::request::RequestContext;
+use ddb_model::Failure;
+use ddb_protocol::hrana::{Cursor, Sql, Step, parse_cursor, write_error, write_head};
+use ddb_service::Session;
+
+const CONTENT_TYPE: &str = "application/x-ndjson";
+
+pub(crate) async fn cursor(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let Cursor { baton, mut steps } = parse_cursor(&request.body)?;
+    let texts: Vec<&Sql> = steps.iter().map(|step| &step.statement.sql).collect();
+    let (mut runner, mut outcomes) = (Runner::new(session, baton.as_deref(), &texts).await?, Vec::new());
+    runner.plan_batch(&steps);
+    let mut queries =
+        steps.split_off(steps.iter().rposition(|step| !runner.is_select(step)).map_or(0, |last| last + 1));
+    runner.run_steps(steps, &mut outcomes).await;
+    if !runner.connection.is_autocommit() {
+        runner.run_steps(std::mem::take(&mut queries), &mut outcomes).await;
+    }
+    let mut head = vec![b'{'];
+    write_head(&mut head, Some(&runner.connection.suspend().await));
+    runner.out.splice(..0, head.into_iter().chain(*b"\n"));
+    let (mut sender, mut chunks) = channel(0);
+    runner.chunks = Some(sender.clone());
+    let rest = Box::pin(async move {
+        runner.run_steps(queries, &mut outcomes).await;
+        runner.out.extend(b"{\"type\":\"replication_index\",\"replication_index\":null}\n");
+        runner.into_body()
+    });
+    // Sending a chunk waits until it is taken, so `rest` only ends first if it has sent none.
+    Ok(match select(rest, chunks.next()).await {
+        Either::Left((whole, _)) => reply::bytes(200, CONTENT_TYPE, whole),
+        Either::Right((first, rest)) => {
+            let producer = async move { sender.send(rest.await).await }.into_stream().filter_map(async |_| None);
+            reply::stream(CONTENT_TYPE, stream::iter(first).chain(stream::select(chunks, producer)).map(Ok).boxed())
+        }
+    })
+}
+
+impl Runner {
+    async fn run_steps(&mut self, steps: Vec<Step>, outcomes: &mut Vec<Option<bool>>) {
+        for step in steps {
+            let index = outcomes.len();
+            let result =
+                if self.is_due(&step, outcomes) { Some(self.execute(step.statement, Some(index)).await) } else { None };
+            if let Some(Err(failure)) = &result {
+                self.out.extend(format!(r#"{{"type":"step_error","step":{index},"error":"#).as_bytes());
+                write_error(&mut self.out, failure);
+                self.out.extend(b"}\n");
+            }
+            outcomes.push(result.map(|result| result.is_ok()));
+        }
+    }
+}

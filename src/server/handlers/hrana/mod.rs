@@ -1,0 +1,5 @@
+//! Hrana over HTTP, the protocol of libSQL's drivers: it hands one statement after the other to a `Connection`.
+
+pub(crate) mod cursor;
+pub(crate) mod pipeline;
+mod runner;

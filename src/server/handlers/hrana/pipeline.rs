@@ -1,0 +1,117 @@
+//! `POST /v2/pipeline` and `/v3/pipeline`: several requests, with one response.
+
+use warp::reply::Response;
+
+use super::runner::Runner;
+use crate::reply;
+use crate::request::{RequestContext, bad};
+use ddb_model::Failure;
+use ddb_protocol::hrana::{
+    Pipeline, Request, Sql, Statement, Step, parse_pipeline, write_description, write_error, write_head,
+};
+use ddb_service::{Session, each_statement};
+
+pub(crate) async fn pipeline(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let Pipeline { baton, requests } = parse_pipeline(&request.body)?;
+    let texts: Vec<&Sql> = requests.iter().filter(|_| baton.is_some()).flat_map(Request::texts).collect();
+    let mut runner = Runner::new(session, baton.as_deref(), &texts).await?;
+    let close = requests.iter().position(|request| matches!(request, Request::Close));
+    runner.connection.will_close = close.is_some();
+    runner.out.extend(br#"{"results":["#);
+    for (index, request) in requests.into_iter().enumerate() {
+        runner.out.extend((index > 0).then_some(b','));
+        let start = runner.out.len();
+        runner.out.extend(br#"{"type":"ok","response":{"type":"#);
+        let is_closed = close.is_some_and(|close| index > close);
+        match if is_closed { Err(bad("the stream is closed")) } else { runner.respond(request).await } {
+            Ok(()) => runner.out.push(b'}'),
+            Err(failure) => {
+                runner.out.truncate(start);
+                runner.out.extend(br#"{"type":"error","error":"#);
+                write_error(&mut runner.out, &failure);
+            }
+        }
+        runner.out.push(b'}');
+    }
+    let baton = if close.is_some() { None } else { Some(runner.connection.suspend().await) };
+    runner.out.extend(b"],");
+    write_head(&mut runner.out, baton.as_deref());
+    Ok(reply::json(200, runner.into_body()))
+}
+
+impl Runner {
+    /// Writes the type of the response, and its other fields.
+    async fn respond(&mut self, request: Request) -> Result<(), Failure> {
+        let response = match request {
+            Request::Execute(statement) => {
+                self.out.extend(br#""execute","result":"#);
+                return self.execute(*statement, None).await;
+            }
+            Request::Batch(steps) => {
+                Box::pin(self.batch(steps)).await;
+                return Ok(());
+            }
+            Request::Describe(sql) => return Box::pin(self.describe(sql)).await,
+            Request::Sequence(sql) => Box::pin(self.sequence(sql)).await.map(|()| r#""sequence""#)?,
+            Request::StoreSql(id, text) => self.connection.store_sql(id, text).map(|()| r#""store_sql""#)?,
+            Request::CloseSql(id) => {
+                self.connection.close_sql(id);
+                r#""close_sql""#
+            }
+            Request::GetAutocommit if self.connection.is_autocommit() => r#""get_autocommit","is_autocommit":true"#,
+            Request::GetAutocommit => r#""get_autocommit","is_autocommit":false"#,
+            Request::Close => {
+                self.connection.close().await;
+                r#""close""#
+            }
+        };
+        self.out.extend(response.as_bytes());
+        Ok(())
+    }
+
+    async fn batch(&mut self, steps: Vec<Step>) {
+        self.plan_batch(&steps);
+        self.out.extend(br#""batch","result":{"step_results":["#);
+        let (mut outcomes, mut errors) = (Vec::with_capacity(steps.len()), Vec::new());
+        for step in steps {
+            let comma = (!outcomes.is_empty()).then_some(b',');
+            self.out.extend(comma);
+            errors.extend(comma);
+            let result =
+                if self.is_due(&step, &outcomes) { Some(self.execute(step.statement, None).await) } else { None };
+            match &result {
+                Some(Err(failure)) => write_error(&mut errors, failure),
+                _ => errors.extend(b"null"),
+            }
+            if !matches!(result, Some(Ok(()))) {
+                self.out.extend(b"null");
+            }
+            outcomes.push(result.map(|result| result.is_ok()));
+        }
+        self.out.extend([br#"],"step_errors":["#, &errors[..], b"]}"].into_iter().flatten());
+        self.connection.begins_immediately = false;
+    }
+
+    async fn sequence(&mut self, sql: Sql) -> Result<(), Failure> {
+        let (text, start) = (self.text(&sql).await?, self.out.len());
+        for own in each_statement(&text) {
+            self.execute(
+                Statement { sql: Sql::Text(own.into()), listed: Vec::new(), named: Vec::new(), wants_rows: false },
+                None,
+            )
+            .await?;
+            self.out.truncate(start);
+        }
+        Ok(())
+    }
+
+    async fn describe(&mut self, sql: Sql) -> Result<(), Failure> {
+        self.take_turns().await;
+        self.flush().await?;
+        let text = self.text(&sql).await?;
+        let description = self.connection.describe(text).await?;
+        self.out.extend(br#""describe","result":"#);
+        write_description(&mut self.out, &description);
+        Ok(())
+    }
+}

@@ -1,0 +1,169 @@
+//! Runs the statements of a request, and writes their results into its response.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::channel::mpsc::Sender;
+use futures::{SinkExt as _, StreamExt as _};
+use tokio::time::Instant;
+
+use crate::status_codes::status;
+use ddb_model::{Failure, SqlColumn, Value};
+use ddb_protocol::hrana::{Counts, RowFormat, Sql, Statement, Step};
+use ddb_service::{Connection, Control, DriverQuery, Payload, RowEncoder, Session, StatementOutput};
+
+/// A cursor sends its lines in chunks of this size.
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// Other requests get a turn after this many statements, which may all run without waiting.
+const STATEMENTS_PER_TURN: usize = 8;
+
+/// Longer texts are not examined in advance.
+const MAX_EXAMINED_BYTES: usize = 16 << 10;
+
+pub(super) struct Runner {
+    pub(super) connection: Connection,
+    pub(super) out: Vec<u8>,
+    /// Takes the lines of a cursor, once its baton is known.
+    pub(super) chunks: Option<Sender<Bytes>>,
+    statements: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Encoder(RowFormat);
+
+impl RowEncoder for Encoder {
+    fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], _revision: u64) {
+        self.0.begin(out, columns);
+    }
+
+    fn row(&self, out: &mut Vec<u8>, row: &[Value], is_first: bool) {
+        self.0.row(out, row, is_first);
+    }
+
+    /// The end has counts that only the connection knows.
+    fn end(&self, _: &mut Vec<u8>, _: u64, _: u64, _: &[String]) {}
+
+    fn error(&self, _: &Failure) -> Option<Vec<u8>> {
+        None
+    }
+}
+
+/// Whether a text may commit a transaction. A wrong yes only costs a question about a lost one.
+fn may_commit(text: &str) -> bool {
+    let commits = |own| matches!(Control::parse(own), Ok(Some(Control::Commit | Control::Release(_))));
+    text.len() > MAX_EXAMINED_BYTES || ddb_service::each_statement(text).any(commits)
+}
+
+impl Runner {
+    /// Resumes the connection for a request with these texts.
+    pub(super) async fn new(session: &Session, baton: Option<&str>, texts: &[&Sql]) -> Result<Runner, Failure> {
+        let wanted: BTreeSet<i32> =
+            texts.iter().filter_map(|sql| if let Sql::Stored(id) = sql { Some(*id) } else { None }).collect();
+        let mut connection = session.resume_connection(baton, wanted).await?;
+        connection.may_commit =
+            connection.is_detached() && texts.iter().any(|sql| matches!(sql, Sql::Text(text) if may_commit(text)));
+        Ok(Runner { connection, out: Vec::with_capacity(1 << 10), chunks: None, statements: 0 })
+    }
+
+    pub(super) async fn text(&mut self, sql: &Sql) -> Result<Arc<str>, Failure> {
+        match sql {
+            Sql::Text(text) => Ok(text.clone()),
+            Sql::Stored(id) if let Some(text) = self.connection.stored_sql(*id) => Ok(text),
+            Sql::Stored(id) => Err(Box::pin(self.connection.missing_sql(*id)).await),
+        }
+    }
+
+    /// Whether a step is known to be a query.
+    pub(super) fn is_select(&self, step: &Step) -> bool {
+        match &step.statement.sql {
+            Sql::Text(text) => Control::is_select(text),
+            // Many steps may name the same long text.
+            Sql::Stored(id) => self
+                .connection
+                .stored_sql(*id)
+                .is_some_and(|text| text.len() <= MAX_EXAMINED_BYTES / 16 && Control::is_select(&text)),
+        }
+    }
+
+    /// A batch that is a whole transaction and writes takes the lock at once, so that it cannot fail by a stale read.
+    pub(super) fn plan_batch(&mut self, steps: &[Step]) {
+        let control = |step: &Step| match &step.statement.sql {
+            Sql::Text(text) => Control::parse(text).ok().flatten(),
+            Sql::Stored(_) => None,
+        };
+        self.connection.begins_immediately = steps.iter().skip(2).any(|step| control(step) == Some(Control::Commit))
+            && steps.iter().any(|step| !self.is_select(step) && control(step).is_none());
+    }
+
+    /// Whether a step runs after steps with these outcomes.
+    pub(super) fn is_due(&self, step: &Step, outcomes: &[Option<bool>]) -> bool {
+        step.condition.as_ref().is_none_or(|condition| condition.holds(outcomes, self.connection.is_autocommit()))
+    }
+
+    pub(super) async fn take_turns(&mut self) {
+        self.statements += 1;
+        if self.statements.is_multiple_of(STATEMENTS_PER_TURN) {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Runs a statement, and writes its result. After an error, it has only written what a cursor may have sent.
+    pub(super) async fn execute(&mut self, statement: Statement, step: Option<usize>) -> Result<(), Failure> {
+        self.take_turns().await;
+        let start = self.out.len();
+        let result = self.try_execute(statement, step).await;
+        if result.is_err() && self.chunks.is_none() {
+            self.out.truncate(start);
+        }
+        result
+    }
+
+    async fn try_execute(&mut self, statement: Statement, step: Option<usize>) -> Result<(), Failure> {
+        let (Statement { sql, listed, named, wants_rows }, began) = (statement, Instant::now());
+        let (text, format, mut rows_written) = (self.text(&sql).await?, RowFormat { step, wants_rows }, 0);
+        // A transaction can end however large the response is.
+        self.flush().await.or_else(|failure| Control::parse(&text)?.map(drop).ok_or(failure))?;
+        match self.connection.execute(DriverQuery { text, listed, named }, Encoder(format), status).await? {
+            StatementOutput::Encoded(Payload::Complete(rows)) => self.out.extend_from_slice(&rows),
+            StatementOutput::Encoded(Payload::Stream(mut chunks)) => {
+                while let Some(chunk) = chunks.next().await {
+                    self.out.extend_from_slice(&chunk?);
+                    self.flush().await?;
+                }
+            }
+            StatementOutput::Values(result) => {
+                rows_written = result.changed.unwrap_or(0);
+                format.begin(&mut self.out, &result.columns);
+                for (index, row) in result.rows.into_iter().enumerate() {
+                    format.row(&mut self.out, &row, index == 0);
+                    if index % 64 == 63 {
+                        self.take_turns().await;
+                        // A write has taken effect, so its result must not become an error.
+                        self.flush().await.or_else(|failure| result.changed.map(drop).ok_or(failure))?;
+                    }
+                }
+            }
+        }
+        let (rows_read, last_insert_rowid) = (self.connection.rows_read(), self.connection.last_insert_rowid());
+        format.end(&mut self.out, &Counts { rows_written, rows_read, last_insert_rowid, duration: began.elapsed() });
+        Ok(())
+    }
+
+    /// Sends a full chunk of a cursor, or else counts the memory of the response.
+    pub(super) async fn flush(&mut self) -> Result<(), Failure> {
+        match &mut self.chunks {
+            Some(chunks) if self.out.len() >= CHUNK_BYTES => {
+                let chunk = self.connection.hold_response(std::mem::take(&mut self.out));
+                chunks.send(chunk).await.map_err(|_| Failure::internal("the client has gone"))
+            }
+            _ => self.connection.reserve_response(self.out.len()),
+        }
+    }
+
+    pub(super) fn into_body(mut self) -> Bytes {
+        self.out.shrink_to(CHUNK_BYTES);
+        self.connection.hold_response(self.out)
+    }
+}

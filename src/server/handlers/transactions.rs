@@ -1,0 +1,39 @@
+//! Begins and ends the open transactions in which `POST /v1/sql?transaction=` runs statements.
+
+use serde_json::json;
+use warp::reply::Response;
+
+use crate::reply::{self, at_revision, encoded, encoded_with};
+use crate::request::{RequestContext, bad};
+use ddb_model::{Failure, TransactionMode};
+use ddb_service::Session;
+
+/// `POST /v1/sql/transactions?mode=`.
+pub(crate) async fn begin(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let mode = match request.params.get("mode") {
+        None | Some("immediate") => TransactionMode::Immediate,
+        Some("deferred") => TransactionMode::Deferred,
+        Some("read_only") => TransactionMode::ReadOnly,
+        Some(_) => return Err(bad("parameter \"mode\" must be immediate, deferred or read_only")),
+    };
+    encoded(201, &json!({"transaction": session.begin_transaction(mode, request.deadline).await?.to_string()}))
+}
+
+/// `PATCH /v1/sql/transactions/{transaction}`.
+pub(crate) async fn keep_alive(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    session.keep_transaction_alive(request.table.parse()?, request.deadline).await.map(|()| reply::json(200, "{}"))
+}
+
+/// `POST /v1/sql/transactions/{transaction}`.
+pub(crate) async fn commit(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let committed = session.commit_transaction(request.table.parse()?, request.deadline).await?;
+    Ok(at_revision(
+        encoded_with(200, &json!({"revision": committed.revision}), &committed.warnings)?,
+        committed.revision,
+    ))
+}
+
+/// `DELETE /v1/sql/transactions/{transaction}`.
+pub(crate) async fn roll_back(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    session.roll_back_transaction(request.table.parse()?).await.map(|()| reply::json(200, "{}"))
+}

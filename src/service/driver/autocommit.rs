@@ -1,0 +1,100 @@
+//! Runs a driver's statement outside of a transaction. Drivers do not retry, so the node waits out elections for them.
+
+use std::sync::Arc;
+
+use futures::{StreamExt as _, stream};
+use tokio::time::Instant;
+
+use crate::commit::Committed;
+use crate::fenced_commit::wait_for_leader;
+use crate::interactive::messages::STATEMENT_TIMEOUT;
+use crate::output::{Payload, Revisioned};
+use crate::request_options::RequestOptions;
+use crate::session::Session;
+use crate::sql::RowEncoder;
+use ddb_model::{Code, Failure, SqlColumn, SqlContext, SqlQuery, Value, WriteOutcome};
+use ddb_sql::{DriverStatement, Statements};
+
+/// Gives an encoder SQLite's own values and column names.
+impl<E: RowEncoder> RowEncoder for (Arc<DriverStatement>, E) {
+    const IS_VERBATIM: bool = true;
+
+    fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64) {
+        if self.0.names.iter().all(Option::is_none) {
+            return self.1.begin(out, columns, revision);
+        }
+        let mut columns = columns.to_vec();
+        self.0.restore_names(&mut columns);
+        self.1.begin(out, &columns, revision);
+    }
+
+    fn row(&self, out: &mut Vec<u8>, row: &[Value], is_first: bool) {
+        self.1.row(out, row, is_first);
+    }
+
+    fn end(&self, out: &mut Vec<u8>, rows: u64, revision: u64, warnings: &[String]) {
+        self.1.end(out, rows, revision, warnings);
+    }
+
+    fn error(&self, failure: &Failure) -> Option<Vec<u8>> {
+        self.1.error(failure)
+    }
+}
+
+impl Session {
+    pub(super) async fn query_for_driver(
+        &self,
+        query: Arc<SqlQuery>,
+        encoder: impl RowEncoder,
+        context: SqlContext,
+    ) -> Result<Revisioned<Payload>, Failure> {
+        let busy_deadline = Instant::now() + context.busy_timeout();
+        let Revisioned { value, revision } = loop {
+            match self.query(query.clone(), encoder.clone(), &RequestOptions::new(STATEMENT_TIMEOUT)).await {
+                Err(failure) if wait_for_leader(&failure, busy_deadline).await => {}
+                result => break result.map_err(as_read_error)?,
+            }
+        };
+        let Payload::Stream(chunks) = value else { return Ok(Revisioned { value, revision }) };
+        let checked =
+            stream::try_unfold((chunks, self.stream_check(Vec::new)), |(mut chunks, mut revocation)| async move {
+                let Some(chunk) = chunks.next().await else { return Ok(None) };
+                if let Some(revocation) = &mut revocation {
+                    revocation.check().await?;
+                }
+                Ok(Some((chunk.map_err(as_read_error)?, (chunks, revocation))))
+            });
+        Ok(Revisioned { value: Payload::Stream(checked.boxed()), revision })
+    }
+
+    pub(super) async fn execute_for_driver(
+        &self,
+        query: &SqlQuery,
+        statements: &Arc<Statements>,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
+        // Another node may run it and fail before it answers. Then only a stored answer tells the result, which must be small.
+        let may_run_elsewhere = self.is_sharded() || self.is_contended_follower(statements);
+        let key = (may_run_elsewhere && !statements.returns_rows()).then(ddb_world::random_uuid);
+        let options = RequestOptions { key: key.as_deref(), deadline, ..RequestOptions::new(STATEMENT_TIMEOUT) };
+        let (busy_deadline, mut is_in_doubt) = (Instant::now() + statements.context.busy_timeout(), false);
+        loop {
+            let failure = match self.execute(query, statements, &options).await {
+                Err(failure) if failure.code == Code::UniqueViolation && statements.created_index().is_some() => {
+                    statements.driver_error(failure, &self.group().local())
+                }
+                Err(failure) => failure,
+                committed => return committed,
+            };
+            is_in_doubt |= failure.fate == WriteOutcome::Unknown;
+            let may_repeat = key.is_some() || !(is_in_doubt || self.trace.has_written());
+            if !(may_repeat && wait_for_leader(&failure, busy_deadline).await) {
+                return Err(if is_in_doubt { failure.after_unknown_outcome() } else { failure });
+            }
+        }
+    }
+}
+
+fn as_read_error(failure: Failure) -> Failure {
+    ddb_sql::in_sqlite_words(Failure { fate: WriteOutcome::NotApplied, ..failure }, None)
+}

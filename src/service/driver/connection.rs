@@ -1,0 +1,276 @@
+//! Resumes a driver's connection for one request, keeps its stored SQL, and suspends it again.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::runtime::Handle;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
+
+use super::baton::{Attachment, Baton, StreamId};
+use crate::answer_limits::ReservedMemory;
+use crate::fenced_commit::new_secret;
+use crate::open_streams::{StoredSql, StreamReply, StreamRequest, stored_bytes};
+use crate::session::Session;
+use crate::trace::Trace;
+use ddb_memory::{Priority, admit, scaled, with_guard};
+use ddb_model::{Actor, Code, Failure};
+use ddb_shards::calls;
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The largest response that is kept in memory, and the size from which it is counted.
+const MAX_RESPONSE_BYTES: usize = 128 << 20;
+const SMALL_RESPONSE_BYTES: usize = 64 << 10;
+
+calls! {
+    /// A request about the state that a connection has on a node. Since protocol 6.
+    pub(crate) CallStream = "stream" { actor: Actor, stream: StreamId, request: StreamRequest } -> StreamReply;
+}
+
+/// A driver's connection during one request. If it is dropped without `suspend`, it is closed.
+pub struct Connection {
+    pub(super) session: Session,
+    pub(super) baton: Baton,
+    /// Whether the request ends by closing it, so that it needs no state on a node.
+    pub will_close: bool,
+    /// Whether the request has a `COMMIT`. If it is a repetition, the transaction must not be called lost.
+    pub may_commit: bool,
+    /// Whether a plain `BEGIN` takes the lock, because the statements that follow are known to write.
+    pub begins_immediately: bool,
+    /// That of the latest statement.
+    pub(super) trace: Option<Arc<Trace>>,
+    /// What this request has found out about a detached transaction.
+    pub(super) settled: Option<(u128, Failure)>,
+    stored: StoredSql,
+    changes: StoredSql,
+    room: usize,
+    slot: Option<OwnedSemaphorePermit>,
+    response: Option<(ReservedMemory, usize)>,
+}
+
+impl Session {
+    /// The connection with this baton, or a new one. `wanted` are the ids of the stored texts that the request uses.
+    #[doc(hidden)]
+    pub async fn resume_connection(&self, baton: Option<&str>, wanted: BTreeSet<i32>) -> Result<Connection, Failure> {
+        // Each statement is logged and checked as an operation of its own.
+        self.trace.pause();
+        self.trace.audit.lock().tables = Some(Vec::new());
+        let mut baton = baton.map_or(Ok(Baton::new()), |text| Baton::decode(text, &self.group().config().cluster))?;
+        let (mut stored, mut room) = (StoredSql::new(), self.service.streams.room(0));
+        if let Some(stream) = baton.stream.take() {
+            let next_nonce = new_secret();
+            match (
+                self.ask_stream(stream, StreamRequest::CheckOut { next_nonce, wanted }).await,
+                &mut baton.transaction,
+            ) {
+                (StreamReply::Open { stored: texts, room: left }, _) => {
+                    (stored, room, baton.stream) = (texts, left, Some(StreamId { nonce: next_nonce, ..stream }));
+                }
+                (StreamReply::OtherLogin, _) => {
+                    return Err(Failure::new(Code::Forbidden, "the baton belongs to another login"));
+                }
+                (StreamReply::Reused, None) => {
+                    return Err(Failure::new(Code::BadRequest, "the baton was already used"));
+                }
+                (StreamReply::Reused, Some((_, attachment))) => *attachment = Attachment::Superseded,
+                (StreamReply::Missing, Some((_, attachment @ Attachment::Attached))) => {
+                    *attachment = Attachment::Detached
+                }
+                (StreamReply::Missing, _) => {}
+            }
+        }
+        let (will_close, may_commit, begins_immediately, trace, changes, slot, response) = Default::default();
+        Ok(Connection {
+            session: self.clone(),
+            baton,
+            will_close,
+            may_commit,
+            begins_immediately,
+            trace,
+            settled: None,
+            stored,
+            changes,
+            room,
+            slot,
+            response,
+        })
+    }
+
+    pub(crate) fn answer_stream(&self, CallStream { actor, stream, request }: CallStream) -> StreamReply {
+        self.service.streams.serve((stream.id, stream.nonce), &actor, request)
+    }
+
+    async fn ask_stream(&self, stream: StreamId, request: StreamRequest) -> StreamReply {
+        let (shards, call) =
+            (&self.service.shards, CallStream { actor: self.requester.actor.clone(), stream, request });
+        if stream.home == shards.node_id() {
+            return self.answer_stream(call);
+        }
+        Box::pin(shards.call_member(stream.home, &call, Instant::now() + CALL_TIMEOUT))
+            .await
+            .unwrap_or(StreamReply::Missing)
+    }
+
+    /// Frees what a connection has on any node. What cannot be reached expires.
+    pub(super) async fn release(&self, baton: Baton) {
+        match baton.transaction {
+            Some((id, Attachment::Attached)) => drop(self.abandon(id).await),
+            Some((id, Attachment::Detached)) => {
+                let session = self.clone();
+                tokio::spawn(async move { session.abandon(id).await.is_ok() });
+            }
+            _ => {}
+        }
+        if let Some(stream) = baton.stream {
+            self.ask_stream(stream, StreamRequest::Close).await;
+        }
+    }
+}
+
+impl Connection {
+    /// Whether it has no transaction, not even a lost one.
+    pub fn is_autocommit(&self) -> bool {
+        self.baton.transaction.is_none()
+    }
+
+    /// Whether it has a transaction that it can no longer reach.
+    pub fn is_detached(&self) -> bool {
+        !self.is_autocommit() && !self.baton.is_attached()
+    }
+
+    /// `last_insert_rowid()`.
+    pub fn last_insert_rowid(&self) -> Option<i64> {
+        self.baton.context.last_insert_rowid
+    }
+
+    /// How many rows the latest statement has read.
+    pub fn rows_read(&self) -> u64 {
+        self.trace.as_ref().map_or(0, |trace| trace.rows_examined())
+    }
+
+    /// Makes sure that it can keep state until its next request.
+    pub(super) fn reserve_slot(&mut self) -> Result<(), Failure> {
+        if self.baton.stream.is_none() && self.slot.is_none() && !self.will_close {
+            self.slot = Some(self.session.service.streams.reserve()?);
+        }
+        Ok(())
+    }
+
+    /// Stores a text under an unused id.
+    pub fn store_sql(&mut self, id: i32, text: Arc<str>) -> Result<(), Failure> {
+        if self.stored.contains_key(&id) {
+            return Err(Failure::new(Code::BadRequest, format!("SQL text {id} is already stored")));
+        } else if !self.will_close {
+            self.reserve_slot()?;
+            let too_much =
+                || Failure::new(Code::TooLarge, "too much stored SQL").hint("close texts that are no longer needed");
+            self.room = self.room.checked_sub(stored_bytes(&text)).ok_or_else(too_much)?;
+            self.changes.insert(id, Some(text.clone()));
+        }
+        self.stored.insert(id, Some(text));
+        Ok(())
+    }
+
+    /// Forgets a stored text, if there is one.
+    pub fn close_sql(&mut self, id: i32) {
+        if self.stored.remove(&id).is_some() {
+            self.changes.insert(id, None);
+        }
+    }
+
+    /// A stored text.
+    pub fn stored_sql(&self, id: i32) -> Option<Arc<str>> {
+        self.stored.get(&id).cloned().flatten()
+    }
+
+    /// The error for an id without a text.
+    pub async fn missing_sql(&mut self, id: i32) -> Failure {
+        match self.baton.transaction.filter(|_| !self.baton.is_attached()) {
+            Some((transaction, attachment)) => self.detached_error(transaction, attachment).await,
+            None => Failure::new(Code::BadRequest, format!("SQL text {id} is not stored"))
+                .hint("stored SQL is lost with its node; store it again"),
+        }
+    }
+
+    /// Counts a response that has grown to this size, and fails if it may not grow further.
+    pub fn reserve_response(&mut self, bytes: usize) -> Result<(), Failure> {
+        if bytes <= SMALL_RESPONSE_BYTES {
+            return Ok(());
+        } else if bytes > scaled(MAX_RESPONSE_BYTES) {
+            let message = format!("the response is larger than {} MiB", scaled(MAX_RESPONSE_BYTES) >> 20);
+            return Err(Failure::new(Code::TooLarge, message).hint("read the rows in pages, or with a cursor"));
+        }
+        let (memory, admitted) = match &mut self.response {
+            Some(response) => response,
+            none => none.insert((self.session.service.answers.reserve(bytes)?, bytes)),
+        };
+        admit(Priority::Low, bytes.saturating_sub(*admitted))?;
+        *admitted = bytes.max(*admitted);
+        memory.try_grow_to(bytes)
+    }
+
+    /// A part of the response, which counts until it is dropped.
+    pub fn hold_response(&mut self, bytes: Vec<u8>) -> Bytes {
+        // Even beyond the limit, the client must learn what was done.
+        let _ = self.reserve_response(bytes.len());
+        match self.response.take() {
+            Some(memory) => with_guard(bytes, memory),
+            None => bytes.into(),
+        }
+    }
+
+    /// Rolls back its transaction, and frees its state.
+    pub async fn close(&mut self) {
+        if let Some(baton) = self.take_state() {
+            Box::pin(self.session.release(baton)).await;
+        }
+    }
+
+    /// The baton for its next request. Afterwards it can only run queries outside of a transaction.
+    pub async fn suspend(&mut self) -> String {
+        let (session, has_state) = (&self.session, self.baton.is_attached() || !self.stored.is_empty());
+        if let Some(slot) = self.slot.take().filter(|_| has_state) {
+            let stream =
+                StreamId { home: session.service.shards.node_id(), id: ddb_world::random_u64(), nonce: new_secret() };
+            session.service.streams.insert(stream.id, stream.nonce, session.requester.actor.clone(), slot);
+            self.baton.stream = Some(stream);
+        }
+        if let Some(stream) = self.baton.stream.filter(|_| !has_state || !self.changes.is_empty()) {
+            let request =
+                if has_state { StreamRequest::Update(std::mem::take(&mut self.changes)) } else { StreamRequest::Close };
+            // Without the update, an id might stand for an earlier text.
+            if !matches!(session.ask_stream(stream, request).await, StreamReply::Open { .. }) {
+                self.baton.stream = None;
+                self.detach();
+            }
+        }
+        let text = self.baton.encode(&self.session.group().config().cluster);
+        self.take_state();
+        text
+    }
+
+    pub(super) fn detach(&mut self) {
+        if let Some((_, attachment @ Attachment::Attached)) = &mut self.baton.transaction {
+            *attachment = Attachment::Detached;
+        }
+    }
+
+    fn take_state(&mut self) -> Option<Baton> {
+        let baton = self.baton;
+        (self.baton.transaction.take().is_some() | self.baton.stream.take().is_some()).then_some(baton)
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        if let Some(baton) = self.take_state()
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let session = self.session.clone();
+            runtime.spawn(async move { session.release(baton).await });
+        }
+    }
+}

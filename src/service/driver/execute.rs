@@ -1,0 +1,242 @@
+//! Runs one statement of a driver: on its connection's settings, in its transaction, or alone.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::baton::{Attachment, Baton};
+use super::connection::Connection;
+use crate::interactive::messages::{
+    Reply, Request, STATEMENT_TIMEOUT, TransactionId, already_committed, outcome_unknown, wrong_state,
+};
+use crate::open_transactions::lost;
+use crate::output::Payload;
+use crate::session::{Outcome, Session};
+use crate::sql::RowEncoder;
+use ddb_model::{Code, ColumnType, Failure, SqlColumn, SqlResult, TransactionMode, Value, WriteOutcome};
+use ddb_mutants::{Mutant, on};
+use ddb_sql::{Control, DriverStatement, Setting, Statements, in_sqlite_words};
+
+/// A statement with its arguments.
+#[derive(Default)]
+pub struct DriverQuery {
+    /// One statement.
+    pub text: Arc<str>,
+    /// The arguments by position.
+    pub listed: Vec<Value>,
+    /// The arguments by name.
+    pub named: Vec<(String, Value)>,
+}
+
+/// The result of a statement.
+pub enum StatementOutput {
+    /// That of a query outside a transaction, as the encoder has written it.
+    Encoded(Payload),
+    /// Any other.
+    Values(SqlResult),
+}
+
+/// With the revision for the audit log.
+type Output = (StatementOutput, Option<u64>);
+
+impl Connection {
+    pub(super) fn deadline(&self) -> Instant {
+        Instant::now() + self.baton.context.busy_timeout() + STATEMENT_TIMEOUT
+    }
+
+    /// Runs a statement as an operation of its own. `status` is the number for an error in the logs.
+    pub async fn execute(
+        &mut self,
+        query: DriverQuery,
+        encoder: impl RowEncoder,
+        status: fn(Code) -> u16,
+    ) -> Result<StatementOutput, Failure> {
+        let session = self.session.for_statement();
+        self.trace = Some(session.trace.clone());
+        let result = match Control::parse(&query.text) {
+            Ok(Some(control)) => Box::pin(self.control(&session, control)).await,
+            Ok(None) => self.run(&session, query, encoder).await,
+            Err(failure) => Err(failure),
+        };
+        let (error, operation) = (result.as_ref().err(), &session.trace.operation);
+        let (status, revision) =
+            (error.map_or(200, |failure| status(failure.code)), result.as_ref().ok().and_then(|output| output.1));
+        session.finish(&Outcome { verb: operation.verb, object: operation.object, status, error, revision }, Vec::new);
+        result.map(|(output, _)| output).map_err(|failure| in_sqlite_words(failure, None))
+    }
+
+    async fn run(
+        &mut self,
+        session: &Session,
+        query: DriverQuery,
+        encoder: impl RowEncoder,
+    ) -> Result<Output, Failure> {
+        let (DriverQuery { text, listed, named }, deadline) = (query, self.deadline());
+        let bind = session.analyze(text.len(), deadline, move || {
+            let statement = DriverStatement::parse(&text)?;
+            Ok((Arc::new(statement.bind(&text, listed, &named)?), statement))
+        });
+        let (query, statement) = bind.await?;
+        if self.is_autocommit() && statement.is_query {
+            let rows = session.query_for_driver(query, (statement, encoder), self.baton.context).await?;
+            return Ok((StatementOutput::Encoded(rows.value), Some(rows.revision)));
+        }
+        let statements = session.parse_in(&query, self.baton.context, deadline).await?;
+        let mut executed = None;
+        if !self.is_autocommit() {
+            session.audit_statements(&statements, false);
+            match Box::pin(self.send(session, Request::Execute(query.clone()))).await {
+                Err(failure) if failure.code == Code::TransactionLost && on(Mutant::LostStatementRunsAlone) => {}
+                reply => executed = Some(reply?.into_executed()),
+            }
+        }
+        let (revision, results, _) = match executed {
+            Some(executed) => (executed.revision, executed.results, executed.warnings),
+            None => Box::pin(session.execute_for_driver(&query, &statements, deadline)).await?.into_parts(),
+        };
+        let mut result = self.record_write(&statements, results);
+        statement.restore_names(&mut result.columns);
+        Ok((StatementOutput::Values(result), Some(revision)))
+    }
+
+    /// Updates `changes()` and `last_insert_rowid()`, and returns the statement's own result.
+    fn record_write(&mut self, statements: &Statements, results: Vec<SqlResult>) -> SqlResult {
+        let (context, mut results) = (&mut self.baton.context, results.into_iter());
+        let result = results.next().unwrap_or_default();
+        if let Some(changed) = result.changed.filter(|_| !statements.declare()) {
+            context.changes = u32::try_from(changed).unwrap_or(u32::MAX);
+        }
+        if let Some(id) = results.flat_map(|result| result.rows).flatten().next() {
+            context.last_insert_rowid = if let Value::Int(id) = id { Some(id) } else { None };
+        }
+        result
+    }
+
+    async fn control(&mut self, session: &Session, control: Control) -> Result<Output, Failure> {
+        let (mut result, mut revision) = (SqlResult::default(), None);
+        match (control, self.is_autocommit()) {
+            (Control::Empty, _) | (Control::Rollback, true) => {}
+            (Control::Begin(TransactionMode::Deferred), true) if self.begins_immediately => {
+                self.begin(session, TransactionMode::Immediate, None).await?
+            }
+            (Control::Begin(mode), true) => self.begin(session, mode, None).await?,
+            (Control::Begin(_), false) => {
+                self.send(session, Request::KeepAlive).await?;
+                return Err(wrong_state("cannot start a transaction within a transaction"));
+            }
+            (Control::Savepoint(name), true) => self.begin(session, TransactionMode::Deferred, Some(name)).await?,
+            (Control::Release(name) | Control::RollbackTo(name), true) => {
+                return Err(wrong_state(format!("no such savepoint: {}", ddb_model::excerpt(&name, 80))));
+            }
+            (Control::Savepoint(name), false) => drop(self.send(session, Request::Savepoint(name)).await?),
+            (Control::RollbackTo(name), false) => drop(self.send(session, Request::RollbackTo(name)).await?),
+            (Control::Release(name), false) => {
+                if matches!(self.send(session, Request::Release(name)).await?, Reply::NeedsCommit) {
+                    revision = Some(self.commit(session).await?);
+                }
+            }
+            (Control::Commit, _) => revision = Some(self.commit(session).await?),
+            (Control::Rollback, false) => {
+                session.release(Baton { stream: None, ..self.baton }).await;
+                self.end_transaction();
+            }
+            (Control::Pragma(setting, value), is_autocommit) => {
+                if !is_autocommit {
+                    self.send(session, Request::KeepAlive).await?;
+                }
+                result = self.pragma(setting, value);
+            }
+        }
+        Ok((StatementOutput::Values(result), revision))
+    }
+
+    pub(super) fn pragma(&mut self, setting: Setting, value: Option<u32>) -> SqlResult {
+        let (is_autocommit, context) = (self.is_autocommit(), &mut self.baton.context);
+        let (name, number) = match (setting, value) {
+            (Setting::BusyTimeout, _) => {
+                context.busy_timeout_ms = value.unwrap_or(context.busy_timeout_ms);
+                ("timeout", context.busy_timeout_ms)
+            }
+            (Setting::ForeignKeys, None) => ("foreign_keys", (!context.key_mode.is_off).into()),
+            (Setting::DeferForeignKeys, None) => ("defer_foreign_keys", context.key_mode.is_deferred.into()),
+            (_, Some(value)) => {
+                if setting == Setting::DeferForeignKeys {
+                    context.key_mode.is_deferred = value != 0;
+                } else if is_autocommit {
+                    context.key_mode.is_off = value == 0;
+                }
+                return SqlResult::default();
+            }
+        };
+        let columns = vec![SqlColumn { name: name.into(), kind: ColumnType::Any }];
+        SqlResult { columns, rows: vec![vec![Value::Int(number.into())]], changed: None }
+    }
+
+    async fn begin(
+        &mut self,
+        session: &Session,
+        mode: TransactionMode,
+        savepoint: Option<String>,
+    ) -> Result<(), Failure> {
+        self.reserve_slot()?;
+        let id = session.begin_with(mode, savepoint, self.baton.context, self.deadline()).await?;
+        self.baton.transaction = Some((id, Attachment::Attached));
+        Ok(())
+    }
+
+    async fn commit(&mut self, session: &Session) -> Result<u64, Failure> {
+        let result = match self.baton.transaction {
+            None => return Err(wrong_state("cannot commit - no transaction is active")),
+            Some((id, Attachment::Attached)) => {
+                session.commit_with(id, self.baton.context, self.deadline()).await.map(|committed| committed.revision)
+            }
+            Some((id, attachment)) => {
+                self.may_commit = true;
+                Err(Box::pin(self.detached_error(id, attachment)).await)
+            }
+        };
+        // As in SQLite, a refused commit still needs a rollback.
+        if result
+            .as_ref()
+            .err()
+            .is_none_or(|failure| failure.code == Code::TransactionLost || failure.fate == WriteOutcome::Unknown)
+        {
+            self.end_transaction();
+        }
+        result
+    }
+
+    fn end_transaction(&mut self) {
+        (self.baton.transaction, self.baton.context.key_mode.is_deferred) = (None, false);
+    }
+
+    /// Sends a request other than a commit to its transaction.
+    pub(super) async fn send(&mut self, session: &Session, request: Request) -> Result<Reply, Failure> {
+        if let Some((id, Attachment::Attached)) = self.baton.transaction {
+            match session.send(id, request, self.baton.context, self.deadline()).await? {
+                Reply::Missing | Reply::Committed(_) => self.detach(),
+                reply => return Ok(reply),
+            }
+        }
+        let (id, attachment) = self.baton.transaction.ok_or_else(|| wrong_state("no transaction is active"))?;
+        Err(Box::pin(self.detached_error(id, attachment)).await)
+    }
+
+    /// Why a transaction cannot be used.
+    pub(super) async fn detached_error(&mut self, id: TransactionId, attachment: Attachment) -> Failure {
+        match attachment {
+            Attachment::Superseded => {
+                outcome_unknown("the baton was already used, by a request that may have committed the transaction")
+                    .hint("roll back to go on with this connection")
+            }
+            _ if !self.may_commit => lost("it has ended, or its node has restarted or does not answer"),
+            _ => {
+                let failure = match self.settled.take().filter(|(secret, _)| *secret == id.secret) {
+                    Some((_, failure)) => failure,
+                    None => self.session.settle(id).await.err().unwrap_or_else(already_committed),
+                };
+                self.settled.insert((id.secret, failure)).1.clone()
+            }
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Brings a transaction's lock, snapshot and rights up to date before a statement or a commit.
+//!
+//! A reader keeps its snapshot. A writer locks each table before it uses it, and moves to the current snapshot if one of its
+//! tables has changed: before it was locked, or while the lock was lost.
+
+use std::collections::BTreeSet;
+
+use tokio::time::Instant;
+
+use super::statement::Turn;
+use crate::blocking::read_error;
+use crate::fenced_commit::with_leader;
+use crate::open_transactions::lost;
+use crate::route::Route;
+use crate::routing::resolve::expand_views;
+use ddb_model::{AuthMode, Code, Failure, Need, Principal, TableRight, TransactionMode, check_name};
+use ddb_replication::{ReadWant, WriteLock};
+use ddb_sql::{SqlError, Statements, TableReferences};
+use ddb_store::{LocalShard, View};
+
+/// Each renewal of the lock carries the names of its tables.
+const MAX_TABLES: usize = 20_000;
+
+pub(super) fn busy() -> Failure {
+    Failure::new(Code::Timeout, "database is locked")
+        .hint("another transaction has the write lock; ddb status names it")
+}
+
+impl Turn<'_> {
+    /// Whether the client has any right to write.
+    pub(super) fn may_write(&self) -> bool {
+        let access = self.session.group().access();
+        !access.is_on() || access.principal(&self.session.requester.actor).is_some_and(|who| access.may_write_any(&who))
+    }
+
+    pub(super) async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
+        let group = self.session.group();
+        let principal = group.access().principal(&self.session.requester.actor);
+        let user = principal.as_ref().and_then(Principal::user).map(String::from);
+        group.write_lock(user, self.busy_deadline).await.ok_or_else(busy)
+    }
+
+    /// Leaves the transaction with a draft on which the statements can run.
+    pub(super) async fn prepare(
+        &mut self,
+        references: &TableReferences,
+        statements: &Statements,
+        route: &Route,
+    ) -> Result<(), Failure> {
+        let writes = !statements.writes_nothing() && self.may_write();
+        let locks = writes || self.open.mode == TransactionMode::Immediate;
+        let mut tables = self.new_tables(references, statements)?;
+        loop {
+            let latest = self.synchronize(tables, locks, !references.tables.is_empty() || writes).await?;
+            route.check_served(&latest)?;
+            // The new snapshot may have other views and foreign keys.
+            tables = self.new_tables(references, statements)?;
+            if tables.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// The tables that statements use, or can reach through foreign keys, and the transaction does not have yet.
+    fn new_tables(&self, references: &TableReferences, statements: &Statements) -> Result<BTreeSet<String>, Failure> {
+        let (group, requester) = (self.session.group(), &self.session.requester);
+        let view =
+            self.open.draft.as_ref().map_or_else(|| group.local().seen_by(requester), |draft| Ok(draft.view()))?;
+        // Nobody can block the writers of a table on which they have no right.
+        let is_permitted = |name: &String, right| {
+            !view.permitted_ignoring_case(right, name).is_empty()
+                || check_name("table", name).is_ok()
+                    && (requester.trial.is_some() || view.check(Need::Table(right, name)).is_ok())
+        };
+        let mut tables: BTreeSet<String> =
+            statements.written_tables().filter(|name| is_permitted(name, TableRight::Insert)).collect();
+        view.add_descendants(&mut tables).map_err(read_error(group))?;
+        let read = expand_views(&view, references)?.into_iter().chain(references.tables.iter().cloned());
+        tables.extend(read.filter(|name| is_permitted(name, TableRight::Read)));
+        if references.checks_all_keys || !references.dropped_indexes.is_empty() {
+            let is_dropped = |name: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(name));
+            let used = view.shown().filter(|table| {
+                references.checks_all_keys || table.indexes.iter().any(|index| is_dropped(&index.name))
+            });
+            tables.extend(used.map(|table| table.name.clone()));
+        }
+        view.add_ancestors(&mut tables);
+        tables.retain(|name| !self.open.tables.contains(name));
+        if tables.len() + self.open.tables.len() > MAX_TABLES {
+            return Err(Failure::new(Code::TooLarge, format!("a transaction can name at most {MAX_TABLES} tables")));
+        }
+        Ok(tables)
+    }
+
+    /// Adds tables to the transaction, and with `locks` makes it the writer. Returns the current view.
+    pub(super) async fn synchronize(
+        &mut self,
+        tables: BTreeSet<String>,
+        locks: bool,
+        uses_tables: bool,
+    ) -> Result<View, Failure> {
+        let result = self.try_synchronize(&tables, locks, uses_tables).await;
+        if result.is_ok() {
+            self.open.tables.extend(tables);
+            if locks {
+                self.open.mode = TransactionMode::Immediate;
+            }
+        } else if self.open.mode != TransactionMode::Immediate {
+            self.open.lock = None;
+        }
+        result
+    }
+
+    async fn try_synchronize(
+        &mut self,
+        new: &BTreeSet<String>,
+        locks: bool,
+        uses_tables: bool,
+    ) -> Result<View, Failure> {
+        let (session, deadline) = (self.session, self.deadline);
+        let has_locked = locks && self.lock_tables(new).await?;
+        // Only the quorum knows of the writes before the lock, and of revoked rights.
+        let latest = match has_locked
+            || uses_tables && (self.open.draft.is_none() || session.group().auth_mode() == AuthMode::On)
+        {
+            true => {
+                with_leader(self.busy_deadline, || {
+                    session.service.read(&session.requester, ReadWant::default(), deadline)
+                })
+                .await?
+            }
+            false => session.group().local().seen_by(&session.requester)?,
+        };
+        self.check_not_moved(&latest, self.open.tables.iter().chain(new))?;
+        let Some(draft) = &mut self.open.draft else { return self.begin_draft(latest.clone()).map(|()| latest) };
+        draft.set_rights(&latest)?;
+        let (snapshot, tables) = (draft.snapshot(), &self.open.tables);
+        if !locks
+            || latest.revision() == snapshot.revision()
+            || !tables.iter().chain(new).any(|name| latest.has_changed_since(snapshot, name))
+        {
+            return Ok(latest);
+        }
+        // The read set has neither views nor missing tables.
+        let ids =
+            |view: &View, name: &str| view.named_ignoring_case(name).iter().map(|table| table.id).collect::<Vec<_>>();
+        if tables.iter().all(|name| ids(&latest, name) == ids(snapshot, name)) {
+            let view = latest.clone();
+            match Box::pin(self.on_thread(0, move |draft, _| draft.rebase(view))).await? {
+                Ok(()) => return Ok(latest),
+                Err(SqlError::Refused(_)) => {}
+                Err(error) => return Err(self.broken(error)),
+            }
+        }
+        Err(match self.open.mode {
+            TransactionMode::Immediate => lost("others changed what it had used while it was without its lock"),
+            _ => Failure::new(Code::Conflict, "database is locked")
+                .hint("what the transaction has read has changed, so run it again; BEGIN IMMEDIATE avoids this"),
+        })
+    }
+
+    /// Makes the lock cover its tables and these. False if it did already.
+    async fn lock_tables(&mut self, new: &BTreeSet<String>) -> Result<bool, Failure> {
+        self.open.lock.take_if(|lock| !lock.is_held());
+        if new.is_empty() && (self.open.lock.is_some() || self.open.tables.is_empty()) {
+            return Ok(false);
+        }
+        loop {
+            let lock = match self.open.lock.take() {
+                Some(lock) => lock,
+                None => self.acquire_lock().await?,
+            };
+            if lock.extend(self.open.tables.iter().chain(new), self.deadline).await {
+                self.open.lock = Some(lock);
+                return Ok(true);
+            } else if Instant::now() >= self.busy_deadline {
+                return Err(busy());
+            }
+        }
+    }
+
+    pub(super) fn check_not_moved<'t>(
+        &self,
+        latest: &View,
+        tables: impl IntoIterator<Item = &'t String>,
+    ) -> Result<(), Failure> {
+        let Some(now) = latest.shard().filter(|_| self.open.draft.is_some()) else { return Ok(()) };
+        let then = self.open.shard.clone().unwrap_or_default();
+        let place =
+            |local: &LocalShard, name: &str| (local.map.distribution(name), local.map.placement(name).history_start);
+        match tables.into_iter().find(|name| place(now, name) != place(&then, name)) {
+            Some(name) => Err(lost(&format!("table \"{name}\" has moved to other shards"))),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! The id of an open transaction, and the requests to the node that has it. They are a part of protocol 6.
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use ddb_model::{
+    Actor, Code, Detail, Failure, IdempotencyKey, SqlContext, SqlErrorKind, SqlQuery, SqlResult, TransactionMode,
+};
+use ddb_replication::DetailedFailure;
+use ddb_shards::{NodeId, calls};
+
+/// The most time for a statement, besides its wait for the lock.
+pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Names an open transaction. It cannot be guessed.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct TransactionId {
+    pub(crate) host: NodeId,
+    pub(crate) began_ms: u64,
+    pub(crate) secret: u128,
+}
+
+impl TransactionId {
+    pub(crate) fn commit_key(&self) -> IdempotencyKey {
+        IdempotencyKey::for_fence(self.began_ms, self.secret)
+    }
+}
+
+impl fmt::Display for TransactionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}-{}-{:032x}", self.host.shard, self.host.node, self.began_ms, self.secret)
+    }
+}
+
+impl FromStr for TransactionId {
+    type Err = Failure;
+
+    fn from_str(text: &str) -> Result<TransactionId, Failure> {
+        let mut parts = text.splitn(4, '-');
+        let mut parse = || {
+            let host = NodeId { shard: parts.next()?.parse().ok()?, node: parts.next()?.parse().ok()? };
+            Some(TransactionId {
+                host,
+                began_ms: parts.next()?.parse().ok()?,
+                secret: u128::from_str_radix(parts.next()?, 16).ok()?,
+            })
+        };
+        parse().ok_or_else(|| Failure::new(Code::BadRequest, "invalid transaction id"))
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Request {
+    Begin {
+        mode: TransactionMode,
+        savepoints: Vec<String>,
+        began_with_savepoint: bool,
+    },
+    Execute(Arc<SqlQuery>),
+    Describe(Arc<SqlQuery>),
+    Savepoint(String),
+    Release(String),
+    RollbackTo(String),
+    DeferKeys(bool),
+    /// The client is not idle.
+    KeepAlive,
+    Commit,
+    Rollback,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Reply {
+    Begun(NodeId),
+    Done(Executed),
+    /// The savepoint has begun the transaction, so its release has to be a commit.
+    NeedsCommit,
+    Committed(CommitReport),
+    /// The node knows nothing about the transaction, or does not answer.
+    Missing,
+}
+
+impl Reply {
+    pub(crate) fn into_executed(self) -> Executed {
+        if let Reply::Done(executed) = self { executed } else { Executed::default() }
+    }
+}
+
+/// The results of statements.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Executed {
+    /// That of the snapshot.
+    pub(crate) revision: u64,
+    pub(crate) results: Vec<SqlResult>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) rows_read: u64,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct CommitReport {
+    pub(crate) revision: u64,
+    pub(crate) warnings: Vec<String>,
+    /// What it has written, for the audit log.
+    pub(crate) details: Vec<String>,
+    pub(crate) changes_schema: bool,
+}
+
+calls! {
+    /// A request to a transaction, which must not be repeated. The inner error is that of the request.
+    pub(crate) CallTransaction = "transaction" {
+        actor: Actor, id: TransactionId, request: Request, context: SqlContext, timeout: Duration, catalog_version: u64
+    } -> Result<Reply, DetailedFailure>;
+}
+
+/// The error of a statement that does not suit the state of its transaction.
+pub(crate) fn wrong_state(message: impl Into<String>) -> Failure {
+    Failure::new(Code::BadSql, message).with_detail(Detail::Sql(SqlErrorKind::TransactionState))
+}
+
+/// The error of a request that may repeat one that has committed.
+pub(crate) fn outcome_unknown(reason: &str) -> Failure {
+    Failure { retryable: false, ..Failure::new(Code::Timeout, reason).unknown() }
+}
+
+/// The error of a statement after the commit.
+pub(crate) fn already_committed() -> Failure {
+    outcome_unknown("the transaction was already committed, by an earlier request")
+}

@@ -1,0 +1,211 @@
+//! The transactions that are open on this node between their statements, and the limits that end them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use ddb_memory::scaled;
+use ddb_model::{Actor, Code, Failure, SqlAction, TransactionMode};
+use ddb_replication::{Group, WriteLock};
+use ddb_shards::NodeId;
+use ddb_sql::InteractiveTransaction;
+use ddb_store::{LocalShard, View};
+
+const MAX_OPEN: usize = 1_000;
+
+/// How many ended transactions are remembered.
+const MAX_ENDINGS: usize = 4_096;
+
+/// Half of the memory for SQL.
+const MAX_DRAFT_BYTES: usize = 128 << 20;
+
+/// The most memory that only old snapshots keep, and the most changes whose old pages one keeps in the file.
+const MAX_RETAINED_BYTES: usize = 256 << 20;
+const MAX_CHANGED_BYTES: u64 = 512 << 20;
+const MAX_CHANGED_BYTES_ON_FULL_DISK: u64 = 4 << 20;
+
+/// An idle holder gives up the lock after this long, if others wait.
+const IDLE_LOCK_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
+const MAX_BLOCKING_TIME: Duration = Duration::from_secs(300);
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The error of a transaction that was rolled back for this reason.
+pub(crate) fn lost(reason: &str) -> Failure {
+    Failure::new(Code::TransactionLost, format!("the transaction is lost: {reason}; nothing was written"))
+        .hint("roll it back, and run it again")
+}
+
+/// The state of a transaction.
+#[derive(Default)]
+pub(crate) struct OpenTransaction {
+    pub(crate) mode: TransactionMode,
+    /// `None` until it uses a table, which decides its snapshot and its shard.
+    pub(crate) draft: Option<Box<InteractiveTransaction>>,
+    /// The shard map at that time.
+    pub(crate) shard: Option<Arc<LocalShard>>,
+    pub(crate) lock: Option<WriteLock>,
+    /// The tables and views that it has used, and those whose writes can reach them.
+    pub(crate) tables: BTreeSet<String>,
+    pub(crate) savepoints: Vec<String>,
+    /// Whether its first savepoint has begun it, and so commits it.
+    pub(crate) began_with_savepoint: bool,
+    pub(crate) defers_keys: bool,
+    /// For the audit log.
+    pub(crate) actions: Vec<SqlAction>,
+    pub(crate) changes_schema: bool,
+    pub(crate) changed_rows: u64,
+}
+
+pub(crate) struct Entry {
+    pub(crate) owner: Actor,
+    /// A request takes it out while it works, so it stays `None` if that is cancelled.
+    pub(crate) state: tokio::sync::Mutex<Option<OpenTransaction>>,
+    pub(crate) activity: Mutex<Activity>,
+    bytes: AtomicUsize,
+    total_bytes: Arc<AtomicUsize>,
+}
+
+/// What is known of a transaction even while a request works on it.
+pub(crate) struct Activity {
+    pub(crate) last_request: Instant,
+    pub(crate) snapshot: Option<View>,
+    /// Whether others wait for its lock, and for how long they have in total.
+    pub(crate) has_waiters: bool,
+    blocking_time: Duration,
+    /// The node of another shard that runs it. This node only relays its requests.
+    pub(crate) relay: Option<NodeId>,
+}
+
+impl Entry {
+    /// Sets its share of the memory for open transactions.
+    pub(crate) fn resize(&self, bytes: usize) -> Result<(), Failure> {
+        let (before, limit) = (self.bytes.load(Relaxed), scaled(MAX_DRAFT_BYTES));
+        let fits = |total: usize| Some(total - before + bytes).filter(|total| *total <= limit || bytes <= before);
+        if self.total_bytes.fetch_update(Relaxed, Relaxed, fits).is_err() {
+            let message = format!("the open transactions of this node need more than {} MiB of memory", limit >> 20);
+            return Err(Failure::new(if bytes > limit { Code::TooLarge } else { Code::Overloaded }, message));
+        }
+        self.bytes.store(bytes, Relaxed);
+        Ok(())
+    }
+
+    /// Gives up an idle lock. Returns why the transaction has to end, if it does.
+    fn check_times(&self, elapsed: Duration) -> Option<&'static str> {
+        let mut activity = lock(&self.activity);
+        if let Ok(mut state) = self.state.try_lock() {
+            let (Some(open), idle) = (state.as_mut(), activity.last_request.elapsed()) else {
+                return Some("a request was cancelled");
+            };
+            open.lock.take_if(|lock| !lock.is_held() || lock.has_waiters() && idle >= IDLE_LOCK_TIMEOUT);
+            activity.has_waiters = open.lock.as_ref().is_some_and(WriteLock::has_waiters);
+            if idle >= IDLE_TIMEOUT {
+                return Some("it was idle for 10 minutes");
+            }
+        }
+        if activity.has_waiters {
+            activity.blocking_time += elapsed;
+        }
+        (activity.blocking_time >= MAX_BLOCKING_TIME).then_some("it kept others waiting for 5 minutes")
+    }
+}
+
+impl Drop for Entry {
+    fn drop(&mut self) {
+        self.total_bytes.fetch_sub(*self.bytes.get_mut(), Relaxed);
+    }
+}
+
+/// The revision of a commit, or why there will never be one.
+pub(crate) type Ending = Result<u64, Failure>;
+
+/// Transactions by their secrets.
+#[derive(Default)]
+pub(crate) struct OpenTransactions {
+    open: Mutex<BTreeMap<u128, Arc<Entry>>>,
+    endings: Mutex<VecDeque<(u128, Ending)>>,
+    bytes: Arc<AtomicUsize>,
+}
+
+impl OpenTransactions {
+    pub(crate) fn insert(&self, secret: u128, owner: Actor) -> Result<Arc<Entry>, Failure> {
+        let mut open = lock(&self.open);
+        if open.len() >= MAX_OPEN {
+            let message = format!("too many open transactions on this node (limit {MAX_OPEN})");
+            return Err(Failure::new(Code::Overloaded, message).hint("try again, or ask another node"));
+        }
+        let (last_request, blocking_time) = (Instant::now(), Duration::ZERO);
+        let entry = Arc::new(Entry {
+            owner,
+            state: Some(OpenTransaction::default()).into(),
+            activity: Mutex::new(Activity {
+                last_request,
+                snapshot: None,
+                has_waiters: false,
+                blocking_time,
+                relay: None,
+            }),
+            bytes: AtomicUsize::new(0),
+            total_bytes: self.bytes.clone(),
+        });
+        open.insert(secret, entry.clone());
+        Ok(entry)
+    }
+
+    pub(crate) fn get(&self, secret: u128) -> Option<Arc<Entry>> {
+        lock(&self.open).get(&secret).cloned()
+    }
+
+    /// Only who gets the entry may commit the transaction, or record its ending.
+    pub(crate) fn remove(&self, secret: u128) -> Option<Arc<Entry>> {
+        lock(&self.open).remove(&secret)
+    }
+
+    /// Rolls a transaction back, unless its commit has begun. The ending of a relayed one is not known here.
+    pub(crate) fn abort(&self, secret: u128, failure: Failure) {
+        if self.remove(secret).is_some_and(|entry| lock(&entry.activity).relay.is_none()) {
+            self.record(secret, Err(failure));
+        }
+    }
+
+    pub(crate) fn record(&self, secret: u128, ending: Ending) {
+        let mut endings = lock(&self.endings);
+        endings.truncate(MAX_ENDINGS - 1);
+        endings.push_front((secret, ending));
+    }
+
+    pub(crate) fn ending(&self, secret: u128) -> Option<Ending> {
+        lock(&self.endings).iter().find(|(own, _)| *own == secret).map(|(_, ending)| ending.clone())
+    }
+
+    /// Ends the transactions that exceed a limit; `elapsed` is the time since the last call.
+    pub(crate) fn enforce_limits(&self, group: &Group, elapsed: Duration) {
+        let (entries, mut snapshots) = (lock(&self.open).clone(), Vec::new());
+        for (secret, entry) in entries {
+            match entry.check_times(elapsed).or(group.is_stopping().then_some("its node is shutting down")) {
+                Some(reason) => self.abort(secret, lost(reason)),
+                None => snapshots.extend(lock(&entry.activity).snapshot.clone().map(|view| (secret, view))),
+            }
+        }
+        if snapshots.is_empty() {
+            return;
+        }
+        snapshots.sort_by_key(|(_, view)| std::cmp::Reverse(view.revision()));
+        let max_changed = if group.is_short_of_space() { MAX_CHANGED_BYTES_ON_FULL_DISK } else { MAX_CHANGED_BYTES };
+        let (latest, mut retained) = (group.local(), 0);
+        for ((secret, view), bytes) in
+            snapshots.iter().zip(latest.retained_bytes(snapshots.iter().map(|(_, view)| view)))
+        {
+            retained += bytes;
+            if retained > scaled(MAX_RETAINED_BYTES) || latest.changed_bytes_since(view) > max_changed {
+                self.abort(*secret, lost("its snapshot is too old, and kept too much memory or disk space"));
+            }
+        }
+    }
+}

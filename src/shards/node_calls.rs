@@ -1,0 +1,42 @@
+//! Calls one particular node, which has state that no other one has. These calls also work in a cluster without shards.
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::call::Call;
+use super::link::Node;
+use super::node::{Shards, WITHIN_GROUP};
+use ddb_model::{Code, Failure, ShardId};
+
+/// A node of any shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeId {
+    /// Its shard.
+    pub shard: ShardId,
+    /// Its id.
+    pub node: u64,
+}
+
+impl Shards {
+    /// This node.
+    pub fn node_id(&self) -> NodeId {
+        NodeId { shard: self.id(), node: self.group.id() }
+    }
+
+    /// Sends a call once to a member of the cluster.
+    ///
+    /// # Errors
+    /// That of the call; `no_leader` or `timeout` without a reply.
+    pub async fn call_member<C: Call>(&self, id: NodeId, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
+        let (nodes, prefix) = match id.shard == self.id() {
+            true => (self.group.shard_nodes(), WITHIN_GROUP),
+            false => (self.added()?.map.shards.get(&id.shard).map(|shard| shard.nodes.clone()), ""),
+        };
+        let node = nodes.and_then(|mut nodes| {
+            let address = nodes.addresses.remove(&id.node)?;
+            Some(Node { shard: id.shard, group: format!("{prefix}{}", nodes.cluster), address })
+        });
+        let node = node.ok_or_else(|| Failure::new(Code::NoLeader, format!("node {} is not a member", id.node)))?;
+        self.call_node(&node, call, deadline).await
+    }
+}

@@ -1,0 +1,33 @@
+//! Follows foreign keys from table to table, to find those whose writes can affect each other.
+
+use std::collections::BTreeSet;
+
+use super::tables::keys;
+use super::tables::records::decode;
+use super::{StoreError, View};
+
+impl View {
+    /// Adds the tables that these refer to, directly or not.
+    #[doc(hidden)]
+    pub fn add_ancestors(&self, names: &mut BTreeSet<String>) {
+        let mut pending: Vec<String> = names.iter().cloned().collect();
+        while let Some(name) = pending.pop() {
+            for table in self.named_ignoring_case(&name) {
+                let parents = table.foreign_keys().filter(|key| key.is_enforced).map(|key| key.table.clone());
+                pending.extend(parents.filter(|parent| names.insert(parent.clone())));
+            }
+        }
+    }
+
+    /// Adds the tables that refer to these, directly or not.
+    #[doc(hidden)]
+    pub fn add_descendants(&self, names: &mut BTreeSet<String>) -> Result<(), StoreError> {
+        let (snapshot, mut pending): (_, Vec<String>) = (self.snapshot(), names.iter().cloned().collect());
+        while let Some(name) = pending.pop() {
+            let children: Option<BTreeSet<String>> =
+                snapshot.look(&keys::referrers(&name), |record| decode(snapshot.file(), record))?;
+            pending.extend(children.into_iter().flatten().filter(|child| names.insert(child.clone())));
+        }
+        Ok(())
+    }
+}
