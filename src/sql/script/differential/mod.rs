@@ -2,11 +2,12 @@
 //! answers and refusals must agree, apart from the differences that `docs/sqlite.md` lists.
 //!
 //! `schema` has the tables, `expressions` and `statements` are the grammar, and `harness` compares.
-//! `foreign_keys` and `checks` do the same for random constraints.
+//! `foreign_keys` and `checks` do the same for random constraints, and `savepoints` for open transactions.
 
 mod checks;
 mod expressions;
 mod foreign_keys;
 mod harness;
+mod savepoints;
 mod schema;
 mod statements;
