@@ -47,13 +47,15 @@ fn a_follower_that_was_rolled_back_gets_its_entries_again() {
 #[test]
 #[ignore = "slow"]
 fn the_node_with_writes_that_a_majority_has_lost_keeps_them_in_quarantine() {
-    for (later_rows, reuses_term) in [(0, false), (8, false), (60, false), (0, true), (8, true), (60, true)] {
+    // The majority uses a lost term again. If several were lost, the node returns with a later term than its leader's.
+    for (later_rows, lost_terms) in [(0, 0), (8, 0), (60, 0), (0, 1), (8, 1), (60, 1), (0, 3), (60, 3)] {
         play(3, |scene| {
             settle(scene);
             let old = [2, 3].map(|node| (node, scene.copy_disk(node)));
-            if reuses_term {
-                scene.restart(1);
+            for _ in 0..lost_terms {
+                scene.restart(scene.leader());
                 scene.write_at_last(1);
+                scene.pass(Duration::from_millis(100));
             }
             insert(scene, 1, "lost", 5);
             scene.pass(Duration::from_secs(1));
@@ -65,7 +67,7 @@ fn the_node_with_writes_that_a_majority_has_lost_keeps_them_in_quarantine() {
             scene.pass(Duration::from_secs(4));
             let status = request(scene, 2, "GET", "/v1/status").1;
             let is_reported = status["nodes"][0]["quarantined"] == true && status["healthy"] == false;
-            assert!(is_reported, "{later_rows}, {reuses_term}: {status}");
+            assert!(is_reported, "{later_rows}, {lost_terms}: {status}");
             assert_eq!(request(scene, 1, "GET", "/v1/tables/t/rows/lost4?level=stale").0, 200);
             assert_eq!(request(scene, 1, "GET", "/v1/tables/t/rows/lost4").0, 503);
             scene.said.differences.store(0, Ordering::Relaxed);

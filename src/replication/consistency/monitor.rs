@@ -58,9 +58,14 @@ fn peers(core: &GroupState) -> Vec<u64> {
 }
 
 /// What `read` finds in the answers of the peers, by disk id.
-async fn ask_peers<T>(core: &GroupState, request: Request, read: impl Fn(Response) -> Option<T>) -> BTreeMap<u64, T> {
+pub(super) async fn ask_peers<T>(
+    core: &GroupState,
+    request: Request,
+    timeout: Duration,
+    read: impl Fn(Response) -> Option<T>,
+) -> BTreeMap<u64, T> {
     let ask = async |peer: u64| {
-        let response = core.network.service(peer).call(&request, core.within(INTERVAL, peer)).await.ok()?;
+        let response = core.network.service(peer).call(&request, core.within(timeout, peer)).await.ok()?;
         Some((peer, read(response)?))
     };
     join_all(peers(core).into_iter().map(ask)).await.into_iter().flatten().collect()
@@ -68,7 +73,7 @@ async fn ask_peers<T>(core: &GroupState, request: Request, read: impl Fn(Respons
 
 async fn checksums_up_to(core: &GroupState, index: u64) -> BTreeMap<u64, (u64, u64)> {
     let read = |response| if let Response::Checksum(found) = response { found } else { None };
-    ask_peers(core, Request::Checksum(index), read).await
+    ask_peers(core, Request::Checksum(index), INTERVAL, read).await
 }
 
 /// Compares with each peer at the last index that both have applied.
@@ -134,7 +139,7 @@ impl DigestSchedule {
         let DigestJob { token, index, edition, result } = job;
         let Some(own) = result.and_then(|digest| digest.hash) else { return };
         let read = |response| if let Response::Digest(digest) = response { digest?.hash } else { None };
-        let hashes = ask_peers(core, Request::Digest(token), read).await;
+        let hashes = ask_peers(core, Request::Digest(token), INTERVAL, read).await;
         if hashes.len() == peers(core).len() {
             self.complete_index = index;
         }

@@ -5,13 +5,20 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use openraft::type_config::async_runtime::WatchReceiver as _;
 
+use super::monitor::ask_peers;
 use crate::group_state::GroupState;
 use crate::members::disk_ids::node_of;
+use crate::peer::wire::{Request, Response};
+use crate::read_index::missing;
 use crate::types::{LogId, Vote};
 use ddb_model::{NodeStatus, Role};
+
+/// How long the answer to an outdated leader waits for the terms of the other nodes.
+const TERMS_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The last log index that each follower has acknowledged, and to which leadership.
 #[derive(Default)]
@@ -67,6 +74,23 @@ impl GroupState {
             self.record_conflict(vote.leader_id.voted_for, applied.index);
         }
         if self.is_fenced() { Err(self.fence_reason()) } else { Ok(()) }
+    }
+
+    /// Checks a leader whose term is earlier than that of an entry applied here. A majority has stored that entry, so only
+    /// a rollback can leave one in the leader's term. This node would otherwise depose the leader and win the election,
+    /// and all the others would go into quarantine.
+    pub(crate) async fn check_earlier_leader(self: &Arc<GroupState>, vote: Vote) {
+        let term = vote.leader_id.term;
+        if let Some((_, applied)) = self.applied_mark()
+            && term < applied.committed_leader_id().term
+            && !self.is_fenced()
+        {
+            let follows = |response| matches!(response, Response::Voted(voted) if voted == term).then_some(());
+            let followers = Box::pin(ask_peers(self, Request::Voted, TERMS_TIMEOUT, follows)).await;
+            if missing(&followers.into_keys().collect(), &self.voters()) == 0 {
+                self.record_conflict(vote.leader_id.voted_for, applied.index);
+            }
+        }
     }
 
     /// Whether this node knew another leader in the term of `vote`: voters that were rolled back use terms again.

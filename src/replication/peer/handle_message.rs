@@ -25,6 +25,7 @@ impl GroupState {
                 fault(format!("the disk of node {} is nearly full", self.id))
             }
             Request::Append(rpc) => {
+                self.check_earlier_leader(rpc.vote).await;
                 let ids = rpc.prev_log_id.into_iter().chain(rpc.entries.iter().map(|entry| entry.log_id));
                 if let Err(why) = self.check_history(rpc.vote, ids).and_then(|()| self.prepare_for(&rpc.entries)) {
                     return fault(why);
