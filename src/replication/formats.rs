@@ -118,7 +118,7 @@ async fn the_logs_of_all_releases_replay_to_the_states_that_they_had() {
         }
         releases += 1;
     }
-    assert!(releases >= 3);
+    assert!(releases >= 4);
 }
 
 #[tokio::test]
@@ -315,6 +315,11 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
                 Response::Held(true),
             ],
         ),
+        (
+            "protocol-6.txt",
+            vec![Request::Delegate(vec![1, 2].into())],
+            vec![Response::Delegated(Ok(vec![3].into())), Response::Delegated(Err(Refusal::NotLeader(Some(2))))],
+        ),
     ] {
         let frames: String = requests.iter().map(line).chain(responses.iter().map(line)).collect();
         compare(name, &frames);
@@ -337,6 +342,7 @@ fn a_request_says_which_protocol_it_needs() {
     let later: Vec<u32> = later_requests().iter().map(Request::protocol).collect();
     assert_eq!(later, [4; 6]);
     assert_eq!(Request::Checksum(1).protocol(), 5);
+    assert_eq!(Request::Delegate(Vec::new().into()).protocol(), 6);
 }
 
 /// Raft's records in the log and the store, without their checksums.

@@ -8,7 +8,7 @@ use ddb_model::{
     Alteration, Cell, Check, ColumnSpec, Constraint, DefineAction, Definition, Distribution, Effect, Filter, Guard,
     IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, MoveKind, MoveStep, NEWEST_EDITION, OnConflict, Op,
     Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaUpdate, SchemaVersion, Script,
-    ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, Undrop, UndropTable, Value, Write,
+    ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, SyncPoint, Undrop, UndropTable, Value, Write,
 };
 use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
 use ddb_store::{RaftMetadata, Store, View};
@@ -168,12 +168,17 @@ pub(super) fn shard_writes() -> Vec<Vec<Proposal>> {
             target: Distribution::whole(target),
         })
     };
-    apply(Write::RaiseEdition { to: 3 });
+    apply(Write::RaiseEdition { to: NEWEST_EDITION });
     // The log has other revisions before, and jobs are revisions.
     apply(Write::Shard(ShardStep::Raise { to: 1 << 60, if_at: None }));
     apply(Write::CreateTable { name: "s".into(), columns: vec![ColumnSpec::parse("v").unwrap()] });
     apply(change(MapChange::Add { id: 1, nodes: nodes(101), main: nodes(1) }));
-    apply(change(MapChange::SetNodes(1, nodes(102))));
+    let [_, latest] = apply(change(MapChange::SetNodes(1, nodes(102)))).sync_points(1).unwrap();
+    let point = SyncPoint { number: 1, id: 7, revision: 17, catalog_version: 2, ..latest };
+    // The second is refused.
+    for _ in 0..2 {
+        assert_eq!(apply(Write::Shard(ShardStep::Sync { shard: 1, point })).sync_points(1).unwrap()[1], point);
+    }
     let job = apply(begin(1)).revision();
     apply(change(MapChange::Cancel(job)));
     let job = apply(begin(1)).revision();
@@ -191,7 +196,9 @@ pub(super) fn shard_writes() -> Vec<Vec<Proposal>> {
     let view = apply(change(MapChange::Remove { id: 1, is_lost: true }));
     assert_eq!(view.rows(&view.table("s").unwrap()).unwrap(), 2);
     apply(change(MapChange::Forget("s".into())));
-    apply(Write::Shard(ShardStep::Adopt(Box::new(ShardCatalog::default().update_to(view.shard_catalog(), 1)))));
+    let update = Box::new(ShardCatalog::default().update_to(view.shard_catalog(), 1));
+    apply(Write::Shard(ShardStep::Adopt(update.clone())));
+    apply(Write::Shard(ShardStep::AdoptWithId(update, 7)));
     all
 }
 
