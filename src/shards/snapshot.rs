@@ -109,7 +109,6 @@ pub struct Part {
     /// Its changes up to this revision are in the snapshot.
     pub revision: u64,
     node: Node,
-    next_chunk: u64,
 }
 
 /// The views of several shards at one instant. They are kept until this is dropped.
@@ -132,13 +131,6 @@ impl Snapshot {
     /// Calls the node that keeps a part.
     pub async fn call<C: Call>(&self, part: usize, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
         self.shards.call_node(&self.parts[part].node, call, deadline).await
-    }
-
-    /// The next chunk of what is read from a part.
-    pub async fn next_chunk(&mut self, part: usize) -> Result<Option<Bytes>, Failure> {
-        let call = NextChunk { token: self.token, stream: 0, number: self.parts[part].next_chunk };
-        self.parts[part].next_chunk += 1;
-        self.call(part, &call, Instant::now() + CHUNK_TIMEOUT).await
     }
 
     fn renewals(&self, is_needed: bool) -> impl Future<Output = ()> + use<> {
@@ -244,7 +236,7 @@ impl Shards {
         let (first, lease) = (shards.first().copied().unwrap_or(local.id), random_u64());
         let (loan, lender) = self.call_any(first, Freshness::Current, &Borrow { shards, lease }, deadline).await?;
         let Loan { token, revision, layout, nodes } = loan;
-        let parts = nodes.into_iter().map(|node| Part { shard: node.shard, revision, node, next_chunk: 0 }).collect();
+        let parts = nodes.into_iter().map(|node| Part { shard: node.shard, revision, node }).collect();
         let (shards, lender) = (self.clone(), Some((lender, lease)));
         let mut snapshot = Snapshot { shards, token, revision, parts, local, lender, renewal: None };
         snapshot.renewal = Some(tokio::spawn(snapshot.renewals(true)));
@@ -283,7 +275,7 @@ impl Shards {
         let highest = replies.iter().flatten().map(|(held, _)| held.revision).max().unwrap_or(0);
         let part = |(held, node): &(Held, Node)| {
             let revision = if is_stale { held.revision } else { highest };
-            Part { shard: node.shard, revision, node: node.clone(), next_chunk: 0 }
+            Part { shard: node.shard, revision, node: node.clone() }
         };
         let (parts, local) = (replies.iter().flatten().map(part).collect(), local.clone());
         let snapshot = Snapshot {

@@ -22,7 +22,7 @@ use super::wake_watchers::{Feeds, LEADERLESS_TIMEOUT};
 use ddb_model::{Actor, Code, Failure, Placement, Refusal, ShardId, ShardMap};
 use ddb_mutants::{Mutant, on};
 use ddb_protocol::{Moment, bookmark, feed_end};
-use ddb_shards::{Freshness, Shards, Snapshot, no_shard};
+use ddb_shards::{ChunkReader, Freshness, Shards, no_shard};
 
 /// The pause after a round that has sent nothing or has failed, so that changes are read in batches.
 const ROUND_PAUSE: Duration = Duration::from_millis(10);
@@ -57,8 +57,8 @@ pub struct MergedFeed {
     /// The shards that had its tables before, and the revision up to which they have to be read.
     former: BTreeMap<ShardId, u64>,
     sources: BTreeMap<ShardId, Source>,
-    /// The snapshot whose rows are being sent, and the part of it.
-    rows: Option<(Snapshot, usize)>,
+    /// The parts of a snapshot whose rows are still to be sent.
+    rows: VecDeque<ChunkReader>,
     /// The memory for large lines that it has read, or reads next.
     reservation: Option<OwnedSemaphorePermit>,
     sent: u64,
@@ -129,7 +129,7 @@ impl MergedFeed {
             placements,
             former,
             sources,
-            rows: None,
+            rows: VecDeque::new(),
             reservation: None,
             sent: 0,
             owes_bookmark: true,
@@ -215,7 +215,8 @@ impl MergedFeed {
             snapshot.parts.iter().map(|part| (part.shard, part.revision)).collect(),
             Some(&snapshot.local.map),
         );
-        self.rows = Some((snapshot, 0));
+        let snapshot = Arc::new(snapshot);
+        self.rows = (0..snapshot.parts.len()).map(|part| ChunkReader::new(&snapshot, part, 0)).collect();
         Ok(())
     }
 
@@ -234,7 +235,7 @@ impl MergedFeed {
         while !self.ended {
             let step = match self.feeds.ending() {
                 Some(failure) => Err(failure.into()),
-                None if self.rows.is_some() => self.next_rows().await,
+                None if !self.rows.is_empty() => self.next_rows().await,
                 None => self.next_changes().await,
             };
             let step = match step {
@@ -259,11 +260,12 @@ impl MergedFeed {
     }
 
     async fn next_rows(&mut self) -> Result<Option<Bytes>, End> {
-        let Some((snapshot, part)) = &mut self.rows else { return Ok(None) };
+        let Some(reader) = self.rows.front_mut() else { return Ok(None) };
         self.reservation = None;
-        let line = self.feeds.memory.read_rows(snapshot.next_chunk(*part)).await?;
-        *part += usize::from(line.is_none());
-        self.rows.take_if(|(snapshot, part)| *part == snapshot.parts.len());
+        let line = self.feeds.memory.read_rows(reader.next()).await?;
+        if line.is_none() {
+            self.rows.pop_front();
+        }
         Ok(line)
     }
 
