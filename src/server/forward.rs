@@ -130,7 +130,7 @@ pub(super) async fn to_each(
         }
         let rows = all.rows + rows.unwrap_or(0);
         let failure = failure.with_consequence(&format!("{rows} rows were changed before it stopped in shard {shard}"));
-        return reply::bulk_error(BulkError { failure: failure.unknown(), rows: Some(rows) });
+        return reply::bulk_error(BulkError::after(rows, request.headers.contains_key(IDEMPOTENCY_KEY), failure));
     }
     all.revision = written.unwrap_or(all.revision);
     warnings.dedup();

@@ -30,11 +30,12 @@ impl From<Failure> for BulkError {
 
 impl BulkError {
     /// An error after this many rows. If there are any, "not applied" would be wrong for the whole command.
-    pub(super) fn after(rows: u64, mut failure: Failure) -> BulkError {
-        if rows > 0 && failure.code == Code::TableMoved && failure.retryable {
-            failure = failure.hint(format!(
-                "{rows} rows stay written: send only the rest, unless you repeat the request under its idempotency key"
-            ));
+    #[doc(hidden)]
+    pub fn after(rows: u64, has_key: bool, mut failure: Failure) -> BulkError {
+        // Without a key, a retry would append or increment the first rows again.
+        if rows > 0 && !has_key && failure.code == Code::TableMoved {
+            failure =
+                Failure { retryable: false, ..failure.hint(format!("{rows} rows stay written: send only the rest")) };
         }
         BulkError { failure: if rows > 0 { failure.unknown() } else { failure }, rows: Some(rows) }
     }
@@ -51,7 +52,7 @@ pub(super) struct BatchWriter {
     pub(super) command: Option<u64>,
     has_commands: bool,
     /// Whether the key is the client's, so that other attempts have it too.
-    has_client_key: bool,
+    pub(super) has_client_key: bool,
     /// The highest revision of its batches.
     pub(super) last_revision: Option<u64>,
     /// For a hashed table: its `split_id`, and the shard of the next batch.
@@ -158,10 +159,11 @@ mod tests {
     use ddb_model::{Reason, Refusal};
 
     #[test]
-    fn move_suggests_a_plain_retry_only_before_the_first_row() {
+    fn move_is_retryable_only_with_a_key_or_before_the_first_row() {
         let moved = || Refusal::from(Reason::WrongShard { table: "t".into() }).into();
-        let hint = |rows| BulkError::after(rows, moved()).failure.hint.unwrap();
-        assert_eq!(hint(0), "send the request again");
-        assert!(hint(5).starts_with("5 rows stay written: send only the rest"));
+        for (rows, has_key, retryable) in [(0, false, true), (5, true, true), (5, false, false)] {
+            let failure = BulkError::after(rows, has_key, moved()).failure;
+            assert_eq!((failure.retryable, failure.hint.unwrap() == "send the request again"), (retryable, retryable));
+        }
     }
 }

@@ -89,7 +89,7 @@ impl Session {
         if rows > 0 {
             failure = failure.after_changing(rows);
         }
-        Err(BulkError::after(rows, failure))
+        Err(BulkError::after(rows, bulk.writer.has_client_key, failure))
     }
 }
 

@@ -384,7 +384,7 @@ impl Importer<'_> {
             let before = format!("{} bad lines before it were left out: {}", self.rejected.len(), lines.join(", "));
             failure.hint = Some(failure.hint.map_or(before.clone(), |hint| format!("{hint}; {before}")));
         }
-        BulkError::after(if self.dry_run { 0 } else { self.counts.rows() }, failure)
+        BulkError::after(if self.dry_run { 0 } else { self.counts.rows() }, self.writer.has_client_key, failure)
     }
 }
 
