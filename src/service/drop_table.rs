@@ -1,11 +1,25 @@
 //! Drops tables, and tells people how to get one back.
 
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::Instant;
+
 use super::blocking::read_error;
 use super::output::Revisioned;
 use super::request_options::RequestOptions;
 use super::session::Session;
-use ddb_model::{Code, FOURTH_EDITION, Failure, Write};
+use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, Write};
+use ddb_shards::calls;
 use ddb_store::View;
+
+/// How long an error waits for other shards to complete its hint.
+const HINT_TIMEOUT: Duration = Duration::from_secs(1);
+
+calls! {
+    /// Asks for the revisions that dropped the retained tables of a name. Since protocol 6.
+    pub(crate) ListDrops = "list-drops" { actor: Actor, name: String } -> Vec<u64>;
+}
 
 impl Session {
     /// Whether dropped and replaced tables are retained, unless they are hashed.
@@ -39,13 +53,32 @@ impl Session {
     }
 
     /// Adds to `table_not_found` the last drop after revision `after` that can be undone.
-    pub(super) fn suggest_undo(&self, view: &View, name: &str, after: u64, failure: Failure) -> Failure {
-        match view.retained_drops(name).map(|mut drops| drops.pop()) {
-            Ok(Some(revision)) if revision > after && failure.code == Code::TableNotFound => {
+    pub(super) async fn suggest_undo(&self, view: &View, name: &str, after: u64, failure: Failure) -> Failure {
+        if failure.code != Code::TableNotFound || view.edition() < FOURTH_EDITION {
+            return failure;
+        }
+        let mut drops = match view.retained_drops(name) {
+            Ok(drops) => drops,
+            Err(error) => return read_error(self.group())(error),
+        };
+        // A dropped table stays in its shard, while its name returns to main.
+        if let Some(local) = view.shard() {
+            let call = ListDrops { actor: self.requester.actor.clone(), name: name.into() };
+            let others = local.map.active().filter(|shard| *shard != local.id);
+            let calls = others.map(|shard| self.service.shards.call(shard, &call, Instant::now() + HINT_TIMEOUT));
+            drops.extend(join_all(calls).await.into_iter().flatten().flatten());
+        }
+        match drops.into_iter().max().filter(|revision| *revision > after) {
+            Some(revision) => {
                 failure.hint(format!("revision {revision} dropped or replaced it; ddb undo {revision} brings it back"))
             }
-            Ok(_) => failure,
-            Err(error) => read_error(self.group())(error),
+            None => failure,
         }
+    }
+
+    pub(crate) async fn list_drops(&self, call: ListDrops, deadline: Instant) -> Result<Vec<u64>, Failure> {
+        let session = self.on_behalf_of(call.actor);
+        let view = session.read(session.consistency, deadline).await?;
+        view.retained_drops(&call.name).map_err(read_error(self.group()))
     }
 }

@@ -44,7 +44,9 @@ impl Session {
             Box::pin(self.list_scattered_commands(table, &page, options)).await?
         } else {
             let view = self.read(self.consistency, options.deadline).await?;
-            view.table(table).map_err(|failure| self.suggest_undo(&view, table, 0, failure))?;
+            if let Err(failure) = view.table(table) {
+                return Err(Box::pin(self.suggest_undo(&view, table, 0, failure)).await);
+            }
             let since = page.since.map(|since| self.revision_of(&view, since)).transpose()?;
             self.list_commands(view, table, since, (page.limit, page.cursor)).await?
         };

@@ -89,12 +89,8 @@ impl Session {
             let message = format!("table \"{name}\" does not exist as of revision {revision}");
             let hint = "tables that were dropped or replaced since are not available; a backup may have it: ddb restore \
                         --table";
-            return Err(self.suggest_undo(
-                &current,
-                name,
-                revision,
-                Failure::new(Code::TableNotFound, message).hint(hint),
-            ));
+            let failure = Failure::new(Code::TableNotFound, message).hint(hint);
+            return Err(Box::pin(self.suggest_undo(&current, name, revision, failure)).await);
         }
         Ok(past)
     }

@@ -163,13 +163,15 @@ impl View {
             && self.could_read(user, self.readers(table.id, revision)?.as_deref(), revision)?)
     }
 
-    /// The number of users who may read tables of that name, and could not when `revision` dropped this one.
-    pub(crate) fn new_readers(&self, table: &Table, revision: u64) -> Result<usize, StoreError> {
-        let (access, readers, mut count) = (self.access(), self.readers(table.id, revision)?, 0);
+    /// The users who may read tables of that name, and could not when `revision` dropped this one.
+    pub(crate) fn new_readers(&self, table: &Table, revision: u64) -> Result<Vec<String>, StoreError> {
+        let (access, readers, mut users) = (self.access(), self.readers(table.id, revision)?, Vec::new());
         for user in access.users.keys().filter(|user| access.may_see(&Principal::User(user.to_string()), &table.name)) {
-            count += usize::from(!self.could_read(user, readers.as_deref(), revision)?);
+            if !self.could_read(user, readers.as_deref(), revision)? {
+                users.push(user.clone());
+            }
         }
-        Ok(count)
+        Ok(users)
     }
 
     /// Whether `user` is an admin, or was among the `readers` at that revision.

@@ -135,18 +135,23 @@ async fn undo_needs_schema_rights_and_a_reader_of_the_old_table() {
     say(&cluster, "user grant granted schema", 0);
     let later = token(&cluster, "later", "schema");
     let undo = Some(json!({"revision": dropped.json["revision"]}));
-    for (token, why) in
-        [(&writer, "schema:secret"), (&child, "schema:p"), (&granted, "read then"), (&later, "read then")]
-    {
+    for (token, why) in [(&writer, "schema:secret"), (&granted, "read then"), (&later, "read then")] {
         let refused = ask(&cluster, 1, token, ("POST", "/v1/undo"), undo.clone()).await.expect(403).json.to_string();
         assert!(refused.contains(why), "{refused}");
     }
     let history = ask(&cluster, 1, &later, ("GET", "/v1/tables/secret/history"), None).await.expect(404);
     assert!(!history.json.to_string().contains("undo"));
     ask(&cluster, 1, &writer, ("DELETE", "/v1/tables/secret?purge=true"), None).await.expect(403);
+    let refused = ask(&cluster, 1, &owner, ("POST", "/v1/undo"), undo.clone()).await;
+    assert!(refused.code() == "condition_failed" && !refused.json.to_string().contains("later"), "{}", refused.json);
+    let said = say(&cluster, &format!("undo {} --yes", dropped.json["revision"]), 5);
+    assert!(said.contains("revoke for: granted, later;"), "{said}");
+    say(&cluster, "user revoke granted schema", 0);
+    say(&cluster, "user revoke later schema", 0);
+    let refused = ask(&cluster, 1, &child, ("POST", "/v1/undo"), undo.clone()).await.expect(403).json.to_string();
+    assert!(refused.contains("schema:p"), "{refused}");
     let undone = ask(&cluster, 1, &owner, ("POST", "/v1/undo"), undo).await.expect(200).json;
     assert_eq!(undone["tables"], json!(["secret"]));
-    assert!(undone["warnings"].to_string().contains("let 2 users read"), "{undone}");
 }
 
 #[test]
@@ -157,7 +162,9 @@ fn table_returns_to_its_shard_unless_it_was_hashed() {
         r#"
         ddb table create t id:int boss:int:references=t --shards 1
         ddb insert t 1 boss=1
-        dropped=$(rev table drop t --yes)
+        says 0 'to bring it back' table drop t --yes
+        dropped=$(sed -n 's/.*ddb undo //p' said)
+        says 4 "ddb undo $dropped brings" history t
         says 0 'would bring back' undo $dropped --dry-run
         for shards in 0 2 1,2; do
             ddb table create t id --shards $shards

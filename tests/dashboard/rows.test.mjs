@@ -53,6 +53,10 @@ test('a table is created, filled and dropped by mouse', async () => {
   await drop.click();
   await page.getByText('Dropped the table pets').waitFor();
   assert.equal((await fetch(`${cluster.address(1)}/v1/tables/pets`)).status, 404);
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await page.getByText('Brought back pets with 1 row').waitFor();
+  assert.equal(JSON.parse(await exact(`${rows('pets')}/7`)).data.name, 'Rex');
+  await cluster.send('DELETE', '/v1/tables/pets');
 });
 
 test('cells are edited by keyboard, exact to the last digit, and undone', async () => {

@@ -314,7 +314,7 @@ fn a_shard_key_that_may_differ_in_a_retry_is_refused() {
 }
 
 #[test]
-fn sql_is_not_sent_from_shard_to_shard_forever() {
+fn sql_whose_id_depends_on_its_shard_is_refused() {
     with_hashed_table(|scene| {
         scene.ask("the write", async {
             let mut ids = Vec::new();
@@ -346,8 +346,8 @@ fn a_retried_change_of_a_dropped_user_does_not_deny_its_effect() {
     });
 }
 
-async fn create_admin(user: &str, token: &str) {
-    let body = json!({"rights": ["admin"], "password": "correct horse battery"});
+async fn create_user(user: &str, right: &str, token: &str) {
+    let body = json!({"rights": [right], "password": "correct horse battery"});
     write(user, Request::new("PUT", format!("/v1/users/{user}")).json(body)).await;
     let body =
         json!({"name": user, "user": user, "rights": [format!("as:{user}")], "sha256": digest_text(&digest_of(token))});
@@ -360,7 +360,7 @@ fn users_have_their_own_keys_for_the_schemas_of_hashed_tables() {
         scene.ask("the drops", async {
             let tokens = [1, 2].map(|byte| new_token([byte; 32]));
             for (user, token) in ["a", "b"].into_iter().zip(&tokens) {
-                create_admin(user, token).await;
+                create_user(user, "admin", token).await;
             }
             log_in(&tokens[0]);
             write("auth", Request::new("PUT", "/v1/auth").json(json!({"mode": "on"}))).await;
@@ -371,6 +371,35 @@ fn users_have_their_own_keys_for_the_schemas_of_hashed_tables() {
                 assert_first_answers(&[create("t", &json!([1, 2])).await, drop]).await;
                 assert_empty().await;
             }
+            log_out();
+        });
+    });
+}
+
+#[test]
+fn undo_of_a_drop_in_another_shard_needs_no_admin_and_can_be_retried() {
+    with_hashed_table(|scene| {
+        scene.ask("the undo", async {
+            let [admin, owner, later] = [1, 2, 3].map(|byte| new_token([byte; 32]));
+            create("d", &json!([1])).await;
+            create_user("a", "admin", &admin).await;
+            create_user("owner", "schema:d", &owner).await;
+            log_in(&admin);
+            write("auth", Request::new("PUT", "/v1/auth").json(json!({"mode": "on"}))).await;
+            let (_, revision) = write("drop", Request::new("DELETE", "/v1/tables/d")).await;
+            let undo = Request::new("POST", "/v1/undo").json(json!({"revision": revision}));
+            create_user("later", "schema:d", &later).await;
+            for (token, code) in [(&later, "forbidden"), (&owner, "condition_failed")] {
+                log_in(token);
+                let history = send(3, Request::new("GET", "/v1/tables/d/history")).await;
+                assert_eq!(history.to_string().contains("ddb undo"), *token == owner, "{history}");
+                assert_eq!(send(3, undo.clone()).await.code(), code);
+            }
+            log_in(&admin);
+            write("remove", Request::new("DELETE", "/v1/users/later")).await;
+            log_in(&owner);
+            assert_first_answers(&[write("undo", undo).await]).await;
+            assert!(send(3, Request::new("GET", "/v1/tables/d")).await.is_ok());
             log_out();
         });
     });
@@ -430,7 +459,7 @@ fn a_retried_restore_does_not_turn_on_logins_again() {
         scene.ask("the retry", async {
             let token = new_token([1; 32]);
             let switch = |mode| Request::new("PUT", "/v1/auth").json(json!({"mode": mode}));
-            create_admin("a", &token).await;
+            create_user("a", "admin", &token).await;
             log_in(&token);
             write("on", switch("on")).await;
             let file = send(1, Request::new("GET", "/v1/backup")).await.body;

@@ -2,7 +2,7 @@
 
 use super::undo::{Stop, UndoTask};
 use crate::blocking::blocking;
-use ddb_model::{Code, Detail, Distribution, Failure, MAIN, Need, Reason, Write, WriteOutcome};
+use ddb_model::{Code, Detail, Distribution, Failure, Reason, Write, WriteOutcome};
 use ddb_protocol::Undone;
 use ddb_store::{UndoScope, UndropPlan, View};
 
@@ -19,9 +19,6 @@ impl UndoTask {
         let (service, here) = (self.writer.session.service.clone(), Distribution::whole(view.shard_id()));
         // A drop gives the name back to main.
         let elsewhere: Vec<String> = names.iter().filter(|name| view.distribution(name) != here).cloned().collect();
-        if !elsewhere.is_empty() && view.shard_id() != MAIN {
-            view.check(Need::Admin)?;
-        }
         let write = Write::Undrop(undrop);
         // Apply holds up all writes while it checks foreign keys, so a refusal is better found here.
         if let Err(failure) = service.dry_run(view.clone(), write.clone()).await

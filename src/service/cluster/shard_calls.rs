@@ -4,6 +4,7 @@ use tokio::time::Instant;
 
 use super::shard_reports::ListTables;
 use crate::bulk::UndoPart;
+use crate::drop_table::ListDrops;
 use crate::remote_sql::ExecuteSql;
 use crate::routing::resolve::HasAnswer;
 use crate::rows::GetRow;
@@ -64,6 +65,7 @@ impl Session {
             HasAnswer::NAME => serve(body, |call| self.has_answer(call, deadline)).await,
             ExecuteSql::NAME => serve(body, |call| self.execute_for_shard(call)).await,
             UndoPart::NAME => serve(body, |call| self.undo_part(call, deadline)).await,
+            ListDrops::NAME => serve(body, |call| self.list_drops(call, deadline)).await,
             ListCommands::NAME => serve(body, |call| self.list_part_commands(call)).await,
             AggregateRows::NAME => serve(body, |call| self.aggregate_part(call, deadline)).await,
             SearchRows::NAME => serve(body, |call| self.search_part(call, deadline)).await,

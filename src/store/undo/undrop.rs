@@ -131,11 +131,7 @@ impl View {
                     "revision {revision} changed table \"{name}\" before dropping it; those changes stay"
                 ));
             }
-            if let users @ 1.. = self.new_readers(table, revision)? {
-                let users = if users == 1 { "1 user".into() } else { format!("{users} users") };
-                warnings
-                    .push(format!("rights granted since the drop let {users} read table \"{name}\" once it is back"));
-            }
+            self.check_no_new_readers(table, revision)?;
         }
         if tables.is_empty() {
             let why = format!("table \"{}\" has already been brought back", first.name);
@@ -159,6 +155,24 @@ impl View {
             return Err(refused(Code::Forbidden, why, "an admin can bring it back"));
         }
         Ok(self.check(Need::Table(TableRight::Schema, &table.name))?)
+    }
+
+    /// Rights go by name, so one that was granted for a later table would also open this one.
+    fn check_no_new_readers(&self, table: &Table, revision: u64) -> Result<(), UndoError> {
+        let users = self.new_readers(table, revision)?;
+        if users.is_empty() {
+            return Ok(());
+        }
+        let why = format!("table \"{}\" would be open to users who could not read it when it was dropped", table.name);
+        // Only admins may list users.
+        let hint = match self.check(Need::Admin) {
+            Ok(()) => format!(
+                "first run ddb user revoke for: {}; you can grant the rights again afterwards",
+                users.join(", ")
+            ),
+            Err(_) => "an admin can revoke their rights, and bring it back".into(),
+        };
+        Err(refused(Code::ConditionFailed, why, hint))
     }
 
     fn plan_table(&self, table: &Table, revision: u64, changes: &TableChanges) -> Result<UndropTable, UndoError> {
