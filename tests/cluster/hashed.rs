@@ -42,7 +42,8 @@ struct Pair {
 fn comparable(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
-            let is_kept = |name: &str| !["revision", "table", "message", "transactions", "shards"].contains(&name);
+            let is_kept =
+                |name: &str| !["revision", "undoable", "table", "message", "transactions", "shards"].contains(&name);
             let field = |(name, value): (String, Value)| {
                 (name.clone(), if name == "cursor" { json!(value.is_string()) } else { comparable(value) })
             };

@@ -1,10 +1,13 @@
 //! A session reaches the tables of all shards without a front end. Only the calls between the shards use HTTP.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::*;
-use ddb_model::{Code, Failure, SqlColumn, SqlParams, SqlQuery, Value as Cell};
-use ddb_service::{Access, Committed, Operation, Payload, RequestOptions, RowEncoder, Service, Session};
+use ddb_model::{Code, Failure, Reason, Refusal, SqlColumn, SqlParams, SqlQuery, Value as Cell};
+use ddb_service::{
+    Access, Committed, Dispatch, MAX_HOPS, Operation, Payload, RequestOptions, RowEncoder, Service, Session, Target,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -83,4 +86,20 @@ async fn a_session_writes_and_queries_tables_of_another_shard() {
     let refusal = execute(&service, "INSERT INTO t VALUES (1, 0)", "again").await.unwrap_err();
     assert_eq!((refusal.code, refusal.settled), (Code::RowExists, true));
     assert_eq!(other.get("/v1/tables/t/rows/6").await.json()["data"]["n"], 10);
+}
+
+#[tokio::test]
+async fn redirects_between_shards_are_limited_and_end_at_an_unknown_outcome() {
+    let (_server, service) = start(0).await;
+    let redirect = Failure::from(Refusal::from(Reason::OtherShard { shard: 1 }));
+    for (failure, expected) in [(redirect.clone(), MAX_HOPS + 1), (redirect.unknown(), 1)] {
+        let ((session, _), attempts) = (request(&service, ""), AtomicU32::new(0));
+        let attempt = |_| {
+            attempts.fetch_add(1, Ordering::Relaxed);
+            std::future::ready(Err::<(), _>(failure.clone()))
+        };
+        let dispatch = Dispatch::new(&Target::Node, None, RequestOptions::new(TIMEOUT).deadline);
+        assert_eq!(session.dispatch(dispatch, attempt).await, Err(failure.clone()));
+        assert_eq!(attempts.into_inner(), expected);
+    }
 }
