@@ -6,6 +6,7 @@ use super::shard_reports::ListTables;
 use crate::bulk::UndoPart;
 use crate::driver::connection::CallStream;
 use crate::interactive::messages::CallTransaction;
+use crate::drop_table::ListDrops;
 use crate::remote_sql::ExecuteSql;
 use crate::routing::resolve::HasAnswer;
 use crate::rows::GetRow;
@@ -71,6 +72,7 @@ impl Session {
             HasAnswer::NAME => serve(body, |call| self.has_answer(call, deadline)).await,
             ExecuteSql::NAME => serve(body, |call| self.execute_for_shard(call)).await,
             UndoPart::NAME => serve(body, |call| self.undo_part(call, deadline)).await,
+            ListDrops::NAME => serve(body, |call| self.list_drops(call, deadline)).await,
             ListCommands::NAME => serve(body, |call| self.list_part_commands(call)).await,
             AggregateRows::NAME => serve(body, |call| self.aggregate_part(call, deadline)).await,
             SearchRows::NAME => serve(body, |call| self.search_part(call, deadline)).await,
