@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard flights install deb static dist image containers lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
+.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard drivers flights install deb static dist image containers lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
 
 verify: quick test-slow lint-minimal doc
 
@@ -42,15 +42,16 @@ lint:
 lint-minimal:
 	$(CARGO) clippy --locked --no-default-features -- -D warnings
 
-# Checks the format, lints and types of the query benchmark; needs pip.
+# Checks the format, lints and types of the query benchmark and the driver tests; needs pip.
 LINTERS = $(TARGET)/lint-python
 SQLBENCH = contrib/bench/sqlbench
+PYTHON_SOURCES = $(SQLBENCH) tests/drivers
 
 lint-python:
 	@if contrib/bench/venv "$(LINTERS)" ruff==0.17.8 mypy==2.5.0; then \
-		"$(LINTERS)/bin/ruff" format --no-cache --check $(SQLBENCH) && \
-		"$(LINTERS)/bin/ruff" check --no-cache $(SQLBENCH) && \
-		"$(LINTERS)/bin/python" -m mypy --config-file $(SQLBENCH)/pyproject.toml --cache-dir "$(LINTERS)/cache" $(SQLBENCH); \
+		"$(LINTERS)/bin/ruff" format --no-cache --check $(PYTHON_SOURCES) && \
+		"$(LINTERS)/bin/ruff" check --no-cache $(PYTHON_SOURCES) && \
+		"$(LINTERS)/bin/python" -m mypy --config-file $(SQLBENCH)/pyproject.toml --cache-dir "$(LINTERS)/cache" $(PYTHON_SOURCES); \
 	else \
 		echo "not run: the Python lints (ruff and mypy cannot be installed by pip)"; \
 	fi
@@ -210,6 +211,12 @@ fuzz-api:
 dashboard:
 	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)
 	DDB_BINARY="$(abspath $(or $(DDB_BINARY),$(BINARY)))" tests/dashboard/run $(TESTS)
+
+# Tests the JavaScript and Python drivers, and the examples of docs/drivers.md, with real nodes; needs npm, pip and
+# haproxy. DDB_BINARY=path tests another build, TESTS="progress python" selects tests.
+drivers:
+	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)
+	DDB_BINARY="$(abspath $(or $(DDB_BINARY),$(BINARY)))" tests/drivers/run $(TESTS)
 
 # Imports all flights from New York in 2013 into three nodes, queries them, and changes them while nodes fail; compares
 # the results with SQLite. Needs pip.

@@ -1,0 +1,128 @@
+// Three real nodes on loopback, with an optional load balancer in front of them.
+
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+
+const BINARY = process.env.DDB_BINARY ?? 'ddb';
+export const PYTHON = process.env.DRIVERS_PYTHON ?? '';
+export const HAPROXY = process.env.DRIVERS_HAPROXY ?? '';
+
+// The test runner sends SIGTERM at its timeout, which would skip the exit handlers.
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => process.exit(1));
+
+/**
+ * The code blocks of docs/drivers.md in one language.
+ * @param {string} language
+ */
+export function manualBlocks(language) {
+  const blocks = readFileSync('drivers.md', 'utf8').matchAll(/^```(\w+)\n(.*?)^```$/gms);
+  return [...blocks].filter((block) => block[1] === language).map((block) => block[2]);
+}
+
+/**
+ * @param {string} description
+ * @param {() => boolean | Promise<boolean>} condition
+ */
+export async function waitFor(description, condition) {
+  const deadline = Date.now() + 120_000;
+  while (!(await condition())) {
+    if (Date.now() > deadline) throw new Error(`timed out waiting for ${description}`);
+    await sleep(20);
+  }
+}
+
+/** @param {number} count */
+async function freeAddresses(count) {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
+  await Promise.all(servers.map((server) => once(server, 'listening')));
+  const ports = servers.map((server) => /** @type {import('node:net').AddressInfo} */ (server.address()).port);
+  await Promise.all(servers.map((server) => once(server.close(), 'close')));
+  return ports.map((port) => `127.0.0.1:${port}`);
+}
+
+export class Cluster {
+  directory = mkdtempSync(join(tmpdir(), 'ddb-drivers-'));
+  /** The caller's logins, proxies and certificates must not apply. */
+  env = { PATH: process.env.PATH, HOME: this.directory, DDB_CONFIG: join(this.directory, 'config.json') };
+  /** @type {string[]} */
+  urls = [];
+  /** @type {import('node:child_process').ChildProcess[]} The nodes in the order of `urls`, then the load balancer. */
+  processes = [];
+
+  /** @param {'http' | 'https'} scheme */
+  static async start(scheme = 'http') {
+    const cluster = new Cluster();
+    process.on('exit', () => cluster.stop());
+    cluster.urls = (await freeAddresses(3)).map((address) => `${scheme}://${address}`);
+    const nodes = cluster.urls.map((address, index) => ({ id: index + 1, address }));
+    writeFileSync(cluster.env.DDB_CONFIG, JSON.stringify({ data_dir: join(cluster.directory, 'data'), nodes }));
+    if (scheme === 'https') await cluster.run(BINARY, ['cert', 'create']);
+    for (const { id } of nodes) cluster.spawn(BINARY, ['serve', '--id', String(id), '--until-stdin-closes']);
+    await cluster.ddb('wait', '--for', 'leader', '--for', 'nodes=3');
+    return cluster;
+  }
+
+  /**
+   * Starts a server, and prints its log if it fails.
+   * @param {string} program
+   * @param {string[]} args
+   */
+  spawn(program, args) {
+    const child = spawn(program, args, { env: this.env, stdio: ['pipe', 'ignore', 'pipe'] });
+    let log = '';
+    child.stderr.on('data', (chunk) => (log += chunk));
+    child.on('close', () => {
+      if (!child.killed || log.includes('panicked')) throw new Error(`${program} failed:\n${log}`);
+    });
+    // Without a process id, kill() would signal the whole process group.
+    if (child.pid) this.processes.push(child);
+  }
+
+  /**
+   * Runs a program, and returns its output. Rejects if it fails.
+   * @param {string} program
+   * @param {string[]} args
+   * @param {Record<string, string>} env
+   */
+  async run(program, args, env = {}) {
+    return (await promisify(execFile)(program, args, { env: { ...this.env, ...env }, timeout: 120_000 })).stdout.trim();
+  }
+
+  /**
+   * Runs a command as the administrator.
+   * @param {...string} args
+   */
+  ddb(...args) {
+    return this.run(BINARY, ['--local', '--timeout', '60s', ...args]);
+  }
+
+  /** Starts haproxy with the configuration from the manual, and returns its URL. */
+  async startLoadBalancer() {
+    const [address] = await freeAddresses(1);
+    const path = join(this.directory, 'haproxy.cfg');
+    const config = manualBlocks('haproxy')[0].replace(/bind \S+/, `bind ${address}`);
+    writeFileSync(path, config.replace(/db(\d):8080/g, (_, id) => new URL(this.urls[id - 1]).host));
+    this.spawn(HAPROXY, ['-db', '-f', path]);
+    await waitFor('haproxy', () => fetch(`http://${address}/v3`).then((response) => response.ok, () => false));
+    return `http://${address}`;
+  }
+
+  async killLeader() {
+    let leader = 0;
+    await waitFor('a leader', async () => Boolean((leader = (await (await fetch(`${this.urls[0]}/v1/status`)).json()).leader?.id)));
+    const node = this.processes[leader - 1];
+    node.kill('SIGKILL');
+    await once(node, 'exit');
+  }
+
+  stop() {
+    for (const child of this.processes) child.kill('SIGKILL');
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 10 });
+  }
+}

@@ -1,0 +1,35 @@
+// Runs the examples of docs/drivers.md on a cluster with TLS and logins, also with wrong tokens and certificates.
+
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { Cluster, manualBlocks, PYTHON } from './cluster.mjs';
+
+const cluster = await Cluster.start('https');
+after(() => cluster.stop());
+await cluster.ddb('user', 'create', 'shop', 'write:accounts', '--no-password');
+const writer = await cluster.ddb('token', 'create', 'web', 'write:accounts', '--user', 'shop');
+const reader = await cluster.ddb('token', 'create', 'report', 'read:accounts', '--user', 'shop');
+const revoked = await cluster.ddb('token', 'create', 'old', 'write:accounts', '--user', 'shop');
+await cluster.ddb('token', 'revoke', 'old', '--user', 'shop');
+
+const examples = [
+  ...manualBlocks('js').map((code) => ({ code, program: process.execPath, flags: ['--input-type=module', '-e'], caVariable: 'NODE_EXTRA_CA_CERTS' })),
+  ...manualBlocks('python').map((code) => ({ code, program: PYTHON, flags: ['-c'], caVariable: 'SSL_CERT_FILE' })),
+];
+assert.equal(examples.length, 4);
+
+for (const { code, program, flags, caVariable } of examples) {
+  test(`example with ${code.match(/[@\w/]*(libsql|turso)[\w/]*/)?.[0]}`, { skip: !program }, async () => {
+    await cluster.ddb('sql', '--write', '--yes', `DROP TABLE IF EXISTS accounts; ${manualBlocks('sql')[0]}`);
+    const certificate = { [caVariable]: join(cluster.directory, 'cluster.crt') };
+    const run = (/** @type {string} */ token, trust = certificate) =>
+      cluster.run(program, [...flags, code], { DATABASE_URL: cluster.urls[1], DDB_TOKEN: token, ...trust });
+
+    await assert.rejects(run(writer, {}), { stderr: /certificate/i });
+    await assert.rejects(run(''), { stderr: /\b401\b|SQLITE_AUTH/ });
+    await assert.rejects(run(revoked), { stderr: /\b401\b|SQLITE_AUTH/ });
+    await assert.rejects(run(reader), { stderr: /SQLITE_AUTH|OperationalError: .*write/ });
+    assert.equal(await run(writer), code.match(/(?:\/\/|#) prints (.*)/)?.[1]);
+  });
+}
