@@ -54,7 +54,7 @@ choose_port() {
     ports[port]=taken
 }
 
-ddb() { (cd "$dir" && "$binary" -e "${urls[1]}" -q "$@"); }
+ddb() { (cd "$dir" && "$binary" -e "${urls[${ddb_node:-1}]}" -q "$@"); }
 
 start_node() {
     (cd "$dir" && DDB_CONFIG=${configs[$1]:-config.json} exec "$binary" serve --id "$1") >> "$dir/node$1.log" 2>&1 &
@@ -115,10 +115,10 @@ timed() {
 # The most memory that a node has had, in MiB.
 peak() { awk '/^VmHWM:/ { printf "%.0f", $2 / 1024 }' "/proc/${pids[$1]}/status"; }
 
-# The clock ticks that all nodes have spent, in user and in kernel mode.
+# The clock ticks that all nodes, or those in $cpu_nodes, have spent, in user and in kernel mode.
 cpu_ticks() {
     local node stat fields ticks=0
-    for node in "${!pids[@]}"; do
+    for node in ${cpu_nodes:-${!pids[@]}}; do
         { read -r stat < "/proc/${pids[node]}/stat"; } 2> /dev/null || fail_with_logs "node $node has ended"
         read -ra fields <<< "${stat##*) }"
         ticks=$((ticks + fields[11] + fields[12]))
@@ -129,12 +129,22 @@ cpu_ticks() {
 # run_wrk CONNECTIONS SECONDS METHOD PATH BODY MOST
 # Sends requests to node 1, or to $wrk_node. In each, a random number from 1 to MOST replaces {id} in PATH and BODY, and another number
 # replaces {any}. Prints: good answers a second, CPU seconds of all nodes per 10,000 of them, failed requests, and the
-# mean, p99 and longest latency in ms.
+# mean, p99 and longest latency in ms. If $wrk_error is set, an answer that contains this text counts as failed.
 run_wrk() {
-    local before after
     cat > "$dir/load.lua" << 'LUA'
 local method, path, body, most
 local headers = { ["content-type"] = "application/json" }
+local error_text, worker = os.getenv("WRK_ERROR"), nil
+rejected = 0
+
+function setup(thread) worker = thread end
+
+-- wrk reads the bodies only if this function exists.
+if error_text ~= "" then
+    function response(status, _, answer)
+        if status < 400 and answer:find(error_text, 1, true) then rejected = rejected + 1 end
+    end
+end
 
 function init(args)
     method, path, body, most = args[1], args[2], args[3], tonumber(args[4])
@@ -149,6 +159,7 @@ end
 
 function done(summary, latency)
     local errors = summary.errors
+    errors.status = errors.status + worker:get("rejected")
     local failed = errors.status + errors.connect + errors.read + errors.write + errors.timeout
     -- wrk counts no request that is still open at the end, so a node that hangs would pass.
     if summary.requests == 0 then failed = math.max(failed, 1) end
@@ -156,9 +167,15 @@ function done(summary, latency)
         latency.mean / 1e3, latency:percentile(99) / 1e3, latency.max / 1e3)
 end
 LUA
+    WRK_ERROR=${wrk_error:-} measure_wrk -t 1 -c "$1" -d "$2s" -s "$dir/load.lua" "${urls[${wrk_node:-1}]}" \
+        -- "$3" "$4" "$5" "$6" "$RANDOM$RANDOM"
+}
+
+# Runs wrk with these arguments, and turns the line "result" of its script into the output of run_wrk.
+measure_wrk() {
+    local before after
     before=$(cpu_ticks) || exit
-    wrk -t 1 -c "$1" -d "$2s" --timeout 60s -s "$dir/load.lua" "${urls[${wrk_node:-1}]}" -- "$3" "$4" "$5" "$6" "$RANDOM$RANDOM" \
-        > "$dir/wrk.log" || fail_with_logs "wrk failed"
+    wrk --timeout 60s "$@" > "$dir/wrk.log" || fail_with_logs "wrk failed"
     after=$(cpu_ticks) || exit
     awk -v ticks=$((after - before)) -v hertz="$(getconf CLK_TCK)" '
         $1 == "result" { found = 1; print $2 / $3, ($2 ? ticks / hertz / $2 * 10000 : 0), $4, $5, $6, $7 }
