@@ -9,6 +9,9 @@ use super::output;
 use super::print::escape;
 use ddb_client::read_only_failure;
 
+/// Set by `ddb txn` if the cluster that it names to its command was chosen by an earlier command.
+pub(crate) const IMPLICIT_CLUSTER_VARIABLE: &str = "DDB_IMPLICIT_CLUSTER";
+
 impl Context {
     /// Refuses a change of the cluster through a read-only context.
     ///
@@ -38,7 +41,8 @@ impl Context {
     /// Whether a change needs no question. `--yes` does not count for a cluster that an earlier command has chosen:
     /// whoever wrote this one may have meant a local node.
     pub(crate) fn is_confirmed(&self, yes: bool) -> bool {
-        yes && !self.cluster.is_remembered()
+        let is_implicit = std::env::var_os(IMPLICIT_CLUSTER_VARIABLE).is_some_and(|value| !value.is_empty());
+        yes && !self.cluster.is_remembered() && (!is_implicit || self.has_cluster_option())
     }
 
     /// Asks for confirmation of a change of the cluster, unless it `is_confirmed`.

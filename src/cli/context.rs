@@ -13,6 +13,7 @@ use super::global::{ColorChoice, Explicit, Global};
 use super::pager::Pages;
 use super::print::{Format, Layout, Style, View, escape, plural};
 use super::saved_contexts::SavedContext;
+use super::transaction::Transaction;
 use super::{learned_endpoints, local_socket, logins, output};
 use ddb_client::{Client, Credential, Endpoint};
 use ddb_config::Config;
@@ -49,6 +50,8 @@ pub(crate) struct Context {
     pub(crate) paged: bool,
     /// Whether the command is a statement in a script of the shell.
     pub(crate) in_script: bool,
+    /// The open transaction that SQL joins, if any.
+    pub(crate) transaction: Option<Rc<Transaction>>,
     /// Connections shared with other commands, if any.
     pool: Option<Pool>,
     /// Whether these connections are used for long, so that their client learns the members of the cluster.
@@ -82,6 +85,7 @@ impl Context {
             literal: global.literal,
             paged: !global.no_pager,
             in_script: false,
+            transaction: Transaction::inherited(),
             pool: None,
             lasting: false,
             lasting_client: RefCell::default(),

@@ -37,8 +37,10 @@ fn state() -> MutexGuard<'static, State> {
 }
 
 fn source_of(code: i32) -> Source {
-    // Other systems do not tell the sender, and `ddb lock` passes Ctrl-C on with `kill`.
-    let is_unknown = !cfg!(target_os = "linux") || std::env::var_os("DDB_LOCK_REVISION").is_some();
+    // Other systems do not tell the sender, and `ddb lock` and `ddb txn` pass Ctrl-C on with `kill`.
+    let is_supervised =
+        ["DDB_LOCK_REVISION", "DDB_TRANSACTION_DIR"].iter().any(|name| std::env::var_os(name).is_some());
+    let is_unknown = !cfg!(target_os = "linux") || is_supervised;
     if code == SI_KERNEL || is_unknown && File::open("/dev/tty").is_ok() { Source::Terminal } else { Source::Kill }
 }
 

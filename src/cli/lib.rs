@@ -10,6 +10,8 @@
 //! `usage` explains invalid command lines, `filter_hints` invalid filters.
 //!
 //! `shell` runs the same commands line by line; `pager` shows results longer than the screen.
+//!
+//! `transaction` has the open transactions of scripts and the shell; `supervisor` runs a user's command under a lock.
 
 mod args;
 mod assertions;
@@ -44,7 +46,9 @@ mod saved_contexts;
 mod session_options;
 mod shell;
 mod signals;
+mod supervisor;
 mod text_file;
+mod transaction;
 mod usage;
 mod values;
 

@@ -11,7 +11,7 @@ use super::error::{CliError, exit};
 use super::global::ColorChoice;
 use super::print::Format;
 use super::usage::refusal;
-use super::{commands, complete, ctrl_c, output, signals};
+use super::{commands, complete, ctrl_c, output, signals, transaction};
 
 /// Runs the command given to the process.
 pub fn run() -> ExitCode {
@@ -76,11 +76,15 @@ fn wants_json(words: impl Iterator<Item = String>, variable: Option<String>) -> 
 
 /// Runs a command in this process.
 pub(super) fn local(cli: Cli, context: &Context) -> Result<(), CliError> {
+    transaction::check_allowed(&cli.command, context)?;
     let command = match cli.command {
         Command::Serve(args) => return commands::serve::run(args, &cli.global, context),
         Command::Init(args) => return commands::init::run(&args, &cli.global, context),
         Command::Demo(args) => return commands::demo::run(args, context),
-        Command::Lock(args) => return commands::lock::run(&args, context),
+        Command::Lock(args) => return block_on(false, commands::lock::run(&args, context)),
+        Command::Client(ClientCommand::Txn(args)) if !args.command.is_empty() => {
+            return block_on(false, commands::txn_script::run(&args.command, context));
+        }
         Command::Context(command) => return commands::contexts::run(command, &cli.global, context),
         Command::Shell(args) => return commands::shell::run(&args, &cli.global),
         Command::Doctor(args) => return commands::doctor::run(&args, &cli.global, context),
@@ -98,8 +102,12 @@ pub(super) fn local(cli: Cli, context: &Context) -> Result<(), CliError> {
         command,
         ClientCommand::Sql(_) | ClientCommand::Export(_) | ClientCommand::Dump(_) | ClientCommand::Backup(_)
     );
+    block_on(streams, ask(command, context))
+}
+
+fn block_on(streams: bool, command: impl Future<Output = Result<(), CliError>>) -> Result<(), CliError> {
     let runtime = super::runtime::for_client(streams).map_err(CliError::Runtime)?;
-    let result = runtime.block_on(ask(command, context));
+    let result = runtime.block_on(command);
     // Dropping it would wait for pending name lookups.
     runtime.shutdown_background();
     result

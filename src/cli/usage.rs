@@ -152,7 +152,11 @@ impl Refused<'_> {
     fn missing(&self) -> CliError {
         let missing = self.all(ContextKind::InvalidArg).join(" and ").replace(['<', '>'], "").replace("...", "");
         // The usage line has only arguments that are always required, not those required by another option.
-        let more = if missing.starts_with("--") { format!(" {missing}") } else { String::new() };
+        let more = if missing.starts_with("--") && !self.form().contains(&missing) {
+            format!(" {missing}")
+        } else {
+            String::new()
+        };
         usage(format!("{} requires {missing}", name(self.command)), self.form() + &more)
     }
 

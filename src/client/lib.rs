@@ -2,7 +2,7 @@
 //!
 //! A call tries all endpoints until its deadline (`retry`). It ends with the answer of a node, or with a `ClientError`
 //! that says whether anything was sent, and whether a write was applied. All attempts at a write have the same
-//! idempotency key, so it takes effect once.
+//! idempotency key, so it takes effect once. A statement in an open transaction has none, and is sent only once.
 //!
 //! Not supported: proxies and redirects.
 
@@ -20,6 +20,7 @@ mod import;
 mod members;
 mod methods;
 mod normalize_values;
+mod open_transaction;
 mod replace_table;
 mod request;
 mod restore;

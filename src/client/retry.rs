@@ -221,6 +221,8 @@ impl AttemptHistory {
         mut pending: impl Stream<Item = (&Endpoint, AttemptResult<T>)> + Unpin,
         until: Instant,
     ) -> Result<T, ClientError> {
+        // No attempt has committed a lost transaction, and none will.
+        refusal.settled |= refusal.code == Code::TransactionLost;
         while !refusal.settled && refusal.fate == WriteOutcome::NotApplied {
             match timeout_at(until, pending.next()).await {
                 Ok(None) => break,

@@ -311,3 +311,22 @@ async fn an_unsettled_error_beside_a_silent_node_is_unknown() {
     client.patience = Duration::from_millis(20);
     assert_eq!(failure(insert(&client).await), (Code::TableNotFound, WriteOutcome::Unknown));
 }
+
+#[tokio::test]
+async fn statement_in_a_transaction_is_sent_once() {
+    let (first, heads) = node(&[Step::Answer(200, "ok"), Step::HangUp]).await;
+    let query = ddb_model::SqlQuery { text: "DELETE FROM t".into(), params: ddb_model::SqlParams::Listed(Vec::new()) };
+    let result = client(&[first, nobody().await], 20_000).sql_in_transaction("id", &query, true).await;
+    assert_eq!(failure(result.map(|_| 0)), (Code::Timeout, WriteOutcome::Unknown));
+    assert_eq!(heads.lock().unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn commit_is_repeated_until_its_outcome_is_known() {
+    const LOST: &str = r#"{"error":{"code":"transaction_lost","message":"lost","retryable":false,"settled":false}}"#;
+    let commit = async |steps, ms| client(&[node(steps).await.0], ms).commit_transaction("id").await;
+    assert_eq!(commit(&[Step::HangUp, Step::Answer(200, WRITTEN)], 20_000).await, Ok(7));
+    let lost = commit(&[Step::HangUp, Step::Answer(409, LOST)], 20_000).await;
+    assert_eq!(failure(lost), (Code::TransactionLost, WriteOutcome::NotApplied));
+    assert_eq!(failure(commit(&[Step::Silence], 1_000).await), (Code::Timeout, WriteOutcome::Unknown));
+}

@@ -24,6 +24,7 @@ async fn ctrl_c_ends_the_script_after_the_command_has_cleaned_up() {
         ("ddb shell -c 'get t running' -c 'wait --for table=x'", "running"),
         ("ddb demo --nodes 1 -- sh -c 'echo running; exec sleep 600'", "running"),
         ("ddb lock a -- bash -c 'ddb watch t --initial; touch after'", "running"),
+        ("ddb txn -- bash -c 'ddb status --watch; touch after'", "nodes up"),
         ("ddb user create sara read", "password of"),
         (&format!("ddb serve --id 1 --config {}", stopped.config().display()), "listening on"),
     ] {

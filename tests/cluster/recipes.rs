@@ -169,6 +169,7 @@ fn is_runnable(example: &str) -> bool {
         "/etc/",
         "my-test",
         "ddb txn -f - ",
+        "transfer.sh",
         "ddb generate",
         "127.0.0.1:8080",
         "ddb bench",
@@ -196,6 +197,7 @@ fn is_runnable(example: &str) -> bool {
         "--context",
         "deploy",
         // They want a person, or others to have been there; the page on security is run as a whole.
+        "--purge",
         "ddb user",
         "ddb token",
         "ddb login",

@@ -118,7 +118,7 @@ fn session(cluster: &Cluster) -> Option<Terminal> {
 }
 
 /// `ddb` with its own terminal, in the cluster's directory.
-fn at_terminal(cluster: &Cluster, words: &[&str], more: &[(&str, &str)]) -> Option<Terminal> {
+pub(crate) fn at_terminal(cluster: &Cluster, words: &[&str], more: &[(&str, &str)]) -> Option<Terminal> {
     let there = std::process::Command::new("setsid").arg("--version").stdout(Stdio::null()).status().is_ok();
     if !there {
         harness::remark("setsid is not there: the shell at a terminal is not tested");
@@ -282,8 +282,7 @@ async fn open_statements_have_a_prompt_and_can_be_edited() {
         ("\\e\r", "...> "),
         ("*\r3\r;\r", "633\r\n"),
         ("\\e\r", "663\r\n"),
-        ("begin;\r", "transaction> "),
-        ("insert into students (id) values (1);\rcommit;\r", "1\t2\r\n"),
+        ("begin;\rinsert into students (id) values (1);\rcommit;\r", "1\t2\r\n"),
         ("begin;\r\\q\r", "the last input was not run"),
     ] {
         shell.type_keys(keys);

@@ -40,6 +40,7 @@ pub(crate) mod status;
 pub(crate) mod table;
 pub(crate) mod token;
 pub(crate) mod txn;
+pub(crate) mod txn_script;
 pub(crate) mod undo;
 pub(crate) mod update;
 pub(crate) mod upgrade;

@@ -16,6 +16,10 @@ that does not set its own. At the prompt TAB completes, Ctrl-C cancels the
 running statement, and help lists the commands of the shell itself: \\timing,
 \\set, \\d, \\e, \\i, \\q, .tables, .schema.
 
+At the prompt, BEGIN; opens a transaction until COMMIT; or ROLLBACK;. Leaving
+the shell rolls it back. A transaction in a script, or one that is pasted whole,
+is sent as one request.
+
 If stdin is not a terminal, it is read as a script. A script stops at its first
 failure, with the exit code of the statement, and reports the line. It cannot
 ask for confirmation, so SQL that drops a table or changes all of its rows needs

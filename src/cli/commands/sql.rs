@@ -14,7 +14,7 @@ use crate::pasted::{CURLY, plain_query};
 use crate::print::{Format, Printer};
 use crate::{text_file, values};
 use ddb_model::{Cell, SqlParams, SqlQuery, Value};
-use ddb_sql::{Statements, find_semicolon};
+use ddb_sql::{Control, Statements, find_semicolon};
 
 const AFTER: &str = "\
 A query (SELECT, WITH, VALUES or EXPLAIN) is in the SQL of SQLite, with joins,
@@ -23,7 +23,8 @@ revision and changes nothing. Several, with ; between them, see the same one.
 
 With --write there may be INSERT, UPDATE, DELETE (with ON CONFLICT, RETURNING,
 FROM), CREATE, ALTER and DROP as well, several with ; between them: one
-transaction, up to 10,000 rows.
+transaction, up to 10,000 rows. Within ddb txn -- COMMAND they join its
+transaction, which also takes SAVEPOINT, RELEASE and ROLLBACK TO, each alone.
 
 Conditions on the row id or indexed columns
 (=, IN, <, BETWEEN, GLOB 'a*') read no more rows than they must; on columns
@@ -102,8 +103,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 /// Returns the number of rows that were shown, or else changed.
-async fn execute(args: Args, context: &Context) -> Result<u64, CliError> {
-    let mut text = match (args.query, args.file) {
+async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
+    let mut text = match (args.query.take(), args.file.take()) {
         (Some(query), _) => query,
         (None, Some(file)) => text_file::lines(&file)?,
         (None, None) => {
@@ -128,6 +129,21 @@ async fn execute(args: Args, context: &Context) -> Result<u64, CliError> {
     let given: Vec<(String, Value)> = given.collect();
     let params = if given.is_empty() { SqlParams::Listed(Vec::new()) } else { SqlParams::Named(given) };
     let query = SqlQuery { text, params };
+    if let Some(transaction) = context.transaction.as_ref().filter(|_| args.backup.is_none()) {
+        if args.dry_run || args.at.is_some() || args.shard.is_some() {
+            return Err(usage("--dry-run, --at and --shard cannot be used in a transaction", "run it on its own"));
+        }
+        match Control::parse(&query.text)? {
+            Some(Control::Begin(_) | Control::Commit | Control::Rollback) if transaction.is_inherited => {
+                return Err(usage(
+                    "ddb txn begins and ends this transaction",
+                    "exit with 0 to commit, or use SAVEPOINT",
+                ));
+            }
+            Some(Control::Empty) | None => {}
+            Some(_) => return transaction.execute(&query, true, context).await.map(|_| 0),
+        }
+    }
     if args.write {
         let all = Statements::parse(&query)?;
         if !all.is_query() {
@@ -142,6 +158,11 @@ async fn execute(args: Args, context: &Context) -> Result<u64, CliError> {
         }
         return sql_write::run_queries(&query, context).await;
     }
+    show_query(&query, &args, context).await
+}
+
+/// Runs one query, and returns the number of its rows.
+async fn show_query(query: &SqlQuery, args: &Args, context: &Context) -> Result<u64, CliError> {
     let mut shown = Shown {
         context,
         explain: args.explain,
@@ -150,11 +171,18 @@ async fn execute(args: Args, context: &Context) -> Result<u64, CliError> {
         pages: context.pages().for_rows(context.format),
         count: 0,
     };
-    let warnings = match &args.backup {
-        Some(file) => offline_backup::sql(file, &query, context, &mut shown)?,
-        None => {
+    let warnings = match (&args.backup, &context.transaction) {
+        (Some(file), _) => offline_backup::sql(file, query, context, &mut shown)?,
+        (None, Some(transaction)) => {
+            let (mut answer, _) = transaction.execute(query, false, context).await?;
+            let result = answer.results.pop().unwrap_or_default();
+            shown.columns(result.columns)?;
+            shown.rows(result.rows)?;
+            answer.warnings
+        }
+        (None, None) => {
             let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
-            let mut answer = client.sql(&query).await?;
+            let mut answer = client.sql(query).await?;
             shown.columns(std::mem::take(&mut answer.columns))?;
             while let Some(rows) = answer.next().await? {
                 shown.rows(rows)?;

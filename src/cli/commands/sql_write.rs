@@ -4,7 +4,7 @@ use super::sql::tell_apart;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, View, number, plural};
-use ddb_model::SqlQuery;
+use ddb_model::{SqlQuery, Value};
 use ddb_protocol::{SqlResults, StatementResult};
 use ddb_sql::Statements;
 
@@ -24,20 +24,26 @@ pub(super) async fn run(
     } else if let Some((table, column)) = all.dropped_column().filter(|_| !dry_run) {
         context.confirm_if_interactive(&format!("drop column {column} of {table} with its values"), yes)?;
     }
-    let (SqlResults { results, revision, warnings }, json) = context.client()?.sql_write(query, dry_run).await?;
+    let (SqlResults { results, revision, warnings }, json) = send(query, dry_run, context).await?;
     warnings.iter().for_each(|warning| context.warn(warning));
     let changed: u64 = results.iter().filter_map(|result| result.changed).sum();
+    let revision = Some(revision).filter(|_| context.transaction.is_none());
+    let state = revision.map_or("not yet committed".into(), |revision| format!("revision {revision}"));
     let sentence = match (dry_run || all.roll_back(), all.changed_tables().is_empty()) {
         (true, true) => "it would be done; nothing was written".into(),
         (true, false) => format!("{} would change; nothing was written", plural(changed, "row")),
-        (false, true) => format!("done (revision {revision})"),
-        (false, false) => format!("{} changed (revision {revision})", plural(changed, "row")),
+        (false, true) => format!("done ({state})"),
+        (false, false) => format!("{} changed ({state})", plural(changed, "row")),
     };
     let shows_rows = results.iter().any(|result| !result.columns.is_empty());
     if !shows_rows {
-        let view = View::single(&["changed", "revision"], vec![number(changed), number(revision)]);
+        let view = View::single(&["changed", "revision"], vec![number(changed), revision.map_or(Value::Null, number)]);
         context.done(&view.layout(Layout::Sentence(sentence)))?;
-        if !dry_run && context.is_interactive() && all.actions().iter().any(|own| own.action == "drop_table") {
+        if let Some(revision) = revision
+            && !dry_run
+            && context.is_interactive()
+            && all.actions().iter().any(|own| own.action == "drop_table")
+        {
             super::undo::suggest(revision, context).await;
         }
         return Ok(changed);
@@ -52,9 +58,20 @@ pub(super) async fn run(
 
 /// Runs several queries at one revision, and returns the number of their rows. As a dry run, they cannot write.
 pub(super) async fn run_queries(query: &SqlQuery, context: &Context) -> Result<u64, CliError> {
-    let (SqlResults { results, warnings, .. }, json) = context.client()?.sql_write(query, true).await?;
+    let (SqlResults { results, warnings, .. }, json) = send(query, true, context).await?;
     warnings.iter().for_each(|warning| context.warn(warning));
     show_results(results, json, context)
+}
+
+/// Sends statements to the open transaction, or else as one of their own.
+async fn send(query: &SqlQuery, read_only: bool, context: &Context) -> Result<(SqlResults, String), CliError> {
+    let Some(transaction) = &context.transaction else {
+        return Ok(context.client()?.sql_write(query, read_only).await?);
+    };
+    if !read_only {
+        context.check_writable()?;
+    }
+    transaction.execute(query, !read_only, context).await
 }
 
 /// Shows the rows of all statements, and returns their number.

@@ -8,7 +8,7 @@ use crate::global::timeout;
 use crate::output;
 use crate::pager::height;
 use crate::print::{Format, Layout, View, bytes, escape, number, text};
-use ddb_model::{ClusterStatus, NodeStatus, Role, Value, without_scheme};
+use ddb_model::{ClusterStatus, LockHolder, NodeStatus, Role, Value, without_scheme};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -162,6 +162,10 @@ fn title(status: &ClusterStatus) -> String {
     }
     for problem in &listed {
         title += &format!("\n  - {}", escape(problem));
+    }
+    for LockHolder { node, user, seconds } in &status.lock_holders {
+        let owner = user.as_ref().map_or(String::new(), |user| format!(" of user \"{}\"", escape(user)));
+        title += &format!("\na transaction{owner} on node {node} has held the write lock for {seconds} s");
     }
     if status.open_to_peers {
         title += &format!("\n{}", ddb_model::PEERS_OPEN);
@@ -319,6 +323,16 @@ mod tests {
         let shown = shown(vec![alarm]);
         assert!(!shown.contains("well"), "{shown}");
         assert!(shown.ends_with("\n  - the configuration of node 2 is out of date; run ddb config pull"), "{shown}");
+    }
+
+    #[test]
+    fn lock_holder_is_named() {
+        let lock_holders = vec![LockHolder { node: 2, user: Some("sara".into()), seconds: 7 }];
+        let shown = title(&ClusterStatus { lock_holders, ..cluster() });
+        assert!(
+            shown.ends_with("\na transaction of user \"sara\" on node 2 has held the write lock for 7 s"),
+            "{shown}"
+        );
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! `ddb txn`: runs operations from a JSON Lines file, all or none.
+//! `ddb txn`: runs operations from a JSON Lines file, all or none. `txn_script` runs a command instead.
 
 use crate::context::Context;
 use crate::error::{CliError, usage};
@@ -9,7 +9,13 @@ use ddb_model::{Part, Value, check_transaction};
 use ddb_protocol::{Outcome, Step, Transacted, parse_transaction_line};
 
 const EXAMPLES: &str = "\
-The file has one condition or operation per line; empty lines are ignored:
+A command runs in an open transaction that holds the write lock. Each ddb sql in
+it joins the transaction; other commands on tables exit with 2. Exit code 0
+commits; any other rolls back and is passed on. If the transaction is lost, or
+the lock is not free in time, the exit code is 6; if the outcome is unknown, 7.
+--timeout, here 30s by default, limits the wait for the lock and the commit.
+
+A file has one condition or operation per line; empty lines are ignored:
   {\"if\":{\"table\":\"accounts\",\"row_id\":\"1\",\"filter\":[\"balance.ge=10\"]}}
   {\"if\":{\"table\":\"accounts\",\"row_id\":\"2\",\"exists\":true}}
   {\"if\":{\"table\":\"accounts\",\"row_id\":\"2\",\"revision\":42}}
@@ -23,24 +29,33 @@ the operations run in order, all or none, at one revision; a get sees the
 effects of the operations before it.
 
 Examples:
+  ddb txn -- ./transfer.sh
+  ddb txn --timeout 2m -- sh -ec 'ddb sql \"SELECT count(*) FROM students\"'
   ddb txn -f transfer.jsonl
   ddb txn -f transfer.jsonl --dry-run
   ddb txn -f - -o json";
 
-/// Run several operations as one transaction: all of them or none.
+/// Run a script, or the operations in a file, as one transaction.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
+#[command(override_usage = "ddb txn [OPTIONS] <--file FILE|-- CMD...>")]
 pub(crate) struct Args {
     /// A file with one condition or operation per line, or - for stdin
-    #[arg(short, long, value_name = "FILE")]
-    file: String,
+    #[arg(short, long, value_name = "FILE", required_unless_present = "command")]
+    file: Option<String>,
     /// Check everything and write nothing
     #[arg(long)]
     dry_run: bool,
+    /// The command to run in an open transaction
+    #[arg(value_name = "CMD", last = true, conflicts_with_all = ["file", "dry_run"])]
+    pub(crate) command: Vec<String>,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let text = text_file::lines(&args.file)?;
+    let Some(file) = &args.file else {
+        return Err(usage("programs are not run from within the shell", "begin a transaction with BEGIN;"));
+    };
+    let text = text_file::lines(file)?;
     let (mut checks, mut operations) = (Vec::new(), Vec::new());
     let (mut check_lines, mut operation_lines) = (Vec::new(), Vec::new());
     for (line, number) in text.split('\n').zip(1_u64..).filter(|(line, _)| !line.trim().is_empty()) {
@@ -56,7 +71,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     }
     if operations.is_empty() {
-        return Err(usage(format!("\"{}\" has no operations", args.file), "see: ddb txn --help"));
+        return Err(usage(format!("\"{file}\" has no operations"), "see: ddb txn --help"));
     }
     check_transaction(checks.len(), operations.len())?;
     match context.client()?.transact(&checks, &operations, args.dry_run).await {

@@ -49,6 +49,13 @@ pub(crate) struct Args {
     filters: Vec<String>,
 }
 
+impl Args {
+    /// Whether it waits for a table or a row.
+    pub(crate) fn uses_tables(&self) -> bool {
+        self.table.is_some() || self.conditions.iter().any(|condition| matches!(condition, Condition::Table(_)))
+    }
+}
+
 /// A condition to wait for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Condition {

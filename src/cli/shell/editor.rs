@@ -18,12 +18,15 @@ use rustyline::validate::Validator;
 use rustyline::{Behavior, CompletionType, Editor};
 
 use super::external_editor::{edit_file, edit_text};
-use super::prompt::Prompt;
+use super::prompt::{Prompt, with_transaction};
 use super::session::{After, Session};
-use super::statement::{NO_COMMIT, Next, Statement, command_in_transaction, is_between_tokens, is_sql, next};
-use super::{complete_sql, meta};
+use super::statement::{
+    Next, Statement, command_in_transaction, is_between_tokens, is_sql, next, unfinished_transaction,
+};
+use super::{complete_sql, meta, typeahead};
 use crate::complete::{Candidate, candidates, escape, escape_quoted, split};
 use crate::error::{CliError, usage};
+use ddb_sql::{Control, each_statement};
 
 /// The size of the history.
 const HISTORY_LINES: usize = 10_000;
@@ -33,6 +36,14 @@ const HISTORY_LINES: usize = 10_000;
 /// # Errors
 /// The terminal cannot be used.
 pub(crate) fn interact(session: &mut Session) -> Result<(), CliError> {
+    let result = read_and_run(session);
+    if session.roll_back() {
+        session.context().warn("the open transaction was rolled back");
+    }
+    result
+}
+
+fn read_and_run(session: &mut Session) -> Result<(), CliError> {
     let mut editor = editor().map_err(failed)?;
     let history = history_file();
     if let Some(file) = &history {
@@ -43,38 +54,84 @@ pub(crate) fn interact(session: &mut Session) -> Result<(), CliError> {
     session.context().note(&format!("ddb {version}; help lists the commands, \\q leaves"));
     let (mut prompt, mut first_prompt, mut input) = (Prompt::start(), String::new(), Input::default());
     loop {
-        editor.set_helper(Some(Helper { options: session.options.words(), pending: input.pending.clone() }));
+        input.is_batched &= !input.pending.is_empty();
+        // A transaction is opened only if the rest of it has not been pasted as well.
+        let begin_at = unfinished_transaction(&input.pending).filter(|_| !input.is_batched);
+        let (options, pending) = (session.options.words(), input.pending.clone());
+        editor.set_helper(Some(Helper { options, pending, only_typeahead: begin_at.is_some() }));
         let width = first_prompt.chars().count();
-        let shown = match missing_end(&input.pending) {
-            Some(NO_COMMIT) => format!("{:>width$}", "transaction> "),
-            Some(_) => format!("{:>width$}", "...> "),
+        let line = match missing_end(&input.pending) {
+            Some(_) if begin_at.is_some() => read_typeahead(&mut editor),
+            Some(_) if input.is_batched => editor.readline(&format!("{:>width$}", "transaction> ")),
+            Some(_) => editor.readline(&format!("{:>width$}", "...> ")),
             None => {
-                first_prompt = prompt.text(session.options.global());
-                first_prompt.clone()
+                first_prompt = with_transaction(prompt.text(session.options.global()), session);
+                editor.readline(&first_prompt)
             }
         };
-        match editor.readline(&shown).map(|line| input.add_line(&line)) {
-            Ok(Ok(None)) => {}
-            Ok(Ok(Some(text))) => {
-                let added = editor.add_history_entry(text.trim_end()).map_err(failed)?;
-                if let Some(file) = history.as_ref().filter(|_| added) {
-                    // A session works without a history.
-                    let _ = editor.append_history(file);
-                }
-                if run(session, &text) == After::Ends {
-                    break;
-                }
+        let mut remember = |text: &str| {
+            let added = editor.add_history_entry(text.trim_end()).unwrap_or(false);
+            if let Some(file) = history.as_ref().filter(|_| added) {
+                // A session works without a history.
+                let _ = editor.append_history(file);
             }
-            Ok(Err(error)) => session.context().print_error(&error),
-            Err(ReadlineError::Interrupted) => input.pending.clear(),
-            Err(ReadlineError::Eof) => break,
-            Err(error) => return Err(failed(error)),
+        };
+        let after = match (line.map(|line| input.add_line(&line)), begin_at) {
+            (Ok(Ok(None)), _) => continue,
+            (Ok(Ok(Some(text))), _) => {
+                remember(&text);
+                run(session, &text)
+            }
+            (Ok(Err(error)), _) => session.refuse(error),
+            (Err(ReadlineError::Interrupted), _) => {
+                input.pending.clear();
+                continue;
+            }
+            (Err(ReadlineError::Eof), Some(start)) => {
+                remember(&input.pending);
+                open_transaction(session, &mut input, start)
+            }
+            (Err(ReadlineError::Eof), None) => After::Ends,
+            (Err(error), _) => return Err(failed(error)),
+        };
+        if after == After::Ends {
+            break;
         }
     }
     if let Some(why) = missing_end(&input.pending) {
         session.context().warn(&format!("the last input was not run: {why}"));
     }
     Ok(())
+}
+
+/// Reads a line that is already waiting; the error is `Eof` if there is none.
+fn read_typeahead(editor: &mut Editor<Helper, FileHistory>) -> Result<String, ReadlineError> {
+    if !typeahead::is_possible() {
+        return Err(ReadlineError::Eof);
+    }
+    editor.readline("").inspect_err(|_| typeahead::move_cursor_up())
+}
+
+/// Runs the pending input, whose `BEGIN` is at `start`.
+fn open_transaction(session: &mut Session, input: &mut Input, start: usize) -> After {
+    let before: String = input.pending.drain(..start).collect();
+    if run(session, &before) == After::Ends {
+        return After::Ends;
+    }
+    for statement in each_statement(&input.pending).filter(|text| next(text, false) != Next::Nothing) {
+        match Control::parse(statement) {
+            Ok(Some(Control::Begin(mode))) if session.begin(mode) => {}
+            _ if session.context().transaction.is_some() => drop(session.run(Statement::Sql(statement.into()))),
+            // The statements that follow must not be committed one by one.
+            _ => {
+                session.context().note("statements are collected, and run together at COMMIT; Ctrl-C discards them");
+                input.is_batched = true;
+                return After::Goes(0);
+            }
+        }
+    }
+    input.pending.clear();
+    After::Goes(0)
 }
 
 /// Collects lines until their statements are complete.
@@ -84,6 +141,8 @@ struct Input {
     pending: String,
     /// The last complete input, for `\e`.
     previous: String,
+    /// Whether the pending transaction could not be opened, and is sent whole.
+    is_batched: bool,
 }
 
 impl Input {
@@ -186,6 +245,8 @@ struct Helper {
     options: Vec<String>,
     /// The earlier lines of the statement.
     pending: String,
+    /// Whether the editor gives up unless a line is already waiting.
+    only_typeahead: bool,
 }
 
 impl rustyline::Helper for Helper {}
@@ -209,6 +270,10 @@ impl Hinter for Helper {
     type Hint = Missing;
 
     fn hint(&self, line: &str, _: usize, _: &rustyline::Context<'_>) -> Option<Missing> {
+        // This is the only callback that runs in raw mode before each key.
+        if self.only_typeahead && typeahead::set_read_timeout(line.is_empty()).is_ok() {
+            return None;
+        }
         // Only on an empty line, so that it does not disturb typing.
         line.is_empty().then(|| missing_end(&self.pending)).flatten().map(Missing)
     }
@@ -293,7 +358,8 @@ mod tests {
     use super::*;
 
     fn offered(statement: &str) -> Vec<String> {
-        let helper = Helper { options: vec!["--endpoints=127.0.0.1:1".into()], pending: String::new() };
+        let helper =
+            Helper { options: vec!["--endpoints=127.0.0.1:1".into()], pending: String::new(), only_typeahead: false };
         helper.offers(last_statement(statement)).into_iter().map(|pair| pair.replacement).collect()
     }
 

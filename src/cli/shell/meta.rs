@@ -13,6 +13,8 @@ use ddb_model::nearest;
 /// How deeply files may include each other.
 const MAX_INCLUDE_DEPTH: usize = 16;
 
+const END_TRANSACTION: &str = "end it first with COMMIT; or ROLLBACK;";
+
 /// The commands and their descriptions.
 pub(super) const WORDS: [(&str, &str); 11] = [
     ("\\q", "leave; so do exit, quit and Ctrl-D"),
@@ -35,11 +37,21 @@ impl Session {
         match words.as_slice() {
             ["q" | ".quit" | ".exit"] => After::Ends,
             ["?" | ".help"] => self.say(&help()),
-            ["d" | "dt"] => self.words(vec!["table".into(), "list".into()]),
-            ["d" | "d+", table] => self.words(vec!["table".into(), "show".into(), (*table).into()]),
-            [".tables"] => self.finish(self.wait(catalog::show_names(&self.context()))),
-            [".schema", name @ ..] if name.len() < 2 => {
-                self.finish(self.wait(catalog::show_schema(name.first().copied(), &self.context())))
+            ["d" | "dt"] => self.describe(|session| session.words(vec!["table".into(), "list".into()])),
+            ["d" | "d+", table] => {
+                self.describe(|session| session.words(vec!["table".into(), "show".into(), (*table).into()]))
+            }
+            [".tables"] => {
+                self.describe(|session| session.finish(session.wait(catalog::show_names(&session.context()))))
+            }
+            [".schema", name @ ..] if name.len() < 2 => self.describe(|session| {
+                session.finish(session.wait(catalog::show_schema(name.first().copied(), &session.context())))
+            }),
+            ["i" | "include" | ".read", ..] if self.owned.is_some() => {
+                self.refuse(usage("a file cannot run within a transaction", END_TRANSACTION))
+            }
+            ["set", "endpoints" | "local" | "context" | "config" | "token-file", _, ..] if self.owned.is_some() => {
+                self.refuse(usage("the cluster and login cannot change within a transaction", END_TRANSACTION))
             }
             ["i" | "include" | ".read", file] => self.include(file),
             ["i" | "include" | ".read", ..] => self.refuse(usage("one file is required", "write: \\i FILE")),
@@ -130,6 +142,7 @@ fn help() -> String {
     let usable = shown.filter(|command| !matches!(command.get_name(), "serve" | "demo" | "shell" | "lock"));
     lines.extend(usable.map(|command| format!("  {:<12} {}", command.get_name(), about(command))));
     lines.push("A query (SELECT …) ends with a semicolon and may have many lines.".into());
+    lines.push("BEGIN; opens a transaction, and COMMIT; or ROLLBACK; ends it.".into());
     lines.push("Of the shell:".into());
     lines.extend(WORDS.iter().map(|(word, about)| format!("  {word:<12} {about}")));
     lines.join("\n") + "\n"

@@ -3,7 +3,7 @@
 //! `statement` splits the input into statements. `session` runs a statement and keeps the options, connections and
 //! timing. `meta` has the shell's own commands, `prompt` shows the leader, `editor` is the interactive input with
 //! history and completion, and `script` runs a file, a pipe or `-c`. `catalog` lists tables and their SQL, and
-//! `external_editor` is `\e`.
+//! `external_editor` is `\e`. `transaction` has `BEGIN;` at the prompt, and `typeahead` tells it from a pasted one.
 //!
 //! A failed statement never ends an interactive session. A script ends at its first failure, unless it is told to
 //! continue.
@@ -17,6 +17,8 @@ mod prompt;
 mod script;
 mod session;
 mod statement;
+mod transaction;
+mod typeahead;
 
 pub(crate) use editor::interact;
 pub(crate) use script::{Source, play};

@@ -3,6 +3,7 @@
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
+use super::session::Session;
 use crate::context::{Context, Pool};
 use crate::global::Global;
 use crate::print::escape;
@@ -43,6 +44,13 @@ impl Prompt {
         }
         name + &self.text
     }
+}
+
+/// The prompt with the state of the session's transaction, if it has one.
+pub(super) fn with_transaction(prompt: String, session: &Session) -> String {
+    let Some(transaction) = session.context().transaction else { return prompt };
+    let state = if transaction.is_lost() { "transaction lost" } else { "transaction" };
+    format!("{} {state}> ", prompt.trim_end_matches("> "))
 }
 
 fn answer(asked: &Receiver<Global>, tell: &Sender<String>) {

@@ -1,5 +1,6 @@
 //! A shell session: the options of its statements, its connections, and running a statement.
 
+use std::rc::Rc;
 use std::time::Instant;
 
 use tokio::runtime::Runtime;
@@ -13,8 +14,9 @@ use crate::output;
 use crate::run::{ask, local, report_usage_error};
 use crate::session_options::Options;
 use crate::signals::Interrupts;
+use crate::transaction::{OwnedTransaction, Transaction, check_allowed};
 use ddb_model::{SqlParams, SqlQuery};
-use ddb_sql::Statements;
+use ddb_sql::{Control, Setting, Statements};
 
 /// What happens after a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +37,10 @@ pub(crate) struct Session {
     pub(super) keep_going: bool,
     /// How many files that `\i` has included are running.
     pub(super) include_depth: usize,
+    /// The transaction that `BEGIN;` has opened.
+    pub(super) owned: Option<OwnedTransaction>,
+    /// The transaction of the `ddb txn` that runs the shell.
+    pub(super) inherited: Option<Rc<Transaction>>,
     /// Whether SQL may drop tables and change all of their rows without asking.
     yes: bool,
     /// Whether SQL accepts REFERENCES, which `PRAGMA foreign_keys = OFF` allows.
@@ -62,7 +68,20 @@ impl Session {
         let runtime = crate::runtime::for_client(true).map_err(CliError::Runtime)?;
         let options = Options::of(global);
         let (timing, keep_going, include_depth, references, pool) = Default::default();
-        Ok(Session { options, timing, keep_going, include_depth, yes, references, pool, runtime, lasting, interrupts })
+        Ok(Session {
+            options,
+            timing,
+            keep_going,
+            include_depth,
+            owned: None,
+            inherited: Transaction::inherited(),
+            yes,
+            references,
+            pool,
+            runtime,
+            lasting,
+            interrupts,
+        })
     }
 
     /// Runs a statement and prints its result.
@@ -71,7 +90,11 @@ impl Session {
         let after = match statement {
             Statement::Meta(words) => return self.meta(&words),
             Statement::Command(words) => self.words(words),
-            Statement::Sql(query) => After::Goes(self.sql(query)),
+            Statement::Sql(query) => {
+                let control = Control::parse(&query).ok().flatten();
+                let after = control.as_ref().and_then(|control| self.control(control));
+                after.unwrap_or_else(|| After::Goes(self.sql(query, control.as_ref())))
+            }
         };
         if self.timing && matches!(after, After::Goes(_)) {
             output::remark(&format!("Time: {:.1} ms\n", began.elapsed().as_secs_f64() * 1e3));
@@ -80,16 +103,27 @@ impl Session {
     }
 
     /// Runs SQL. Each statement is a request of its own, but `PRAGMA foreign_keys` holds for all that follow.
-    fn sql(&mut self, query: String) -> u8 {
+    fn sql(&mut self, query: String, control: Option<&Control>) -> u8 {
+        let in_transaction = self.owned.is_some() || self.inherited.is_some();
+        let defers_keys = in_transaction && matches!(control, Some(Control::Pragma(Setting::DeferForeignKeys, _)));
         let word = first_word(&query);
         let sets_foreign_keys = || query.contains(['=', '(']) && query.to_ascii_lowercase().contains("foreign_keys");
-        if ["pragma", "set"].contains(&word.as_str()) && sets_foreign_keys() {
+        if ["pragma", "set"].contains(&word.as_str()) && sets_foreign_keys() && !defers_keys {
+            if self.owned.is_some() {
+                self.context().warn("PRAGMA foreign_keys has no effect within a transaction; set it before BEGIN;");
+                return exit::DONE;
+            }
             let text = format!("{query}\n; CREATE TABLE t (a REFERENCES t)");
             self.references = Statements::parse(&SqlQuery { text, params: SqlParams::Listed(Vec::new()) }).is_ok();
             return exit::DONE;
         }
         let declares = ["create", "alter", "begin", "start"].contains(&word.as_str());
-        let query = if self.references && declares { format!("PRAGMA foreign_keys = OFF; {query}") } else { query };
+        let writes_in_transaction = in_transaction && control.is_none() && !Control::is_select(&query);
+        let query = if self.references && (declares || writes_in_transaction) {
+            format!("PRAGMA foreign_keys = OFF; {query}")
+        } else {
+            query
+        };
         let words = ["sql", "--write"].into_iter().chain(self.yes.then_some("--yes")).chain(["--", &query]);
         self.command(&words.map(String::from).collect::<Vec<_>>())
     }
@@ -126,8 +160,11 @@ impl Session {
             Ok(cli) => cli,
             Err(error) => return (report_usage_error(&error, &words, None), false),
         };
-        let mut context = Context::new(&cli.global).sharing(self.pool.clone(), self.lasting);
+        let mut context = self.context_with(&cli.global);
         context.in_script = self.interrupts.is_none();
+        if let Err(error) = check_allowed(&cli.command, &context) {
+            return (self.exit_code(Err(error), &context), false);
+        }
         let result = match cli.command {
             Command::Client(command) => self.wait(ask(command, &context)),
             Command::Shell(_) => Err(usage("this is the shell already", "leave it with \\q")),
@@ -140,22 +177,25 @@ impl Session {
             _ => local(cli, &context),
         };
         let login_ended = matches!(&result, Err(error) if error.wants_login()) && context.has_stored_login();
-        (self.exit_code(result, &context), login_ended)
+        (self.exit_code(result, &context), login_ended && context.transaction.is_none())
     }
 
     /// Waits for a statement unless it is interrupted.
-    pub(super) fn wait(&self, statement: impl Future<Output = Result<(), CliError>>) -> Result<(), CliError> {
+    pub(super) fn wait<T>(&self, statement: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
         let Some(interrupts) = &self.interrupts else { return self.runtime.block_on(statement) };
         let _running = interrupts.begin();
         self.runtime.block_on(async {
             tokio::select! {
-                result = statement => result,
-                () = interrupts.heard() => {
-                    output::remark("\n");
-                    let message = "interrupted; the request may still take effect".into();
-                    Err(CliError::Result { exit: exit::INTERRUPTED, message })
-                }
-            }
+                            result = statement => result,
+                            () = interrupts.heard() => {
+                                output::remark("\n");
+                                let message = match &self.owned {
+            Some(owner) if owner.transaction.is_lost() => "interrupted; the transaction is lost".into(),
+            _ => "interrupted; the request may still take effect".into(),
+            };
+                                Err(CliError::Result { exit: exit::INTERRUPTED, message })
+                            }
+                        }
         })
     }
 
@@ -181,6 +221,17 @@ impl Session {
 
     /// The context of a statement without its own options.
     pub(super) fn context(&self) -> Context {
-        Context::new(self.options.global()).sharing(self.pool.clone(), self.lasting)
+        self.context_with(self.options.global())
+    }
+
+    fn context_with(&self, global: &Global) -> Context {
+        let mut context = Context::new(global).sharing(self.pool.clone(), self.lasting);
+        context.transaction = self.owned.as_ref().map(|owner| &owner.transaction).or(self.inherited.as_ref()).cloned();
+        context
+    }
+
+    /// Whether statements come from a person, and not from a script.
+    pub(super) fn is_at_prompt(&self) -> bool {
+        self.interrupts.is_some() && self.include_depth == 0
     }
 }

@@ -6,17 +6,29 @@ use std::str::CharIndices;
 use crate::args::grammar;
 use crate::complete::split;
 use crate::pasted::{is_curly, is_no_break};
-use ddb_sql::{Unterminated, find_semicolon};
+use ddb_sql::{Control, Unterminated, find_semicolon};
 
 /// The words that SQL begins with; no command is called like one of them.
-const SQL: [&str; 10] =
-    ["select", "with", "values", "explain", "create", "alter", "drop", "replace", "begin", "pragma"];
+const SQL: [&str; 12] = [
+    "select",
+    "with",
+    "values",
+    "explain",
+    "create",
+    "alter",
+    "drop",
+    "replace",
+    "begin",
+    "pragma",
+    "savepoint",
+    "release",
+];
 
 /// The words that SQL and commands begin with. Commands are lower-case.
 const SHARED: [&str; 3] = ["insert", "update", "delete"];
 
 /// Why a transaction is incomplete.
-pub(super) const NO_COMMIT: &str = "a transaction ends with COMMIT;";
+const NO_COMMIT: &str = "a transaction ends with COMMIT;";
 
 /// Why SQL is incomplete that has neither a semicolon nor an open quote.
 const NO_SEMICOLON: &str = "a query ends with ;";
@@ -92,12 +104,8 @@ pub(super) fn next_after(text: &str, all: bool, progress: &mut Progress) -> Next
 
 /// The start of a command on the last line of an open transaction, where it would swallow the COMMIT that follows.
 pub(super) fn command_in_transaction(text: &str) -> Option<usize> {
-    let (mut start, mut progress) = (0, Progress::default());
-    while let Next::Whole { rest, .. } = next_after(&text[start..], false, &mut progress) {
-        start += rest;
-    }
-    start += skip_blanks(&text[start..]) + progress.last;
-    let line = text[start..].trim_start();
+    let (start, progress) = incomplete_statement(text);
+    let line = text[start + progress.last..].trim_start();
     let first =
         line.split_whitespace().next().filter(|_| progress.last > 0 && !line.contains('\n') && !is_sql(line))?;
     let is_command = match first {
@@ -154,7 +162,7 @@ pub(super) fn is_sql(text: &str) -> bool {
                 || sets(3) && !third.starts_with('-')
                 || sets(4) && (second == "or" || third == "as")
         }
-        first => SQL.contains(&first),
+        first => SQL.contains(&first) || ENDS.contains(&first),
     }
 }
 
@@ -249,13 +257,34 @@ fn sql(body: &str, all: bool, progress: &mut Progress) -> Read {
     loop {
         let is_last = !begins || ENDS.contains(&first_word(&body[progress.last..]).as_str());
         match semicolon(body, progress) {
-            Ok(end) if is_last => return whole(&body[..end], end + 1),
+            Ok(end) if is_last && !(begins && is_rollback_to(&body[progress.last..end])) => {
+                return whole(&body[..end], end + 1);
+            }
             Ok(end) => *progress = Progress { last: end + 1, at: end + 1 },
             Err(NO_SEMICOLON) if all => return whole(body, body.len()),
             Err(_) if progress.last > 0 => return (Err(NO_COMMIT), body.len()),
             Err(why) => return (Err(why), body.len()),
         }
     }
+}
+
+fn is_rollback_to(statement: &str) -> bool {
+    matches!(Control::parse(statement), Ok(Some(Control::RollbackTo(_))))
+}
+
+/// The start of a transaction at the end of `text` that has only complete statements, but no COMMIT.
+pub(super) fn unfinished_transaction(text: &str) -> Option<usize> {
+    let (start, progress) = incomplete_statement(text);
+    (progress.last > 0 && next(&text[start + progress.last..], false) == Next::Nothing).then_some(start)
+}
+
+/// The start of what follows the complete statements of `text`, and how much of that was read.
+fn incomplete_statement(text: &str) -> (usize, Progress) {
+    let (mut start, mut progress) = (0, Progress::default());
+    while let Next::Whole { rest, .. } = next_after(&text[start..], false, &mut progress) {
+        start += rest;
+    }
+    (start + skip_blanks(&text[start..]), progress)
 }
 
 /// The first word of SQL after spaces and comments, in lower case.
