@@ -11,7 +11,7 @@
 //! `divergence.rs`, `far.rs`, `full.rs`, `left_out.rs`, `members.rs`, `partial.rs`.
 //! `mixed.rs` gives the mixed workload a cluster of its own, and `replay.rs` applies its log in other batches.
 //! `shards.rs` moves tables between three shards under faults, with the clients of `shard_clients.rs`; `shard_races.rs`
-//! and `shard_recovery.rs` have its scenarios.
+//! and `shard_recovery.rs` have its scenarios. `transactions/` has those of open transactions.
 //!
 //! `make sim` runs as many seeds as are asked for; SEED=… runs one, SIM_LOG=debug shows its nodes' logs.
 
@@ -64,6 +64,7 @@ mod shard_retries;
 mod shard_rollbacks;
 mod shards;
 mod subprocess;
+mod transactions;
 mod upgrades;
 #[path = "../workload/mod.rs"]
 mod workload;

@@ -22,6 +22,7 @@ use crate::mistakes::{DiskCopies, Fault, Mistake};
 use crate::replay;
 use crate::run::{TICK, act};
 use crate::scene::{Scene, play_seed};
+use crate::workload::hrana::PIPELINE;
 use crate::workload::{Checked, Options, Release, Request, Response, Transport, Workload};
 use crate::world::{Shared, name};
 
@@ -38,11 +39,17 @@ impl Transport for Network {
     }
 
     async fn send(&self, node: u64, request: &Request) -> Result<Response, bool> {
-        let Request { method, path, headers, body } = request;
-        match Http::default().fetch(node, Duration::from_millis(900), (method, path), headers, body.clone()).await {
-            Ok((status, _, body)) => Ok(Response::new(status.as_u16(), body)),
-            Err(reply) => Err(!matches!(reply, Reply::NotSent)),
-        }
+        // A driver cannot retry, so it waits until an idle holder has given up the lock.
+        send_within(Duration::from_millis(if request.path == PIPELINE { 4_000 } else { 900 }), node, request).await
+    }
+}
+
+/// One attempt; the error says whether the request may have arrived.
+pub(crate) async fn send_within(time: Duration, node: u64, request: &Request) -> Result<Response, bool> {
+    let Request { method, path, headers, body } = request;
+    match Http::default().fetch(node, time, (method, path), headers, body.clone()).await {
+        Ok((status, _, body)) => Ok(Response::new(status.as_u16(), body)),
+        Err(reply) => Err(!matches!(reply, Reply::NotSent)),
     }
 }
 

@@ -63,6 +63,11 @@ fn is_of_backups(mutant: Mutant) -> bool {
     (Mutant::BackupUnasked as usize..=Mutant::KeysKept as usize).contains(&(mutant as usize))
 }
 
+/// Whether it breaks a guarantee of open transactions.
+fn is_of_transactions(mutant: Mutant) -> bool {
+    (Mutant::LostStatementRunsAlone as usize..=Mutant::CommitNotFenced as usize).contains(&(mutant as usize))
+}
+
 /// Whether this seed can reveal it.
 fn may_show(mutant: Mutant, seed: u64) -> bool {
     if is_of_upgrades(mutant) {
@@ -107,6 +112,9 @@ fn hunt() {
         crate::shards::a_revocation_waits_for_all_shards();
         crate::shard_recovery::a_recovered_main_goes_on_with_the_newest_catalog();
     }
+    if is_of_transactions(mutant) {
+        crate::transactions::failures::ALL.iter().for_each(|scenario| scenario());
+    }
     SEEDS.store(true, Ordering::Relaxed);
     if matches!(mutant, Mutant::ScriptSharesBatch | Mutant::DefaultNotBackfilled) {
         (1..=3).for_each(|seed| drop(crate::mixed::run(seed)));
@@ -127,6 +135,8 @@ fn hunt() {
                     }
                     if is_of_rollbacks(mutant) {
                         crate::shard_rollbacks::run(seed);
+                    } else if is_of_transactions(mutant) {
+                        crate::transactions::random::run(seed);
                     } else if is_of_shards(mutant) {
                         crate::shards::run(seed);
                     } else if let Some(problem) = run(seed, length).problems.first() {

@@ -12,7 +12,9 @@ use turmoil::Sim;
 use crate::asker::{Asker, Sent, Told};
 use crate::client::Record;
 use crate::http::log_in;
+use crate::mixed::Network;
 use crate::run::act;
+use crate::workload::hrana::Stream;
 
 /// The answers to someone without a right.
 const REFUSED: &[&str] = &["unauthenticated", "forbidden"];
@@ -90,6 +92,8 @@ async fn work(mut asker: Asker, record: &Record) {
         }
         let key = format!("guarded-{number}");
         let wrote = use_right(&mut asker, &token, &key, number, &[]).await;
+        let network = Network(*asker.shared.ids().end());
+        let open = if number % 2 == 1 { open_transaction(&network, &token, number).await } else { None };
         let (method, path, body) = match asker.dice.random_range(0..3) {
             0 => ("PATCH", format!("/v1/users/{user}"), json!({"revoke": ["write:guarded"]})),
             1 => ("DELETE", format!("/v1/users/{user}"), Value::Null),
@@ -101,6 +105,14 @@ async fn work(mut asker: Asker, record: &Record) {
             continue;
         }
         record.note("revoked rights");
+        if let Some(mut stream) = open {
+            record.note("revocations in open transactions");
+            let reads = asker.dice.random() && stream.execute("SELECT * FROM guarded").await.is_ok();
+            if reads || stream.execute("COMMIT").await.is_ok() {
+                asker.shared.problem(stream.report(&format!("the transaction of {user} could go on after {method}")));
+            }
+            stream.roll_back().await;
+        }
         if use_right(&mut asker, &token, &key, number, REFUSED).await {
             let before = if wrote { "had" } else { "had not" };
             asker
@@ -108,6 +120,15 @@ async fn work(mut asker: Asker, record: &Record) {
                 .problem(format!("{user} could go on after {method}; the same write {before} been done before"));
         }
     }
+}
+
+/// A transaction that has written with a user's token, unless a fault has prevented that.
+async fn open_transaction<'a>(network: &'a Network, token: &str, number: u64) -> Option<Stream<'a, Network>> {
+    let mut stream = Stream::new(network, number);
+    stream.token = Some(token.into());
+    stream.execute("BEGIN").await.ok()?;
+    stream.execute(&format!("INSERT INTO guarded (row_id, v) VALUES ('open{number}', 0)")).await.ok()?;
+    Some(stream)
 }
 
 /// Writes and reads through a few nodes with a user's token; returns whether anything was allowed.

@@ -130,6 +130,7 @@ impl Counts {
             ),
             ("revoked rights", extra("revoked rights")),
             ("transactions", extra("transactions")),
+            ("open transactions", extra("open transactions") || self.simulated_secs < 3_000),
             ("backups", extra("backups")),
             ("restores", extra("restores") || self.extra.get("backups") < Some(&20)),
             ("steps of the mixed workload", self.extra.get("steps of the mixed workload") > Some(&50)),
@@ -244,10 +245,14 @@ fn conclude(seed: u64, record: &Record, said: &Said, faults: Faults, simulated_s
 }
 
 pub(crate) fn build(seed: u64, shared: &Rc<Shared>) -> Sim<'static> {
+    build_with_tick(seed, shared, TICK)
+}
+
+pub(crate) fn build_with_tick(seed: u64, shared: &Rc<Shared>, tick: Duration) -> Sim<'static> {
     let mut sim = Builder::new()
         .rng_seed(seed)
         .epoch(std::time::UNIX_EPOCH)
-        .tick_duration(TICK)
+        .tick_duration(tick)
         .simulation_duration(Duration::from_secs(3_600))
         .min_message_latency(TICK)
         .max_message_latency(SLOWEST)

@@ -11,7 +11,7 @@ use turmoil::Sim;
 
 use crate::http::{Http, Reply};
 use crate::log::{Said, listening, panics, watch_panics};
-use crate::run::{act, build, step};
+use crate::run::{TICK, act, build_with_tick, step};
 use crate::world::{Shared, copy, name};
 
 /// The cluster of a scenario.
@@ -28,12 +28,17 @@ pub(crate) fn play(nodes: u64, play: impl FnOnce(&mut Scene)) {
 
 /// As `play`, with this seed.
 pub(crate) fn play_seed(seed: u64, nodes: u64, play: impl FnOnce(&mut Scene)) {
+    play_with_tick(seed, nodes, TICK, play);
+}
+
+/// As `play_seed`, with this resolution of simulated time.
+pub(crate) fn play_with_tick(seed: u64, nodes: u64, tick: Duration, play: impl FnOnce(&mut Scene)) {
     watch_panics(Some(seed));
     ddb::world::simulate(seed);
     let said = Said::default();
     listening(&said, || {
         let shared = Shared::new(nodes, false);
-        let mut scene = Scene { sim: build(seed, &shared), shared: shared.clone(), said: said.clone() };
+        let mut scene = Scene { sim: build_with_tick(seed, &shared, tick), shared: shared.clone(), said: said.clone() };
         play(&mut scene);
         drop(scene);
         assert_eq!(shared.problems.take(), Vec::<String>::new());

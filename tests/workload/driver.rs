@@ -11,6 +11,7 @@ use rand::{Rng as _, SeedableRng as _};
 
 use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope, create_table};
 use super::history::Command;
+use super::open_transaction::OPEN_TRANSACTION;
 use super::table::{EXPIRED, TableState};
 use super::undrop::Removal;
 use super::{Checked, Release, Request, Response, Transport, oracle};
@@ -74,7 +75,7 @@ pub(super) struct Slot {
     pub(super) acknowledged: Vec<Request>,
     pub(super) commands: Vec<Command>,
     pub(super) backup: Option<(Bytes, TableState)>,
-    trace: Vec<String>,
+    pub(super) trace: Vec<String>,
 }
 
 pub(crate) struct Workload<T> {
@@ -164,6 +165,7 @@ impl<T: Transport> Workload<T> {
         }
         if self.options.release == Release::Current {
             names.extend(Removal::ALL.into_iter().filter(|way| way.suits(self.options)).map(Removal::name));
+            names.push(OPEN_TRANSACTION);
         }
         if self.options.is_exclusive {
             names.extend(["full restore", "trimmed history"]);
@@ -199,12 +201,14 @@ impl<T: Transport> Workload<T> {
             29..32 if is_due("full restore") => self.restore_all().await,
             32..35 if is_due("trimmed history") => self.trim_history().await,
             35..39 if release == Release::Current => self.remove_and_undo(&before).await,
+            39..45 if release == Release::Current => self.run_open_transaction(before).await,
             _ => {
-                // Those that have not taken effect yet are three times as likely.
+                // Those that have not taken effect yet are more likely, above all late in a run, which waits for them.
+                let weight = if self.steps > 100 { 20 } else { 2 };
                 let is_refused = |name| self.options.is_hashed && NOT_FOR_HASHED.contains(&name);
                 let missing =
                     || self.kinds().filter(|(name, ..)| !self.counts.contains_key(name) && !is_refused(*name));
-                let kinds: Vec<Kind> = self.kinds().chain(missing()).chain(missing()).collect();
+                let kinds: Vec<Kind> = self.kinds().chain((0..weight).flat_map(|_| missing())).collect();
                 let kind = *kinds.choose(&mut self.rng).unwrap();
                 let operation = self.generate(kind, &before);
                 self.write(kind.0, kind.2, operation).await
@@ -225,8 +229,17 @@ impl<T: Transport> Workload<T> {
     }
 
     fn generate(&mut self, (.., generate): Kind, table: &TableState) -> Operation {
+        generate(&mut self.generator(table))
+    }
+
+    pub(super) fn generator<'a>(&'a mut self, table: &'a TableState) -> Generator<'a> {
         self.serial += 1;
-        generate(&mut Generator { rng: &mut self.rng, table, serial: self.serial })
+        Generator { rng: &mut self.rng, table, serial: self.serial }
+    }
+
+    /// Goes on with a new table, because a write to this one may still take effect.
+    pub(super) fn abandon_table(&mut self) {
+        *self.slot() = Slot { name: format!("{}_{}", self.options.prefix, self.serial), ..Slot::default() };
     }
 
     /// Sends requests at the same time, each under a new key.
@@ -254,7 +267,7 @@ impl<T: Transport> Workload<T> {
             }
         }
         if responses.iter().any(|response| response.was_retried && !response.is_ok() && !response.is_settled()) {
-            *self.slot() = Slot { name: format!("{}_{}", self.options.prefix, self.serial), ..Slot::default() };
+            self.abandon_table();
             return Ok(None);
         }
         Ok(Some(responses))

@@ -427,12 +427,12 @@ impl Generator<'_> {
         }
     }
 
-    fn by_id(&mut self) -> String {
+    pub(super) fn by_id(&mut self) -> String {
         let id = self.used_id();
         self.statement(&self.is_row(&id))
     }
 
-    fn by_index(&mut self) -> String {
+    pub(super) fn by_index(&mut self) -> String {
         let (low, group) = (self.below(10), self.below(3));
         match self.below(4) {
             0 => format!("UPDATE {} SET k = k - 1 WHERE k < {low}", self.table.name),

@@ -35,7 +35,7 @@ struct Commit {
     statements: Vec<(&'static str, String, Value)>,
 }
 
-async fn execute(transport: &impl Transport, node: u64, query: &str, key: String) -> Checked<Response> {
+pub(super) async fn execute(transport: &impl Transport, node: u64, query: &str, key: String) -> Checked<Response> {
     let request = Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true}));
     let response = transport.retry(node, &request.header("idempotency-key", key)).await?;
     if response.is_ok() { Ok(response) } else { Err(format!("L9: {query}: {response}")) }
@@ -62,10 +62,18 @@ async fn run_client(transport: &impl Transport, seed: u64, client: u64, rounds: 
     Ok(commits)
 }
 
-fn rows(sqlite: &Connection, query: &str) -> Value {
+/// The rows of a statement whose columns are integers.
+pub(super) fn try_rows(sqlite: &Connection, query: &str) -> rusqlite::Result<Value> {
     let mut statement = sqlite.prepare(query).unwrap();
-    let rows = statement.query_map([], |row| Ok(json!([row.get::<_, i64>(0)?, row.get::<_, i64>(1)?])));
-    rows.unwrap().map(Result::unwrap).collect()
+    let columns = statement.column_count();
+    statement
+        .query_map([], |row| (0..columns).map(|at| row.get::<_, Option<i64>>(at)).collect::<Result<Value, _>>())?
+        .collect()
+}
+
+/// Makes SQLite leave the same gap before a generated id. It never goes back.
+pub(super) fn skip_ids(sqlite: &Connection, table: &str, next: i64) {
+    sqlite.execute("UPDATE sqlite_sequence SET seq = max(seq, ?1 - 1) WHERE name = ?2", (next, table)).unwrap();
 }
 
 /// Runs this many transactions from each of two clients per node, and checks the law.
@@ -78,10 +86,8 @@ pub(crate) async fn check(transport: &impl Transport, seed: u64, rounds: u64) ->
     sqlite.execute_batch(SCHEMA).unwrap();
     for Commit { revision, statements } in commits {
         for (table, statement, actual) in statements {
-            // SQLite leaves the same gaps, but never goes back.
-            let skip = "UPDATE sqlite_sequence SET seq = max(seq, ?1 - 1) WHERE name = ?2";
-            sqlite.execute(skip, (actual[0][0].as_i64().unwrap(), table)).unwrap();
-            let expected = rows(&sqlite, &statement);
+            skip_ids(&sqlite, table, actual[0][0].as_i64().unwrap());
+            let expected = try_rows(&sqlite, &statement).unwrap();
             if actual != expected {
                 return Err(format!("L9: at revision {revision}, {statement} gave {actual}, and in SQLite {expected}"));
             }
@@ -90,7 +96,7 @@ pub(crate) async fn check(transport: &impl Transport, seed: u64, rounds: u64) ->
     for (node, table) in (1..=transport.nodes()).cycle().zip(["ledger", "orders", "events"]) {
         let query = format!("SELECT * FROM {table} ORDER BY 1");
         let actual = transport.retry(node, &Request::new("POST", "/v1/sql").json(json!({"query": query}))).await?;
-        if actual.json["rows"] != rows(&sqlite, &query) {
+        if actual.json["rows"] != try_rows(&sqlite, &query).unwrap() {
             return Err(format!("L9: {table} has other rows than in SQLite: {actual}"));
         }
     }

@@ -6,7 +6,7 @@
 //! to L7 of docs/reliability.md (`driver`, `history`). While a node of release 0.2 may
 //! answer, the cases of its faults are left out.
 //!
-//! `ledger` checks L9 with clients of its own.
+//! `ledger` and `serializability` check L9 with clients of their own. Open transactions use a driver's protocol (`hrana`).
 //!
 //! Not here: L1 and L8, which need the log and the power to stop nodes (`sim/replay.rs`, `sim/mixed.rs`).
 
@@ -18,8 +18,11 @@ mod constraints;
 mod driver;
 mod generator;
 mod history;
+pub(crate) mod hrana;
 pub(crate) mod ledger;
+mod open_transaction;
 mod oracle;
+pub(crate) mod serializability;
 mod spellings;
 mod table;
 mod transport;

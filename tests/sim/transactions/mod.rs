@@ -1,0 +1,7 @@
+//! Open transactions over Hrana: law L9 under random faults, and scenarios for their locks, failures and shards.
+
+pub(crate) mod failures;
+mod locks;
+pub(crate) mod random;
+mod scenario;
+mod shards;

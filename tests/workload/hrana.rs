@@ -1,0 +1,142 @@
+//! A driver's connection over Hrana, behind a load balancer that sends each request to a random node.
+
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+use serde_json::{Value, json};
+
+use super::table::{list, text};
+use super::{Checked, Request, Transport};
+
+pub(crate) const PIPELINE: &str = "/v3/pipeline";
+
+pub(crate) const BUSY: &str = "SQLITE_BUSY";
+pub(crate) const CONSTRAINT: &str = "SQLITE_CONSTRAINT";
+pub(crate) const LOST: &str = "TRANSACTION_LOST";
+/// Also the code of a request without an answer.
+pub(crate) const UNKNOWN: &str = "OUTCOME_UNKNOWN";
+
+#[derive(Clone, Debug)]
+pub(crate) struct SqlError {
+    pub(crate) code: String,
+    pub(crate) message: String,
+    /// Whether the whole request failed, and not its statement.
+    is_of_request: bool,
+}
+
+impl SqlError {
+    fn new(error: &Value, is_of_request: bool) -> SqlError {
+        SqlError { code: text(&error["code"]), message: text(&error["message"]), is_of_request }
+    }
+
+    /// Whether faults or other clients can cause it.
+    pub(crate) fn is_transient(&self) -> bool {
+        [BUSY, LOST, UNKNOWN, "SQLITE_FULL"].contains(&&*self.code)
+    }
+}
+
+/// How a transaction has ended, as far as its client knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Committed,
+    RolledBack,
+    Unknown,
+}
+
+pub(crate) struct Stream<'a, T> {
+    transport: &'a T,
+    rng: StdRng,
+    pub(crate) baton: Value,
+    /// The node for all requests, instead of a random one.
+    pub(crate) node: Option<u64>,
+    pub(crate) token: Option<String>,
+    /// The statements so far, with their results.
+    pub(crate) trace: Vec<String>,
+    is_lost: bool,
+}
+
+fn plain_value(value: &Value) -> Value {
+    if value["type"] == "integer" { text(&value["value"]).parse().unwrap() } else { value["value"].clone() }
+}
+
+impl<'a, T: Transport> Stream<'a, T> {
+    pub(crate) fn new(transport: &'a T, seed: u64) -> Stream<'a, T> {
+        let rng = StdRng::seed_from_u64(seed);
+        Stream { transport, rng, baton: Value::Null, node: None, token: None, trace: Vec::new(), is_lost: false }
+    }
+
+    /// Runs a statement at most once, and returns its rows.
+    pub(crate) async fn execute(&mut self, sql: &str) -> Result<Value, SqlError> {
+        let result = self.send(sql).await;
+        self.trace.push(match &result {
+            Ok(rows) => format!("{sql} -> {rows}"),
+            Err(error) => format!("{sql} -> {}: {}", error.code, error.message),
+        });
+        result
+    }
+
+    async fn send(&mut self, sql: &str) -> Result<Value, SqlError> {
+        let body = json!({"baton": self.baton, "requests": [{"type": "execute", "stmt": {"sql": sql}}]});
+        let mut request = Request::new("POST", PIPELINE).json(body);
+        request.headers.extend(self.token.iter().map(|token| ("authorization", format!("Bearer {token}"))));
+        let nodes = self.transport.nodes();
+        let first = self.node.unwrap_or_else(|| self.rng.random_range(1..=nodes));
+        for node in (first..=nodes).chain(1..first) {
+            let response = match self.transport.send(node, &request).await {
+                Ok(response) if response.is_ok() => response.json,
+                Ok(response) => return Err(SqlError::new(&response.json, true)),
+                Err(true) => break,
+                Err(false) => continue,
+            };
+            self.baton = response["baton"].clone();
+            let result = &response["results"][0];
+            if result["type"] != "ok" {
+                return Err(SqlError::new(&result["error"], false));
+            }
+            let rows = list(&result["response"]["result"]["rows"]).iter();
+            return Ok(rows.map(|row| list(row).iter().map(plain_value).collect::<Value>()).collect());
+        }
+        Err(SqlError::new(&json!({"code": UNKNOWN, "message": "no answer"}), true))
+    }
+
+    /// As `execute`, and requires that nothing succeeds once the transaction is lost.
+    pub(crate) async fn execute_checked(&mut self, sql: &str) -> Checked<Result<Value, SqlError>> {
+        let result = self.execute(sql).await;
+        match &result {
+            Ok(_) if self.is_lost => return Err(self.report("L3: a statement of a lost transaction has run")),
+            Err(error) => self.is_lost |= error.code == LOST,
+            Ok(_) => {}
+        }
+        Ok(result)
+    }
+
+    /// Commits, and sends the request again if the outcome is unknown.
+    pub(crate) async fn commit(&mut self) -> Checked<Ending> {
+        let baton = self.baton.clone();
+        Ok(match self.execute_checked("COMMIT").await? {
+            Ok(_) => Ending::Committed,
+            Err(error) if error.code == UNKNOWN => self.repeat_commit(baton).await,
+            Err(error) if error.is_transient() || error.code == CONSTRAINT => self.roll_back().await,
+            Err(_) => return Err(self.report("a commit has an unexpected error")),
+        })
+    }
+
+    /// Sends a commit again, with the baton that it had.
+    pub(crate) async fn repeat_commit(&mut self, baton: Value) -> Ending {
+        self.baton = baton;
+        match self.execute("COMMIT").await {
+            Ok(_) => Ending::Committed,
+            Err(error) if error.code == UNKNOWN || error.is_of_request => Ending::Unknown,
+            Err(_) => Ending::RolledBack,
+        }
+    }
+
+    pub(crate) async fn roll_back(&mut self) -> Ending {
+        // Even if this request is lost, nothing will commit the transaction.
+        let _ = self.execute("ROLLBACK").await;
+        Ending::RolledBack
+    }
+
+    pub(crate) fn report(&self, problem: &str) -> String {
+        format!("{problem}\n  {}", self.trace.join("\n  "))
+    }
+}

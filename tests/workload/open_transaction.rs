@@ -1,0 +1,87 @@
+//! A step that runs an open transaction: a commit has the effect of its successful statements in SQLite, at one revision
+//! (L2), and any other ending changes nothing (L3).
+
+use std::collections::BTreeSet;
+
+use rand::Rng as _;
+
+use super::generator::Generator;
+use super::history::Command;
+use super::hrana::{Ending, Stream, UNKNOWN};
+use super::table::{EXPIRED, TableState};
+use super::{Checked, Transport, Workload, oracle};
+
+pub(super) const OPEN_TRANSACTION: &str = "open transaction";
+
+impl Generator<'_> {
+    /// The statements of a transaction, from its `BEGIN` on.
+    fn open_transaction(&mut self) -> Vec<String> {
+        let (table, begin) = (&self.table.name, self.one_of(["BEGIN", "BEGIN IMMEDIATE"]));
+        let mut statements = vec![begin.into(), self.by_id()];
+        for _ in 0..1 + self.below(3) {
+            let statement = match self.below(6) {
+                0 => format!("ALTER TABLE {table} ADD COLUMN x{} INT DEFAULT 9", self.serial),
+                // It fails after it has changed some rows.
+                1 => format!("UPDATE {table} SET n = iif(g = 2, NULL, n + 1)"),
+                2 | 3 => self.by_index(),
+                _ => self.by_scan(),
+            };
+            match self.one_of([None, None, Some("ROLLBACK TO s"), Some("ROLLBACK TO s"), Some("RELEASE s")]) {
+                Some(end) => statements.extend(["SAVEPOINT s".into(), statement, end.into()]),
+                None => statements.push(statement),
+            }
+        }
+        statements
+    }
+}
+
+/// Returns the ending, and the statements after `BEGIN` that have succeeded.
+async fn run(
+    stream: &mut Stream<'_, impl Transport>,
+    statements: &[String],
+    commits: bool,
+) -> Checked<(Ending, String)> {
+    let mut sql = String::new();
+    if stream.execute(&statements[0]).await.is_err() {
+        return Ok((Ending::RolledBack, sql));
+    }
+    for statement in &statements[1..] {
+        match stream.execute_checked(statement).await? {
+            Ok(_) => sql += &format!("{statement}; "),
+            Err(error) if error.code == UNKNOWN => return Ok((stream.roll_back().await, sql)),
+            Err(_) => {}
+        }
+    }
+    Ok((if commits { stream.commit().await? } else { stream.roll_back().await }, sql))
+}
+
+impl<T: Transport> Workload<T> {
+    pub(super) async fn run_open_transaction(&mut self, before: TableState) -> Checked {
+        let statements = self.generator(&before).open_transaction();
+        let mut stream = Stream::new(&self.transport, self.rng.random());
+        let (ending, sql) = run(&mut stream, &statements, self.rng.random_ratio(5, 6)).await?;
+        self.slots[self.current].trace.push(stream.trace.join("\n      "));
+        if ending == Ending::Unknown {
+            self.abandon_table();
+            return Ok(());
+        }
+        let after = self.observe(0).await?.ok_or("L2: the table is gone")?;
+        if ending == Ending::RolledBack {
+            return TableState::require_same("L3, after a rollback", Some(&before), Some(&after));
+        } else if before.has_expired_rows() {
+            return Ok(());
+        }
+        oracle::check(&before, &sql, &after)?;
+        let written = after.row_revisions.iter().filter(|(id, own)| before.row_revisions.get(*id) != Some(own));
+        let revisions: BTreeSet<u64> = written.map(|(_, revision)| *revision).collect();
+        if revisions.len() > 1 {
+            return Err(format!("L2: a transaction has written at the revisions {revisions:?}"));
+        }
+        let Some(&revision) = revisions.first() else { return Ok(()) };
+        self.count(OPEN_TRANSACTION);
+        if before.columns().len() == after.columns().len() && !sql.contains(EXPIRED) {
+            self.slot().commands.extend(Command::new(revision, before, &after));
+        }
+        Ok(())
+    }
+}
