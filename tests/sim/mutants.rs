@@ -112,7 +112,7 @@ fn hunt() {
         crate::shards::a_revocation_waits_for_all_shards();
         crate::shard_recovery::a_recovered_main_goes_on_with_the_newest_catalog();
     }
-    if is_of_transactions(mutant) {
+    if is_of_transactions(mutant) || matches!(mutant, Mutant::RangeNotChecked) {
         crate::transactions::failures::ALL.iter().for_each(|scenario| scenario());
     }
     SEEDS.store(true, Ordering::Relaxed);

@@ -1,5 +1,6 @@
 //! Transactions that lose their node, their lease or their rights, and commits whose answers are lost.
 
+use ddb::model::Thresholds;
 use ddb::protocol::digest_text;
 use ddb::secrets::{digest_of, new_token};
 use futures::future::join;
@@ -13,10 +14,11 @@ use crate::world::name;
 
 /// The scenarios for the search for mutants.
 #[cfg(debug_assertions)]
-pub(crate) const ALL: [fn(); 3] = [
+pub(crate) const ALL: [fn(); 4] = [
     undone_statements_are_not_committed,
     a_restart_loses_open_transactions_and_no_commit,
     a_holder_without_its_lock_is_lost_if_its_reads_have_changed,
+    large_reads_are_checked_too,
 ];
 
 const COPY: &str = "BEGIN IMMEDIATE; UPDATE b SET n = 1 + (SELECT sum(n) FROM a)";
@@ -83,6 +85,12 @@ fn a_holder_without_its_lock_is_lost_if_its_reads_have_changed() {
         .await;
         assert_eq!(cluster.read("SELECT sum(n) FROM b").await, json!([[0]]));
     });
+}
+
+#[test]
+fn large_reads_are_checked_too() {
+    Thresholds { seen_rows: 1, ..Thresholds::NONE }.install();
+    a_holder_without_its_lock_is_lost_if_its_reads_have_changed();
 }
 
 #[test]
