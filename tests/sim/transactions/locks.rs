@@ -178,3 +178,19 @@ fn a_holder_survives_the_loss_of_the_leader() {
         assert_eq!(cluster.read("SELECT a.n, b.n FROM a JOIN b USING (id)").await, json!([[21, 1], [0, 1]]));
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn uneven_latencies_cause_no_conflict() {
+    scenario(async |cluster| {
+        cluster.cause(|scene| scene.sim.set_max_message_latency(Duration::from_millis(120))).await;
+        let clients = (0..6).map(async |number| {
+            for _ in 0..12 {
+                let mut client = cluster.open(number % 3 + 1, "BEGIN IMMEDIATE; UPDATE a SET n = n + 1").await;
+                client.run("UPDATE b SET n = n + 1; COMMIT; UPDATE a SET n = n + 1").await;
+            }
+        });
+        join_all(clients).await;
+        assert_eq!(cluster.read("SELECT a.n, b.n FROM a JOIN b USING (id)").await, json!([[144, 72], [144, 72]]));
+    });
+}
