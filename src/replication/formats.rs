@@ -31,7 +31,7 @@ use super::log::LogStore;
 use super::members::join::Invitation;
 use super::peer::wire::{FrameReader, ReadIndex, Refusal, Request, Response, encode};
 use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
-use super::write_gate::HoldScope;
+use super::write_gate::{HoldScope, LockOwner, LockRequest, LockState};
 use ddb_disk::{Disk as _, RealDisk};
 use ddb_model::{
     Applied, Cell, Change, Choice, Code, ColumnSpec, ColumnType, Configured, Detail, Effect, Failure, Filter,
@@ -317,8 +317,23 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
         ),
         (
             "protocol-6.txt",
-            vec![Request::Delegate(vec![1, 2].into())],
-            vec![Response::Delegated(Ok(vec![3].into())), Response::Delegated(Err(Refusal::NotLeader(Some(2))))],
+            vec![
+                Request::Delegate(vec![1, 2].into()),
+                Request::Hold(7, HoldStep::Acquire(HoldScope::Snapshot)),
+                Request::Lock(LockRequest {
+                    token: 7,
+                    owner: LockOwner { node: 2, user: Some("sara".into()) },
+                    tables: ["t".to_string()].into(),
+                    wait: std::time::Duration::from_millis(250),
+                }),
+            ],
+            vec![
+                Response::Delegated(Ok(vec![3].into())),
+                Response::Delegated(Err(Refusal::NotLeader(Some(2)))),
+                Response::Locked(LockState::Queued),
+                Response::Locked(LockState::Draining),
+                Response::Locked(LockState::Granted { has_waiters: true }),
+            ],
         ),
     ] {
         let frames: String = requests.iter().map(line).chain(responses.iter().map(line)).collect();

@@ -331,6 +331,12 @@ impl WriteGate {
         state
     }
 
+    pub(super) fn is_any_locked(&self, tables: &[String]) -> bool {
+        self.queue()
+            .first_lock()
+            .is_some_and(|(_, lock)| lock.scope.overlaps(&HoldScope::Tables(tables.iter().cloned().collect())))
+    }
+
     pub(super) fn lock_holder(&self) -> Option<(LockOwner, Duration)> {
         let queue = self.queue();
         let lock = queue.first_lock()?.1.lock.as_ref()?;

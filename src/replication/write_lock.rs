@@ -83,6 +83,22 @@ impl Group {
         write_lock.lease.queue(1, deadline).await.then_some(write_lock)
     }
 
+    /// Whether writes to one of these tables, in lower case, would wait for the write lock.
+    #[doc(hidden)]
+    pub fn is_any_locked(&self, tables: &[String]) -> bool {
+        self.core.write_gate.is_any_locked(tables)
+    }
+
+    /// The term in which this node leads with a quorum, if it does.
+    #[doc(hidden)]
+    pub fn leader_term(&self) -> Option<u64> {
+        let is_serving = self.core.health.borrow().serving() == Some(self.core.disk());
+        is_serving
+            .then(|| self.core.metrics())
+            .filter(|metrics| metrics.state.is_leader())
+            .map(|metrics| metrics.current_term)
+    }
+
     /// The transaction that has the write lock, and for how long it has had it.
     #[doc(hidden)]
     pub fn lock_holder(&self) -> Option<LockHolder> {

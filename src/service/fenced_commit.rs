@@ -23,6 +23,10 @@ pub(crate) fn new_secret() -> u128 {
     u128::from_le_bytes(ddb_world::random_bytes())
 }
 
+pub(crate) fn may_be_committed(failure: Failure) -> Failure {
+    failure.with_consequence("the transaction may have been committed").unknown()
+}
+
 /// Pauses if an election may cure this error before `until`; returns whether to try again.
 pub(crate) async fn wait_for_leader(failure: &Failure, until: Instant) -> bool {
     let retries = failure.code == Code::NoLeader && Instant::now() + RETRY_PAUSE < until;
@@ -98,7 +102,7 @@ impl Session {
                 Ok(applied) => Ok(Some(applied)),
                 Err(failure) if failure.settled => Ok(None),
                 Err(failure) if wait_for_leader(&failure, deadline).await => continue,
-                Err(failure) => Err(failure.with_consequence("the transaction may have been committed").unknown()),
+                Err(failure) => Err(may_be_committed(failure)),
             };
         }
     }

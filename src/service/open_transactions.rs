@@ -53,6 +53,8 @@ pub(crate) struct OpenTransaction {
     pub(crate) lock: Option<WriteLock>,
     /// The tables and views that it has used, and those whose writes can reach them.
     pub(crate) tables: BTreeSet<String>,
+    /// The term in which this node led at the last read from the quorum.
+    pub(crate) leader_term: Option<u64>,
     pub(crate) savepoints: Vec<String>,
     /// Whether its first savepoint has begun it, and so commits it.
     pub(crate) began_with_savepoint: bool,

@@ -215,7 +215,8 @@ impl Session {
         deadline: Instant,
     ) -> Option<Result<Committed, Failure>> {
         let text = runs.text.filter(|text| self.service.behaviors.get(*text) != Some(Behavior::Slow))?;
-        if runs.conflicts >= PIPELINED_RUNS {
+        // Others would build on its writes to the tables that are not locked.
+        if runs.conflicts >= PIPELINED_RUNS || tables.len() > 1 && self.group().is_any_locked(tables) {
             return None;
         }
         runs.locks = None;
@@ -249,6 +250,8 @@ impl Session {
             runs.locks = Some(service.table_locks.lock(tables, deadline).await.ok_or_else(retries_exhausted)?);
         }
         let (scope, mut locks) = (runs.hold_scope(), runs.locks.take());
+        let (group, needs_hold) = (self.group(), scope.is_some());
+        let is_blocked = || group.is_any_locked(tables) || needs_hold && group.lock_holder().is_some();
         let run = async {
             let transaction = self.begin(deadline).await?;
             let prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
@@ -266,16 +269,16 @@ impl Session {
         let result = tokio::select! {
             biased;
             result = run => result,
-            never = self.unlock_behind_transaction(&mut locks) => match never {},
+            never = Self::unlock_if(is_blocked, &mut locks) => match never {},
         };
         runs.locks = locks;
         result
     }
 
     /// A run may wait long for an open transaction, and must not keep others from its remaining tables meanwhile.
-    async fn unlock_behind_transaction(&self, locks: &mut Option<TableGuards>) -> Infallible {
+    async fn unlock_if(is_blocked: impl Fn() -> bool, locks: &mut Option<TableGuards>) -> Infallible {
         while locks.is_some() {
-            locks.take_if(|_| self.group().lock_holder().is_some());
+            locks.take_if(|_| is_blocked());
             sleep(UNLOCK_INTERVAL).await;
         }
         std::future::pending().await

@@ -94,6 +94,7 @@ impl Connection {
             Some(executed) => (executed.revision, executed.results, executed.warnings),
             None => Box::pin(session.execute_for_driver(&query, &statements, deadline)).await?.into_parts(),
         };
+        self.baton.context.key_mode.is_deferred &= !self.is_autocommit();
         let mut result = self.record_write(&statements, results);
         statement.restore_names(&mut result.columns);
         Ok((StatementOutput::Values(result), Some(revision)))

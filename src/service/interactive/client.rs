@@ -12,7 +12,7 @@ use super::messages::{
 };
 use crate::audit_log::AuditLevel;
 use crate::commit::Committed;
-use crate::fenced_commit::new_secret;
+use crate::fenced_commit::{may_be_committed, new_secret, with_leader};
 use crate::open_transactions::lost;
 use crate::session::Session;
 use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode};
@@ -154,9 +154,13 @@ impl Session {
             Err(failure) if matches!(failure.code, Code::TransactionLost | Code::Forbidden) => return Err(failure),
             _ => {}
         }
-        // Only its host knew its shard.
-        let shards = self.service.shards.local().map_or(vec![MAIN], |local| local.map.active().collect());
-        let key = id.commit_key();
+        // Only its host knew its shard, which may be new.
+        let (shards, key) = (&self.service.shards, id.commit_key());
+        if self.is_sharded() {
+            let deadline = Instant::now() + ROLLBACK_TIMEOUT;
+            with_leader(deadline, || shards.refresh(deadline)).await.map_err(may_be_committed)?;
+        }
+        let shards = shards.local().map_or(vec![MAIN], |local| local.map.active().collect());
         let answers = join_all(shards.into_iter().map(|shard| self.fence(shard, &key))).await;
         if let Some(applied) = answers.iter().flatten().flatten().next() {
             return Ok(applied.revision);

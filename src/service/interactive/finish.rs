@@ -59,7 +59,10 @@ impl Turn<'_> {
         if !draft.has_writes() {
             return Ok(draft.snapshot().revision());
         }
-        let output = run_blocking(session, 0, self.deadline, move |_| draft.finish(&latest)).await?;
+        let output = match draft.finishes_quickly() {
+            true => draft.finish(&latest),
+            false => run_blocking(session, 0, self.deadline, move |_| draft.finish(&latest)).await?,
+        };
         let prepared = Prepared::new(output.map_err(|error| sql_failure(error, session.group()))?, false, true)?;
         let commit = prepared.commit_fenced(session, self.id.commit_key(), self.busy_deadline, self.deadline);
         let committed = match &self.open.lock {

@@ -3,7 +3,9 @@
 use tokio::time::{Instant, timeout_at};
 
 use super::locking::busy;
-use super::messages::{CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, wrong_state};
+use super::messages::{
+    CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, outcome_unknown, wrong_state,
+};
 use super::statement::{Placed, Turn};
 use crate::fenced_commit::with_leader;
 use crate::open_transactions::{OpenTransaction, lock, lost};
@@ -46,6 +48,11 @@ impl Session {
     ) -> Result<Reply, Failure> {
         let (transactions, begins) = (&self.service.transactions, matches!(request, Request::Begin { .. }));
         let entry = match transactions.get(id.secret) {
+            // A relay repeats its `Begin`, and the first one may arrive late.
+            Some(_) if begins => return Ok(Reply::Begun(self.service.shards.node_id())),
+            None if begins && self.caller.is_some() && transactions.ending(id.secret).is_some() => {
+                return self.ending_of(id);
+            }
             Some(entry) if entry.owner == self.requester.actor => entry,
             Some(_) => return Err(Failure::new(Code::Forbidden, "the transaction was begun under another login")),
             None if begins => transactions.insert(id.secret, self.requester.actor.clone())?,
@@ -57,7 +64,10 @@ impl Session {
             let Some(node) = relay() else { return Ok(done()) };
             return self.send_to(node, self.transaction_call(id, request, context, deadline)).await;
         }
-        let mut state = timeout_at(deadline, entry.state.lock()).await.map_err(|_| busy())?;
+        let mut state = timeout_at(deadline, entry.state.lock()).await.map_err(|_| match request {
+            Request::Commit => outcome_unknown("the transaction is busy with another request, which may commit it"),
+            _ => busy(),
+        })?;
         let Some(mut open) = state.take() else {
             transactions.abort(id.secret, lost("a request was cancelled"));
             return self.ending_of(id);
@@ -173,6 +183,7 @@ impl Turn<'_> {
     async fn move_to(&mut self, mut shard: ShardId, request: Request) -> Result<Reply, Failure> {
         let shards = &self.session.service.shards;
         if self.id.host != shards.node_id() {
+            self.session.service.transactions.remove(self.id.secret);
             return Err(crate::route::redirect_to(shard));
         }
         self.open.lock = None;
@@ -200,8 +211,6 @@ impl Turn<'_> {
                 return reply;
             };
             shard = ShardId::try_from(*other).unwrap_or(shard);
-            // Otherwise it expires there; it has no lock.
-            let _ = self.relay(node, Request::Rollback).await;
         }
         Err(Failure::new(Code::TableMoved, "the tables are moving to another shard").hint("send the statement again"))
     }

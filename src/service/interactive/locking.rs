@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use futures::future::join;
 use tokio::time::Instant;
 
 use super::statement::Turn;
@@ -117,20 +118,7 @@ impl Turn<'_> {
         locks: bool,
         uses_tables: bool,
     ) -> Result<View, Failure> {
-        let (session, deadline) = (self.session, self.deadline);
-        let has_locked = locks && self.lock_tables(new).await?;
-        // Only the quorum knows of the writes before the lock, and of revoked rights.
-        let latest = match has_locked
-            || uses_tables && (self.open.draft.is_none() || session.group().auth_mode() == AuthMode::On)
-        {
-            true => {
-                with_leader(self.busy_deadline, || {
-                    session.service.read(&session.requester, ReadWant::default(), deadline)
-                })
-                .await?
-            }
-            false => session.group().local().seen_by(&session.requester)?,
-        };
+        let latest = self.lock_and_read(new, locks, uses_tables).await?;
         self.check_not_moved(&latest, self.open.tables.iter().chain(new))?;
         let Some(draft) = &mut self.open.draft else { return self.begin_draft(latest.clone()).map(|()| latest) };
         draft.set_rights(&latest)?;
@@ -157,6 +145,31 @@ impl Turn<'_> {
             _ => Failure::new(Code::Conflict, "database is locked")
                 .hint("what the transaction has read has changed, so run it again; BEGIN IMMEDIATE avoids this"),
         })
+    }
+
+    /// A view with all writes from before the transaction began and before it locked its tables, and with the current rights.
+    async fn lock_and_read(&mut self, new: &BTreeSet<String>, locks: bool, uses_tables: bool) -> Result<View, Failure> {
+        let Turn { session, deadline, busy_deadline, .. } = *self;
+        let group = session.group();
+        let read = || {
+            with_leader(busy_deadline, move || session.service.read(&session.requester, ReadWant::default(), deadline))
+        };
+        let needs_quorum = uses_tables && (self.open.draft.is_none() || group.auth_mode() == AuthMode::On);
+        // A leader that the quorum has confirmed once has applied each write that has ended since, so it need not ask again.
+        let term = (locks && needs_quorum).then(|| group.leader_term()).flatten();
+        let has_locked = if term.is_some() {
+            let (has_locked, confirmed) = join(self.lock_tables(new), Box::pin(read())).await;
+            self.open.leader_term = confirmed.map(|_| term)?;
+            has_locked?
+        } else {
+            locks && self.lock_tables(new).await?
+        };
+        let is_behind = has_locked && self.open.leader_term.is_none_or(|term| Some(term) != group.leader_term());
+        if is_behind || needs_quorum && term.is_none() {
+            read().await
+        } else {
+            group.local().seen_by(&session.requester)
+        }
     }
 
     /// Makes the lock cover its tables and these. False if it did already.

@@ -70,7 +70,7 @@ impl Control {
             |(kind, text): &Token<'_>| (is_word(text, *kind) || *kind == TK_STRING).then(|| unquote(text).into_owned());
         let control = match (verb, without_transaction(&own)) {
             (TK_PRAGMA, _) => return pragma(&own),
-            (TK_BEGIN | TK_ID, rest) => mode(rest).map(Control::Begin),
+            (TK_BEGIN | TK_ID, rest) => mode(rest).or_else(|| mode(&own)).map(Control::Begin),
             (TK_COMMIT | TK_END, [] | [(TK_ID, _)]) if own.len() != 1 || own[0].0 == TK_TRANSACTION => {
                 Some(Control::Commit)
             }
@@ -161,6 +161,7 @@ mod tests {
         for (text, expected) in [
             ("begin", Some(Control::Begin(TransactionMode::Deferred))),
             ("/* a */ BEGIN EXCLUSIVE TRANSACTION t;;", Some(Control::Begin(TransactionMode::Immediate))),
+            ("BEGIN TRANSACTION t", Some(Control::Begin(TransactionMode::Deferred))),
             ("BEGIN TRANSACTION READONLY", Some(Control::Begin(TransactionMode::ReadOnly))),
             ("END TRANSACTION; -- done", Some(Control::Commit)),
             ("ROLLBACK TRANSACTION TO SAVEPOINT \"a b\"", Some(Control::RollbackTo("a b".into()))),

@@ -39,6 +39,7 @@ pub(crate) fn constant(kind: ColumnType, value: Value) -> Cell {
     let exact = Cell::Exact;
     match (kind, value) {
         (ColumnType::Bool, Value::Int(number @ (0 | 1))) => exact(Value::Bool(number == 1)),
+        (ColumnType::Bool, Value::Float(number @ (0.0 | 1.0))) => exact(Value::Bool(number != 0.0)),
         (ColumnType::Int, Value::Float(number)) if number.trunc() == number && number.abs() < 2f64.powi(63) => {
             exact(Value::Int(number as i64))
         }
@@ -81,6 +82,7 @@ mod tests {
         for (kind, given, wanted) in [
             (ColumnType::Bool, Value::Int(1), Some(Value::Bool(true))),
             (ColumnType::Bool, Value::Int(2), None),
+            (ColumnType::Bool, Value::Float(1.0), Some(Value::Bool(true))),
             (ColumnType::Bool, text("false"), Some(Value::Bool(false))),
             (ColumnType::Int, Value::Float(3.0), Some(Value::Int(3))),
             (ColumnType::Int, Value::Float(3.5), None),

@@ -15,7 +15,9 @@ use crate::cancellation::QueryCancellation;
 use crate::error::SqlError;
 use ddb_model::{Code, Failure, Need, Reason, Refusal, Script, SqlResult, TableRight};
 use ddb_mutants::{Mutant, on};
-use ddb_store::{Draft, DraftMark, StoreError, View};
+use ddb_store::{Draft, DraftMark, StoreError, View, try_nonblocking};
+
+const SMALL_BYTES: usize = 16 << 10;
 
 struct Savepoint {
     draft: DraftMark,
@@ -201,6 +203,13 @@ impl InteractiveTransaction {
     pub fn check_keys(&mut self) -> Result<(), SqlError> {
         let checked = self.inner.workspace.draft.check_deferred_keys()?;
         Ok(checked.map_err(|refusal| Failure::from(Refusal::from(refusal.reason().clone())))?)
+    }
+
+    /// Whether `finish` is quick, and finds all that it reads in memory.
+    pub fn finishes_quickly(&self) -> bool {
+        let Transaction { view, workspace, .. } = &self.inner;
+        self.bytes() <= SMALL_BYTES
+            && try_nonblocking(|| workspace.read_set.filtered(|_| true).seen(view).is_ok()) == Some(true)
     }
 
     /// Ends it with the script that commits it, after `check_keys`.

@@ -125,7 +125,7 @@ fn unknown(statement: &Stmt<'_>) -> Failure {
         }
         Stmt::CreateVirtualTable { .. } => ("virtual tables", "create a table, and look into texts with LIKE"),
         Stmt::Savepoint(_) | Stmt::Release(_) | Stmt::Rollback { .. } => {
-            ("savepoints", "all statements of a request are one transaction: send them apart")
+            ("savepoints within one request", "send each statement alone, in ddb txn -- COMMAND or through a driver")
         }
         Stmt::Pragma(..) => (
             "PRAGMAs but foreign_keys, defer_foreign_keys and foreign_key_check",

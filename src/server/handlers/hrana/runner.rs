@@ -63,7 +63,7 @@ impl Runner {
             texts.iter().filter_map(|sql| if let Sql::Stored(id) = sql { Some(*id) } else { None }).collect();
         let mut connection = session.resume_connection(baton, wanted).await?;
         connection.may_commit =
-            connection.is_detached() && texts.iter().any(|sql| matches!(sql, Sql::Text(text) if may_commit(text)));
+            connection.is_detached() && texts.iter().any(|sql| !matches!(sql, Sql::Text(text) if !may_commit(text)));
         Ok(Runner { connection, out: Vec::with_capacity(1 << 10), chunks: None, statements: 0 })
     }
 
