@@ -75,7 +75,7 @@ it was hashed or a disk has run short of space.
 
 Examples:
   ddb table drop students
-  ddb table drop students --purge
+  ddb table drop students --purge --yes
   ddb table drop students --yes --if-exists";
 
 /// The timeout for counting the sizes of tables, unless one is given.
