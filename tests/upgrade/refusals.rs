@@ -65,7 +65,11 @@ impl Refusals {
         let (method, path, body, _) = &self.writes[at];
         eventually(&format!("node {node} answers {method} {path}"), async || {
             let headers = [("idempotency-key", key)];
-            let answer = cluster.send(node, method, path, &headers, Some(body.clone())).await.ok()?;
+            let mut answer = cluster.send(node, method, path, &headers, Some(body.clone())).await.ok()?;
+            // Earlier releases lack this field.
+            if let Some(error) = answer.json.get_mut("error").and_then(Value::as_object_mut) {
+                error.remove("settled");
+            }
             (!matches!(answer.status, 429 | 500..)).then_some(answer)
         })
         .await

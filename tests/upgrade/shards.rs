@@ -34,8 +34,8 @@ async fn shards_upgrade_one_by_one_and_serve_the_old_client() {
             shard.spawn(shard.nodes[0].id);
             shard.leader().await;
         }
-        shards[0].type_in(&format!("shard add 1 {}", shards[1].endpoints()), 0);
-        shards[0].type_in("table create t id:int --shards 0,1", 0);
+        shards[0].type_in(&format!("shard add 1 {} --timeout 60s", shards[1].endpoints()), 0);
+        shards[0].type_in("table create t id:int --shards 0,1 --timeout 60s", 0);
         for index in order {
             let (id, shard) = (shards[index].nodes[0].id, &mut shards[index]);
             shard.terminate(id);
