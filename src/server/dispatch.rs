@@ -19,6 +19,7 @@ use super::authorization_header::credentials_for;
 use super::body;
 use super::body::Received;
 use super::connection::listen::ConnectionInfo;
+use super::find_route::{Found, find};
 use super::forward::{self, Forwarded};
 use super::guarded_body::until_revoked;
 use super::handlers::{
@@ -27,7 +28,7 @@ use super::handlers::{
 };
 use super::params::Params;
 use super::request::{RequestContext, check_headers, host, is_encoded};
-use super::routes::{BodyKind, Endpoint, Found, Route, find};
+use super::routes::{BodyKind, Endpoint, Route};
 use super::shard_dispatch::route_upload;
 use super::{Limits, assets, openapi, reply};
 use ddb_model::{Code, Failure, PutMode, check_name, check_row_id, excerpt, normalize_name};

@@ -18,6 +18,7 @@ mod cluster_id;
 mod connection;
 mod dispatch;
 mod etags;
+mod find_route;
 mod forward;
 mod guarded_body;
 mod handlers;
