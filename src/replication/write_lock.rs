@@ -64,6 +64,8 @@ struct Lease {
 #[derive(Default)]
 struct Status {
     is_held: bool,
+    /// Whether all nodes have granted it. Until then, the release of the previous holder may still be on its way to some.
+    is_established: bool,
     /// In lower case.
     tables: BTreeSet<String>,
     has_waiters: bool,
@@ -127,7 +129,7 @@ impl WriteLock {
     /// Holds back writes to these tables as well, and waits for those in flight. False if it was lost, or at the deadline.
     pub async fn extend(&self, tables: impl Iterator<Item = &String>, deadline: Instant) -> bool {
         let lease = &self.lease;
-        let is_established = !lock(&lease.status).tables.is_empty();
+        let is_established = lock(&lease.status).is_established;
         lock(&lease.status).tables.extend(tables.map(|name| name.to_lowercase()));
         loop {
             let states = lease.ask_all(INTERVAL).await;
@@ -141,7 +143,8 @@ impl WriteLock {
                 }
                 lock(&lease.status).tables = tables;
             } else if !states.contains(&LockState::Draining) {
-                lock(&lease.status).is_held = true;
+                let mut status = lock(&lease.status);
+                (status.is_held, status.is_established) = (true, true);
                 return true;
             }
             if Instant::now() >= deadline {
@@ -215,11 +218,12 @@ impl Lease {
     }
 
     async fn renew(&self) {
-        if lock(&self.status).is_held {
+        let Status { is_held, is_established, .. } = *lock(&self.status);
+        if is_held {
             let states = self.ask_all(Duration::ZERO).await;
             let mut status = lock(&self.status);
             status.has_waiters = states.contains(&LockState::Granted { has_waiters: true });
-            status.is_held &= !is_outvoted(&states);
+            status.is_held &= !(is_established && is_outvoted(&states));
         }
     }
 
