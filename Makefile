@@ -77,7 +77,7 @@ sim:
 # The mixed workload with its laws on a simulated cluster: SEED=7 repeats one run, SEEDS=200 runs many.
 workload:
 	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) \
-		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact mixed::seeds --nocapture
+		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact mixed::seeds transactions::random::seeds --nocapture
 
 # Tables that move between simulated shards under faults: SEED=7 repeats one run, SEEDS=200 runs many.
 shards:
