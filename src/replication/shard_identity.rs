@@ -19,6 +19,13 @@ impl Group {
         self.core.network.book().cluster()
     }
 
+    /// The address of a member.
+    #[doc(hidden)]
+    pub fn address_of(&self, node: u64) -> Option<String> {
+        let book = self.core.network.book();
+        book.address(*book.nodes().get(&node)?)
+    }
+
     /// The id and the members of this group; `None` until it is formed.
     #[doc(hidden)]
     pub fn shard_nodes(&self) -> Option<ShardNodes> {

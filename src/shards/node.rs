@@ -198,6 +198,8 @@ impl Shards {
         let own = &self.group.config().cluster;
         // A group that waits to be added has no data, and only tells who it is.
         let is_known = Some(group.trim_start_matches(WITHIN_GROUP)) == self.group.random_id().as_deref()
+            // A new cluster serves requests before it has an id.
+|| group.strip_prefix(WITHIN_GROUP).is_some_and(|id| self.local().is_none() && (id.is_empty() || self.group.random_id().is_none()))
             || group == UNKNOWN_GROUP && self.id() != MAIN
             || self.local().is_some_and(|local| local.former_ids.contains(group));
         if !has_key && self.group.peers_need_key() {

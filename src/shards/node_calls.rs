@@ -28,14 +28,17 @@ impl Shards {
     /// # Errors
     /// That of the call; `no_leader` or `timeout` without a reply.
     pub async fn call_member<C: Call>(&self, id: NodeId, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
-        let (nodes, prefix) = match id.shard == self.id() {
-            true => (self.group.shard_nodes(), WITHIN_GROUP),
-            false => (self.added()?.map.shards.get(&id.shard).map(|shard| shard.nodes.clone()), ""),
-        };
-        let node = nodes.and_then(|mut nodes| {
-            let address = nodes.addresses.remove(&id.node)?;
-            Some(Node { shard: id.shard, group: format!("{prefix}{}", nodes.cluster), address })
-        });
+        let found =
+            match id.shard == self.id() {
+                true => self
+                    .group
+                    .address_of(id.node)
+                    .zip(Some(format!("{WITHIN_GROUP}{}", self.group.random_id().unwrap_or_default()))),
+                false => self.added()?.map.shards.get(&id.shard).and_then(|shard| {
+                    Some((shard.nodes.addresses.get(&id.node)?.clone(), shard.nodes.cluster.clone()))
+                }),
+            };
+        let node = found.map(|(address, group)| Node { shard: id.shard, group, address });
         let node = node.ok_or_else(|| Failure::new(Code::NoLeader, format!("node {} is not a member", id.node)))?;
         self.call_node(&node, call, deadline).await
     }

@@ -59,7 +59,10 @@ async fn pasted_transaction_fails_as_a_whole() {
     let text = "BEGIN;\rINSERT INTO t (id) VALUES (1);\rINSERT INTO t (id) VALUES (1);\rCOMMIT;";
     for (term, keys) in [("xterm", text), ("xterm", &format!("\x1b[200~{text}\x1b[201~")), ("dumb", text)] {
         let Some(mut shell) = start_shell(&cluster, term) else { return };
-        enter(&mut shell, &[(keys, "statements[1]"), ("COMMIT;", "no transaction is open"), ("BEGIN;", " transaction")]);
+        enter(
+            &mut shell,
+            &[(keys, "statements[1]"), ("COMMIT;", "no transaction is open"), ("BEGIN;", " transaction")],
+        );
     }
     stderr_of(&cluster, "ddb shell -k -c 'BEGIN; SAVEPOINT a; ROLLBACK TO a; INSERT INTO t (id) VALUES (1); END;'", 2);
     assert_eq!(stdout_of(&cluster, IDS), "");

@@ -49,8 +49,6 @@ pub(super) fn run_in(scene: &mut Scene, steps: impl AsyncFnOnce(&Cluster) + 'sta
     scene.sim.set_max_message_latency(TICK * 2);
     scene.sim.client("scenario", async move {
         cluster.write(SCHEMA).await;
-        // A new cluster still has to agree on its id.
-        pass(200).await;
         steps(&cluster).await;
         Ok(())
     });
