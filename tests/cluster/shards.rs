@@ -363,3 +363,17 @@ fn a_cursor_from_a_longer_history_is_a_conflict() {
         fails 5 ddb watch t --cursor c --no-follow
     "#);
 }
+
+#[test]
+fn open_transaction_stays_in_its_shard_and_blocks_no_query() {
+    let script = r#"
+        for shard in 1 2; do ddb table create t$shard id:int --shards $shard; ddb insert t$shard $shard; done
+        ddb txn -- sh -exc '
+            $DDB sql --write "INSERT INTO t1 VALUES (7)"
+            code=0; $DDB sql --write "INSERT INTO t2 VALUES (7)" || code=$?
+            test $code = 8
+            test $(unset DDB_TRANSACTION; $DDB sql "SELECT count(*) FROM t1, t2" -o raw) = 1'
+        is '1,2 7,2' ddb sql 'SELECT t1.id, t2.id AS other FROM t1, t2 ORDER BY 1'
+    "#;
+    run(&script.replace("$DDB", env!("CARGO_BIN_EXE_ddb")));
+}
