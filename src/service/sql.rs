@@ -48,8 +48,8 @@ const RETRY_WAIT: Duration = Duration::from_secs(2);
 
 /// Writes the answer to a query in the format of a front end.
 pub trait RowEncoder: Clone + Send + Sync + 'static {
-    /// Whether it takes values as SQLite has them.
-    const IS_VERBATIM: bool = false;
+    /// Whether it takes values as SQLite has them, and has no place for warnings.
+    const IS_FOR_DRIVER: bool = false;
 
     /// Writes what precedes the rows.
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64);
@@ -352,7 +352,11 @@ struct BufferSink<E> {
 
 impl<E: RowEncoder> Sink for BufferSink<E> {
     fn is_verbatim(&self) -> bool {
-        E::IS_VERBATIM
+        E::IS_FOR_DRIVER
+    }
+
+    fn drops_warnings(&self) -> bool {
+        E::IS_FOR_DRIVER
     }
 
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
@@ -421,7 +425,11 @@ impl<E: RowEncoder> ChunkSink<E> {
 
 impl<E: RowEncoder> Sink for ChunkSink<E> {
     fn is_verbatim(&self) -> bool {
-        E::IS_VERBATIM
+        E::IS_FOR_DRIVER
+    }
+
+    fn drops_warnings(&self) -> bool {
+        E::IS_FOR_DRIVER
     }
 
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {

@@ -46,6 +46,8 @@ pub(super) struct Notes {
     pub(super) audit: Option<Audit>,
     /// The first comparison of the current query that cannot mean what it says.
     pub(super) mismatch: Mutex<Option<Failure>>,
+    /// Whether the client gets no warnings, so that a time that is compared with a number of unknown unit is an error.
+    pub(super) is_strict: bool,
     /// What the statements of a script have written so far.
     pub(super) last: LastWrite,
     pub(super) budget: Budget,

@@ -95,6 +95,14 @@ impl Sink for Renamed<'_> {
     fn row(&mut self, row: &[Value]) -> bool {
         self.sink.as_mut().is_some_and(|sink| sink.row(row))
     }
+
+    fn is_verbatim(&self) -> bool {
+        self.sink.as_ref().is_some_and(|sink| sink.is_verbatim())
+    }
+
+    fn drops_warnings(&self) -> bool {
+        self.sink.as_ref().is_some_and(|sink| sink.drops_warnings())
+    }
 }
 
 fn split(view: &View, query: &SqlQuery) -> Option<Split> {

@@ -31,6 +31,11 @@ pub trait Sink {
     fn is_verbatim(&self) -> bool {
         false
     }
+    /// Whether its client never sees the warnings of the answer.
+    #[doc(hidden)]
+    fn drops_warnings(&self) -> bool {
+        false
+    }
 }
 
 /// The end of an answer.
@@ -114,6 +119,7 @@ pub(super) fn run_with(
             sized: analysis.sized.clone(),
             spelled: analysis.spelled.clone(),
             groups,
+            is_strict: begun.sink.drops_warnings(),
             now_ms,
             parameters: flags,
             budget: budget.clone(),

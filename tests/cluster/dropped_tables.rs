@@ -118,7 +118,9 @@ fn sql_drops_are_undone_whole_and_leave_no_orphans() {
         ddb undo $rebuilt --yes
         is '1 2' export p
         says 2 'cannot be reverted' undo $(rev table rename c d) --yes
-        says 0 'those changes stay' undo $(sql 'INSERT INTO d VALUES (9, 2); DROP TABLE d') --table d --yes
+        changed=$(sql 'INSERT INTO d VALUES (9, 2); DROP TABLE d')
+        says 0 "stay, but ddb export --at $((changed - 1))" undo $changed --table d --yes
+        is '7,1' export d --at $((changed - 1))
         is '7,1 9,2' export d
     "#,
     );

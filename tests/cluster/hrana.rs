@@ -192,3 +192,19 @@ async fn large_read_commits_after_many_changes_to_other_tables() {
     other.expect(&cluster, &[(write.as_str(), "ok"); 6]).await;
     holder.expect(&cluster, &[("COMMIT", "ok"), (COUNT, "2001")]).await;
 }
+
+#[tokio::test]
+async fn time_compared_with_ambiguous_number_is_an_error() {
+    let (cluster, mut stream) = (Cluster::start(1).await, Stream::default());
+    stream
+        .expect(&cluster, &[("CREATE TABLE e (at DATETIME)", "ok"), ("INSERT INTO e VALUES ('2024-03-05')", "ok")])
+        .await;
+    let queries = [
+        ("SELECT count(*) FROM e WHERE at < 31536000000.0", "SQLITE_ERROR"),
+        ("SELECT count(*) FROM e WHERE at < 1893456000000.0", "1"),
+    ];
+    for step in ["BEGIN", "COMMIT"] {
+        stream.expect(&cluster, &queries).await;
+        stream.expect(&cluster, &[(step, "ok")]).await;
+    }
+}

@@ -15,6 +15,9 @@ impl UndoTask {
         else {
             return Ok(check_shard(view, scope).map(|()| false)?);
         };
+        // Each warning is about a table that was changed before its drop.
+        let earlier_rows = |warning| format!("{warning}, but ddb export --at {} has its earlier rows", scope.from - 1);
+        let warnings = warnings.into_iter().map(earlier_rows).collect();
         let names: Vec<String> = undrop.tables.iter().map(|table| table.name.clone()).collect();
         let (service, here) = (self.writer.session.service.clone(), Distribution::whole(view.shard_id()));
         // A drop gives the name back to main.

@@ -17,7 +17,7 @@ use ddb_sql::{DriverStatement, Statements};
 
 /// Gives an encoder SQLite's own values and column names.
 impl<E: RowEncoder> RowEncoder for (Arc<DriverStatement>, E) {
-    const IS_VERBATIM: bool = true;
+    const IS_FOR_DRIVER: bool = true;
 
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64) {
         if self.0.names.iter().all(Option::is_none) {

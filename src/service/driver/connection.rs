@@ -16,7 +16,7 @@ use crate::open_streams::{StoredSql, StreamReply, StreamRequest, stored_bytes};
 use crate::session::Session;
 use crate::trace::Trace;
 use ddb_memory::{Priority, admit, scaled, with_guard};
-use ddb_model::{Actor, Code, Failure};
+use ddb_model::{Actor, AuthMode, Code, Failure};
 use ddb_shards::calls;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,6 +55,10 @@ impl Session {
     /// The connection with this baton, or a new one. `wanted` are the ids of the stored texts that the request uses.
     #[doc(hidden)]
     pub async fn resume_connection(&self, baton: Option<&str>, wanted: BTreeSet<i32>) -> Result<Connection, Failure> {
+        if self.group().auth_mode() == AuthMode::On {
+            // The login may have been revoked while the request was on its way.
+            self.group().local().seen_by(&self.requester)?;
+        }
         // Each statement is logged and checked as an operation of its own.
         self.trace.pause();
         self.trace.audit.lock().tables = Some(Vec::new());

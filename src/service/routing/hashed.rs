@@ -157,7 +157,7 @@ impl Session {
                     Code::CrossShard,
                     format!("the schema of the hashed table \"{table}\" is changed among other statements"),
                 );
-                return Needed::Refused(failure.hint("send that statement alone"));
+                return Needed::Refused(failure.hint("send that statement alone, outside of a transaction"));
             }
             Target::Sql(own, ..) if own.defines => near,
             // A sender may know better: it has run the statements.

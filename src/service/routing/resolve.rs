@@ -381,7 +381,7 @@ fn needed_shards(target: &Target, map: &ShardMap, tables: &[String]) -> Result<B
         {
             Err(cross_shard(
                 "a table outside shard 0 is dropped or renamed among other statements",
-                "send that statement alone",
+                "send that statement alone, outside of a transaction",
             ))
         }
         _ => Ok(of_tables),

@@ -121,6 +121,10 @@ pub(crate) fn register_functions(connection: &Connection, shared: &Arc<Shared>, 
         let kind = call.get_raw(0).as_str().ok().and_then(ColumnType::parse);
         let converted = match kind.zip(value::sought(call.get_raw(1))).map(|(kind, value)| comparand(kind, &value)) {
             Some(Ok(converted)) => converted,
+            Some(Err(mismatch)) if state.request().is_ok_and(|request| request.notes.is_strict) => {
+                let message = format!("{}; write the time as text, such as '2024-06-01'", mismatch.message);
+                return Err(rusqlite::Error::UserFunctionError(message.into()));
+            }
             Some(Err(mismatch)) => {
                 state.request().iter().for_each(|request| request.notes.report(mismatch.clone()));
                 None

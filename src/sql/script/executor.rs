@@ -111,6 +111,7 @@ impl<'a> Executor<'a> {
             parameters: statements.flags,
             budget: workspace.budget.clone(),
             last: workspace.last.clone(),
+            is_strict: statements.context.is_driver,
             ..Notes::default()
         });
         Ok(Executor {

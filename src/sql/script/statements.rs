@@ -190,7 +190,11 @@ impl Syntax {
     pub(super) fn check_stays_open(&self) -> Result<(), Failure> {
         let message = "COMMIT and ROLLBACK cannot be among the statements of an open transaction";
         if self.ends_transaction {
-            Err(refused_as(SqlErrorKind::TransactionState, message, "send them on their own"))
+            Err(refused_as(
+                SqlErrorKind::TransactionState,
+                message,
+                "leave them out, and end the transaction where it began",
+            ))
         } else {
             Ok(())
         }

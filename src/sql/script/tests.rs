@@ -343,7 +343,7 @@ fn what_ddb_does_not_keep_is_refused_with_what_to_write_instead() {
         ("CREATE TRIGGER x AFTER INSERT ON students BEGIN DELETE FROM students; END", Code::BadSql, "same request"),
         ("PRAGMA journal_mode = WAL; DELETE FROM students", Code::BadSql, "leave it out"),
         ("COMMIT; DELETE FROM students", Code::BadSql, "BEGIN"),
-        ("SAVEPOINT a", Code::BadSql, "apart"),
+        ("SAVEPOINT a", Code::BadSql, "ddb txn"),
         ("INSERT INTO students (name) VALUES (x'00')", Code::BadSql, "hex"),
         ("INSERT INTO students VALUES (1, 2)", Code::BadSql, ""),
         ("INSERT INTO students (name) VALUES ('a') ON CONFLICT (name) DO NOTHING", Code::BadSql, "unique index"),
