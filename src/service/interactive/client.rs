@@ -99,7 +99,7 @@ impl Session {
     pub async fn keep_transaction_alive(&self, id: TransactionId, deadline: Instant) -> Result<(), Failure> {
         match self.send(id, Request::KeepAlive, SqlContext::default(), deadline).await? {
             Reply::Done(_) => Ok(()),
-            _ => self.settle(id).await.and(Err(already_committed())),
+            _ => self.settle(id).await.and(Err(wrong_state("the transaction was already committed"))),
         }
     }
 
