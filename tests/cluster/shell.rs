@@ -289,3 +289,14 @@ async fn open_statements_have_a_prompt_and_can_be_edited() {
         shell.wait_for(shown);
     }
 }
+
+#[tokio::test]
+async fn only_foreign_keys_off_leaves_keys_unenforced() {
+    let cluster = Cluster::start(1).await;
+    let cases = [("a", "foreign_keys = ON", 5), ("b", "defer_foreign_keys = ON", 5), ("c", "foreign_keys = OFF", 0)];
+    for (table, pragma, code) in cases {
+        let sql = format!("PRAGMA {pragma}; CREATE TABLE {table} (id INTEGER PRIMARY KEY, p INT REFERENCES {table})");
+        cluster.ddb(&["shell", "-c", &sql]).assert().success();
+        cluster.ddb(&["insert", table, "1", "p=7"]).assert().code(code);
+    }
+}

@@ -15,8 +15,7 @@ use crate::run::{ask, local, report_usage_error};
 use crate::session_options::Options;
 use crate::signals::Interrupts;
 use crate::transaction::{OwnedTransaction, Transaction, check_allowed};
-use ddb_model::{SqlParams, SqlQuery};
-use ddb_sql::{Control, Setting, Statements};
+use ddb_sql::{Control, Setting};
 
 /// What happens after a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,8 +112,9 @@ impl Session {
                 self.context().warn("PRAGMA foreign_keys has no effect within a transaction; set it before BEGIN;");
                 return exit::DONE;
             }
-            let text = format!("{query}\n; CREATE TABLE t (a REFERENCES t)");
-            self.references = Statements::parse(&SqlQuery { text, params: SqlParams::Listed(Vec::new()) }).is_ok();
+            if let Some(Control::Pragma(Setting::ForeignKeys, Some(value))) = control {
+                self.references = *value == 0;
+            }
             return exit::DONE;
         }
         let declares = ["create", "alter", "begin", "start"].contains(&word.as_str());
