@@ -38,6 +38,8 @@ struct Node {
 impl Node {
     /// A node with a table `accounts`, in which 1 and 2 have a balance of 100.
     async fn start() -> Node {
+        // tracing caches a call site as disabled if a thread without a subscriber reaches it first.
+        let _ = tracing::subscriber::set_global_default(tracing_subscriber::fmt().with_writer(io::sink).finish());
         let directory = tempfile::tempdir().unwrap();
         let nodes = vec![NodeConfig { id: 1, address: "http://127.0.0.1:0".into(), role: Configured::Master }];
         let group = Group::start(ddb_config::test_config(directory.path(), nodes), 1).await.unwrap();
