@@ -141,6 +141,9 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         let deadline = options.deadline;
+        if statements.declare() {
+            Box::pin(self.await_initial_edition(deadline)).await?;
+        }
         let principal = self.group().access().principal(&self.requester.actor);
         let user = principal.as_ref().and_then(Principal::user);
         let key = options.key.map(|key| sql_key(key.as_bytes(), query, user)).transpose()?;
@@ -166,6 +169,18 @@ impl Session {
         }
         self.trace.add_rows(0, committed.results.iter().map(|result| result.rows.len() as u64).sum());
         Ok(committed)
+    }
+
+    /// Waits until a new cluster has left edition 1, in which a declared table would lose its primary key.
+    async fn await_initial_edition(&self, deadline: Instant) -> Result<(), Failure> {
+        let group = self.group();
+        if group.local().edition() > ddb_model::FIRST_EDITION || group.local().revision() > 0 {
+            return Ok(());
+        }
+        match group.await_edition(ddb_model::SECOND_EDITION, deadline).await {
+            Err(failure) if failure.code == Code::NeedsUpgrade => Ok(()),
+            result => result,
+        }
     }
 
     /// Runs the statements until they are committed without a conflict.

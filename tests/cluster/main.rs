@@ -40,6 +40,7 @@ mod dump_round_trip;
 mod escaping;
 mod expiry;
 mod files;
+mod first_request;
 mod fixtures;
 mod formation;
 mod formats;
