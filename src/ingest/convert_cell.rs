@@ -54,7 +54,8 @@ pub(super) fn spelled<'a>(
     decimal: &mut Decimal,
     options: &Options,
 ) -> Result<Word<'a>, Option<String>> {
-    let texts = matches!(kind, ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes);
+    let texts =
+        matches!(kind, ColumnType::Variant | ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes);
     // A quoted text is not null if the column can hold text. In a source with types all texts are quoted.
     let may_be_null = !quoted || !texts;
     let is_null = || options.null.iter().any(|null| null == word);
@@ -71,7 +72,9 @@ pub(super) fn spelled<'a>(
     }
     let made = |made: Option<String>| made.map_or(Word::Same, |made| Word::Made(made.into()));
     let plain = match kind {
-        ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => return Ok(Word::Same),
+        ColumnType::Variant | ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => {
+            return Ok(Word::Same);
+        }
         ColumnType::Bool => {
             Cow::Borrowed(if value_from_text::boolean(trimmed).ok_or(None)? { "true" } else { "false" })
         }
@@ -131,7 +134,7 @@ pub(super) fn is_plain(word: &[u8], kind: ColumnType) -> bool {
             matches!(word, [_, _, _, _, b'-', _, _, b'-', _, _, b'T', _, _, b':', _, _, b':', .., b'Z'])
         }
         ColumnType::Date => matches!(word, [_, _, _, _, b'-', _, _, b'-', b'0'..=b'9', b'0'..=b'9']),
-        ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => false,
+        ColumnType::Variant | ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => false,
     }
 }
 

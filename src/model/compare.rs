@@ -114,6 +114,8 @@ pub(super) enum Literal {
     Instant(i128),
     Text(String),
     Bytes(Vec<u8>),
+    /// For a `variant` column: a number or a text, which also compares with values of the other classes.
+    Variant(Box<Literal>),
     /// For a column of type `any`: everything that the text could stand for.
     Untyped {
         text: String,
@@ -138,6 +140,12 @@ impl Literal {
                 text.parse().ok().map(Number::Int).or_else(fraction).map(Literal::Number)
             }
             ColumnType::Any => Some(Literal::loose(text)),
+            ColumnType::Variant => Some(Literal::Variant(Box::new(
+                match crate::variant::with_affinity(Value::Text(text.into())).ok()? {
+                    Value::Text(text) => Literal::Text(text),
+                    number => Literal::Number(Number::of_value((&number).into())?),
+                },
+            ))),
             // A word in JSON quotes is text, never a number.
             ColumnType::Json => match serde_json::from_str(text) {
                 Ok(quoted) => Some(Literal::Text(quoted)),
@@ -149,6 +157,11 @@ impl Literal {
     fn loose(text: &str) -> Literal {
         let json = if text.starts_with(['{', '[']) { serde_json::from_str(text).ok() } else { None };
         Literal::Untyped { text: text.into(), number: Number::of_text(text), json }
+    }
+
+    /// The number or text of a literal for a `variant` column, or else itself.
+    pub(super) fn plain(&self) -> &Literal {
+        if let Literal::Variant(inner) = self { inner } else { self }
     }
 
     /// The literal as a number, in a numeric column.
@@ -163,6 +176,10 @@ impl Literal {
     pub(super) fn compare(&self, value: ValueRef<'_>) -> Option<Ordering> {
         match (value, self) {
             (ValueRef::Null, _) => None,
+            (ValueRef::Int(_) | ValueRef::Float(_), Literal::Variant(inner)) => {
+                inner.compare(value).or(Some(Ordering::Less))
+            }
+            (_, Literal::Variant(inner)) => inner.compare(value).or(Some(Ordering::Greater)),
             (_, Literal::Untyped { text, number, .. }) => {
                 match number.and_then(|number| Some((Number::of_value(value)?, number))) {
                     Some((own, number)) => Some(own.cmp(&number)),
@@ -221,6 +238,8 @@ pub(super) enum SortKey {
     Instant(i128),
     Number(Number),
     Text(Vec<u8>),
+    /// Bytes in a `variant` column, which follow all texts.
+    Blob(Vec<u8>),
 }
 
 /// How the texts of a column sort.
@@ -240,13 +259,17 @@ impl SortKey {
     pub(super) const HASH: usize = 32;
 
     /// The sort key of a text, or of bytes.
-    pub(super) fn of_text(text: &[u8], TextOrder { nocase, is_indexed }: TextOrder) -> SortKey {
+    pub(super) fn of_text(text: &[u8], order: TextOrder) -> SortKey {
+        SortKey::Text(SortKey::shortened(text, order))
+    }
+
+    fn shortened(text: &[u8], TextOrder { nocase, is_indexed }: TextOrder) -> Vec<u8> {
         let text = if nocase { Cow::Owned(text.to_ascii_lowercase()) } else { Cow::Borrowed(text) };
         let mut key = text[..text.len().min(SortKey::TEXT)].to_vec();
         if is_indexed && text.len() > SortKey::TEXT {
             key.extend_from_slice(ring::digest::digest(&ring::digest::SHA256, &text).as_ref());
         }
-        SortKey::Text(key)
+        key
     }
 
     /// The sort key of a value in a column of type `kind`; `None` for null.
@@ -257,6 +280,11 @@ impl SortKey {
             (_, Value::Null) => return None,
             (ColumnType::Bool, Value::Bool(truth)) => SortKey::Bool(*truth),
             (ColumnType::Timestamp, Value::Text(own)) => instant(own).map_or_else(|| text(value), SortKey::Instant),
+            (ColumnType::Variant, Value::Bytes(bytes)) => {
+                SortKey::Blob(SortKey::shortened(bytes, TextOrder { nocase: false, ..order }))
+            }
+            (ColumnType::Variant, Value::Text(_)) => text(value),
+            (ColumnType::Variant, _) => loose(value),
             (_, Value::Bytes(bytes)) => SortKey::of_text(bytes, TextOrder { nocase: false, ..order }),
             (ColumnType::Text | ColumnType::Date, _) => text(value),
             (ColumnType::Any | ColumnType::Int | ColumnType::Float | ColumnType::Json | ColumnType::Decimal(_), _) => {
@@ -270,7 +298,7 @@ impl SortKey {
     /// Approximate size in memory, in bytes.
     pub(super) fn bytes(&self) -> usize {
         match self {
-            SortKey::Text(text) => size_of::<SortKey>() + text.len(),
+            SortKey::Blob(text) | SortKey::Text(text) => size_of::<SortKey>() + text.len(),
             SortKey::Bool(_) | SortKey::Instant(_) | SortKey::Number(_) => size_of::<SortKey>(),
         }
     }

@@ -179,7 +179,8 @@ impl Condition {
             Predicate::Contains(_) => return (Op::Contains, None),
             Predicate::Null(is_null) => return (Op::Null, Some(Value::Bool(*is_null))),
         };
-        let value = match literal {
+        let value = match literal.plain() {
+            Literal::Variant(_) => None,
             Literal::Number(Number::Int(number)) => Some(Value::Int(*number)),
             Literal::Number(Number::Float(number)) => Some(Value::Float(*number)),
             Literal::Bool(truth) => Some(Value::Bool(*truth)),

@@ -44,6 +44,20 @@ pub enum Definition {
         /// Its name.
         name: String,
     },
+    /// Stores the SQL of a table or view. It follows a change of that schema. Since edition 4.
+    SetSource {
+        /// Its name.
+        name: String,
+        /// Its declaration.
+        source: std::sync::Arc<crate::TableSource>,
+    },
+    /// Renames a table; foreign keys keep the old name. Since edition 4.
+    RenameTableOnly {
+        /// Its name.
+        name: String,
+        /// The new one.
+        to: String,
+    },
 }
 
 impl Definition {
@@ -57,8 +71,10 @@ impl Definition {
                 });
                 [name].into_iter().chain(parents).map(String::as_str).collect()
             }
-            Definition::RenameTable { name, to } => vec![name, to],
-            Definition::CreateView { name, .. } | Definition::DropView { name } => vec![name],
+            Definition::RenameTableOnly { name, to } | Definition::RenameTable { name, to } => vec![name, to],
+            Definition::CreateView { name, .. }
+            | Definition::SetSource { name, .. }
+            | Definition::DropView { name } => vec![name],
         }
     }
 }
@@ -69,7 +85,7 @@ fn is_ascii(name: &str) -> bool {
 
 impl ColumnSpec {
     /// Takes its options, as the changes that follow its creation.
-    fn take_options(&mut self) -> Vec<Alteration> {
+    fn take_options(&mut self, has_ordinary_id: bool) -> Vec<Alteration> {
         let (options, name) = (std::mem::take(&mut self.options), || self.name.clone());
         let key = options.references.map(|parent| {
             let (table, column) =
@@ -86,9 +102,10 @@ impl ColumnSpec {
             }
         });
         let all = [
-            (options.auto && self.name != "id").then(|| Constraint::Auto(name())),
+            (options.auto && (self.name != "id" || has_ordinary_id)).then(|| Constraint::Auto(name())),
             options.nocase.then(|| Constraint::NoCase(name())),
             options.default_now.map(|form| Constraint::SetDefault(name(), ColumnDefault::Now(form))),
+            options.default_sql.map(|sql| Constraint::SetDefault(name(), ColumnDefault::Computed(sql))),
             key.map(Constraint::AddForeignKey),
         ];
         all.into_iter().flatten().map(Alteration::Constrain).collect()
@@ -98,7 +115,7 @@ impl ColumnSpec {
 impl Write {
     /// The write that creates a table: that of release 0.2 if it can.
     pub fn create_table(name: String, mut columns: Vec<ColumnSpec>, ttl: Option<String>, hides_ids: bool) -> Write {
-        let mut changes: Vec<Alteration> = columns.iter_mut().flat_map(ColumnSpec::take_options).collect();
+        let mut changes: Vec<Alteration> = columns.iter_mut().flat_map(|column| column.take_options(false)).collect();
         let is_old = changes.is_empty() && is_ascii(&name) && columns.iter().all(|column| is_ascii(&column.name));
         match (ttl, hides_ids) {
             (None, false) if is_old => Write::CreateTable { name, columns },
@@ -111,6 +128,19 @@ impl Write {
         }
     }
 
+    /// The write that creates a table with flags.
+    #[doc(hidden)]
+    pub fn create_table_with(
+        name: String,
+        mut columns: Vec<ColumnSpec>,
+        hides_ids: bool,
+        flags: crate::TableFlags,
+    ) -> Write {
+        let mut changes = vec![Alteration::Constrain(Constraint::SetFlags(flags))];
+        changes.extend(columns.iter_mut().flat_map(|column| column.take_options(flags.ordinary_id)));
+        Write::Define(Definition::CreateTable { name, columns, hides_ids, changes })
+    }
+
     /// The write that changes a table: that of release 0.2 if it can.
     pub fn alter_table(name: String, given: Vec<Alteration>) -> Write {
         let mut changes = Vec::with_capacity(given.len());
@@ -119,7 +149,7 @@ impl Write {
                 changes.push(change);
                 continue;
             };
-            let (now, options) = (spec.options.default_now.take(), spec.take_options());
+            let (now, options) = (spec.options.default_now.take(), spec.take_options(false));
             changes.push(match now {
                 Some(form) => Alteration::Constrain(Constraint::AddStamped(spec, form)),
                 None => Alteration::Add(spec),

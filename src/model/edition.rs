@@ -5,7 +5,7 @@
 //! applied. A cluster uses one edition, which `Write::RaiseEdition` raises; docs/developing.md describes how to add a
 //! rule.
 
-use super::{Alteration, Cell, Change, ColumnSpec, OnConflict, Operation, RestoreStep, ShardStep, Write};
+use super::{Alteration, Cell, Change, ColumnSpec, Definition, OnConflict, Operation, RestoreStep, ShardStep, Write};
 
 /// The edition of release 0.1.
 pub const FIRST_EDITION: u32 = 1;
@@ -59,6 +59,8 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
         4 => &[
             "a dropped or replaced table can be brought back: ddb undo",
             "shards notice when one of them was started from an older copy",
+            "open transactions, and tables with SQLite's types for drivers and ORMs",
+            "computed defaults, PRAGMA user_version, and 256 indexes for a table",
         ],
         _ => &[],
     }
@@ -105,12 +107,27 @@ impl Write {
             | Write::Expire { .. }
             | Write::ReserveIds { .. } => SECOND_EDITION,
             Write::Shard(ShardStep::AdoptWithId(..) | ShardStep::Sync { .. }) => FOURTH_EDITION,
-            Write::Revert { .. } | Write::AppendRows { .. } | Write::Define(_) | Write::Step(_) | Write::Shard(_) => {
-                THIRD_EDITION
-            }
+            Write::Define(definition) => definition.needs().max(THIRD_EDITION),
+            Write::Revert { .. } | Write::AppendRows { .. } | Write::Step(_) | Write::Shard(_) => THIRD_EDITION,
             Write::Undrop(_) | Write::PurgeTable { .. } | Write::PurgeRetained { .. } => FOURTH_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
+        }
+    }
+}
+
+impl Definition {
+    fn needs(&self) -> u32 {
+        match self {
+            Definition::CreateTable { columns, changes, .. } => {
+                newest(changes.iter().map(Alteration::needs)).max(of_columns(columns))
+            }
+            Definition::AlterTable { changes, .. } => newest(changes.iter().map(Alteration::needs)),
+            Definition::SetSource { .. } | Definition::RenameTableOnly { .. } => FOURTH_EDITION,
+            Definition::CreateView { name, .. } if name == crate::USER_VERSION => FOURTH_EDITION,
+            Definition::RenameTable { .. } | Definition::CreateView { .. } | Definition::DropView { .. } => {
+                THIRD_EDITION
+            }
         }
     }
 }
@@ -120,7 +137,10 @@ impl RestoreStep {
     fn needs(&self) -> u32 {
         match self {
             RestoreStep::Table(table) => table.needs(),
-            RestoreStep::TableWithOptions(..) | RestoreStep::LastNumber { .. } => THIRD_EDITION,
+            RestoreStep::TableWithOptions(table, options) => {
+                table.clone().with_options(options.clone()).needs().max(THIRD_EDITION)
+            }
+            RestoreStep::LastNumber { .. } => THIRD_EDITION,
             RestoreStep::Begin { .. }
             | RestoreStep::Rows { .. }
             | RestoreStep::Show { .. }

@@ -28,6 +28,10 @@ impl Table {
     pub fn check_hashable(&self) -> Result<(), Reason> {
         let what = match () {
             () if self.foreign_keys().next().is_some() => "foreign keys",
+            () if self.flags().is_some_and(|flags| flags.ordinary_id) && self.column("id").is_ok() => {
+                "a column id that is not the row id"
+            }
+            () if self.computed_defaults().any(|(place, _)| Some(place) == self.id_column()) => "computed ids",
             () if self.auto_column().is_some() => "auto columns",
             () if self.indexes.iter().any(|index| index.unique) => "unique columns and indexes",
             () => return Ok(()),
@@ -65,7 +69,9 @@ impl Write {
             }
             Write::CreateIndex { index, .. } => index.unique.then_some("unique columns and indexes"),
             Write::DropIndex { .. } | Write::DropTable { .. } | Write::Step(ScriptStep::SetKeyMode(_)) => None,
-            Write::Define(Definition::RenameTable { .. }) | Write::PurgeTable { .. } => None,
+            Write::Define(Definition::RenameTable { .. } | Definition::SetSource { .. }) | Write::PurgeTable { .. } => {
+                None
+            }
             _ => Some("such changes"),
         };
         what.map_or(Ok(()), |what| Err(not_for_hashed(table, what)))
@@ -83,7 +89,11 @@ impl Write {
 
     /// The old and the new name of the table that it renames, if it does.
     pub fn renamed_table(&self) -> Option<(&str, &str)> {
-        if let Write::Define(Definition::RenameTable { name, to }) = self { Some((name, to)) } else { None }
+        if let Write::Define(Definition::RenameTable { name, to } | Definition::RenameTableOnly { name, to }) = self {
+            Some((name, to))
+        } else {
+            None
+        }
     }
 
     /// Calls `each` with the table and the id of every row that it names. Ids that apply generates are not among them.

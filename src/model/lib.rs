@@ -56,8 +56,10 @@ mod time;
 mod transaction;
 mod undrop;
 mod upgrade;
+mod user_version;
 mod value;
 pub mod value_from_text;
+mod variant;
 mod write;
 mod write_properties;
 mod write_result;
@@ -108,9 +110,9 @@ pub use row_id_plan::{KeyRange, RowIdPlan};
 pub use row_migration::{MigrationError, RowMigration};
 pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
-    ColumnType, Constraint, Entry, ForeignKey, Index, IndexExpression, IndexSpec, IndexState, IndexTerm, Link, Lookup,
-    MAX_COLUMNS, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, NowForm, Retype, Table, TableOption, Unchecked,
-    Unfit, ViewDefinition, covered_columns, decode_indexed,
+    ColumnType, Constraint, Entry, ForeignKey, Index, IndexExpression, IndexSource, IndexSpec, IndexState, IndexTerm,
+    Link, Lookup, MAX_COLUMNS, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, NowForm, Retype, Table, TableFlags,
+    TableOption, TableSource, Unchecked, Unfit, ViewDefinition, covered_columns, decode_indexed,
 };
 pub use script::{
     Choice, Guard, KeyMode, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer,
@@ -126,7 +128,7 @@ pub use shard_step::{
     CatalogUpdate, CopiedAnswer, CopyPosition, DefineAction, MapChange, MoveStep, Piece, RecoveredShard, ShardCatalog,
     ShardStep, SyncPoint, TablePiece,
 };
-pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, TransactionMode};
+pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, TransactionMode, TypedResults};
 pub use thresholds::Thresholds;
 pub use time::{instant, is_date, relative_time, span_ms, utc, utc_ms};
 pub use transaction::{
@@ -135,6 +137,7 @@ pub use transaction::{
 };
 pub use undrop::{Undrop, UndropTable};
 pub use upgrade::{Upgrade, UpgradeNode, editions_up_to};
+pub use user_version::USER_VERSION;
 pub use value::{Cell, Misfit, Value, ValueRef};
 pub use write::{IdempotencyKey, Level, OnConflict, Precondition, Proposal, PutMode, PutRow, Write};
 pub use write_result::{Answer, Applied, Counts, Effect};

@@ -25,6 +25,8 @@ pub enum Naming {
     /// Since edition 3: also `_` in front, inner spaces and `-`, and all characters beyond ASCII. Which of those are
     /// letters depends on the version of Unicode, so `check_name` decides that before a write is proposed.
     Wide,
+    /// Since edition 4, within a table with `sqlite_types`: anything but control characters.
+    Punctuated,
 }
 
 impl Naming {
@@ -39,11 +41,19 @@ impl Naming {
                 && name.starts_with(|first: char| is_outer(first) && !first.is_ascii_digit())
                 && name.ends_with(is_outer)
                 && name.chars().all(|c| is_outer(c) || matches!(c, ' ' | '-'))
-                && !name.eq_ignore_ascii_case("_revision")
-                && !name.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("_ddb_"))
+        };
+        let is_reserved = || {
+            name.eq_ignore_ascii_case("_revision")
+                || name.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("_ddb_"))
         };
         match self {
-            Naming::Wide if is_wide() => Ok(()),
+            Naming::Punctuated
+                if (1..=255).contains(&name.len()) && !name.contains(char::is_control) && !is_reserved() =>
+            {
+                Ok(())
+            }
+            Naming::Wide if (what, name) == ("table", crate::USER_VERSION) => Ok(()),
+            Naming::Wide if is_wide() && !is_reserved() => Ok(()),
             Naming::Wide if name.len() > 63 && !name.is_ascii() => {
                 Err(Reason::NameTooLong { what: what.into(), name: excerpt(name, 80) }.into())
             }
@@ -61,7 +71,7 @@ pub fn check_name(what: &str, name: &str) -> Result<(), Refusal> {
     let is_letter = |c: char| c.is_ascii() || unicode_ident::is_xid_continue(c) && c != '\u{200c}' && c != '\u{200d}';
     let has_letters = name.is_ascii()
         || name.chars().all(is_letter) && name.starts_with(|first: char| first.is_ascii() || first.is_alphabetic());
-    if has_letters { Naming::Wide } else { Naming::Ascii }.check(what, name)
+    if has_letters && name != crate::USER_VERSION { Naming::Wide } else { Naming::Ascii }.check(what, name)
 }
 
 /// Checks a name that is made outside of SQL, which starts with a letter and has no spaces or `-`. Returns it as NFC.

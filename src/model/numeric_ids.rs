@@ -38,7 +38,12 @@ impl NumericIdBound {
 
     /// The bounds among the filters for a table.
     pub fn all(filters: &[Filter], table: &Table) -> Vec<NumericIdBound> {
-        filters.iter().filter_map(NumericIdBound::new).filter(|_| table.has_untyped_ids()).collect()
+        filters
+            .iter()
+            .filter(|filter| filter.column != "id" || table.is_id_column("id"))
+            .filter_map(NumericIdBound::new)
+            .filter(|_| table.has_untyped_ids())
+            .collect()
     }
 
     /// Whether an id passes as a text but not as a number, or the reverse.

@@ -176,8 +176,8 @@ impl Table {
     pub fn is_sound(&self) -> bool {
         let (columns, indexes) = (&self.columns, &self.indexes);
         let named = Naming::Wide.check("table", &self.name).is_ok()
-            && columns.iter().all(|column| Naming::Wide.check("column", &column.name).is_ok())
-            && indexes.iter().all(|index| Naming::Wide.check("index", &index.name).is_ok());
+            && columns.iter().all(|column| self.naming(Naming::Wide).check("column", &column.name).is_ok())
+            && indexes.iter().all(|index| self.naming(Naming::Wide).check("index", &index.name).is_ok());
         let numbered = self.next_column < u32::MAX / 2
             && self.next_index < u32::MAX / 2
             && columns.iter().all(|column| column.id < self.next_column)
@@ -189,7 +189,7 @@ impl Table {
         let known = |id: &u32| columns.iter().any(|column| column.id == *id);
         let whole = indexes.iter().all(|index| index.columns.iter().all(known));
         (1..=MAX_COLUMNS).contains(&columns.len())
-            && indexes.len() <= MAX_INDEXES
+            && indexes.len() <= 2 * MAX_INDEXES
             && named
             && numbered
             && apart

@@ -75,6 +75,8 @@ pub enum Guard {
         /// The hash of its stored values.
         digest: u128,
     },
+    /// `PRAGMA user_version` still has this value. Since edition 4.
+    UserVersion(i32),
 }
 
 /// A step that only scripts have. Since edition 3.

@@ -223,6 +223,7 @@ fn point(word: &Literal) -> Option<Vec<u8>> {
         Literal::Untyped { json: Some(_), .. } => return None,
         Literal::Text(text) | Literal::Untyped { text, .. } => text_key(text.as_bytes(), &mut bytes),
         Literal::Bytes(own) => text_key(own, &mut bytes),
+        Literal::Variant(inner) => return point(inner),
     }
     Some(bytes)
 }
@@ -244,6 +245,9 @@ fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
             ColumnType::Text | ColumnType::Date => Some(vec![beginning(text)]),
             // A number can begin with any text.
             ColumnType::Any => Some(vec![(vec![NUMBER], vec![TEXT]), beginning(text)]),
+            ColumnType::Variant => {
+                Some(vec![(vec![NUMBER], vec![TEXT]), beginning(text), (vec![TEXT + 1], vec![NULL])])
+            }
             ColumnType::Int
             | ColumnType::Float
             | ColumnType::Bool
@@ -269,6 +273,7 @@ fn long_start(word: &Literal) -> Option<Vec<u8>> {
     let text = match word {
         Literal::Text(text) | Literal::Untyped { text, .. } => text.as_bytes(),
         Literal::Bytes(bytes) => bytes,
+        Literal::Variant(inner) => return long_start(inner),
         Literal::Number(_) | Literal::Bool(_) | Literal::Instant(_) => return None,
     };
     (text.len() > SortKey::TEXT).then(|| beginning(text).0)

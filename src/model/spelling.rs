@@ -18,7 +18,7 @@ pub fn parse(kind: ColumnType, text: &str) -> Option<Value> {
         ColumnType::Timestamp if instant(text).is_some() => Some(Value::Text(text.replacen(' ', "T", 1))),
         ColumnType::Timestamp => timestamp(text).or_else(|| from_millis_text(text)).map(Value::Text),
         ColumnType::Date => value_from_text::date(&timestamp(text)?).map(Value::Text),
-        ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => None,
+        ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Variant | ColumnType::Bytes => None,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ColumnType, KeyMode, Value};
+use super::{ColumnType, KeyMode, SqlResult, Value};
 
 /// One read-only SQL query.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -40,6 +40,36 @@ pub struct SqlColumn {
     pub name: String,
     /// The type of the table column that it comes from; `Any` for a computed value.
     pub kind: ColumnType,
+    /// The type with which SQL has declared that column. Stored answers lack it.
+    #[serde(skip)]
+    pub declared_type: Option<String>,
+}
+
+impl SqlColumn {
+    /// A column without a declared type.
+    pub fn new(name: impl Into<String>, kind: ColumnType) -> SqlColumn {
+        SqlColumn { name: name.into(), kind, declared_type: None }
+    }
+}
+
+/// Results that keep their declared types on the way to another node.
+#[derive(Debug, Default)]
+pub struct TypedResults(pub Vec<SqlResult>);
+
+impl Serialize for TypedResults {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let columns = self.0.iter().flat_map(|result| &result.columns);
+        (&self.0, columns.map(|column| &column.declared_type).collect::<Vec<_>>()).serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for TypedResults {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (mut results, types) = <(Vec<SqlResult>, Vec<Option<String>>)>::deserialize(deserializer)?;
+        let columns = results.iter_mut().flat_map(|result| &mut result.columns);
+        columns.zip(types).for_each(|(column, declared)| column.declared_type = declared);
+        Ok(TypedResults(results))
+    }
 }
 
 /// When an open transaction takes the write lock.
@@ -67,6 +97,12 @@ pub struct SqlContext {
     pub last_insert_rowid: Option<i64>,
     /// A driver's `changes()`.
     pub changes: u32,
+    /// `PRAGMA sqlite_types`.
+    pub sqlite_types: bool,
+    /// `PRAGMA legacy_alter_table`.
+    pub legacy_alter_table: bool,
+    /// `PRAGMA read_uncommitted`, which has no effect.
+    pub read_uncommitted: bool,
 }
 
 impl SqlContext {

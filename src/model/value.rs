@@ -126,6 +126,7 @@ fn fit_exact(value: Value, kind: ColumnType) -> Result<Value, Misfit> {
     };
     let fits = match kind {
         _ if value == Value::Null => true,
+        ColumnType::Variant => return crate::variant::with_affinity(value),
         ColumnType::Bytes => matches!(value, Value::Bytes(_)),
         ColumnType::Decimal(precision) => {
             let fitted = value.as_decimal().and_then(|number| number.fit(precision));
@@ -154,6 +155,7 @@ pub(super) fn exact_float(n: i64) -> Option<Value> {
 fn fit_text(text: String, kind: ColumnType) -> Result<Value, Misfit> {
     let value = match kind {
         ColumnType::Any | ColumnType::Text => return Ok(Value::Text(text)),
+        ColumnType::Variant => return crate::variant::with_affinity(Value::Text(text)),
         ColumnType::Int => text.parse().ok().map(Value::Int),
         ColumnType::Float => {
             text.parse().ok().filter(|f: &f64| f.is_finite() && !vanishes(&text, *f)).map(Value::Float)

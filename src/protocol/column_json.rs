@@ -68,6 +68,7 @@ impl Declared {
                 .transpose()?,
             on_delete: fields.on_delete.as_deref().map(action).transpose()?.unwrap_or_default(),
             references: fields.references,
+            default_sql: None,
         };
         let (not_null, unique) = (fields.not_null.unwrap_or(false), fields.unique.unwrap_or(false));
         let spec = ColumnSpec { not_null, unique, options, ..ColumnSpec::parse(&format!("{name}:{kind}"))? };
@@ -143,7 +144,7 @@ struct Written<'a> {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     nocase: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    default_sql: Option<&'static str>,
+    default_sql: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     references: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -167,7 +168,10 @@ impl<'a> Written<'a> {
             default,
             auto: options.auto,
             nocase: options.nocase,
-            default_sql: options.default_now.map(NowForm::sql),
+            default_sql: options
+                .default_now
+                .map(|form| form.sql().into())
+                .or(options.default_sql.as_ref().map(|sql| format!("({sql})"))),
             references: options.references.as_deref(),
             on_delete: (options.on_delete != Action::NoAction).then(|| options.on_delete.as_str()),
         }
@@ -206,6 +210,9 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<Co
                     auto,
                     nocase,
                     default_now: default_sql.as_deref().and_then(now_form),
+                    default_sql: default_sql
+                        .filter(|sql| now_form(sql).is_none())
+                        .and_then(|sql| Some(sql.strip_prefix('(')?.strip_suffix(')')?.into())),
                     ..ColumnOptions::default()
                 };
                 columns.push(ColumnSpec { name, kind, not_null, unique, default, options });

@@ -52,8 +52,7 @@ impl ForeignKeyInfo {
 
 /// The columns of a table's primary key. One without options is described as in release 0.2, which has none.
 pub(super) fn primary_key(table: &Table) -> Vec<String> {
-    let row_id =
-        || table.id_column().filter(|_| !table.options().is_empty()).map(|_| "id".into()).into_iter().collect();
+    let row_id = || table.id_column().filter(|_| table.has_rules()).map(|_| "id".into()).into_iter().collect();
     table.primary_key().map_or_else(row_id, |index| table.index_terms(index))
 }
 

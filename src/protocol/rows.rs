@@ -90,10 +90,9 @@ pub fn write_row(out: &mut Vec<u8>, table: &Table, row: &Row, shown: Option<&[us
     let mut first = true;
     let mut cell = |index: usize| {
         let (Some(column), Some(value)) = (table.columns.get(index), row.values.get(index)) else { return };
-        out.extend_from_slice(if first { b"\"" } else { b",\"" });
-        // Names never need escaping: see `model::check_name`.
-        out.extend_from_slice(column.name.as_bytes());
-        out.extend_from_slice(b"\":");
+        out.extend((!first).then_some(b','));
+        write_text(out, &column.name);
+        out.push(b':');
         write_value(out, value);
         first = false;
     };

@@ -319,7 +319,7 @@ mod tests {
 
     #[test]
     fn an_answer_is_one_object_or_lines_that_come_back() {
-        let columns = [SqlColumn { name: "a".into(), kind: ColumnType::Int }];
+        let columns = [SqlColumn::new("a", ColumnType::Int)];
         let rows = [vec![Value::Int(i64::MAX)], vec![Value::Null]];
         let written = |shape: SqlShape, warnings: &[String]| {
             let mut out = Vec::new();

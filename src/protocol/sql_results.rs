@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn what_is_written_comes_back() {
-        let columns = vec![SqlColumn { name: "a".into(), kind: ColumnType::Int }];
+        let columns = vec![SqlColumn::new("a", ColumnType::Int)];
         let read = SqlResult { columns, rows: vec![vec![Value::Int(i64::MAX)]], changed: None };
         let changed = SqlResult { changed: Some(3), ..SqlResult::default() };
         let one = encode_sql_results(std::slice::from_ref(&changed), &[], 7, SqlShape::Whole);

@@ -391,7 +391,7 @@ fn sql_that_writes_has_the_bytes_that_it_always_had() {
     let cells = vec![("a".to_string(), Cell::Exact(Value::Int(7)))];
     let delete = Write::Delete { table: table.clone(), row_id: "1".into(), when: Precondition::Always };
     let result = SqlResult {
-        columns: vec![SqlColumn { name: "a".into(), kind: ColumnType::Int }],
+        columns: vec![SqlColumn::new("a", ColumnType::Int)],
         rows: vec![vec![Value::Int(7)]],
         changed: Some(1),
     };

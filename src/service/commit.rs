@@ -6,7 +6,9 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::session::Session;
-use ddb_model::{Applied, Code, Effect, Failure, IdempotencyKey, MAX_KEPT_ANSWER, Script, SqlResult, Write};
+use ddb_model::{
+    Applied, Code, Effect, Failure, IdempotencyKey, MAX_KEPT_ANSWER, Script, SqlResult, TypedResults, Write,
+};
 use ddb_sql::{Reservation, ScriptOutput};
 
 /// The end of a transaction that has succeeded.
@@ -132,12 +134,14 @@ impl Prepared {
 }
 
 impl Committed {
-    pub(super) fn from_parts((revision, results, warnings): (u64, Vec<SqlResult>, Vec<String>)) -> Committed {
+    pub(super) fn from_parts(
+        (revision, TypedResults(results), warnings): (u64, TypedResults, Vec<String>),
+    ) -> Committed {
         Committed { revision, results, warnings, memory: None }
     }
 
-    pub(super) fn into_parts(self) -> (u64, Vec<SqlResult>, Vec<String>) {
-        (self.revision, self.results, self.warnings)
+    pub(super) fn into_parts(self) -> (u64, TypedResults, Vec<String>) {
+        (self.revision, TypedResults(self.results), self.warnings)
     }
 
     /// The encoded answer, which counts as memory for SQL in place of the results, until it is dropped.

@@ -22,6 +22,7 @@ mod blocking;
 mod bulk;
 mod change_feed;
 mod cluster;
+mod cluster_catalog;
 mod cluster_id;
 mod commit;
 mod contention;
@@ -75,7 +76,7 @@ pub use bulk::{
 pub use commit::Committed;
 pub use ddb_ingest::Options as FileOptions;
 pub use ddb_shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
-pub use ddb_sql::{Control, Statements, each_statement};
+pub use ddb_sql::{Control, Setting, Statements, each_statement};
 pub use driver::connection::Connection;
 pub use driver::execute::{DriverQuery, StatementOutput};
 pub use history::PageRequest;

@@ -58,7 +58,9 @@ pub(crate) struct OpenTransaction {
     pub(crate) savepoints: Vec<String>,
     /// Whether its first savepoint has begun it, and so commits it.
     pub(crate) began_with_savepoint: bool,
-    pub(crate) defers_keys: bool,
+    /// What its PRAGMAs have set, if it belongs to no connection.
+    pub(crate) overrides: ddb_sql::Overrides,
+    pub(crate) has_read_catalog: bool,
     /// For the audit log.
     pub(crate) actions: Vec<SqlAction>,
     pub(crate) changes_schema: bool,

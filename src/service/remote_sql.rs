@@ -16,7 +16,7 @@ use super::routing::target::Target;
 use super::session::Session;
 use super::state::Service;
 use super::trace::Wait;
-use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, ShardId, SqlContext, SqlQuery, SqlResult, WriteOutcome};
+use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, ShardId, SqlContext, SqlQuery, TypedResults, WriteOutcome};
 use ddb_replication::BatchRefusal;
 use ddb_shards::{Caller, calls, decode_reply, serve};
 use ddb_sql::TableReferences;
@@ -34,7 +34,7 @@ calls! {
 }
 
 /// The revision, the results and the warnings.
-type SqlReply = (u64, Vec<SqlResult>, Vec<String>);
+type SqlReply = (u64, TypedResults, Vec<String>);
 
 impl Session {
     /// Whether a typed call suits a write: all nodes know it, and its reply is small, as no limit counts that memory.

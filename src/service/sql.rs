@@ -82,8 +82,12 @@ impl Session {
     /// # Errors
     /// `bad_sql`; or there is no time or memory left.
     pub async fn parse(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Arc<Statements>, Failure> {
+        self.parse_in(query, SqlContext::default(), deadline).await
+    }
+
+    async fn parse_text(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Statements, Failure> {
         if query.text.len() < LONG_TEXT {
-            return Statements::parse(query).map(Arc::new);
+            return Statements::parse(query);
         }
         loop {
             let (permit, cancellation) = self.admit_statements(query.text.len(), deadline).await?;
@@ -95,7 +99,7 @@ impl Session {
             let interrupted = |error| Failure::internal(format!("the statements could not be parsed: {error}"));
             match parsed.await.map_err(interrupted)? {
                 Err(failure) if wait_for_memory(&failure, deadline).await => {}
-                parsed => return parsed.map(Arc::new),
+                parsed => return parsed,
             }
         }
     }
@@ -107,9 +111,9 @@ impl Session {
         context: SqlContext,
         deadline: Instant,
     ) -> Result<Arc<Statements>, Failure> {
-        let mut statements = self.parse(query, deadline).await?;
-        Arc::get_mut(&mut statements).into_iter().for_each(|new| new.context = context);
-        Ok(statements)
+        let mut statements = self.parse_text(query, deadline).await?;
+        (statements.context, statements.cluster_catalog) = (context, self.cluster_catalog(query, deadline).await?);
+        Ok(Arc::new(statements))
     }
 
     /// Runs work whose time grows with the length of a text, on a thread for SQL if that is long.
@@ -177,12 +181,19 @@ impl Session {
         encoder: impl RowEncoder,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<Payload>, Failure> {
+        if options.as_of.is_some()
+            && ddb_sql::TableReferences::of(&query.text)
+                .is_ok_and(|names| names.reads_catalog || !names.defined_views.is_empty() && !names.defines)
+        {
+            return Err(Failure::new(Code::BadRequest, "the catalog cannot be read at an earlier revision"));
+        }
         // Those who wait for a thread share one question to the quorum. Going back in time is work for a thread.
         let latest = match (options.as_of, self.destination()) {
             (None, Destination::Local) => Some(self.snapshot(Scope::Query(&query.text), options).await?),
             _ => None,
         };
-        let text = TextHash::of(&query).filter(|_| latest.is_some());
+        let reads_all_shards = self.is_sharded() && ddb_sql::TableReferences::of(&query.text)?.reads_catalog;
+        let text = TextHash::of(&query).filter(|_| latest.is_some() && !reads_all_shards);
         if let Some((text, view)) = text.zip(latest.as_ref())
             && let Some(whole) = self.query_inline(text, &query, view, encoder.clone())
         {
@@ -252,6 +263,7 @@ impl Session {
             Failure::new(Code::Overloaded, format!("too many concurrent SQL queries (limit {MAX_SQL_THREADS})"))
                 .hint("try again, or ask another node")
         };
+        let cluster_catalog = self.cluster_catalog(&query, options.deadline).await?;
         let permit = self.thread_permit(&self.service.query_permits, query.text.len());
         let permit = timeout_at(options.deadline, permit).await.map_err(busy)?;
         let local = |view: View| (view.revision(), view, None);
@@ -266,7 +278,7 @@ impl Session {
         let (chunks, receiver) = channel(BUFFERED_CHUNKS);
         let (trace, shared) = (self.trace.clone(), cancellation.0.clone());
         let buffer = BufferSink { encoder, revision, out: Vec::new(), rows: 0 };
-        let sink = ChunkSink { buffer, has_sent: false, chunks, cancellation: shared, trace };
+        let sink = ChunkSink { buffer, has_sent: false, chunks, cancellation: shared, trace, cluster_catalog };
         let is_simulated = ddb_world::simulated() && remote.is_none();
         let thread = tokio::task::spawn_blocking(move || {
             sink.run((view, remote), (text, query), &service);
@@ -378,6 +390,7 @@ struct ChunkSink<E> {
     chunks: Sender<Chunk>,
     cancellation: Arc<QueryCancellation>,
     trace: Arc<Trace>,
+    cluster_catalog: Option<Arc<ddb_sql::ClusterCatalog>>,
 }
 
 impl<E: RowEncoder> ChunkSink<E> {
@@ -424,6 +437,10 @@ impl<E: RowEncoder> ChunkSink<E> {
 }
 
 impl<E: RowEncoder> Sink for ChunkSink<E> {
+    fn cluster_catalog(&self) -> Option<Arc<ddb_sql::ClusterCatalog>> {
+        self.cluster_catalog.clone()
+    }
+
     fn is_verbatim(&self) -> bool {
         E::IS_FOR_DRIVER
     }

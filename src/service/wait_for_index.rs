@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::blocking::read_error;
 use super::session::Session;
-use ddb_model::{Code, Failure, IndexState, Write};
+use ddb_model::{Code, Failure, Index, IndexState, Table, Write};
 use ddb_protocol::IndexInfo;
 
 /// The pause between two looks at an index that is being built.
@@ -30,10 +29,22 @@ pub(super) async fn wait_for_index(
             Err(_) if Instant::now() >= deadline => break,
             Err(failure) => return Err(failure.unknown()),
         };
-        let tables = view.tables().map_err(read_error(session.group()))?;
-        let found = tables.iter().filter(|(schema, _)| same(&schema.name, table));
-        let found = found.flat_map(|(schema, _)| schema.indexes.iter().map(move |index| (schema, index)));
-        let Some((schema, index)) = found.into_iter().find(|(_, index)| same(&index.name, name)) else {
+        let is_declared = |schema: &Table, index: &Index| {
+            schema.declared_index_name(index).is_some_and(|declared| same(declared, name))
+        };
+        let tables = view.tables_ignoring_case(table);
+        let found = tables.iter().flat_map(|schema| schema.indexes.iter().map(move |index| (schema, index)));
+        let found: Vec<_> =
+            found.filter(|(schema, index)| is_declared(schema, index) || same(&index.name, name)).collect();
+        let Some(&(schema, index)) = found.iter().min_by_key(|(schema, index)| !is_declared(schema, index)) else {
+            // `IF NOT EXISTS` has found the name on another table.
+            let has_name = |schema: &Table| {
+                schema.has_sqlite_types() && schema.indexes.iter().any(|index| is_declared(schema, index))
+            };
+            if tables.iter().any(|schema| schema.has_sqlite_types()) && view.shown().any(|schema| has_name(schema)) {
+                return Ok(());
+            }
+
             // If the same request runs on another node, that one knows why, and clients wait for its answer.
             let message = format!("index \"{name}\" of table \"{table}\" was dropped before it was built");
             return Err(Failure::new(Code::Conflict, message));

@@ -105,9 +105,10 @@ impl Shards {
         let mut is_shared = false;
         for part in parts(&write) {
             is_shared |= changes_views(part);
-            if let Write::Define(Definition::RenameTable { to, .. }) = part {
-                new_names
-                    .extend(Some(to.clone()).filter(|to| !local.owns(to) || local.map.distribution(to).is_hashed()));
+            if let Some((_, to)) = part.renamed_table() {
+                new_names.extend(
+                    Some(to.to_string()).filter(|to| !local.owns(to) || local.map.distribution(to).is_hashed()),
+                );
             }
         }
         // A retry would find the new name or the room taken.

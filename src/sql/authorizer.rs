@@ -12,6 +12,7 @@ use super::allocator;
 use super::cancellation::QueryCancellation;
 use super::connection::Shared;
 use super::memory::HEAP_BYTES;
+use crate::catalog::relation::{Kind, Relation};
 
 /// The longest text in a query, or produced by it, in bytes.
 pub(super) const LENGTH: i32 = 16 << 20;
@@ -62,7 +63,11 @@ pub(super) fn close_in(connection: &mut Connection, shared: Arc<Shared>) -> Resu
     let denied = Denied::default();
     let first = denied.clone();
     connection.authorizer(Some(move |asked: AuthContext<'_>| {
-        let Some(what) = refused(&asked.action).filter(|_| !shared.is_declaring.load(Ordering::Relaxed)) else {
+        let is_temporary = matches!(asked.action, AuthAction::Read { .. })
+            && asked.database_name.is_some_and(|name| name.eq_ignore_ascii_case("temp"));
+        let Some(what) =
+            refused(&asked.action).filter(|_| !is_temporary && !shared.is_declaring.load(Ordering::Relaxed))
+        else {
             return Authorization::Allow;
         };
         first.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(what);
@@ -81,7 +86,10 @@ fn refused(action: &AuthAction<'_>) -> Option<String> {
     let on = |what: &str, name: &str| Some(format!("{what} \"{name}\""));
     match *action {
         AuthAction::Select | AuthAction::Recursive => None,
-        AuthAction::Read { table_name, .. } if table_name.to_ascii_lowercase().starts_with("sqlite_") => {
+        AuthAction::Read { table_name, .. }
+            if table_name.to_ascii_lowercase().starts_with("sqlite_")
+                && Relation::named(table_name).is_none_or(|relation| relation.kind == Kind::Master) =>
+        {
             on(SCHEMA, table_name)
         }
         AuthAction::Read { .. } => None,

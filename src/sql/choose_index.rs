@@ -306,6 +306,7 @@ pub(super) fn serves(kind: ColumnType, sign: Sign) -> bool {
         | ColumnType::Timestamp
         | ColumnType::Date
         | ColumnType::Bytes
+        | ColumnType::Variant
         | ColumnType::Decimal(_) => true,
         ColumnType::Bool => sign.is_equal() || sign == Sign::NotNull,
         // In SQL numbers come before all texts; in an index, texts that are numbers are sorted among them.

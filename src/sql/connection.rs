@@ -115,6 +115,8 @@ pub(super) struct SqlConnection {
     pub(super) is_for_scripts: Cell<bool>,
     /// Whether it has the functions of `coercion`.
     pub(super) has_conversions: Cell<bool>,
+    /// The relations of the catalog that it has.
+    pub(super) relations: RefCell<BTreeSet<&'static str>>,
     /// Each word that could be a name, in lower case, with the readable tables and views that it stood for.
     pub(super) names: RefCell<BTreeMap<String, Vec<Arc<Table>>>>,
     /// The schemas with which the names were last compared.
@@ -145,6 +147,7 @@ impl SqlConnection {
             functions,
             is_for_scripts,
             has_conversions: Cell::new(false),
+            relations: RefCell::default(),
             names,
             schemas,
             registered,

@@ -51,6 +51,7 @@ impl ErrorContext<'_> {
             _ => {}
         }
         let (said, exact) = said(error);
+        let said = crate::catalog::relation::without_module_names(&said);
         let location = self.place.map(Location::Statement).or(exact);
         if let Some(table) = said.strip_prefix("table ").and_then(|rest| rest.strip_suffix(" may not be modified")) {
             return only_reading(&format!("change table \"{table}\"")).into();
@@ -93,7 +94,9 @@ impl ErrorContext<'_> {
         let columns = self.notes.columns.lock().unwrap_or_else(PoisonError::into_inner);
         let last = name.rsplit('.').next().unwrap_or(name);
         if ["rowid", "_rowid_", "oid"].iter().any(|own| own.eq_ignore_ascii_case(last)) {
-            return failure.hint("the row id is the column id, or row_id in a table without a column id");
+            return failure.hint(
+                "only a table with an integer primary key has a rowid; the row id is the column id, or else row_id",
+            );
         }
         match suggestion(last, columns.iter().map(String::as_str)) {
             Some(hint) => failure.hint(hint),

@@ -67,7 +67,9 @@ pub(super) fn compare(
 fn with_affinity(kind: ColumnType, value: Value) -> Value {
     use ColumnType::{Bool, Date, Decimal, Float, Int, Text, Timestamp};
     match (kind, &value) {
-        (Int | Float | Bool | Decimal(_), Value::Text(text)) => parse_number(text).unwrap_or(value),
+        (Int | Float | Bool | ColumnType::Variant | Decimal(_), Value::Text(text)) => {
+            parse_number(text).unwrap_or(value)
+        }
         (Text | Timestamp | Date, Value::Int(_) | Value::Float(_)) => Value::Text(sql_literal(&value)),
         _ => value,
     }

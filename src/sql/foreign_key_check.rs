@@ -1,4 +1,4 @@
-//! `PRAGMA foreign_key_check`: lists the rows that have no parent. Only a key that is not enforced can have any.
+//! `PRAGMA foreign_key_check`: lists the rows that have no parent. An enforced key has them only in a transaction.
 
 use std::ops::ControlFlow;
 
@@ -7,6 +7,7 @@ use sqlite3_parser::dialect::TokenType::{TK_EOF, TK_EQ, TK_LP, TK_PRAGMA, TK_RP,
 use super::cancellation::QueryCancellation;
 use super::error::{SqlError, ended};
 use super::lexer::Tokens;
+use crate::catalog::scope::Scope;
 use ddb_model::{ColumnType, Failure, Need, SqlColumn, TableRight, Value};
 use ddb_store::View;
 
@@ -14,7 +15,7 @@ use ddb_store::View;
 #[derive(Debug)]
 pub(super) struct KeyCheck {
     /// The only table to check.
-    table: Option<String>,
+    pub(super) table: Option<String>,
 }
 
 impl KeyCheck {
@@ -41,27 +42,40 @@ impl KeyCheck {
             ("parent", ColumnType::Text),
             ("fkid", ColumnType::Int),
         ];
-        columns.map(|(name, kind)| SqlColumn { name: name.into(), kind }).into()
+        columns.map(|(name, kind)| SqlColumn::new(name, kind)).into()
     }
 
     /// Calls `each` for every row of its result.
     pub(super) fn run(
         &self,
-        view: &View,
+        scope: &Scope,
+        has_deferred_checks: bool,
         cancellation: &QueryCancellation,
         mut each: impl FnMut(Vec<Value>) -> Result<(), SqlError>,
     ) -> Result<(), SqlError> {
+        let view = &scope.view;
         let tables = match &self.table {
             Some(name) => {
-                vec![view.table(name).or_else(|failure| view.tables_ignoring_case(name).pop().ok_or(failure))?]
+                vec![scope.find(name).filter(|table| table.view().is_none()).map_or_else(|| view.table(name), Ok)?]
             }
-            None => view.shown().cloned().collect(),
+            None => {
+                let mut all = scope.all().to_vec();
+                all.sort_by(|a, b| a.name.cmp(&b.name));
+                all
+            }
         };
         for table in tables {
+            let is_local = scope.is_local(&table);
+            if !is_local && table.foreign_keys().any(|key| !key.is_enforced) {
+                let failure =
+                    Failure::new(ddb_model::Code::CrossShard, "the request concerns the tables of several shards");
+                return Err(failure.hint("name a table: PRAGMA foreign_key_check(TABLE)").into());
+            }
+
             // SQLite numbers the keys from the last one.
             for (number, key) in (0..)
                 .zip(table.foreign_keys().collect::<Vec<_>>().into_iter().rev())
-                .filter(|(_, key)| !key.is_enforced)
+                .filter(|(_, key)| !key.is_enforced || has_deferred_checks && is_local && view.may_see(&key.table))
             {
                 let link = view.link(&table, key);
                 view.check(Need::Table(
@@ -69,17 +83,22 @@ impl KeyCheck {
                     link.parent.as_ref().map_or(&key.table, |parent| &parent.name),
                 ))?;
                 if link.parent.is_some() && link.parents.is_none() {
+                    if key.is_enforced {
+                        continue;
+                    }
                     return Err(Failure::from(link.mismatch()).into());
                 }
                 let stopped = view.check_children(&link, |row, is_orphan| {
                     let result = match cancellation.ended() {
                         Some(_) => Err(ended(cancellation).into()),
-                        None if is_orphan => each(vec![
-                            Value::Text(table.name.clone()),
-                            row.id(&table),
-                            Value::Text(key.table.clone()),
-                            Value::Int(number),
-                        ]),
+                        None if is_orphan => rowid(view, &table, &row).and_then(|rowid| {
+                            each(vec![
+                                Value::Text(table.name.clone()),
+                                rowid,
+                                Value::Text(key.table.clone()),
+                                Value::Int(number),
+                            ])
+                        }),
                         None => Ok(()),
                     };
                     result.map_or_else(ControlFlow::Break, ControlFlow::Continue)
@@ -89,4 +108,12 @@ impl KeyCheck {
         }
         Ok(())
     }
+}
+
+/// What names a row in the result: for an application its integer key, otherwise its id.
+fn rowid(view: &View, table: &ddb_model::Table, key: &ddb_model::RowKey) -> Result<Value, SqlError> {
+    Ok(match crate::catalog::generate::integer_key(table).filter(|_| table.has_sqlite_types()) {
+        Some(place) => view.row(table, key)?.map_or(Value::Null, |mut row| row.values.swap_remove(place)),
+        None => key.id(table),
+    })
 }

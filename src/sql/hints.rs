@@ -97,7 +97,7 @@ fn ignores_duplicates(tokens: &Tokens<'_>) -> bool {
     let may_differ = |at: usize| match tokens.kind(at) {
         TK_STAR => true,
         TK_LP => tokens.is_word(at - 1) && !tokens.is_any(at - 1, &["distinct", "where", "and", "or", "not", "in"]),
-        _ => ["id", "row_id"].iter().any(|name| tokens.name(at).eq_ignore_ascii_case(name)),
+        _ => ["id", "row_id", "rowid", "_rowid_", "oid"].iter().any(|name| tokens.name(at).eq_ignore_ascii_case(name)),
     };
     SimpleSelect::parse(tokens).is_some_and(|select| tokens.kind(1) == TK_DISTINCT || !select.group.is_empty())
         && !tokens.indexes().any(may_differ)

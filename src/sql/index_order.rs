@@ -41,7 +41,8 @@ pub(super) fn index_walk(table: &Table, columns: &[VtabColumn], fixed: usize, or
 /// Whether the entries of an index are sorted by these terms. Long texts with the same beginning are not.
 pub(super) fn keeps_order(view: &View, table: &Table, index: usize, order: &[SortTerm]) -> Result<bool, StoreError> {
     let may_be_long = |(column, _): &SortTerm| {
-        *column != VtabColumn::RowId && matches!(column.kind(table), ColumnType::Text | ColumnType::Bytes)
+        *column != VtabColumn::RowId
+            && matches!(column.kind(table), ColumnType::Text | ColumnType::Variant | ColumnType::Bytes)
     };
     Ok(!(order.iter().any(may_be_long) && view.has_long_values(table, &table.indexes[index])?))
 }
@@ -86,7 +87,7 @@ pub(super) fn ordered_ranges(
                 .map_or_else(|| vec![KeyRange::default()], |plan| plan.ranges),
         )
     };
-    let has_nulls = plan.bounds.len() == fixed && next != "id";
+    let has_nulls = plan.bounds.len() == fixed && !table.is_id_column(next);
     let mut all = if has_nulls { [ranges(true)?, ranges(false)?].concat() } else { ranges(false)? };
     if plan.walk != Some(Walk::Forward) {
         all.reverse();

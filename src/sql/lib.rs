@@ -15,6 +15,7 @@
 //!   rows before SQLite sees them, and `grouped` returns them in the order of GROUP BY. `scans` records what was read,
 //!   for the log. `exact_bounds` tests the conditions that SQLite must not evaluate again. Plans use `statistics`, the
 //!   `index_order` and each `partial_index` that applies; a join without an index hashes its rows by `join_key`.
+//! - **Catalog.** `catalog` has `sqlite_master` and the PRAGMAs that describe tables.
 //! - **Shards.** `table_references` and `simple_select` tell which ones a query needs. `remote` fetches their rows, and
 //!   `remote_aggregates` their groups, by the queries of `split_aggregates`.
 //! - **Conversions.** `value` and `error` convert values and errors, `moment` timestamps and dates. `type_probe` finds
@@ -40,6 +41,7 @@ mod allocator;
 mod ambiguous_names;
 mod authorizer;
 mod cancellation;
+mod catalog;
 mod choose_index;
 mod coercion;
 mod column_types;
@@ -105,6 +107,7 @@ mod plan_tests;
 mod tests;
 
 pub use cancellation::{QueryCancellation, thread_cpu_time};
+pub use catalog::ClusterCatalog;
 pub use driver_statement::DriverStatement;
 pub use dump::{Dump, StagedDump};
 pub use error::{SqlError, late, only_reading};
@@ -118,7 +121,7 @@ pub use scans::Scan;
 pub use script::first_id::IdHint;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use script::fuzz;
-pub use script::{Control, InteractiveTransaction, Setting, describe, each_statement};
+pub use script::{Control, InteractiveTransaction, Overrides, Setting, describe, each_statement};
 pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Syntax, Transaction};
 pub use search_plan::search_index;
 pub use sqlite_messages::in_sqlite_words;

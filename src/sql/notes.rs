@@ -37,6 +37,8 @@ pub(super) struct Notes {
     /// The tables, if they are in other shards, and why a row could not be fetched.
     pub(super) remote: Option<Remote>,
     pub(super) failure: Mutex<Option<Failure>>,
+    /// With shards, if it reads the catalog.
+    pub(super) cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
     /// What a script reads, to be checked when it is applied; `None` for a query.
     pub(super) reads: Option<Arc<ReadSet>>,
     /// The time that `'now'` means, in milliseconds since 1970.

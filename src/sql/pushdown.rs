@@ -18,7 +18,11 @@ pub(super) fn tested(table: &Table, asked: &[Asked], taken: &[Asked]) -> Vec<Ask
             && match table.columns[column].kind {
                 ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Decimal(_) => true,
                 ColumnType::Text | ColumnType::Date => own.sign == Sign::Equal && !table.is_nocase(column),
-                ColumnType::Any | ColumnType::Json | ColumnType::Timestamp | ColumnType::Bytes => false,
+                ColumnType::Any
+                | ColumnType::Json
+                | ColumnType::Timestamp
+                | ColumnType::Variant
+                | ColumnType::Bytes => false,
             }
     };
     asked.iter().filter(fits).cloned().collect()

@@ -2,12 +2,13 @@
 //! applied.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::read_ranges::ReadRanges;
 use super::rows_to_read::RowsToRead;
 use super::shard_keys::ShardKeys;
+use crate::catalog::relation::Kind;
 use ddb_model::{
     Filter, Guard, KeyRange, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION, Table,
     Thresholds, Walk,
@@ -24,6 +25,9 @@ pub(super) struct ReadSet {
     intermediate: Mutex<Vec<Arc<Table>>>,
     /// Whether the revision of a row was read.
     pub(super) has_revision: AtomicBool,
+    /// Whether it has read the catalog, and `user_version`.
+    pub(super) has_catalog: AtomicBool,
+    pub(super) has_user_version: AtomicBool,
     /// In a cluster with shards.
     pub(super) shard_keys: Option<ShardKeys>,
 }
@@ -73,6 +77,11 @@ impl ReadSet {
     /// Records that a statement names a table, so that its schema must not change.
     pub(super) fn named(&self, table: &Table) {
         self.of(table, |_| ());
+    }
+
+    pub(super) fn note_catalog(&self, kind: Kind) {
+        if kind == Kind::UserVersion { &self.has_user_version } else { &self.has_catalog }
+            .store(true, Ordering::Relaxed);
     }
 
     /// Records that a table is renamed. Its reads are still checked under the name that it has in the view.

@@ -154,7 +154,7 @@ pub(super) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now
     let kind = table.columns.iter().find(|own| own.name == column)?.kind;
     let filter = |op, text| Some(Filter { column: column.into(), op, text });
     let text = match (kind, value) {
-        (ColumnType::Text | ColumnType::Any, Value::Text(text)) => text.clone(),
+        (ColumnType::Text | ColumnType::Variant | ColumnType::Any, Value::Text(text)) => text.clone(),
         (ColumnType::Timestamp, Value::Text(text)) => moment::bound(text, now_ms)?,
         (ColumnType::Date, Value::Text(text)) => moment::day(text)?,
         (ColumnType::Text, Value::Int(number)) if sign == Sign::Literal => number.to_string(),
@@ -166,7 +166,10 @@ pub(super) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now
             return filter(Op::In, "1,true".into());
         }
         (ColumnType::Any, Value::Int(_) | Value::Float(_)) if sign == Sign::Literal => shown(value),
-        (ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_), Value::Int(_) | Value::Float(_)) => shown(value),
+        (
+            ColumnType::Int | ColumnType::Float | ColumnType::Variant | ColumnType::Decimal(_),
+            Value::Int(_) | Value::Float(_),
+        ) => shown(value),
         (ColumnType::Bytes, Value::Bytes(bytes)) => encode_base64(bytes),
         (ColumnType::Int | ColumnType::Float, Value::Text(text)) => text.parse::<i64>().ok()?.to_string(),
         (ColumnType::Bool, Value::Int(number @ (0 | 1))) => (*number == 1).to_string(),
@@ -181,7 +184,9 @@ pub(super) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now
         | ColumnType::Bytes => true,
         // A bound that is not a float may be rounded; an instant may be bounded by the beginning of a day, a date by
         // the first day of a year, or by the day of an instant.
-        ColumnType::Float | ColumnType::Timestamp | ColumnType::Date | ColumnType::Decimal(_) => false,
+        ColumnType::Float | ColumnType::Timestamp | ColumnType::Date | ColumnType::Variant | ColumnType::Decimal(_) => {
+            false
+        }
     };
     let op = match sign {
         Sign::Equal | Sign::Literal | Sign::AnyOf | Sign::Null => Op::Eq,

@@ -18,6 +18,8 @@ use super::session::{Query, Session};
 use super::text_cache::TextCache;
 use super::watchdog::supervise;
 use super::{shortcut, value, words};
+use crate::catalog::pragma::select_for;
+use crate::catalog::scope::Scope;
 use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
 use ddb_store::View;
 
@@ -35,6 +37,11 @@ pub trait Sink {
     #[doc(hidden)]
     fn drops_warnings(&self) -> bool {
         false
+    }
+    /// In a cluster with shards: the tables of all of them, if the query reads the catalog.
+    #[doc(hidden)]
+    fn cluster_catalog(&self) -> Option<Arc<crate::ClusterCatalog>> {
+        None
     }
 }
 
@@ -100,6 +107,9 @@ pub(super) fn run_with(
 ) -> Result<Answered, SqlError> {
     let budget = Budget::default();
     let normalized = match with_normalized_names(&query.text) {
+        text if let Some(text) = select_for(&text, &Default::default()) => {
+            Some(SqlQuery { text, params: query.params.clone() })
+        }
         Cow::Owned(text) => Some(SqlQuery { text, params: query.params.clone() }),
         Cow::Borrowed(_) => None,
     };
@@ -112,13 +122,19 @@ pub(super) fn run_with(
     let flags = ParameterFlags::of(&query.params);
     let (mut begun, mut groups) = (Begun { sink, columns: false, rows: false }, true);
     if let Some(check) = &analysis.key_check {
-        return list_orphans(view, check, gate, &mut begun);
+        let notes = Notes {
+            cluster_catalog: begun.sink.cluster_catalog(),
+            remote: remote.cloned().map(Remote::new),
+            ..Notes::default()
+        };
+        return list_orphans(&Scope::new(view.clone(), &notes), check, gate, &mut begun);
     }
     loop {
         let notes = Arc::new(Notes {
             sized: analysis.sized.clone(),
             spelled: analysis.spelled.clone(),
             groups,
+            cluster_catalog: begun.sink.cluster_catalog(),
             is_strict: begun.sink.drops_warnings(),
             now_ms,
             parameters: flags,
@@ -138,13 +154,13 @@ pub(super) fn run_with(
 
 /// Answers `PRAGMA foreign_key_check`.
 fn list_orphans(
-    view: &View,
+    scope: &Scope,
     check: &KeyCheck,
     gate: &QueryCancellation,
     sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
     let (mut rows, is_wanted) = (0, sink.columns(KeyCheck::columns()));
-    check.run(view, gate, |row| {
+    check.run(scope, false, gate, |row| {
         rows += 1;
         if is_wanted && sink.row(&row) { Ok(()) } else { Err(ended(gate).into()) }
     })?;

@@ -25,7 +25,10 @@ pub fn search_index(
     let planned = partial.as_ref().unwrap_or(table);
     // A search sorts long texts as an index does only in columns that have an ordinary one.
     let may_be_long = |position: usize| {
-        matches!(table.columns[position].kind, ColumnType::Text | ColumnType::Any | ColumnType::Bytes)
+        matches!(
+            table.columns[position].kind,
+            ColumnType::Text | ColumnType::Any | ColumnType::Variant | ColumnType::Bytes
+        )
     };
     let may_order = |index: usize| {
         !table.indexes[index].columns.is_empty()

@@ -3,6 +3,7 @@
 //! Tables and functions are registered when a statement names them, so a request's cost does not grow with the number
 //! of tables.
 
+use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -31,7 +32,9 @@ use super::views::definitions;
 use super::vtab::Registration;
 use super::watchdog::supervise;
 use super::{instants, value_limit, vtab};
-use ddb_model::{ColumnType, Failure, SqlColumn, Table};
+use crate::catalog;
+use crate::catalog::relation::{Relation, with_module_names, without_module_names};
+use ddb_model::{Failure, SqlColumn, Table};
 use ddb_store::{View, check_completed};
 
 /// A connection is only kept if no statement has more bytes than this, and its tables no more columns.
@@ -211,6 +214,7 @@ impl Session {
             named = self.named_tables(expanded_tokens)?;
         }
         let (tables, whole) = (self.register_tables(named)?, expanded_tokens.as_ref().unwrap_or(&tokens));
+        self.register_catalog(whole, &tables)?;
         let collated = instants::collate(&tokens, &tables, self.notes.parameters.has_relative_time);
         let needs_collation = !collated.after.is_empty();
         let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
@@ -225,6 +229,7 @@ impl Session {
             None => Parameters::anonymize(tokens).unzip(),
         };
         let prepare = |text: &str| {
+            let text = &*self.with_catalog(text);
             let statement = self.compile(text)?;
             let limit =
                 is_complex.then(|| value_limit::max_value_bytes(&self.connection.sqlite, statement.get(), text));
@@ -266,6 +271,27 @@ impl Session {
         ))
     }
 
+    /// Registers the relations of the catalog that a statement names, unless a table or column has that name.
+    fn register_catalog(&self, tokens: &Tokens<'_>, tables: &[Arc<Table>]) -> Result<(), SqlError> {
+        let SqlConnection { sqlite, shared, relations, .. } = &self.connection;
+        for at in tokens.indexes().filter(|at| tokens.is_word(*at) || tokens.kind(*at) == TK_STRING) {
+            let Some(relation) = Relation::named(&tokens.name(at)) else { continue };
+            let is_column = || tables.iter().any(|table| crate::script::column_of(table, relation.name).is_ok());
+            if !relations.borrow().contains(relation.name)
+                && !is_column()
+                && self.view().readable_ignoring_case(relation.name).is_empty()
+            {
+                relations.borrow_mut().insert(relation.name);
+                catalog::vtab::add(sqlite, shared.clone(), relation).map_err(|error| self.map_error(&error))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn with_catalog<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        if self.connection.relations.borrow().is_empty() { text.into() } else { with_module_names(text).into() }
+    }
+
     fn register_functions(&self, tokens: &Tokens<'_>, tables: &[Arc<Table>], converts: bool) -> Result<(), Error> {
         let SqlConnection { sqlite, shared, functions, has_conversions, .. } = &self.connection;
         if converts && !has_conversions.replace(true) {
@@ -281,7 +307,7 @@ impl Session {
     /// Runs a statement of ddb's own that changes the connection's schema.
     pub(super) fn declare(&self, text: &str) -> Result<(), SqlError> {
         self.connection.shared.is_declaring.store(true, Ordering::Relaxed);
-        let result = self.connection.sqlite.execute(text, []);
+        let result = self.connection.sqlite.execute(&self.with_catalog(text), []);
         self.connection.shared.is_declaring.store(false, Ordering::Relaxed);
         result.map(drop).map_err(|error| self.map_error(&error))
     }
@@ -386,13 +412,9 @@ impl Query<'_> {
 }
 
 pub(super) fn columns(statement: &Statement<'_>) -> Vec<SqlColumn> {
-    // The first word of a declared type is ours: `vtab::declaration`. SQLite may change it to upper case.
-    let kind = |declared: Option<&str>| {
-        let word = declared.and_then(|text| text.split(' ').next()).unwrap_or_default();
-        ColumnType::parse(&word.to_ascii_lowercase()).unwrap_or(ColumnType::Any)
+    let describe = |column: rusqlite::Column<'_>| {
+        let (kind, declared_type) = vtab::parse_type(column.decl_type().unwrap_or_default());
+        SqlColumn { name: without_module_names(column.name()).into(), kind, declared_type }
     };
-    statement
-        .columns()
-        .map(|column| SqlColumn { name: column.name().to_string(), kind: kind(column.decl_type()) })
-        .collect()
+    statement.columns().map(describe).collect()
 }

@@ -194,7 +194,9 @@ impl Splitter<'_> {
             && self.item_named(at).is_some();
         (tokens.is_word(at) || tokens.previous(at) == TK_DOT)
             && !(is_result || tokens.previous(at) == TK_AS || tokens.kind(at + 1) == TK_DOT)
-            && (["row_id", "_revision"].iter().any(|name| tokens.name(at).eq_ignore_ascii_case(name))
+            && (["row_id", "_revision", "rowid", "_rowid_", "oid"]
+                .iter()
+                .any(|name| tokens.name(at).eq_ignore_ascii_case(name))
                 || self.named(at).any(|place| !is_grouped(self.table.columns[place].id)))
     }
 

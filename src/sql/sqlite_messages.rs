@@ -1,8 +1,10 @@
 //! Words errors as SQLite does, because drivers and ORMs parse them. ddb's own message becomes the hint.
 
 use super::error::mistake;
+use crate::lexer::{Tokens, lex, unquote};
 use ddb_model::{Code, Detail, Failure, Reason, Table};
 use ddb_store::View;
+use sqlite3_parser::dialect::TokenType::{TK_CHECK, TK_DOT, TK_EQ, TK_LP, TK_NE, TK_RP};
 
 /// The same error with SQLite's message. `view` has the schemas that some messages need. Repeating it changes nothing.
 pub fn in_sqlite_words(failure: Failure, view: Option<&View>) -> Failure {
@@ -87,5 +89,33 @@ fn unnamed_check(table: &Table, name: &str) -> Option<String> {
     let column =
         name.trim_end_matches(|last: char| last.is_ascii_digit()).strip_prefix(&table.name)?.strip_suffix("_check")?;
     let check = table.checks().find(|check| check.name == name)?;
-    (column.is_empty() || table.column(column.strip_prefix('_')?).is_ok()).then(|| check.expression.to_sql(table))
+    (column.is_empty() || table.column(column.strip_prefix('_')?).is_ok())
+        .then(|| as_written(table, check.expression.to_sql(table)))
+}
+
+/// The user's text of the check that ddb prints so, if the table has it.
+fn as_written(table: &Table, printed: String) -> String {
+    let words = |text: &str| -> Vec<_> {
+        let mut words = Vec::new();
+        for (range, kind) in lex(text) {
+            match kind.ok() {
+                Some(TK_LP | TK_RP) => {}
+                Some(TK_DOT) => drop(words.pop()),
+                kind @ Some(TK_EQ | TK_NE) => words.push((kind, String::new())),
+                _ => words.push((None, unquote(&text[range]).to_ascii_lowercase())),
+            }
+        }
+        words
+    };
+    let Ok(tokens) = Tokens::new(table.source_sql().unwrap_or_default(), &Default::default()) else { return printed };
+    let (checks, wanted) = (tokens.indexes().filter(|at| tokens.kind(*at) == TK_CHECK), words(&printed));
+    let found = checks.filter_map(|at| tokens.inside(at + 1)).find(|range| words(tokens.span(range.clone())) == wanted);
+    // SQLite takes one that begins with a quote for a name.
+    found.map_or(printed, |range| {
+        if tokens.name(range.start) == tokens.text(range.start) {
+            tokens.span(range).into()
+        } else {
+            tokens.name(range.start).into()
+        }
+    })
 }

@@ -11,7 +11,9 @@ use super::memory::Budget;
 use super::script::first_id::{FirstId, IdHint};
 use super::simple_select::{IdCondition, SimpleSelect};
 use super::text_cache::TextCache;
-use ddb_model::{Failure, Filter, SqlParams, placement_key};
+use crate::catalog::pragma::Pragma;
+use crate::catalog::relation::{Kind, Relation};
+use ddb_model::{Failure, Filter, SqlParams, USER_VERSION, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
 const MAX_DEPTH: usize = 2_000;
@@ -26,7 +28,7 @@ static CACHE: TextCache<TableReferences> = TextCache::new();
 pub struct TableReferences {
     /// The tables and views that they read or write, without the new names of renamed tables.
     pub tables: BTreeSet<String>,
-    /// The views that they create or drop.
+    /// The views that they create or drop, and `USER_VERSION` if they use it.
     pub defined_views: BTreeSet<String>,
     /// The indexes that they drop.
     pub dropped_indexes: BTreeSet<String>,
@@ -40,6 +42,8 @@ pub struct TableReferences {
     pub removes_table: bool,
     /// Whether they check the foreign keys of all tables.
     pub checks_all_keys: bool,
+    /// Whether they read `sqlite_master` or the like, which is not among the tables.
+    pub reads_catalog: bool,
     /// The number of statements, without those that begin and end a transaction.
     pub statements: usize,
     /// Whether a statement may return rows.
@@ -110,6 +114,15 @@ impl TableReferences {
         for end in tokens.indexes().filter(|at| tokens.kind(*at) == TK_SEMI).chain([tokens.len()]) {
             found.add_statement(&tokens, std::mem::replace(&mut start, end + 1), end);
         }
+        for name in found.tables.extract_if(.., |name| Relation::named(name).is_some()).collect::<Vec<_>>() {
+            match Relation::named(&name).map(|relation| relation.kind) {
+                Some(Kind::UserVersion) => _ = found.defined_views.insert(USER_VERSION.into()),
+                // Its rows are written in shard 0.
+                Some(Kind::Sequence) if found.writes => (found.reads_catalog, _) = (true, found.tables.insert(name)),
+                _ => found.reads_catalog = true,
+            }
+        }
+        found.reads_catalog |= found.checks_all_keys;
         found.id_condition = SimpleSelect::parse(&tokens).and_then(|select| select.id_condition(&tokens));
         Ok(found)
     }
@@ -140,6 +153,13 @@ impl TableReferences {
             (TK_SEMI | TK_EOF | TK_BEGIN | TK_COMMIT | TK_END | TK_ROLLBACK, _) => return,
             (TK_CREATE | TK_DROP, TK_VIEW) => _ = self.defined_views.insert(object(start + 2)),
             (TK_DROP, TK_INDEX) => _ = self.dropped_indexes.insert(object(start + 2)),
+            (TK_PRAGMA, _)
+                if let Some(pragma) = Pragma::parse(tokens.span(start..end))
+                    && (pragma.is_query() || pragma.name == "user_version") =>
+            {
+                self.tables.extend(pragma.relation().map(|relation| relation.name.into()));
+                self.defines |= !pragma.is_query();
+            }
             (TK_PRAGMA, _) => match (start..end).find(|at| tokens.is_any(*at, &["foreign_key_check"])) {
                 Some(at) if at + 1 == end => self.checks_all_keys = true,
                 Some(at) => _ = self.tables.insert(object(at + 2)),

@@ -35,6 +35,7 @@ pub(super) fn shown<'v>(kind: ColumnType, value: impl Into<model::ValueRef<'v>>)
             | ColumnType::Json
             | ColumnType::Timestamp
             | ColumnType::Date
+            | ColumnType::Variant
             | ColumnType::Bytes
             | ColumnType::Decimal(_),
             _,
@@ -117,7 +118,7 @@ pub(super) fn answer_bytes(value: ValueRef<'_>) -> usize {
 
 /// Converts a value in an answer from a column of type `kind`: a JSON string is returned without its quotes.
 pub(super) fn told(kind: ColumnType, value: ValueRef<'_>) -> Value {
-    if let (ColumnType::Bytes, ValueRef::Blob(bytes)) = (kind, value) {
+    if let (ColumnType::Variant | ColumnType::Bytes, ValueRef::Blob(bytes)) = (kind, value) {
         return Value::Bytes(bytes.into());
     }
     match (kind, answered(value)) {

@@ -20,6 +20,7 @@ use super::connection::{Request, Shared};
 use super::cursor::{Cursor, catch_panic};
 use super::notes::Notes;
 use super::read_plan::ReadPlan;
+use crate::read_sqlite_file::quoted;
 use ddb_model::{ColumnType, Table};
 
 /// A table in a connection.
@@ -66,10 +67,10 @@ fn places(table: &Table) -> Arc<[VtabColumn]> {
 }
 
 /// The declaration of the table. The first word of a type is ours; the rest gives it an affinity that does not change
-/// our values.
+/// our values. The user's name for the type precedes it in hexadecimal, which has no effect on the affinity.
 fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
     let declared = |name: &str, kind: ColumnType| {
-        Cow::from(match (name, kind) {
+        Cow::from(match (if name == "id" && !table.is_id_column(name) { "" } else { name }, kind) {
             ("row_id", _) if table.hides_ids() => "any text hidden primary key",
             ("id", ColumnType::Any) | ("row_id", _) => "any text primary key",
             ("id", ColumnType::Int) => "int primary key",
@@ -81,7 +82,9 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
             (_, ColumnType::Date) => "date text",
             (_, ColumnType::Bytes) => "bytes blob",
             (_, ColumnType::Decimal(_)) => return Cow::from(kind.to_string()),
-            (_, ColumnType::Text | ColumnType::Int | ColumnType::Float | ColumnType::Bool) => kind.as_str(),
+            (_, ColumnType::Text | ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Variant) => {
+                kind.as_str()
+            }
         })
     };
     let own = table.id_column().is_none().then_some(("row_id", ColumnType::Text));
@@ -91,15 +94,36 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
     for place in (0..table.columns.len()).filter(|place| table.is_nocase(*place)) {
         kinds[usize::from(own.is_some()) + place] += " collate NOCASE";
     }
+    for place in 0..table.columns.len() {
+        if let Some(source) = table.declared_type(place) {
+            let digits: String = source
+                .bytes()
+                .flat_map(|byte| [byte >> 4, byte & 15])
+                .filter_map(|digit| char::from_digit(digit.into(), 16))
+                .collect();
+            kinds[usize::from(own.is_some()) + place].to_mut().insert_str(0, &format!("_{digits} "));
+        }
+    }
     let names = distinct_names(&names, spelled).map_err(|name| {
         let table = &table.name;
         let said =
             format!("table \"{table}\" has another column \"{name}\" but for case, which SQL does not tell apart");
         Error::ModuleError(said)
     })?;
-    let columns: Vec<String> = names.iter().zip(kinds).map(|(name, kind)| format!("\"{name}\" {kind}")).collect();
+    let columns: Vec<String> = names.iter().zip(kinds).map(|(name, kind)| format!("{} {kind}", quoted(name))).collect();
     let text = format!("CREATE TABLE x({}, \"_revision\" int hidden) WITHOUT ROWID", columns.join(", "));
     CString::new(text).map_err(|error| Error::ModuleError(error.to_string()))
+}
+
+/// The type of a column, and the user's name for it, from its `declaration`. SQLite may change that to upper case.
+pub(super) fn parse_type(declared: &str) -> (ColumnType, Option<String>) {
+    let mut words = declared.split(' ').peekable();
+    let decode = |word: &str| {
+        let bytes = (1..word.len()).step_by(2).map(|at| u8::from_str_radix(word.get(at..at + 2)?, 16).ok());
+        String::from_utf8(bytes.collect::<Option<_>>()?).ok()
+    };
+    let source = words.next_if(|word| word.starts_with('_')).and_then(decode);
+    (words.next().and_then(|word| ColumnType::parse(&word.to_ascii_lowercase())).unwrap_or(ColumnType::Any), source)
 }
 
 #[expect(unsafe_code, reason = "SQLite accesses the struct through a pointer to its first field")]

@@ -106,6 +106,7 @@ pub(super) fn declared(kind: ColumnType) -> Cow<'static, str> {
         ColumnType::Timestamp => "TIMESTAMP",
         ColumnType::Date => "DATE",
         ColumnType::Bytes => "BLOB",
+        ColumnType::Variant => "VARIANT",
         ColumnType::Decimal(_) => return kind.to_string().to_ascii_uppercase().into(),
     })
 }

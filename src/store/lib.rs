@@ -56,7 +56,7 @@ pub use past::PastScope;
 pub use pipeline::{Pipeline, RowState, Ticket};
 pub use reader::RowReader;
 pub use shard_view::{decode_schema, encode_schema};
-pub use table_names::AllSchemas;
+pub use table_names::{AllSchemas, VisibleSchemas};
 pub use tables::batch_size::ExpiryPlan;
 pub use tables::cells::{read_value, write_value};
 pub use tables::local_shard::LocalShard;

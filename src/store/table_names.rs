@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::engine::snapshot::Schemas;
 use super::{StoreError, View};
-use ddb_model::{Failure, Need, Table, TableRight, is_hidden};
+use ddb_model::{Failure, Need, Table, TableRight, USER_VERSION, is_hidden};
 
 /// Tables with their numbers of rows.
 type CountedTables = Vec<(Arc<Table>, u64)>;
@@ -58,15 +58,22 @@ impl View {
 
     /// The views that the reader may see, by name.
     pub fn views(&self) -> impl Iterator<Item = &Arc<Table>> {
-        self.all_views().filter(|table| self.may_see(&table.name))
+        self.all_views().filter(|table| table.name != USER_VERSION && self.may_see(&table.name))
     }
 
-    /// The visible tables with their numbers of rows, and then the views.
+    /// `PRAGMA user_version`.
+    #[doc(hidden)]
+    pub fn user_version(&self) -> i32 {
+        self.view_named(USER_VERSION).and_then(|view| view.user_version()).unwrap_or(0)
+    }
+
+    /// The visible tables with their numbers of rows, and then the views, among them `USER_VERSION`.
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged.
     pub fn tables_and_views(&self) -> Result<Vec<(Arc<Table>, u64)>, super::StoreError> {
-        Ok(self.tables()?.into_iter().chain(self.views().map(|view| (view.clone(), 0))).collect())
+        let views = self.all_views().filter(|view| self.may_see(&view.name));
+        Ok(self.tables()?.into_iter().chain(views.map(|view| (view.clone(), 0))).collect())
     }
 
     /// All views, by name.
@@ -110,6 +117,27 @@ impl View {
     /// Whether each name certainly stands for the same tables as in an earlier view.
     pub fn has_same_schemas(&self, earlier: &AllSchemas) -> bool {
         self.viewer.is_none() && self.snapshot().schemas.ptr_eq(&earlier.0)
+    }
+}
+
+/// The schemas of a view, and the rights that decide which of them its reader sees.
+pub struct VisibleSchemas(Schemas, Option<Arc<super::viewer::Viewer>>);
+
+impl View {
+    #[doc(hidden)]
+    pub fn visible_schemas(&self) -> VisibleSchemas {
+        VisibleSchemas(self.snapshot().schemas.clone(), self.viewer.clone())
+    }
+}
+
+impl VisibleSchemas {
+    /// Whether the reader of a view certainly sees the same.
+    pub fn are_those_of(&self, view: &View) -> bool {
+        self.0.ptr_eq(&view.snapshot().schemas)
+            && match (&self.1, &view.viewer) {
+                (Some(earlier), Some(viewer)) => earlier.has_same_rights(viewer),
+                (earlier, viewer) => earlier.is_none() && viewer.is_none(),
+            }
     }
 }
 

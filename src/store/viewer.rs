@@ -62,6 +62,10 @@ impl Viewer {
         self.trial.is_some() || self.who.as_ref().is_some_and(|who| self.access.allows(who, need))
     }
 
+    pub(super) fn has_same_rights(&self, other: &Viewer) -> bool {
+        Arc::ptr_eq(&self.access, &other.access) && self.principal() == other.principal()
+    }
+
     /// The reader, if tables are hidden.
     pub(super) fn principal(&self) -> Option<Principal> {
         self.who.clone().filter(|_| self.trial.is_none())

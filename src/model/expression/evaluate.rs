@@ -55,7 +55,7 @@ impl Expression {
                 Node::Constant(value) => Operand::of(ColumnType::Any, value),
                 Node::Column(column) => {
                     match table.place_of(*column).map(|place| (&table.columns[place], &values[place])) {
-                        Some((column, _)) if column.name == "id" => Operand::of(column.kind, &id),
+                        Some((column, _)) if table.is_id_column(&column.name) => Operand::of(column.kind, &id),
                         Some((column, value)) => Operand::of(column.kind, value),
                         None => Operand::Null,
                     }

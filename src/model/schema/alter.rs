@@ -67,6 +67,10 @@ impl Alteration {
             Alteration::Rename { .. } | Alteration::Drop { .. } => FIRST_EDITION,
             Alteration::Retype { kind, .. } => kind.edition().max(SECOND_EDITION),
             Alteration::Ttl { .. } => SECOND_EDITION,
+            Alteration::Constrain(
+                Constraint::SetFlags(_) | Constraint::SetDefault(_, super::ColumnDefault::Computed(_)),
+            ) => crate::FOURTH_EDITION,
+            Alteration::Constrain(Constraint::AddStamped(spec, _)) => spec.kind.edition().max(THIRD_EDITION),
             Alteration::Constrain(_) => THIRD_EDITION,
         }
     }
@@ -124,6 +128,16 @@ impl Table {
                 Alteration::Constrain(constraint) => table.constrain(constraint, self, context, &mut names)?,
             }
         }
+        let keeps_text = |change: &Alteration| {
+            matches!(change, Alteration::Ttl { .. })
+                || matches!(
+                    change,
+                    Alteration::Constrain(Constraint::AddIndex(_) | Constraint::FillIndex { .. } | Constraint::Enforce)
+                )
+        };
+        if !changes.iter().all(keeps_text) {
+            table.edit_source(|source| source.sql = None);
+        }
         table.update_key_indexes(rows == 0)?;
         if table.unchecked().next().is_some() {
             let added = table.columns.iter().filter(|column| column.since == revision);
@@ -140,8 +154,8 @@ impl Table {
     pub(super) fn add_column(&mut self, spec: &ColumnSpec, context: AlterContext) -> Result<(), Refusal> {
         let AlterContext { rows, revision, naming, .. } = context;
         self.check_new(&spec.name, naming)?;
-        check_id_column(spec)?;
-        if spec.name == "id" {
+        check_id_column(self, spec)?;
+        if self.is_id_column(&spec.name) {
             return Err(Reason::IdAdded {}.into());
         }
         if self.columns.len() >= MAX_COLUMNS {
@@ -158,20 +172,21 @@ impl Table {
 
     fn rename_column(&mut self, from: &str, to: &str, naming: Naming) -> Result<(), Refusal> {
         let place = self.column(from)?;
-        if from == "id" || to == "id" {
+        if self.is_id_column(from) || self.is_id_column(to) {
             return Err(Reason::IdRenamed {}.into());
         }
         if from != to {
             self.check_new(to, naming)?;
-            check_id_column(&ColumnSpec::plain(to, self.columns[place].kind))?;
+            check_id_column(self, &ColumnSpec::plain(to, self.columns[place].kind))?;
             self.columns[place].name = to.into();
+            self.edit_source(super::TableSource::discard_texts);
         }
         Ok(())
     }
 
     pub(super) fn drop_column(&mut self, name: &str) -> Result<(), Refusal> {
         let place = self.column(name)?;
-        if name == "id" {
+        if self.is_id_column(name) {
             return Err(Reason::IdDropped {}.into());
         }
         if self.columns.len() == 1 {
@@ -205,7 +220,7 @@ impl Table {
     }
 
     fn check_new(&self, name: &str, naming: Naming) -> Result<(), Refusal> {
-        naming.check("column", name)?;
+        self.naming(naming).check("column", name)?;
         if self.columns.iter().all(|column| column.name != name) {
             return Ok(());
         }

@@ -39,6 +39,8 @@ pub struct ColumnOptions {
     pub references: Option<String>,
     /// What the deletion of that row does.
     pub on_delete: Action,
+    /// The SQL expression that computes its default. Since edition 4.
+    pub default_sql: Option<String>,
 }
 
 /// The syntax of a declaration, as a hint.
@@ -144,7 +146,7 @@ impl fmt::Display for ColumnSpec {
         if self.unique {
             f.write_str(":unique")?;
         }
-        let ColumnOptions { auto, nocase, default_now, references, on_delete } = &self.options;
+        let ColumnOptions { auto, nocase, default_now, references, on_delete, default_sql } = &self.options;
         for (word, _) in [(":auto", auto), (":nocase", nocase)].into_iter().filter(|(_, is_set)| **is_set) {
             f.write_str(word)?;
         }
@@ -153,6 +155,7 @@ impl fmt::Display for ColumnSpec {
             write!(f, ":on-delete={}", on_delete.as_str())?;
         }
         match &self.default {
+            _ if let Some(sql) = default_sql => write!(f, ":default=({sql})"),
             _ if default_now.is_some() && *default_now == NowForm::of(self.kind) => f.write_str(":default=now"),
             _ if let Some(form) = default_now => write!(f, ":default={}", form.sql()),
             Some(value) => write!(f, ":default={}", shown(value)),

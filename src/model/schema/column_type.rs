@@ -55,6 +55,8 @@ column_types! {
     Bytes "bytes" "binary data, written as base64";
     /// An exact number of at most 15 digits, perhaps with a fixed number of places. Since edition 3.
     Decimal(Option<Precision>) "decimal" "an exact number of up to 15 digits; decimal(10,2) has two places";
+    /// A number, a text or bytes, with SQLite's NUMERIC affinity. Since edition 4.
+    Variant "variant" "a number, or else a text or bytes, as in SQLite";
 }
 
 impl ColumnType {
@@ -89,6 +91,7 @@ impl ColumnType {
             | ColumnType::Json
             | ColumnType::Timestamp
             | ColumnType::Date
+            | ColumnType::Variant
             | ColumnType::Bytes
             | ColumnType::Decimal(_) => false,
         }
@@ -106,6 +109,7 @@ impl ColumnType {
             | ColumnType::Timestamp
             | ColumnType::Date
             | ColumnType::Bytes
+            | ColumnType::Variant
             | ColumnType::Decimal(_) => true,
         }
     }
@@ -122,13 +126,19 @@ impl ColumnType {
             | ColumnType::Timestamp => FIRST_EDITION,
             ColumnType::Date => SECOND_EDITION,
             ColumnType::Bytes | ColumnType::Decimal(_) => THIRD_EDITION,
+            ColumnType::Variant => crate::FOURTH_EDITION,
         }
     }
 
     /// Whether the filters `.prefix` and `.contains` work on it.
     pub(crate) fn is_searched_as_text(self) -> bool {
         match self {
-            ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Timestamp | ColumnType::Date => true,
+            ColumnType::Any
+            | ColumnType::Text
+            | ColumnType::Json
+            | ColumnType::Timestamp
+            | ColumnType::Variant
+            | ColumnType::Date => true,
             ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Bytes | ColumnType::Decimal(_) => {
                 false
             }

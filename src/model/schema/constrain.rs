@@ -46,6 +46,8 @@ pub enum Constraint {
     Drop(String),
     /// Enforces all foreign keys.
     Enforce,
+    /// Gives a new table its flags; an existing one ignores it. Since edition 4.
+    SetFlags(super::TableFlags),
 }
 
 impl Table {
@@ -74,9 +76,9 @@ impl Table {
             }
             Constraint::SetDefault(column, default) => self.set_default(column, default)?,
             Constraint::SetNotNull(column, not_null) => {
-                let place = self.column(column)?;
+                let (place, is_id) = (self.column(column)?, self.is_id_column(column));
                 let column = &mut self.columns[place];
-                if column.name != "id" && !std::mem::replace(&mut column.not_null, *not_null) && *not_null {
+                if !is_id && !std::mem::replace(&mut column.not_null, *not_null) && *not_null {
                     unchecked.push(Unchecked::NotNull(column.id));
                 }
             }
@@ -99,6 +101,7 @@ impl Table {
                 self.add_expression_index(name, *unique, definition, empty)?;
                 unchecked.extend(unique.then(|| Unchecked::Constraint(name.clone())));
             }
+            Constraint::SetFlags(_) => {}
             Constraint::Drop(name) => self.drop_constraint(name)?,
             Constraint::Enforce => {
                 unchecked.extend(
@@ -124,7 +127,7 @@ impl Table {
         let place = self.column(name)?;
         match self.columns[place].kind {
             // It is numbered anyway.
-            ColumnType::Int if name == "id" => return Ok(()),
+            ColumnType::Int if self.is_id_column(name) => return Ok(()),
             ColumnType::Int if empty && self.auto_column().is_none() && self.default_of(place).is_none() => {}
             _ => {
                 return Err(self.unfit_for(
@@ -140,9 +143,9 @@ impl Table {
 
     fn set_nocase(&mut self, name: &str, context: AlterContext) -> Result<(), Refusal> {
         let column = &self.columns[self.column(name)?];
-        if name == "id"
+        if self.is_id_column(name)
             || column.since != context.revision
-            || !matches!(column.kind, ColumnType::Text | ColumnType::Any)
+            || !matches!(column.kind, ColumnType::Text | ColumnType::Any | ColumnType::Variant)
         {
             return Err(self.unfit_for(name, "ignore case: only a new text column can, and not the row id"));
         }
@@ -155,7 +158,9 @@ impl Table {
         let (id, kind) = (self.columns[place].id, self.columns[place].kind);
         let default = match default {
             ColumnDefault::Constant(Value::Null) => default.clone(),
-            _ if name == "id" => return Err(Reason::IdDefault {}.into()),
+            _ if self.is_id_column(name) && !matches!(default, ColumnDefault::Computed(_)) => {
+                return Err(Reason::IdDefault {}.into());
+            }
             _ if self.auto_column() == Some(place) => {
                 return Err(self.unfit_for(name, "have a default, as it is numbered"));
             }
@@ -167,6 +172,7 @@ impl Table {
                     value,
                 })?)
             }
+            ColumnDefault::Computed(_) => default.clone(),
             // The last second of the year 9999.
             ColumnDefault::Now(form) if form.value(kind, 253_402_300_799_000).is_some() => default.clone(),
             ColumnDefault::Now(_) => return Err(self.unfit_for(name, "hold the time of a write in this form")),
@@ -188,7 +194,7 @@ impl Table {
     ) -> Result<String, Refusal> {
         let names = names.get_or_insert_with(|| ConstraintNames::of(self));
         if !given.is_empty() {
-            Naming::Wide.check("constraint", given)?;
+            self.naming(Naming::Wide).check("constraint", given)?;
             let exists = || Reason::ConstraintExists { table: self.name.clone(), constraint: given.into() }.into();
             return if names.claim(given) { Ok(given.into()) } else { Err(exists()) };
         }
@@ -216,7 +222,7 @@ impl Table {
         names: &mut Option<ConstraintNames>,
     ) -> Result<String, Refusal> {
         Naming::Wide.check("table", &key.table)?;
-        key.references.iter().try_for_each(|column| Naming::Wide.check("column", column))?;
+        key.references.iter().try_for_each(|column| self.naming(Naming::Wide).check("column", column))?;
         let columns: Vec<u32> =
             key.columns.iter().map(|name| Ok(self.columns[self.column(name)?].id)).collect::<Result<_, Refusal>>()?;
         if !(1..=MAX_INDEX_COLUMNS).contains(&columns.len()) || ![0, columns.len()].contains(&key.references.len()) {
@@ -345,6 +351,10 @@ impl Table {
     pub fn without_unchecked(&self) -> Table {
         let mut table = self.checked();
         for part in self.unchecked() {
+            if !matches!(part, Unchecked::Constraint(name) if self.index(name).is_ok()) {
+                table.edit_source(|source| source.sql = None);
+            }
+
             // These only fail for a part that is gone already.
             let _ = match part {
                 Unchecked::Constraint(name) => table.drop_constraint(name),

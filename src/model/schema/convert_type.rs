@@ -17,7 +17,7 @@ impl Value {
             Value::Null => return Ok(self),
             Value::Text(text) => Some(text.trim()),
             // Other types take them as their text, or as the number that it is.
-            Value::Bytes(_) if to == ColumnType::Bytes => return Ok(self),
+            Value::Bytes(_) if matches!(to, ColumnType::Bytes | ColumnType::Variant) => return Ok(self),
             Value::Bytes(bytes) => {
                 let text = String::from_utf8(bytes.clone()).map_err(|_| Misfit::new(self.clone()))?;
                 return Value::Text(text).converted(ColumnType::Text, to);
@@ -30,6 +30,24 @@ impl Value {
         };
         let converted = match to {
             ColumnType::Any => return Ok(self),
+            ColumnType::Variant => {
+                return match self {
+                    Value::Text(text) if from == ColumnType::Json => {
+                        Ok(Value::Text(serde_json::json!(text).to_string()))
+                    }
+                    value => crate::variant::with_affinity(value),
+                };
+            }
+            ColumnType::Json if from == ColumnType::Variant && text.is_some() => {
+                text.and_then(|text| json::parse(text).ok())
+            }
+            // JavaScript's milliseconds. A smaller number may be seconds.
+            ColumnType::Timestamp
+                if let (ColumnType::Variant, Value::Int(millis @ 100_000_000_000..)) = (from, &self) =>
+            {
+                crate::utc(i128::from(*millis) * 1_000_000).map(Value::Text)
+            }
+
             // A text column contains JSON as its text; in columns of other types, text becomes a JSON string.
             ColumnType::Json if from == ColumnType::Text => text.and_then(|text| json::parse(text).ok()),
             ColumnType::Json => return Ok(self),

@@ -74,6 +74,9 @@ impl ForeignKey {
 impl Table {
     /// The first columns of an index, each with whether it ignores case, if they are those of a key in any order.
     pub(super) fn key_prefix(&self, index: &Index, key: &ForeignKey) -> Option<Vec<(u32, bool)>> {
+        if index.columns.first().is_some_and(|first| key.columns.len() == 1 && key.columns[0] != *first) {
+            return None;
+        }
         let nocase = |id: u32| self.place_of(id).is_some_and(|place| self.is_nocase(place));
         let prefix: Vec<(u32, bool)> = match self.index_expression(index) {
             Some(IndexExpression { filter: Some(_), .. }) => return None,
@@ -89,8 +92,9 @@ impl Table {
 
     /// Whether ddb has added this index for a foreign key.
     pub fn is_key_index(&self, index: &Index) -> bool {
-        !index.unique
-            && self.foreign_keys().any(|key| key.index_name() == index.name && self.key_prefix(index, key).is_some())
+        let Some(stem) = index.name.strip_suffix("_auto").filter(|_| !index.unique) else { return false };
+        self.foreign_keys()
+            .any(|key| key.name[..key.name.floor_char_boundary(120)] == *stem && self.key_prefix(index, key).is_some())
     }
 
     /// Adds an index for each enforced key that has none, and drops those that are no longer needed.
@@ -99,12 +103,14 @@ impl Table {
     /// `bad_request` if the table has too many indexes, or a column cannot be indexed.
     pub fn update_key_indexes(&mut self, empty: bool) -> Result<(), Refusal> {
         for key in self.foreign_keys().cloned().collect::<Vec<_>>() {
-            let is_own = |index: &Index| index.name == key.index_name() && self.is_key_index(index);
+            let index_name = key.index_name();
+            let is_own = |index: &Index| index.name == index_name && self.is_key_index(index);
             let serves = |index: &Index| {
                 self.key_prefix(index, &key)
                     .is_some_and(|prefix| !key.ignores_case || prefix.iter().all(|(_, nocase)| *nocase))
             };
-            let is_row_id = matches!(key.columns[..], [id] if self.column_name(id) == "id") && !key.ignores_case;
+            let is_row_id =
+                matches!(key.columns[..], [id] if self.is_id_column(self.column_name(id))) && !key.ignores_case;
             let is_served =
                 self.indexes.iter().any(|index| !is_own(index) && index.state == IndexState::Ready && serves(index));
             match (self.indexes.iter().position(is_own), key.is_enforced && !is_row_id && !is_served) {

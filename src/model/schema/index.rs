@@ -6,16 +6,20 @@
 //! and its SHA-256, so texts with the same beginning are told apart, but are in no order.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::ForeignKey;
 use crate::compare::{Number, SortKey, TextOrder};
 use crate::{Column, ColumnType, Ids, Naming, Reason, Refusal, RowKey, Table, Value, excerpt, nearest};
 
 /// The most columns of an index.
 pub const MAX_INDEX_COLUMNS: usize = 8;
 /// The most indexes of a table.
-pub const MAX_INDEXES: usize = 32;
+pub const MAX_INDEXES: usize = 256;
+/// The limit before edition 4, which holds for tables without flags.
+const MAX_INDEXES_WITHOUT_FLAGS: usize = 32;
 /// The most bytes of an indexed text before edition 3, and since then those that give its order.
 pub const MAX_INDEXED_BYTES: usize = SortKey::TEXT;
 
@@ -23,6 +27,8 @@ pub(super) const BOOL: u8 = 0x10;
 const INSTANT: u8 = 0x20;
 pub(crate) const NUMBER: u8 = 0x30;
 pub(crate) const TEXT: u8 = 0x40;
+/// Precedes a blob where it has to differ from the text with the same bytes.
+pub(super) const BLOB: u8 = 0x50;
 pub(crate) const NULL: u8 = 0xfe;
 
 /// An index as declared in a request.
@@ -146,19 +152,28 @@ impl Table {
 
     /// As `add_index`, by the rules of an edition. With wide names it may also contain `id`.
     pub(super) fn add_named_index(&mut self, spec: &IndexSpec, empty: bool, naming: Naming) -> Result<&Index, Refusal> {
-        self.check_index_room(spec.columns.len())?;
+        self.check_index_room(spec.name.as_deref(), spec.columns.len())?;
         let columns = self.indexed_columns(spec, naming)?;
         let name = spec.name.clone().unwrap_or_else(|| spec.columns.join("_"));
         self.push_index(name, columns, spec.unique, empty, naming)
     }
 
-    pub(super) fn check_index_room(&self, columns: usize) -> Result<(), Refusal> {
+    pub(super) fn check_index_room(&self, name: Option<&str>, columns: usize) -> Result<(), Refusal> {
         if columns == 0 || columns > MAX_INDEX_COLUMNS {
             let (columns, most) = (columns as u64, MAX_INDEX_COLUMNS as u64);
             return Err(Reason::IndexColumnCount { columns, most }.into());
         }
-        if self.indexes.len() >= MAX_INDEXES {
-            return Err(Reason::TooManyIndexes { table: self.name.clone(), most: MAX_INDEXES as u64 }.into());
+        // With flags, the indexes that ddb adds for foreign keys have a limit of their own.
+        let (count, most) = match self.flags() {
+            None => (self.indexes.len(), MAX_INDEXES_WITHOUT_FLAGS),
+            Some(_) => {
+                let of_keys: BTreeSet<String> = self.foreign_keys().map(ForeignKey::index_name).collect();
+                let is_of_key = name.is_some_and(|name| of_keys.contains(name));
+                (self.indexes.iter().filter(|index| of_keys.contains(&index.name) == is_of_key).count(), MAX_INDEXES)
+            }
+        };
+        if count >= most || self.indexes.len() >= 2 * MAX_INDEXES {
+            return Err(Reason::TooManyIndexes { table: self.name.clone(), most: most as u64 }.into());
         }
         Ok(())
     }
@@ -167,7 +182,7 @@ impl Table {
         let mut columns = Vec::with_capacity(spec.columns.len());
         for name in &spec.columns {
             let Column { id, kind, .. } = &self.columns[self.column(name)?];
-            if name == "id" && naming == Naming::Ascii {
+            if self.is_id_column(name) && naming == Naming::Ascii {
                 return Err(Reason::IndexOfId {}.into());
             }
             if !kind.may_be_indexed() {
@@ -189,7 +204,7 @@ impl Table {
         empty: bool,
         naming: Naming,
     ) -> Result<&Index, Refusal> {
-        naming.check("index", &name)?;
+        self.naming(naming).check("index", &name)?;
         if self.indexes.iter().any(|index| index.name == name) {
             return Err(Reason::IndexExists { table: self.name.clone(), index: name }.into());
         }
@@ -230,7 +245,7 @@ pub(super) fn indexed_value<'v>(
     values: &'v [Value],
 ) -> (ColumnType, Cow<'v, Value>) {
     match &table.columns[place] {
-        column if column.name != "id" => (column.kind, Cow::Borrowed(&values[place])),
+        column if !table.is_id_column(&column.name) => (column.kind, Cow::Borrowed(&values[place])),
         _ if table.ids() == Ids::Int => (ColumnType::Int, Cow::Owned(key.id(table))),
         _ => (ColumnType::Text, Cow::Owned(key.id(table))),
     }
@@ -254,7 +269,8 @@ impl SortKey {
                 out.extend_from_slice(&((*nanos as u128) ^ (1 << 127)).to_be_bytes());
             }
             SortKey::Number(number) => number.encode(out),
-            SortKey::Text(text) => {
+            SortKey::Text(text) | SortKey::Blob(text) => {
+                out.extend(matches!(self, SortKey::Blob(_)).then_some(BLOB));
                 let (text, hash) = text.split_at(text.len().min(SortKey::TEXT));
                 begin_text(text, out);
                 out.extend_from_slice(if hash.is_empty() { &[0, 1] } else { &[0, 2] });

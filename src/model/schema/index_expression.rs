@@ -2,11 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::index::{encode_value, indexed_value};
+use super::index::{BLOB, encode_value, indexed_value};
 use crate::{ColumnType, Expression, Index, IndexSpec, Naming, Reason, Refusal, RowKey, Table, TableOption, Value};
-
-/// Marks a blob among the results of an expression, which differs from the text with the same bytes.
-const BLOB: u8 = 0x50;
 
 /// What an index has in place of columns.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,7 +122,7 @@ impl Table {
         if definition.filter.is_none() && definition.terms.iter().all(|term| self.is_plain_term(term)) {
             return self.add_named_index(&spec, empty, Naming::Wide).map(drop);
         }
-        self.check_index_room(definition.terms.len())?;
+        self.check_index_room(Some(name), definition.terms.len())?;
         self.indexed_columns(&spec, Naming::Wide)?;
         let id = self.push_index(name.into(), Vec::new(), unique, empty, Naming::Wide)?.id;
         self.options.push(TableOption::IndexExpression(id, definition.clone()));
@@ -135,6 +132,12 @@ impl Table {
     /// Removes the index at `place`, and what the options say of it.
     pub fn remove_index(&mut self, place: usize) {
         let Index { id, name, .. } = self.indexes.remove(place);
+        self.edit_source(|source| {
+            source.indexes.remove(&name);
+            if source.constraints.extract_if(.., |constraint| *constraint == name).count() > 0 {
+                source.sql = None;
+            }
+        });
         self.options.retain(|option| match option {
             TableOption::IndexExpression(own, _) => *own != id,
             TableOption::PrimaryKey(own) => *own != name,

@@ -54,7 +54,7 @@ impl KeyColumn {
 
     fn at(table: &Table, place: usize) -> KeyColumn {
         let column = &table.columns[place];
-        if column.name == "id" {
+        if table.is_id_column(&column.name) {
             return KeyColumn::row_id(table);
         }
         KeyColumn { place: Some(place), id: Some(column.id), kind: column.kind, nocase: table.is_nocase(place) }

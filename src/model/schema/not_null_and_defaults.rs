@@ -11,6 +11,8 @@ pub enum ColumnDefault {
     Constant(Value),
     /// The time of the write.
     Now(NowForm),
+    /// The value of this SQL expression, which the proposer computes. Since edition 4.
+    Computed(String),
 }
 
 /// How the time of a write is written, where the column's type leaves a choice.
@@ -56,12 +58,16 @@ impl NowForm {
         let (date, time) = (&stamp[..10], &stamp[11..19]);
         Some(match (kind, self) {
             (ColumnType::Bool | ColumnType::Json | ColumnType::Bytes, _) => return None,
-            (ColumnType::Text | ColumnType::Any, NowForm::Time) => Value::Text(time.into()),
+            (ColumnType::Text | ColumnType::Any | ColumnType::Variant, NowForm::Time) => Value::Text(time.into()),
             (_, NowForm::Time) => return None,
             (ColumnType::Timestamp, NowForm::Date) => Value::Text(format!("{date}T00:00:00Z")),
             (ColumnType::Timestamp, _) => Value::Text(stamp),
-            (ColumnType::Date, _) | (ColumnType::Text | ColumnType::Any, NowForm::Date) => Value::Text(date.into()),
-            (ColumnType::Text | ColumnType::Any, NowForm::Timestamp) => Value::Text(format!("{date} {time}")),
+            (ColumnType::Date, _) | (ColumnType::Text | ColumnType::Any | ColumnType::Variant, NowForm::Date) => {
+                Value::Text(date.into())
+            }
+            (ColumnType::Text | ColumnType::Any | ColumnType::Variant, NowForm::Timestamp) => {
+                Value::Text(format!("{date} {time}"))
+            }
             (ColumnType::Text, NowForm::Seconds) => Value::Text((now_ms / 1_000).to_string()),
             _ => Cell::Exact(seconds).fit(kind).ok()?,
         })
@@ -88,11 +94,21 @@ impl Table {
             {
                 values[place] = match default {
                     ColumnDefault::Constant(value) => value.clone(),
+                    ColumnDefault::Computed(_) => Value::Null,
                     ColumnDefault::Now(form) => now(*form, self.columns[place].kind).unwrap_or(Value::Null),
                 };
             }
         }
         values
+    }
+
+    /// The positions of the columns whose default is computed, with their expressions.
+    #[doc(hidden)]
+    pub fn computed_defaults(&self) -> impl Iterator<Item = (usize, &str)> {
+        self.options.iter().filter_map(|option| match option {
+            TableOption::Default(id, ColumnDefault::Computed(sql)) => Some((self.place_of(*id)?, sql.as_str())),
+            _ => None,
+        })
     }
 
     /// The default of the column at `place`, if it has one.
@@ -113,7 +129,7 @@ impl Table {
     pub fn check_nulls(&self, values: &[Value]) -> Result<(), Refusal> {
         let missing = |(column, value): &(&Column, &Value)| column.not_null && **value == Value::Null;
         // The id is in the row's key, so it is never null.
-        match self.columns.iter().zip(values).filter(|(column, _)| column.name != "id").find(missing) {
+        match self.columns.iter().zip(values).filter(|(column, _)| !self.is_id_column(&column.name)).find(missing) {
             None => Ok(()),
             Some((column, _)) => {
                 Err(Reason::NullValue { table: self.name.clone(), column: column.name.clone() }.into())

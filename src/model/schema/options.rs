@@ -28,6 +28,10 @@ pub enum TableOption {
     View(ViewDefinition),
     /// Existing rows are still being checked for this part. If one fails, it is removed.
     Unchecked(Unchecked),
+    /// Its properties. Since edition 4.
+    Flags(super::TableFlags),
+    /// Its declaration in SQL. Since edition 4.
+    Source(std::sync::Arc<super::TableSource>),
 }
 
 /// A `CHECK`.
@@ -114,7 +118,15 @@ impl Table {
                 change(key);
             }
         }
-        self.clone().with_options(options)
+        let mut table = self.clone().with_options(options);
+        if self
+            .foreign_keys()
+            .zip(table.foreign_keys())
+            .any(|(old, new)| old.table != new.table || old.references != new.references)
+        {
+            table.edit_source(|source| source.sql = None);
+        }
+        table
     }
 
     /// Its definition, if it is a view.
@@ -179,8 +191,9 @@ impl Table {
                     && key.columns.iter().all(|id| is_known(*id))
                     && Naming::Wide.check("table", &key.table).is_ok()
             }
-            TableOption::View(_) => self.options.len() == 1,
-            TableOption::PrimaryKey(_) | TableOption::Unchecked(_) => true,
+            TableOption::View(_) => self.view().is_some() && self.rules().count() == 1,
+            TableOption::Flags(flags) => self.flags() == Some(*flags),
+            TableOption::PrimaryKey(_) | TableOption::Source(_) | TableOption::Unchecked(_) => true,
         })
     }
 }

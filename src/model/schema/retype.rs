@@ -77,7 +77,7 @@ impl Table {
         if old.kind == kind {
             return Ok(());
         }
-        if name == "id" {
+        if self.is_id_column(name) {
             return Err(Reason::IdRetyped {}.into());
         }
         self.check_retypable(old.id)?;
@@ -232,7 +232,12 @@ impl Table {
                 .map(String::as_str)
                 .chain([hidden_parts(&self.name).map_or(&*self.name, |(_, name)| name)])
                 .any(|name| Naming::Ascii.check("table", name).is_err());
+        let is_of_edition_4 = self.flags().is_some()
+            || self.source().is_some()
+            || self.computed_defaults().next().is_some()
+            || self.name.ends_with(crate::USER_VERSION);
         let waits = match &self.retype.waits {
+            _ if is_of_edition_4 => crate::FOURTH_EDITION,
             _ if is_new => THIRD_EDITION,
             Waits::Refused(why) if why.is_of_constraint() => THIRD_EDITION,
             Waits::No | Waits::For(_) | Waits::Refused(_) => SECOND_EDITION,
@@ -302,7 +307,8 @@ impl Table {
         }
         let ttl = if let Waits::ForWithTtl(_, ttl) = self.retype.waits { ttl } else { self.ttl };
         let ttl = ttl.filter(|id| table.place_of(*id).is_some());
-        let table = table.with_keys_after(&conversions);
+        let mut table = table.with_keys_after(&conversions);
+        table.edit_source(super::TableSource::discard_texts);
         Some(Table { revision, retype: Retype { conversions, waits: Waits::No, ..self.retype }, ttl, ..table })
     }
 

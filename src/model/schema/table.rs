@@ -59,6 +59,19 @@ impl Table {
         revision: u64,
         naming: Naming,
     ) -> Result<Table, Refusal> {
+        Table::declare_with(id, name, specs, revision, naming, None)
+    }
+
+    /// As `declare_named`, with flags.
+    #[doc(hidden)]
+    pub fn declare_with(
+        id: u32,
+        name: &str,
+        specs: &[ColumnSpec],
+        revision: u64,
+        naming: Naming,
+        flags: Option<super::TableFlags>,
+    ) -> Result<Table, Refusal> {
         naming.check("table", name)?;
         if specs.is_empty() || specs.len() > MAX_COLUMNS {
             let (columns, most) = (specs.len() as u64, MAX_COLUMNS as u64);
@@ -76,14 +89,14 @@ impl Table {
             revision,
             retype: Retype::default(),
             ttl: None,
-            options: Vec::new(),
+            options: flags.map(TableOption::Flags).into_iter().collect(),
         };
         for spec in specs {
-            naming.check("column", &spec.name)?;
+            table.naming(naming).check("column", &spec.name)?;
             if table.columns.iter().any(|other| other.name == spec.name) {
                 return Err(Reason::ColumnTwice { column: spec.name.clone() }.into());
             }
-            check_id_column(spec)?;
+            check_id_column(&table, spec)?;
             table.put_column(spec, revision, true)?;
         }
         Ok(table)
@@ -94,7 +107,7 @@ impl Table {
         self.columns.push(Column::new(self.next_column, spec, revision));
         self.next_column += 1;
         // The row id is always unique.
-        if spec.unique && spec.name != "id" {
+        if spec.unique && !self.is_id_column(&spec.name) {
             self.add_named_index(
                 &IndexSpec { name: None, columns: vec![spec.name.clone()], unique: true },
                 empty,
@@ -108,10 +121,11 @@ impl Table {
     pub fn spec(&self, place: usize) -> ColumnSpec {
         let Column { id, name, kind, not_null, .. } = self.columns[place].clone();
         let unique = self.indexes.iter().any(|index| index.unique && index.columns == [id] && !index.is_failed());
-        let (default, default_now) = match self.default_of(place) {
-            Some(ColumnDefault::Constant(value)) => (Some(value), None),
-            Some(ColumnDefault::Now(form)) => (None, Some(form)),
-            None => (None, None),
+        let (default, default_now, default_sql) = match self.default_of(place) {
+            Some(ColumnDefault::Constant(value)) => (Some(value), None, None),
+            Some(ColumnDefault::Now(form)) => (None, Some(form), None),
+            Some(ColumnDefault::Computed(sql)) => (None, None, Some(sql)),
+            None => (None, None, None),
         };
         let (auto, nocase) = (self.auto_column() == Some(place), self.is_nocase(place));
         ColumnSpec {
@@ -120,7 +134,7 @@ impl Table {
             not_null,
             unique,
             default,
-            options: ColumnOptions { auto, nocase, default_now, ..ColumnOptions::default() },
+            options: ColumnOptions { auto, nocase, default_now, default_sql, ..ColumnOptions::default() },
         }
     }
 
@@ -132,7 +146,7 @@ impl Table {
 
     /// The position of the `id` column, if the table declares one.
     pub fn id_column(&self) -> Option<usize> {
-        self.columns.iter().position(|column| column.name == "id")
+        self.columns.iter().position(|column| self.is_id_column(&column.name))
     }
 
     /// The declared type of the row id; `None` if there is no `id` column.
@@ -186,7 +200,7 @@ impl Table {
     /// `type_mismatch`.
     pub fn fill_one(&self, id: &Value, index: usize, cell: Cell, values: &mut [Value]) -> Result<(), Refusal> {
         let Column { name, kind, .. } = &self.columns[index];
-        if name == "id" {
+        if self.is_id_column(name) {
             return self.check_id_cell(id, cell);
         }
         let cell = match cell {
@@ -223,14 +237,14 @@ impl Table {
 }
 
 /// Checks the declaration of a column called `id` or `row_id`.
-pub(crate) fn check_id_column(spec: &ColumnSpec) -> Result<(), Refusal> {
+pub(crate) fn check_id_column(table: &Table, spec: &ColumnSpec) -> Result<(), Refusal> {
     if spec.name == "row_id" {
         return Err(Reason::ColumnRowId {}.into());
     }
-    if spec.name == "id" && !spec.kind.may_be_row_id() {
+    if table.is_id_column(&spec.name) && !spec.kind.may_be_row_id() {
         return Err(Reason::IdType { kind: spec.kind }.into());
     }
-    if spec.name == "id" && spec.default.is_some() {
+    if table.is_id_column(&spec.name) && spec.default.is_some() {
         return Err(Reason::IdDefault {}.into());
     }
     Ok(())

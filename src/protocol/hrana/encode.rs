@@ -73,6 +73,7 @@ fn write_column(out: &mut Vec<u8>, column: &SqlColumn) {
     write_string(out, &column.name);
     out.extend(br#","decltype":"#);
     match column.kind {
+        _ if let Some(declared) = &column.declared_type => write_string(out, declared),
         ColumnType::Any => out.extend(b"null"),
         ColumnType::Int => write_text(out, "INTEGER"),
         ColumnType::Text => write_text(out, "TEXT"),

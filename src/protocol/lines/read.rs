@@ -155,9 +155,7 @@ impl RowReader {
             let Some(field) = field else {
                 // Explicitly null: a default is only for columns that are left out.
                 let by_default = |column: &u32| {
-                    self.merges
-                        || !self.table.options().is_empty()
-                        || self.table.columns[*column as usize].default.is_some()
+                    self.merges || self.table.has_rules() || self.table.columns[*column as usize].default.is_some()
                 };
                 cells.extend(slot.column.filter(by_default).map(|column| (column, Cell::Exact(Value::Null))));
                 continue;

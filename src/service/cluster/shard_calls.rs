@@ -4,6 +4,7 @@ use tokio::time::Instant;
 
 use super::shard_reports::ListTables;
 use crate::bulk::UndoPart;
+use crate::cluster_catalog::ListSchemas;
 use crate::driver::connection::CallStream;
 use crate::drop_table::ListDrops;
 use crate::interactive::messages::CallTransaction;
@@ -79,6 +80,7 @@ impl Session {
             FetchRows::NAME => serve(body, |call| self.fetch_part(call)).await,
             DescribeParts::NAME => serve(body, |call| self.describe_parts(call)).await,
             OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,
+            ListSchemas::NAME => serve(body, |call| self.list_schemas(call, deadline)).await,
             ListTables::NAME => serve(body, |call| self.list_own_tables(call, deadline)).await,
             _ => match ddb_watch::answer_call((shards, &self.service.feeds), name, body, deadline).await {
                 Some(reply) => reply,

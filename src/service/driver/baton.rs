@@ -9,7 +9,7 @@ use ddb_model::{Code, Failure, SqlContext, decode_base64, encode_base64};
 use ddb_shards::NodeId;
 
 /// Clients keep batons across upgrades, so later releases must still read this one.
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 const MAX_BYTES: usize = 512;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -46,6 +46,7 @@ impl Baton {
     pub(super) fn new() -> Baton {
         let context = SqlContext {
             is_driver: true,
+            sqlite_types: true,
             busy_timeout_ms: 30_000,
             last_insert_rowid: Some(0),
             ..SqlContext::default()

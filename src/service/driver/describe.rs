@@ -50,6 +50,7 @@ impl Connection {
                     .await?
                     .into_executed()
                     .results
+                    .0
                     .pop()
                     .unwrap_or_default()
                     .columns

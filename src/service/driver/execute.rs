@@ -95,7 +95,7 @@ impl Connection {
             None => Box::pin(session.execute_for_driver(&query, &statements, deadline)).await?.into_parts(),
         };
         self.baton.context.key_mode.is_deferred &= !self.is_autocommit();
-        let mut result = self.record_write(&statements, results);
+        let mut result = self.record_write(&statements, results.0);
         statement.restore_names(&mut result.columns);
         Ok((StatementOutput::Values(result), Some(revision)))
     }
@@ -153,23 +153,13 @@ impl Connection {
 
     pub(super) fn pragma(&mut self, setting: Setting, value: Option<u32>) -> SqlResult {
         let (is_autocommit, context) = (self.is_autocommit(), &mut self.baton.context);
-        let (name, number) = match (setting, value) {
-            (Setting::BusyTimeout, _) => {
-                context.busy_timeout_ms = value.unwrap_or(context.busy_timeout_ms);
-                ("timeout", context.busy_timeout_ms)
-            }
-            (Setting::ForeignKeys, None) => ("foreign_keys", (!context.key_mode.is_off).into()),
-            (Setting::DeferForeignKeys, None) => ("defer_foreign_keys", context.key_mode.is_deferred.into()),
-            (_, Some(value)) => {
-                if setting == Setting::DeferForeignKeys {
-                    context.key_mode.is_deferred = value != 0;
-                } else if is_autocommit {
-                    context.key_mode.is_off = value == 0;
-                }
-                return SqlResult::default();
-            }
-        };
-        let columns = vec![SqlColumn { name: name.into(), kind: ColumnType::Any }];
+        if let Some(value) = value.filter(|_| is_autocommit || setting != Setting::ForeignKeys) {
+            setting.set(context, value);
+        }
+        if value.is_some() && setting != Setting::BusyTimeout {
+            return SqlResult::default();
+        }
+        let (columns, number) = (vec![SqlColumn::new(setting.column(), ColumnType::Any)], setting.get(context));
         SqlResult { columns, rows: vec![vec![Value::Int(number.into())]], changed: None }
     }
 

@@ -15,7 +15,7 @@ use crate::commit::Committed;
 use crate::fenced_commit::{may_be_committed, new_secret, with_leader};
 use crate::open_transactions::lost;
 use crate::session::Session;
-use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode};
+use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults};
 use ddb_shards::NodeId;
 use ddb_sql::{Control, Setting};
 
@@ -31,6 +31,10 @@ const KEY_LIFETIME_MS: u64 = 9 * 60_000;
 fn until(deadline: Instant) -> SqlContext {
     let millis = deadline.saturating_duration_since(Instant::now()).as_millis();
     SqlContext { busy_timeout_ms: u32::try_from(millis).unwrap_or(u32::MAX), ..SqlContext::default() }
+}
+
+fn has_ended() -> Failure {
+    wrong_state("the transaction was already committed")
 }
 
 impl Session {
@@ -69,7 +73,9 @@ impl Session {
             Some(Control::Savepoint(name)) => Request::Savepoint(name),
             Some(Control::Release(name)) => Request::Release(name),
             Some(Control::RollbackTo(name)) => Request::RollbackTo(name),
-            Some(Control::Pragma(Setting::DeferForeignKeys, Some(value))) => Request::DeferKeys(value != 0),
+            Some(Control::Pragma(setting, Some(value))) if setting != Setting::ForeignKeys => {
+                Request::Set(setting, value)
+            }
             Some(Control::Begin(_) | Control::Commit | Control::Rollback) => {
                 return Err(
                     wrong_state("a transaction is already open, and only its owner can end it").hint("use a savepoint")
@@ -86,9 +92,9 @@ impl Session {
             }
         };
         match self.send(id, request, until(deadline), deadline).await? {
-            Reply::Done(Executed { revision, mut results, warnings, .. }) => {
+            Reply::Done(Executed { revision, results: TypedResults(mut results), warnings, .. }) => {
                 results.resize_with(results.len().max(1), || SqlResult { changed: Some(0), ..SqlResult::default() });
-                Ok(Committed::from_parts((revision, results, warnings)))
+                Ok(Committed::from_parts((revision, TypedResults(results), warnings)))
             }
             _ => self.settle(id).await.and(Err(already_committed())),
         }
@@ -99,7 +105,7 @@ impl Session {
     pub async fn keep_transaction_alive(&self, id: TransactionId, deadline: Instant) -> Result<(), Failure> {
         match self.send(id, Request::KeepAlive, SqlContext::default(), deadline).await? {
             Reply::Done(_) => Ok(()),
-            _ => self.settle(id).await.and(Err(wrong_state("the transaction was already committed"))),
+            _ => self.settle(id).await.and(Err(has_ended())),
         }
     }
 
@@ -129,14 +135,14 @@ impl Session {
         let mut notes = self.trace.audit.lock();
         let level = if changes_schema { AuditLevel::Changes } else { AuditLevel::Writes };
         (notes.level, notes.details) = ((!details.is_empty()).then_some(level), Some(details));
-        Ok(Committed::from_parts((revision, Vec::new(), warnings)))
+        Ok(Committed::from_parts((revision, TypedResults::default(), warnings)))
     }
 
     /// Rolls a transaction back, if it is not already.
     #[doc(hidden)]
     pub async fn roll_back_transaction(&self, id: TransactionId) -> Result<(), Failure> {
         match self.settle(id).await {
-            Ok(_) => Err(wrong_state("the transaction was already committed")),
+            Ok(_) => Err(has_ended()),
             Err(failure) if failure.code == Code::TransactionLost => Ok(()),
             Err(failure) => Err(failure),
         }

@@ -11,7 +11,7 @@ use crate::fenced_commit::with_leader;
 use crate::open_transactions::{OpenTransaction, lock, lost};
 use crate::route::Route;
 use crate::session::Session;
-use ddb_model::{Code, Detail, Failure, Reason, ShardId, SqlContext, SqlResult, TransactionMode};
+use ddb_model::{Code, Detail, Failure, Reason, ShardId, SqlContext, SqlResult, TransactionMode, TypedResults};
 use ddb_replication::{DetailedFailure, WriteLock};
 use ddb_shards::{Caller, NodeId};
 
@@ -72,11 +72,11 @@ impl Session {
             transactions.abort(id.secret, lost("a request was cancelled"));
             return self.ending_of(id);
         };
-        context.key_mode.is_deferred |= open.defers_keys;
+        context = open.overrides.apply(context);
         let busy_deadline = deadline.min(Instant::now() + context.busy_timeout());
         let mut turn = Turn { session: self, id, entry: &entry, open: &mut open, context, busy_deadline, deadline };
         let reply = match relay() {
-            Some(node) if !matches!(request, Request::DeferKeys(_)) => Box::pin(turn.relay(node, request)).await,
+            Some(node) if !matches!(request, Request::Set(..)) => Box::pin(turn.relay(node, request)).await,
             _ => turn.serve(request).await,
         };
         match &reply {
@@ -120,7 +120,7 @@ impl Turn<'_> {
                 let columns =
                     Box::pin(self.session.describe_columns(&query, view, self.context, self.deadline)).await?;
                 return Ok(Reply::Done(Executed {
-                    results: vec![SqlResult { columns, ..SqlResult::default() }],
+                    results: TypedResults(vec![SqlResult { columns, ..SqlResult::default() }]),
                     ..Executed::default()
                 }));
             }
@@ -146,7 +146,7 @@ impl Turn<'_> {
                 }
                 self.open.savepoints.truncate(number + 1);
             }
-            Request::DeferKeys(is_on) => self.open.defers_keys = is_on,
+            Request::Set(setting, value) => self.open.overrides.set(setting, value),
             Request::KeepAlive => {}
             Request::Commit => return Box::pin(self.commit()).await,
             Request::Rollback => return Err(lost("it was rolled back")),

@@ -50,9 +50,11 @@ impl Turn<'_> {
     ) -> Result<(), Failure> {
         let writes = !statements.writes_nothing() && self.may_write();
         let locks = writes || self.open.mode == TransactionMode::Immediate;
+        let uses_tables =
+            writes || references.reads_catalog || !references.tables.is_empty() || !references.defined_views.is_empty();
         let mut tables = self.new_tables(references, statements)?;
         loop {
-            let latest = self.synchronize(tables, locks, !references.tables.is_empty() || writes).await?;
+            let latest = self.synchronize(tables, locks, uses_tables).await?;
             route.check_served(&latest)?;
             // The new snapshot may have other views and foreign keys.
             tables = self.new_tables(references, statements)?;
@@ -81,11 +83,16 @@ impl Turn<'_> {
         if references.checks_all_keys || !references.dropped_indexes.is_empty() {
             let is_dropped = |name: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(name));
             let used = view.shown().filter(|table| {
-                references.checks_all_keys || table.indexes.iter().any(|index| is_dropped(&index.name))
+                references.checks_all_keys && table.foreign_keys().any(|key| !key.is_enforced)
+                    || table
+                        .indexes
+                        .iter()
+                        .any(|index| is_dropped(table.declared_index_name(index).unwrap_or(&index.name)))
             });
             tables.extend(used.map(|table| table.name.clone()));
         }
         view.add_ancestors(&mut tables);
+        tables.extend(references.defined_views.get(ddb_model::USER_VERSION).cloned());
         tables.retain(|name| !self.open.tables.contains(name));
         if tables.len() + self.open.tables.len() > MAX_TABLES {
             return Err(Failure::new(Code::TooLarge, format!("a transaction can name at most {MAX_TABLES} tables")));

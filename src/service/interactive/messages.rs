@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use ddb_model::{
-    Actor, Code, Detail, Failure, IdempotencyKey, SqlContext, SqlErrorKind, SqlQuery, SqlResult, TransactionMode,
+    Actor, Code, Detail, Failure, IdempotencyKey, SqlContext, SqlErrorKind, SqlQuery, TransactionMode, TypedResults,
 };
 use ddb_replication::DetailedFailure;
 use ddb_shards::{NodeId, calls};
@@ -65,7 +65,7 @@ pub(crate) enum Request {
     Savepoint(String),
     Release(String),
     RollbackTo(String),
-    DeferKeys(bool),
+    Set(ddb_sql::Setting, u32),
     /// The client is not idle.
     KeepAlive,
     Commit,
@@ -94,7 +94,7 @@ impl Reply {
 pub(crate) struct Executed {
     /// That of the snapshot.
     pub(crate) revision: u64,
-    pub(crate) results: Vec<SqlResult>,
+    pub(crate) results: TypedResults,
     pub(crate) warnings: Vec<String>,
     pub(crate) rows_read: u64,
 }

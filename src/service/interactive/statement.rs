@@ -17,6 +17,7 @@ use crate::sql::sql_failure;
 use crate::transaction::MAX_ACTIONS;
 use ddb_model::{
     Code, Detail, Failure, Reason, ShardId, SqlContext, SqlErrorKind, SqlQuery, SqlResult, TransactionMode,
+    TypedResults,
 };
 use ddb_sql::{InteractiveTransaction, QueryCancellation, SqlError, Statements, TableReferences};
 use ddb_store::View;
@@ -75,7 +76,9 @@ impl Turn<'_> {
             if is_first && is_misplaced {
                 (self.open.lock, self.open.tables) = Default::default();
             }
-            if self.open.tables.is_empty() {
+            // With shards, reading the catalog must not decide one. Without, it begins the snapshot.
+            self.open.has_read_catalog |= references.reads_catalog && !is_sharded;
+            if self.open.tables.is_empty() && !self.open.has_read_catalog {
                 self.open.draft.take_if(|draft| !draft.has_writes());
             }
             let Err(failure) = &result else { return result.map(Placed::Here) };
@@ -134,7 +137,12 @@ impl Turn<'_> {
         open.changes_schema |= statements.declare();
         open.changed_rows += changed_rows(&results);
         let revision = open.draft.as_ref().map_or(0, |draft| draft.snapshot().revision());
-        Ok(Executed { revision, results, warnings, rows_read: self.session.trace.rows_examined() })
+        Ok(Executed {
+            revision,
+            results: TypedResults(results),
+            warnings,
+            rows_read: self.session.trace.rows_examined(),
+        })
     }
 
     fn run_inline(&mut self, query: &SqlQuery, statements: &Statements) -> Option<(Vec<SqlResult>, Vec<String>)> {

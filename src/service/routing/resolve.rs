@@ -375,7 +375,7 @@ fn needed_shards(target: &Target, map: &ShardMap, tables: &[String]) -> Result<B
             shards => Ok(shards),
         },
         Target::AllTables(hint) => all(hint),
-        Target::Sql(own, ..) if own.checks_all_keys => all("name a table: PRAGMA foreign_key_check(TABLE)"),
+
         Target::Sql(own, ..)
             if own.removes_table && own.statements > 1 && of_tables.iter().any(|shard| *shard != MAIN) =>
         {

@@ -9,7 +9,8 @@ use sqlite3_parser::dialect::TokenType::{self, TK_EOF, TK_SELECT, TK_SEMI, TK_VA
 
 use super::edits::Edits;
 use super::mismatch::has_alternatives;
-use super::select::{Columns, CommonTable, Scope, Usage, renamed};
+use super::scope::{Columns, Scope};
+use super::select::{CommonTable, Usage, renamed};
 use super::types::ColumnRef;
 use crate::cancellation::QueryCancellation;
 use crate::error::{bad, ended};

@@ -29,7 +29,12 @@ pub(crate) const WHOLE_DECIMAL: &str =
 pub(crate) fn is_converted(kind: ColumnType) -> bool {
     match kind {
         ColumnType::Bool | ColumnType::Json | ColumnType::Timestamp | ColumnType::Date | ColumnType::Bytes => true,
-        ColumnType::Any | ColumnType::Text | ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_) => false,
+        ColumnType::Any
+        | ColumnType::Text
+        | ColumnType::Int
+        | ColumnType::Float
+        | ColumnType::Variant
+        | ColumnType::Decimal(_) => false,
     }
 }
 

@@ -209,7 +209,7 @@ impl Analyzer<'_, '_> {
             TK_INTEGER | TK_FLOAT => Type::new(Kind::Number),
             TK_BLOB => Type::new(Kind::Stored(ColumnType::Bytes)),
             TK_CTIME_KW => Type::new(Kind::TimeText),
-            TK_STRING if self.peek() == TK_DOT => self.column(start),
+            TK_STRING if self.peek() == TK_DOT => self.column(start)?,
             TK_STRING => {
                 let kind = if parse_number(&tokens.name(start)).is_some() { Kind::Digits } else { Kind::Text };
                 Type { may_be_literal: true, ..Type::new(kind) }
@@ -230,7 +230,7 @@ impl Analyzer<'_, '_> {
                 let name = tokens.name(start).to_ascii_lowercase();
                 self.negated(matches!(&*name, "iif" | "if"), |this| this.call(&name))?
             }
-            _ => self.column(start),
+            _ => self.column(start)?,
         };
         Ok(Operand::new(start..self.at.min(tokens.len()), ty))
     }
@@ -251,18 +251,22 @@ impl Analyzer<'_, '_> {
         Ok(Operand { range: start..self.at, ..inner })
     }
 
-    fn column(&mut self, start: usize) -> Type {
+    fn column(&mut self, start: usize) -> Step<Type> {
         let (tokens, last) = (self.tokens, self.tokens.qualified_end(start));
         self.at = last + 1;
         let (qualifier, name) = ((last > start).then(|| tokens.name(last - 2)), tokens.name(last));
-        match self.resolve(qualifier.as_deref(), &name) {
+        let resolved = match self.resolve(qualifier.as_deref(), &name) {
+            None if tokens.is_any(last, &super::ROWID_NAMES) => self.resolve_rowid(qualifier.as_deref(), last)?,
+            resolved => resolved,
+        };
+        Ok(match resolved {
             // The new row of an upsert comes as parameters, and has the types of the existing row.
             Some(Type { kind: Kind::Opaque, .. }) if last > start && tokens.is_any(last - 2, &["excluded"]) => {
                 Type { has_affinity: false, ..self.resolve(None, &name).unwrap_or_default() }
             }
             Some(ty) => Type { varies_by_row: true, ..ty },
             None => Type::new(if tokens.is_any(last, &["true", "false"]) { Kind::Number } else { Kind::Opaque }),
-        }
+        })
     }
 
     fn case(&mut self) -> Step<Type> {

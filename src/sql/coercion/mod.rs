@@ -19,6 +19,7 @@ mod edits;
 mod expression;
 mod minimum;
 mod mismatch;
+mod scope;
 mod select;
 mod types;
 
@@ -31,3 +32,5 @@ pub(super) use convert::{
     WHOLE_DECIMAL, comparand, has_ambiguous_number, is_converted, parse_number, register_functions,
 };
 pub(super) use expression::TIME_AS_NUMBER;
+
+pub(crate) use scope::ROWID_NAMES;

@@ -7,19 +7,15 @@ use std::rc::Rc;
 use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::analyzer::{Analyzer, Step, Stop};
+use super::scope::{Column, Columns, ROWID_NAMES, Relation, Scope, Source, find};
 use super::types::{Kind, Operand, Type};
-use crate::choose_index::VtabColumn;
+use crate::catalog;
 use crate::lexer::Tokens;
 use crate::read_sqlite_file::quoted;
-use ddb_model::Table;
 
 /// SQLite's limits on the columns of a result and on the tables of a FROM.
 const MAX_COLUMNS: usize = 2_000;
 const MAX_RELATIONS: usize = 200;
-
-/// The name and type of a result column.
-type Column = (Rc<str>, Type);
-pub(super) type Columns = Rc<[Column]>;
 
 /// What a SELECT is used as.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,35 +47,9 @@ pub(super) struct CommonTable {
 /// A common table by the position of its WITH and its name.
 type CommonTableKey<'n> = (usize, &'n str);
 
-enum Source<'c> {
-    Table(&'c Table),
-    Derived(Columns),
-}
-
-/// An item of a FROM.
-struct Relation<'c> {
-    name: String,
-    source: Source<'c>,
-    /// The lower-case columns of `USING` or `NATURAL`, which `*` leaves out.
-    joined: HashSet<String>,
-}
-
-/// The names that one SELECT defines.
-#[derive(Default)]
-pub(super) struct Scope<'c> {
-    relations: Vec<Relation<'c>>,
-    results: Vec<Column>,
-    /// The first token of each `ON` condition, which may use all these names.
-    join_conditions: Vec<usize>,
-}
-
 /// The columns under other names, as far as there are any.
 pub(super) fn renamed(columns: &[Column], mut names: impl Iterator<Item = Rc<str>>) -> Columns {
     columns.iter().map(|(name, ty)| (names.next().unwrap_or_else(|| name.clone()), *ty)).collect()
-}
-
-fn find(columns: &[Column], name: &str) -> Option<Type> {
-    columns.iter().find(|(column, _)| column.eq_ignore_ascii_case(name)).map(|(_, ty)| *ty)
 }
 
 /// The token after the `ON` condition that begins at `start`.
@@ -96,40 +66,7 @@ fn begins_clause(kind: TokenType) -> bool {
     matches!(kind, TK_WHERE | TK_GROUP | TK_HAVING | TK_ORDER | TK_LIMIT | TK_UNION | TK_EXCEPT | TK_INTERSECT)
 }
 
-impl Relation<'_> {
-    fn column(&self, name: &str) -> Option<Type> {
-        let table = match &self.source {
-            Source::Derived(columns) => return find(columns, name),
-            Source::Table(table) => table,
-        };
-        let all = (0..table.columns.len()).map(VtabColumn::Column).chain([VtabColumn::RowId, VtabColumn::Revision]);
-        let namesakes = all.filter(|column| column.name(table).eq_ignore_ascii_case(name));
-        namesakes.min_by_key(|column| column.name(table) != name).map(|column| Type::of_column(table, column))
-    }
-
-    /// The columns of `table.*`.
-    fn columns(&self) -> Vec<Column> {
-        let table = match &self.source {
-            Source::Derived(columns) => return columns.to_vec(),
-            Source::Table(table) => table,
-        };
-        let row_id = (table.id_column().is_none() && !table.hides_ids()).then_some(VtabColumn::RowId);
-        let all = row_id.into_iter().chain((0..table.columns.len()).map(VtabColumn::Column));
-        all.map(|column| (column.name(table).into(), Type::of_column(table, column))).collect()
-    }
-}
-
 impl<'c> Analyzer<'_, 'c> {
-    /// The type of a column; `None` if there is no such column.
-    pub(super) fn resolve(&self, qualifier: Option<&str>, name: &str) -> Option<Type> {
-        let is_meant =
-            |relation: &&Relation<'_>| qualifier.is_none_or(|table| relation.name.eq_ignore_ascii_case(table));
-        self.scopes.iter().rev().find_map(|scope| {
-            let column = scope.relations.iter().filter(is_meant).find_map(|relation| relation.column(name));
-            column.or_else(|| find(&scope.results, name).filter(|_| qualifier.is_none()))
-        })
-    }
-
     fn scope(&mut self) -> Step<&mut Scope<'c>> {
         self.scopes.last_mut().ok_or(Stop::Syntax)
     }
@@ -335,11 +272,19 @@ impl<'c> Analyzer<'_, 'c> {
         if let Some(alias) = self.alias() {
             return Ok(alias.into());
         }
-        if usage != Usage::Operand && self.edits.has_any(range.clone()) {
+        // A statement's `rowid` has the name of its key.
+        let last = tokens.qualified_end(inner.start);
+        if last + 1 == inner.end && tokens.is_any(last, &ROWID_NAMES) {
+            if usage == Usage::Table && self.edits.has_any(range.clone()) {
+                self.edits.wrap(range, "", &format!(" AS {}", tokens.text(last)))?;
+            }
+            if usage != Usage::Table {
+                return Ok(Rc::default());
+            }
+        } else if usage != Usage::Operand && self.edits.has_any(range.clone()) {
             let text = tokens.source[tokens.bytes(range.start).start..tokens.bytes(range.end).start].trim_ascii_end();
             self.edits.wrap(range, "", &format!(" AS {}", quoted(text)))?;
         }
-        let last = tokens.qualified_end(inner.start);
         Ok(if last + 1 == inner.end && tokens.is_word(last) { tokens.name(last).into() } else { Rc::default() })
     }
 
@@ -436,7 +381,10 @@ impl<'c> Analyzer<'_, 'c> {
                 Some(view) => Source::Derived(self.context.view_columns(table.id, view)?),
                 None => Source::Table(table),
             },
-            // The only table functions are `json_each` and its like.
+            (None, None) if let Some(relation) = catalog::relation::Relation::named(&name) => {
+                Source::Derived(relation.columns().map(|(name, _)| (name.into(), Type::default())).collect())
+            }
+            // The other table functions are `json_each` and its like.
             (None, None) => {
                 let names = ["key", "value", "type", "atom", "id", "parent", "fullkey", "path"];
                 Source::Derived(

@@ -104,6 +104,7 @@ impl Type {
     pub(super) fn of_column(table: &Table, column: VtabColumn) -> Type {
         let column = if table.id_column().map(VtabColumn::Column) == Some(column) { VtabColumn::RowId } else { column };
         let kind = match column {
+            VtabColumn::Column(position) if table.columns[position].kind == ColumnType::Variant => Kind::Opaque,
             VtabColumn::Column(position) => Kind::Stored(table.columns[position].kind),
             VtabColumn::RowId if table.has_untyped_ids() => Kind::UntypedId,
             VtabColumn::RowId => Kind::Stored(table.id_type().unwrap_or(ColumnType::Text)),

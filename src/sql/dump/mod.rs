@@ -7,7 +7,7 @@
 mod conversions;
 mod load;
 mod references;
-mod shell_text;
+pub(crate) mod shell_text;
 mod split;
 mod stage;
 #[cfg(test)]

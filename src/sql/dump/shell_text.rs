@@ -11,18 +11,18 @@ use crate::lexer::{lex, unquote};
 use ddb_model::{Value, sql_literal};
 
 /// Whether the program would change a text between quotes.
-pub(super) fn is_mangled(text: &str) -> bool {
+pub(crate) fn is_mangled(text: &str) -> bool {
     text.contains('\0') || text.contains("\r\n")
 }
 
 /// A statement with the same meaning, which the program reads whole.
-pub(super) fn escape(statement: &str) -> String {
+pub(crate) fn escape(statement: &str) -> String {
     // The `+` removes the affinity of the literal's CAST.
     rewrite(statement, |text| format!("(+{})", sql_literal(&Value::Text(unquote(text).into()))))
 }
 
 /// Whether `escape` can keep the meaning of a statement. A name, unlike a text, has no other spelling.
-pub(super) fn can_escape(statement: &str) -> bool {
+pub(crate) fn can_escape(statement: &str) -> bool {
     if !lex(statement).any(|(range, _)| is_mangled(&statement[range])) {
         return true;
     }
@@ -57,7 +57,7 @@ fn rewrite(statement: &str, replace: impl Fn(&str) -> String) -> String {
 }
 
 /// The SQL of a check or an index, in which each `CAST` spells a constant. A `+` removes the affinity that it adds.
-pub(super) fn without_affinity(expression: &str) -> String {
+pub(crate) fn without_affinity(expression: &str) -> String {
     let (mut out, mut copied) = (String::new(), 0);
     for (range, _) in lex(expression).filter(|(_, kind)| matches!(kind, Ok(TK_CAST))) {
         out.extend([&expression[copied..range.start], "+"]);

@@ -5,14 +5,16 @@ use std::iter::once;
 use std::sync::Arc;
 
 use super::references::References;
-use super::shell_text::{can_escape, escape, is_mangled, without_affinity};
+use super::shell_text::{can_escape, escape};
+use crate::catalog::generate::{
+    self, Layout, foreign_key, free_index_name, is_integer_key, is_reserved, literal, separate_indexes,
+};
 use crate::lexer::{lex, unquote};
-use crate::script::{ID_SEQUENCE, NOT_ROW_ID};
+use crate::script::ID_SEQUENCE;
 use crate::views::create_view;
-use crate::write_sqlite_file::declared;
 use ddb_model::{
-    Action, Code, ColumnDefault, ColumnType, Failure, ForeignKey, Ids, Index, IndexState, KeyRange, Row, Table, Value,
-    excerpt, quote_if_needed, sql_literal,
+    Code, ColumnType, Failure, ForeignKey, Ids, Index, KeyRange, Row, Table, Value, excerpt, quote_if_needed,
+    sql_literal,
 };
 use ddb_store::{StoreError, View};
 
@@ -90,15 +92,25 @@ impl Dump {
     pub fn around_rows(revision: u64, all: &[Arc<Table>], sequences: &str) -> (String, String) {
         let (views, tables): (Vec<&Arc<Table>>, Vec<&Arc<Table>>) =
             all.iter().partition(|table| table.view().is_some());
-        let settled: Vec<Table> = tables.iter().map(|table| table.without_unchecked()).collect();
+        // Only the texts of applications are kept. Others may mean something else to SQLite than to ddb.
+        let without_source = |table: Table| {
+            if table.has_sqlite_types() { table } else { table.clone().with_options(table.rules().cloned().collect()) }
+        };
+        let settled: Vec<Table> = tables.iter().map(|table| without_source(table.without_unchecked())).collect();
         let mut head = format!("-- ddb dump of revision {revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\n");
         let references = References::new(all);
         head.extend(settled.iter().map(|table| create_table(table, &references)));
         // In SQLite, indexes and tables share their names.
         let mut names: HashSet<String> = all.iter().map(|table| table.name.to_ascii_lowercase()).collect();
         let mut tail = set_sequences(&tables, sequences, &names);
-        tail.extend(settled.iter().flat_map(|table| create_indexes(table, &mut names)));
+        // Those of applications keep their names.
+        let (first, rest): (Vec<&Table>, Vec<&Table>) = settled.iter().partition(|table| table.has_sqlite_types());
+        tail.extend(first.into_iter().chain(rest).flat_map(|table| create_indexes(table, &mut names)));
         for table in &views {
+            if let Some(version) = table.user_version() {
+                tail += &format!("PRAGMA user_version = {version};\n");
+                continue;
+            }
             tail.extend(table.view().map(|view| escape(&create_view(&table.name, view, &view.select)) + ";\n"));
         }
         if settled.iter().any(has_exact_check) {
@@ -174,10 +186,6 @@ fn foreign_schema(select: &str) -> Option<String> {
     None
 }
 
-fn is_reserved(name: &str) -> bool {
-    name.to_ascii_lowercase().starts_with("sqlite_")
-}
-
 fn first_repeated<'n>(mut names: impl Iterator<Item = &'n str>) -> Option<&'n str> {
     let mut seen = HashSet::new();
     names.find(|name| !seen.insert(name.to_ascii_lowercase()))
@@ -191,161 +199,34 @@ fn has_exact_check(table: &Table) -> bool {
     })
 }
 
-fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
-    names.into_iter().map(quote_if_needed).collect::<Vec<_>>().join(", ")
-}
-
-/// Whether the column at `place` is the primary key, and SQLite numbers it.
-fn is_integer_key(table: &Table, place: usize) -> bool {
-    match table.primary_key() {
-        Some(index) => index.columns == [table.columns[place].id] && table.auto_column() == Some(place),
-        None => table.id_column() == Some(place) && table.ids() == Ids::Int,
-    }
-}
-
-/// Whether an index is written as a `UNIQUE` of its table, which gives it the same name again.
-fn is_inline(table: &Table, index: &Index) -> bool {
-    // A `UNIQUE` of the row id makes no index.
-    index.name != "id"
-        && index.unique
-        && index.state == IndexState::Ready
-        && table.index_columns(index).join("_") == index.name
-}
-
 fn create_table(table: &Table, references: &References) -> String {
-    let row_id = if table.primary_key().is_some() { "row_id TEXT NOT NULL UNIQUE" } else { "row_id TEXT PRIMARY KEY" };
-    let mut parts: Vec<String> = references.shows_row_id(table).then(|| row_id.into()).into_iter().collect();
-    parts.extend((0..table.columns.len()).map(|place| column(table, place)));
-    let key = table.primary_key();
-    if let Some(index) = key.filter(|_| !(0..table.columns.len()).any(|place| is_integer_key(table, place))) {
-        let name = if is_inline(table, index) {
-            String::new()
-        } else {
-            format!("CONSTRAINT {} ", quote_if_needed(&index.name))
-        };
-        parts.push(format!("{name}PRIMARY KEY ({})", list(table.index_columns(index))));
-    }
-    let unique = table.indexes.iter().filter(|index| Some(*index) != key && is_inline(table, index));
-    parts.extend(unique.map(|index| format!("UNIQUE ({})", list(table.index_columns(index)))));
-    parts.extend(table.checks().map(|check| {
-        format!(
-            "CONSTRAINT {} CHECK ({})",
-            quote_if_needed(&check.name),
-            without_affinity(&check.expression.to_sql(table))
-        )
-    }));
-    parts.extend(
-        table.foreign_keys().filter(|key| references.is_enforceable(table, key)).map(|key| foreign_key(table, key)),
-    );
+    let (shows_row_id, is_kept) =
+        (references.shows_row_id(table), |key: &ForeignKey| references.is_enforceable(table, key));
     // An import enforces all keys, and these may not hold.
     let others: String = table
         .foreign_keys()
-        .filter(|key| !references.is_enforceable(table, key))
+        .filter(|key| !is_kept(key))
         .map(|key| format!("-- not enforced: {}\n", foreign_key(table, key)))
         .collect();
-    let statement = format!("CREATE TABLE {} (\n  {}\n)", quote_if_needed(&table.name), parts.join(",\n  "));
-    format!("{};\n{others}", escape(&statement))
-}
-
-fn column(table: &Table, place: usize) -> String {
-    let column = &table.columns[place];
-    let kind = match column.kind {
-        _ if is_integer_key(table, place) => "INTEGER PRIMARY KEY AUTOINCREMENT".into(),
-        ColumnType::Int if column.name == "id" => "INTEGER UNIQUE".into(),
-        _ if column.name == "id" => {
-            if table.primary_key().is_some() { "TEXT UNIQUE" } else { "TEXT PRIMARY KEY" }.into()
-        }
-        _ if table.auto_column() == Some(place) => "SERIAL".into(),
-        // As a primary key, INTEGER would be numbered.
-        ColumnType::Int if table.primary_key().is_some_and(|index| index.columns == [column.id]) => "BIGINT".into(),
-        kind => declared(kind),
-    };
-    let default = match table.default_of(place) {
-        Some(ColumnDefault::Now(form)) => format!("DEFAULT {}", form.sql()),
-        // Older releases take nothing but a literal here.
-        Some(ColumnDefault::Constant(Value::Text(text))) if column.kind != ColumnType::Json && !is_mangled(&text) => {
-            format!("DEFAULT '{}'", text.replace('\'', "''"))
-        }
-        Some(ColumnDefault::Constant(value)) => match literal(column.kind, &value) {
-            cast if cast.starts_with("CAST") => format!("DEFAULT ({cast})"),
-            plain => format!("DEFAULT {plain}"),
-        },
-        None => String::new(),
-    };
-    let (not_null, nocase) =
-        (if column.not_null { "NOT NULL" } else { "" }, if table.is_nocase(place) { "COLLATE NOCASE" } else { "" });
-    // Without a column `row_id` before it, a column `ID` would become the row id.
-    let resembles_id = column.name != "id" && column.name.eq_ignore_ascii_case("id") && table.hides_ids();
-    let marker = if resembles_id { format!("CONSTRAINT \"{NOT_ROW_ID}\" NULL") } else { String::new() };
-    let words = [&*quote_if_needed(&column.name), &kind, &marker, not_null, nocase, &default].map(String::from);
-    words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
-}
-
-fn foreign_key(table: &Table, key: &ForeignKey) -> String {
-    let columns = list(key.columns.iter().map(|id| table.column_name(*id)));
-    let mut sql = format!(
-        "CONSTRAINT {} FOREIGN KEY ({columns}) REFERENCES {}",
-        quote_if_needed(&key.name),
-        quote_if_needed(&key.table)
-    );
-    if !key.references.is_empty() {
-        sql += &format!(" ({})", list(key.references.iter().map(String::as_str)));
+    let generated =
+        || generate::create_table(table, Layout { shows_row_id, is_as_declared: table.has_sqlite_types() }, is_kept);
+    if !table.has_sqlite_types() {
+        return format!("{};\n{others}", escape(&generated()));
     }
-    for (event, action) in [("DELETE", key.on_delete), ("UPDATE", key.on_update)]
-        .into_iter()
-        .filter(|(_, action)| *action != Action::NoAction)
-    {
-        sql += &format!(" ON {event} {}", action.as_str().replace('-', " ").to_ascii_uppercase());
-    }
-    sql + if key.is_deferred { " DEFERRABLE INITIALLY DEFERRED" } else { "" }
+    let source = table.source_sql().filter(|sql| others.is_empty() && !shows_row_id && can_escape(sql));
+    let statement = escape(&source.map_or_else(generated, String::from));
+    format!("PRAGMA sqlite_types = ON;\n{statement};\nPRAGMA sqlite_types = OFF;\n{others}")
 }
 
 /// The statements for the other indexes of a table; `taken` has the names so far, in lower case.
 fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
-    let is_left = |index: &&Index| {
-        !index.is_failed()
-            && Some(*index) != table.primary_key()
-            && !is_inline(table, index)
-            && !table.is_key_index(index)
-    };
     let create = |index: &Index| {
-        let qualified = (1..).map(|number| {
-            format!("{}_{}{}", table.name, index.name, if number == 1 { String::new() } else { format!("_{number}") })
-        });
-        let name = once(index.name.clone())
-            .chain(qualified)
-            .map(|name| if is_reserved(&name) { format!("_{name}") } else { name })
-            .find(|name| taken.insert(name.to_ascii_lowercase()))
-            .unwrap_or_default();
-        let (terms, filter) = match table.index_expression(index) {
-            Some(own) => {
-                (own.terms.iter().map(|term| table.term_sql(term)).collect::<Vec<_>>().join(", "), own.filter.as_ref())
-            }
-            None => (list(table.index_columns(index)), None),
-        };
-        let filter = filter.map(|filter| format!(" WHERE {}", filter.to_sql(table))).unwrap_or_default();
-        let (terms, filter) = (without_affinity(&terms), without_affinity(&filter));
-        let unique = if index.unique { "UNIQUE " } else { "" };
-        format!(
-            "CREATE {unique}INDEX {} ON {} ({terms}){filter};\n",
-            quote_if_needed(&name),
-            quote_if_needed(&table.name)
-        )
+        let name = free_index_name(table, index, taken);
+        let source =
+            table.has_sqlite_types().then(|| generate::index_sql(table, index, &name)).filter(|sql| can_escape(sql));
+        source.map_or_else(|| generate::create_index(table, index, &name), |sql| escape(&sql)) + ";\n"
     };
-    table.indexes.iter().filter(is_left).map(create).collect()
-}
-
-fn literal(kind: ColumnType, value: &Value) -> String {
-    match value {
-        Value::Null => sql_literal(value),
-        _ if kind == ColumnType::Json => {
-            let mut json = String::new();
-            value.write_json(&mut json);
-            sql_literal(&Value::Text(json))
-        }
-        Value::Bool(truth) => u8::from(*truth).to_string(),
-        value => sql_literal(value),
-    }
+    separate_indexes(table).map(create).collect()
 }
 
 /// The statement for a row of `table`, with the columns of `settled`.
@@ -360,7 +241,13 @@ fn insert(table: &Table, settled: &Table, shows_row_id: bool, row: &Row) -> Stri
 
 /// The statements that replace the rows of `sqlite_sequence` by these; `taken` has the names in use, in lower case.
 fn set_sequences(tables: &[&Arc<Table>], rows: &str, taken: &HashSet<String>) -> String {
-    let has_sequence = tables.iter().any(|table| (0..table.columns.len()).any(|place| is_integer_key(table, place)));
+    let has_sequence = tables.iter().any(|table| {
+        if table.has_sqlite_types() {
+            generate::has_autoincrement(table)
+        } else {
+            (0..table.columns.len()).any(|place| is_integer_key(table, place))
+        }
+    });
     // SQLite has that table only once there was one with AUTOINCREMENT.
     let create = if has_sequence {
         String::new()

@@ -33,19 +33,29 @@ impl Executor<'_> {
         key_mode: KeyMode,
     ) -> Result<(), SqlError> {
         constraints.keys.iter().try_for_each(|key| self.add_key(name, key, constraints.is_added))?;
-        let table = self.altered(name)?;
+        let changes = self.checks_and_keys(&*self.altered(name)?, constraints, key_mode)?;
+        self.alter(name, changes)
+    }
+
+    /// The changes that add checks and foreign keys.
+    pub(super) fn checks_and_keys(
+        &self,
+        table: &Table,
+        constraints: &Constraints,
+        key_mode: KeyMode,
+    ) -> Result<Vec<Alteration>, SqlError> {
         let (mut changes, mut names) = (Vec::new(), HashSet::new());
         for (name, check) in &constraints.checks {
             // SQLite lets several have the same name.
             let is_repeated = !names.insert(name.to_ascii_lowercase());
             let check = CheckConstraint {
                 name: if is_repeated { String::new() } else { name.clone() },
-                expression: convert_constants(check.bind(&table)?, &table, &self.notes),
+                expression: convert_constants(check.bind(table)?, table, &self.notes),
             };
             changes.push(Alteration::Constrain(Constraint::AddCheck(check)));
         }
-        changes.extend(self.foreign_keys(Some(&table), constraints, key_mode)?);
-        self.alter(name, changes)
+        changes.extend(self.foreign_keys(Some(table), constraints, key_mode)?);
+        Ok(changes)
     }
 
     /// The changes that add foreign keys, with names as their tables spell them.
@@ -60,7 +70,10 @@ impl Executor<'_> {
             return Ok(Vec::new());
         }
         // Release 0.2 ignored these keys. It could not rename, as migrations that rebuild a table do.
-        let is_enforced = !key_mode.is_off || self.statements.context.is_driver || self.statements.rename_a_table();
+        let is_enforced = !key_mode.is_off
+            || self.statements.context.is_driver
+            || self.settings.sqlite_types
+            || self.statements.rename_a_table();
         if !is_enforced {
             let table = child.map_or("TABLE".into(), |child| ddb_model::quote_if_needed(&child.name));
             self.notes.warn(format!("foreign keys that are declared after PRAGMA foreign_keys = OFF are not enforced until: ddb table alter {table} enforce"));
@@ -108,7 +121,9 @@ impl Executor<'_> {
             .map(|id| table.column_name(id).into())
             .collect();
         let is_plain = key.index.as_columns().is_some();
-        let is_named = has_constraints && !key.name.is_empty();
+        let is_named = has_constraints
+            && !key.name.is_empty()
+            && !(table.has_sqlite_types() && !is_added && table.index(&key.name).is_ok());
         let existing = table.indexes.iter().find(|index| {
             is_plain && !is_named && index.unique && !index.is_failed() && table.index_columns(index) == columns
         });

@@ -14,14 +14,12 @@ pub(super) enum Statement {
     Update(Box<Update>),
     Delete(Box<Delete>),
     /// It changes tables or indexes.
-    Declare(Box<Declared>),
+    Declare(Box<Declared>, Original),
     Begin,
     Commit,
     Rollback,
-    /// `PRAGMA foreign_keys`.
-    ForeignKeys(bool),
-    /// `PRAGMA defer_foreign_keys`.
-    DeferForeignKeys(bool),
+    /// A PRAGMA that changes a setting.
+    Set(super::Setting, u32),
     /// `PRAGMA foreign_key_check`.
     CheckKeys(KeyCheck),
     /// `ANALYZE` and its results, as in dumps, and others that have nothing to do. ddb has its own statistics.
@@ -39,9 +37,21 @@ impl Statement {
         }
     }
 
-    pub(super) fn declared(&self) -> Option<&Declared> {
-        if let Statement::Declare(declared) = self { Some(declared) } else { None }
+    pub(super) fn declaring(declared: Declared, text: &str, sqlite_types: bool) -> Statement {
+        Statement::Declare(Box::new(declared), Original { text: text.into(), sqlite_types })
     }
+
+    pub(super) fn declared(&self) -> Option<&Declared> {
+        if let Statement::Declare(declared, _) = self { Some(declared) } else { None }
+    }
+}
+
+/// The text of a declaration. Whether it has `sqlite_types` is only known when it runs, so it may be parsed again.
+#[derive(Debug)]
+pub(super) struct Original {
+    pub(super) text: Box<str>,
+    /// Whether it was parsed with them, as it is invalid without.
+    pub(super) sqlite_types: bool,
 }
 
 /// What INSERT, UPDATE and DELETE have in common.

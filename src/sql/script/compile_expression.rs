@@ -262,9 +262,11 @@ fn binary(operator: ast::Operator) -> Result<Operator, Failure> {
 fn rule_of(table: &Table, place: usize) -> Rule {
     let column = &table.columns[place];
     let affinity = match column.kind {
-        ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Decimal(_) => Affinity::Numeric,
+        ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Variant | ColumnType::Decimal(_) => {
+            Affinity::Numeric
+        }
         ColumnType::Text | ColumnType::Timestamp | ColumnType::Date => Affinity::Text,
-        ColumnType::Any if column.name == "id" => Affinity::Text,
+        ColumnType::Any if table.is_id_column(&column.name) => Affinity::Text,
         ColumnType::Any | ColumnType::Json | ColumnType::Bytes => Affinity::None,
     };
     let collation = match column.kind {

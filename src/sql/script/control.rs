@@ -2,7 +2,8 @@
 
 use sqlite3_parser::dialect::TokenType::{self, *};
 
-use super::translate_ddl::switch;
+use super::settings::Setting;
+use crate::catalog::pragma::Pragma;
 use crate::error::bad;
 use crate::lexer::{is_word, lex, unquote};
 use ddb_model::{Failure, TransactionMode};
@@ -29,17 +30,6 @@ pub enum Control {
     Pragma(Setting, Option<u32>),
     /// Only spaces, comments and semicolons.
     Empty,
-}
-
-/// A setting of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Setting {
-    /// `busy_timeout`, in milliseconds.
-    BusyTimeout,
-    /// `foreign_keys`.
-    ForeignKeys,
-    /// `defer_foreign_keys`.
-    DeferForeignKeys,
 }
 
 type Token<'t> = (TokenType, &'t str);
@@ -69,7 +59,7 @@ impl Control {
         let name =
             |(kind, text): &Token<'_>| (is_word(text, *kind) || *kind == TK_STRING).then(|| unquote(text).into_owned());
         let control = match (verb, without_transaction(&own)) {
-            (TK_PRAGMA, _) => return pragma(&own),
+            (TK_PRAGMA, _) => return pragma(text),
             (TK_BEGIN | TK_ID, rest) => mode(rest).or_else(|| mode(&own)).map(Control::Begin),
             (TK_COMMIT | TK_END, [] | [(TK_ID, _)]) if own.len() != 1 || own[0].0 == TK_TRANSACTION => {
                 Some(Control::Commit)
@@ -92,6 +82,7 @@ impl Control {
         let mut tokens = tokens(text).map(|(kind, _)| kind);
         match tokens.next() {
             Some(TK_WITH) => !tokens.any(|kind| matches!(kind, TK_INTO | TK_UPDATE | TK_DELETE)),
+            Some(TK_PRAGMA) => Pragma::parse(text).is_some_and(|pragma| pragma.is_query()),
             first => matches!(first, Some(TK_SELECT | TK_VALUES | TK_EXPLAIN)),
         }
     }
@@ -128,28 +119,13 @@ fn mode(tokens: &[Token<'_>]) -> Option<TransactionMode> {
     }
 }
 
-fn pragma(tokens: &[Token<'_>]) -> Result<Option<Control>, Failure> {
-    let ([_, (TK_DOT, _), (_, name), rest @ ..] | [(_, name), rest @ ..]) = tokens else { return Ok(None) };
-    let setting = match unquote(name).to_ascii_lowercase().as_str() {
-        "busy_timeout" => Setting::BusyTimeout,
-        "foreign_keys" => Setting::ForeignKeys,
-        "defer_foreign_keys" => Setting::DeferForeignKeys,
-        _ => return Ok(None),
+fn pragma(text: &str) -> Result<Option<Control>, Failure> {
+    let Some((setting, value)) =
+        Pragma::parse(text).and_then(|pragma| Some((Setting::named(&pragma.name)?, pragma.value)))
+    else {
+        return Ok(None);
     };
-    let value: String = match rest {
-        [] => return Ok(Some(Control::Pragma(setting, None))),
-        [(TK_EQ, _), value @ ..] | [(TK_LP, _), value @ .., (TK_RP, _)] => {
-            value.iter().map(|(_, text)| unquote(text)).collect()
-        }
-        _ => return Ok(None),
-    };
-    let number = match setting {
-        Setting::BusyTimeout => {
-            value.parse::<f64>().map_err(|_| bad("busy_timeout is a number of milliseconds"))? as u32
-        }
-        _ => switch(&value)?.into(),
-    };
-    Ok(Some(Control::Pragma(setting, Some(number))))
+    Ok(Some(Control::Pragma(setting, value.map(|word| setting.parse(&word)).transpose()?)))
 }
 
 #[cfg(test)]

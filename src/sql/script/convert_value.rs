@@ -28,7 +28,7 @@ pub(crate) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
 
 /// Refuses a blob for a column of another type than `bytes`.
 pub(crate) fn check_blob(kind: ColumnType, value: &Value) -> Result<(), Failure> {
-    if kind == ColumnType::Bytes || !matches!(value, Value::Bytes(_)) {
+    if matches!(kind, ColumnType::Bytes | ColumnType::Variant) || !matches!(value, Value::Bytes(_)) {
         return Ok(());
     }
     Err(refused(format!("a column of type {kind} keeps no bytes"), "declare it BLOB, or write them as text: hex(…)"))

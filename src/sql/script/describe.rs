@@ -7,6 +7,7 @@ use super::new_ids::NewIds;
 use super::open_transaction::Transaction;
 use super::statements::Statements;
 use crate::cancellation::QueryCancellation;
+use crate::catalog::pragma::select_for;
 use crate::error::SqlError;
 use crate::foreign_key_check::KeyCheck;
 use ddb_model::{SqlColumn, TableRight};
@@ -24,7 +25,9 @@ pub fn describe(
     Transaction::begin(view, NewIds::new(String::new), 0)?.with_executor(statements, cancellation, |executor| {
         let session = executor.session.clone();
         Ok(match statements.all.first() {
-            Some(Statement::Read(text)) => session.prepare(text)?.columns,
+            Some(Statement::Read(text)) => {
+                session.prepare(select_for(text, &statements.context).as_ref().unwrap_or(text))?.columns
+            }
             Some(Statement::CheckKeys(_)) => KeyCheck::columns(),
             Some(statement) if let Some(dml) = statement.dml().filter(|dml| !dml.is_numbering()) => {
                 let table = executor.table(TableRight::Insert, &dml.table)?;

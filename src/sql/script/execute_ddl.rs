@@ -35,6 +35,10 @@ impl Executor<'_> {
             Declared::Alter { table, change, constraints } => {
                 self.alter_table(table, change.as_ref(), constraints, key_mode).map(|()| Some(table))?
             }
+            Declared::Redefine { table, column, definition } => {
+                self.redefine_column(table, column, definition).map(|()| Some(table))?
+            }
+            Declared::UserVersion(version) => self.set_user_version(*version).map(|()| None)?,
             Declared::Rename { table, to } => self.rename_table(table, to).map(|()| Some(to))?,
             Declared::View { name, view, .. } => {
                 let name = self.free_name(name);
@@ -107,7 +111,12 @@ impl Executor<'_> {
                     .for_each(|column| column.unique = false);
             }
         }
-        self.step(&name, Write::create_table(name.clone(), columns, None, table.hides_ids))?;
+        columns.iter().try_for_each(|column| self.check_column_default(column))?;
+        let write = match table.flags {
+            Some(flags) => Write::create_table_with(name.clone(), columns, table.hides_ids, flags),
+            None => Write::create_table(name.clone(), columns, None, table.hides_ids),
+        };
+        self.step(&name, write)?;
         self.add_constraints(&name, &table.constraints, key_mode)?;
         if table.has_implicit_key {
             self.notes.warn(format!(
@@ -116,17 +125,27 @@ impl Executor<'_> {
                 table.name
             ));
         }
-        if table.columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Any) {
+        if table.flags.is_none()
+            && table.columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Any)
+        {
             let warning = "has no type, so it keeps numbers as text, which no number in another such column equals";
             self.notes.warn(format!("column \"id\" of table \"{name}\" {warning}; declare it INTEGER or TEXT"));
         }
         Ok(())
     }
 
+    pub(super) fn keys_follow_renames(&self) -> bool {
+        !(self.settings.legacy_alter_table && self.settings.key_mode.is_off)
+    }
+
     fn rename_table(&mut self, name: &str, to: &str) -> Result<(), SqlError> {
         let table = self.altered(name)?;
         let to = if alike(&table.name, to) { to.into() } else { self.free_name(to) };
-        self.step(&table.name, Write::Define(Definition::RenameTable { name: table.name.clone(), to: to.clone() }))?;
+        let rename = match (table.name.clone(), to.clone()) {
+            (name, to) if self.keys_follow_renames() => Definition::RenameTable { name, to },
+            (name, to) => Definition::RenameTableOnly { name, to },
+        };
+        self.step(&table.name, Write::Define(rename))?;
         self.steps.rename(&table.name, &to);
         self.notes.reads.iter().for_each(|reads| reads.renamed(&table));
         // They are those of a table, and not of its name.
@@ -146,6 +165,16 @@ impl Executor<'_> {
         let Some(change) = change else { return self.add_constraints(name, constraints, key_mode) };
         let (mut change, mut key) = (spelled(&table, change)?, None);
         match &mut change {
+            Alteration::Constrain(Constraint::SetDefault(column, default)) => self.check_default(column, default)?,
+            Alteration::Add(spec) if spec.options.default_sql.is_some() => {
+                self.check_column_default(spec)?;
+                self.notes.reads.iter().for_each(|reads| reads.add_whole(&table));
+                if self.draft.view().rows(&table)? > 0 || self.draft.view().distribution(name).is_hashed() {
+                    return Err(bad("Cannot add a column with non-constant default")
+                        .hint("add it without one, then ALTER COLUMN … SET DEFAULT")
+                        .into());
+                }
+            }
             // Its index would get a name that is taken, as after a column was renamed.
             Alteration::Add(spec) if spec.unique && spec.default.is_none() && table.index(&spec.name).is_ok() => {
                 (spec.unique, key) = (false, Some(vec![spec.name.clone()]));
@@ -262,7 +291,7 @@ fn spelled(table: &Table, change: &Alteration) -> Result<Alteration, Failure> {
                         .default_now
                         .map_or(ColumnDefault::Constant(spec.default.unwrap_or(Value::Null)), ColumnDefault::Now)
                 }
-                now @ ColumnDefault::Now(_) => now,
+                other @ (ColumnDefault::Now(_) | ColumnDefault::Computed(_)) => other,
             };
             Alteration::Constrain(Constraint::SetDefault(column.name.clone(), default))
         }

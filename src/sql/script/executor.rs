@@ -13,6 +13,10 @@ use super::row_value;
 use super::statements::Statements;
 use super::write_set::WriteSet;
 use crate::cancellation::QueryCancellation;
+use crate::catalog::generate::integer_key;
+use crate::catalog::pragma::select_for;
+use crate::catalog::scope::Scope;
+use crate::coercion::ROWID_NAMES;
 use crate::connection::SqlConnection;
 use crate::error::{SqlError, at_statement, mistake};
 use crate::foreign_key_check::KeyCheck;
@@ -24,7 +28,7 @@ use crate::read_sqlite_file::quoted;
 use crate::session::{Query, Session};
 use crate::value;
 use ddb_model::{
-    ColumnType, Effect, Failure, KeyMode, Part, Refusal, RowKey, ScriptStep, SqlResult, THIRD_EDITION, Table,
+    ColumnType, Effect, Failure, Part, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, THIRD_EDITION, Table,
     TableRight, Value, Write,
 };
 use ddb_store::{Draft, StoreError, View};
@@ -79,6 +83,8 @@ pub(super) struct Executor<'a> {
     pub(super) is_single_statement: bool,
     /// Whether its writes will be discarded.
     pub(super) is_dry_run: bool,
+    /// Those of the current statement.
+    pub(super) settings: SqlContext,
     pub(super) draft: &'a mut Draft,
     pub(super) ids: &'a mut NewIds,
     pub(super) cancellation: &'a Arc<QueryCancellation>,
@@ -111,6 +117,7 @@ impl<'a> Executor<'a> {
             parameters: statements.flags,
             budget: workspace.budget.clone(),
             last: workspace.last.clone(),
+            cluster_catalog: statements.cluster_catalog.clone(),
             is_strict: statements.context.is_driver,
             ..Notes::default()
         });
@@ -118,6 +125,7 @@ impl<'a> Executor<'a> {
             session: open(&workspace.draft, cancellation, &notes, statements.pool_key.clone())?,
             statements,
             is_single_statement: false,
+            settings: statements.context,
             is_dry_run: statements.rolls_back,
             draft: &mut workspace.draft,
             ids,
@@ -142,7 +150,7 @@ impl<'a> Executor<'a> {
         for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
             self.session.position.set(Some(*place));
-            results.push(self.statement(statement, statements.key_mode(index)).map_err(|error| match error {
+            results.push(self.statement(statement, statements.settings(index)).map_err(|error| match error {
                 SqlError::Refused(failure) if statements.all.len() > 1 => {
                     Part::Statement(index).says(at_statement(failure, *place)).into()
                 }
@@ -155,7 +163,9 @@ impl<'a> Executor<'a> {
         Ok(results)
     }
 
-    fn statement(&mut self, statement: &Statement, key_mode: KeyMode) -> Result<SqlResult, SqlError> {
+    fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
+        let key_mode = settings.key_mode;
+        self.settings = settings;
         self.notes.reads.iter().for_each(|reads| reads.depend_on_actions());
         if key_mode != self.draft.key_mode() && self.draft.view().edition() >= THIRD_EDITION {
             self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
@@ -163,21 +173,19 @@ impl<'a> Executor<'a> {
         let result = match statement {
             Statement::Read(text) => {
                 let session = self.session.clone();
-                let mut query = self.prepare(&session, text)?;
+                let mut query = self.prepare(&session, select_for(text, &settings).as_ref().unwrap_or(text))?;
                 SqlResult { rows: self.answer(&mut query, &[])?, columns: query.columns, changed: None }
             }
             Statement::Insert(own) => self.insert(own)?,
+            Statement::Update(own) if own.dml.is_numbering() => self.update_sequence(own)?,
             Statement::Update(own) => self.update(own)?,
             Statement::Delete(own) => self.delete(own)?,
-            Statement::Declare(own) => self.declare(own, key_mode)?,
+            Statement::Declare(own, original) => self.declare_with_source(own, original)?,
             Statement::CheckKeys(check) => self.list_orphans(check)?,
             // They only enclose the others, and were checked before.
-            Statement::Begin
-            | Statement::Commit
-            | Statement::Rollback
-            | Statement::ForeignKeys(_)
-            | Statement::DeferForeignKeys(_)
-            | Statement::Statistics => SqlResult::default(),
+            Statement::Begin | Statement::Commit | Statement::Rollback | Statement::Set(..) | Statement::Statistics => {
+                SqlResult::default()
+            }
         };
         check_keys(self.draft, false)?;
         result.changed.iter().for_each(|rows| self.last.changed(*rows));
@@ -189,7 +197,7 @@ impl<'a> Executor<'a> {
     /// The result of `PRAGMA foreign_key_check`.
     fn list_orphans(&mut self, check: &KeyCheck) -> Result<SqlResult, SqlError> {
         let (mut rows, view) = (Vec::new(), self.draft.view());
-        check.run(&view, self.cancellation, |row| {
+        check.run(&Scope::new(view, &self.notes), self.draft.has_key_work(), self.cancellation, |row| {
             self.answers.grow(row.iter().map(|value| size_of::<Value>() + value.size()).sum())?;
             rows.push(row);
             Ok(())
@@ -388,5 +396,10 @@ pub(crate) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
 
 /// The position of a column to write; `None` for the row id.
 pub(super) fn place(table: &Table, name: &str) -> Result<Option<usize>, Failure> {
-    if name.eq_ignore_ascii_case(id_of(table)) { Ok(None) } else { column_of(table, name).map(Some) }
+    if name.eq_ignore_ascii_case(id_of(table)) {
+        return Ok(None);
+    }
+    let rowid = || integer_key(table).filter(|_| ROWID_NAMES.iter().any(|rowid| rowid.eq_ignore_ascii_case(name)));
+    let place = column_of(table, name).or_else(|failure| rowid().ok_or(failure))?;
+    Ok(Some(place).filter(|place| Some(*place) != table.id_column()))
 }

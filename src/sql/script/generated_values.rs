@@ -1,4 +1,4 @@
-//! The numbers and times that new rows get. They are written into the steps, so that `RETURNING`, later statements and
+//! The numbers, times and defaults that new rows get. They are written into the steps, so that `RETURNING`, later statements and
 //! all replicas have the same ones.
 
 use std::ops::Range;
@@ -6,8 +6,11 @@ use std::ops::Range;
 use super::convert_value;
 use super::executor::Executor;
 use super::new_values::Targets;
-use crate::error::SqlError;
-use ddb_model::{Cell, ColumnDefault, ColumnType, Failure, Ids, Reason, Refusal, ScriptStep, Table, Value, Write};
+use crate::error::{SqlError, bad};
+use crate::session::Query;
+use ddb_model::{
+    Cell, ColumnDefault, ColumnSpec, ColumnType, Failure, Ids, Reason, Refusal, ScriptStep, Table, Value, Write,
+};
 
 impl Executor<'_> {
     /// Adds the values that the rows of an INSERT leave to the table.
@@ -17,15 +20,47 @@ impl Executor<'_> {
         targets: &mut Targets,
         rows: &mut [Vec<Value>],
     ) -> Result<(), SqlError> {
-        for place in (0..table.columns.len()).filter(|_| !table.options().is_empty()) {
+        for place in (0..table.columns.len()).filter(|_| table.has_rules()) {
             if let Some(ColumnDefault::Now(form)) = table.default_of(place) {
                 let now = form.value(table.columns[place].kind, self.notes.now_ms).unwrap_or(Value::Null);
                 targets.add_if_missing(place, rows, &now);
             }
         }
+        for (place, sql) in table.computed_defaults() {
+            let target = Some(place).filter(|place| table.id_column() != Some(*place));
+            if targets.add(target, rows.first().map_or(0, Vec::len)) {
+                let mut query = self.session.prepare(&format!("SELECT ({sql})"))?;
+                for row in &mut *rows {
+                    let value = single_value(&mut query)?;
+                    self.answers.grow(value.size())?;
+                    convert_value::check_blob(table.columns[place].kind, &value)?;
+                    row.push(value);
+                }
+            }
+        }
         let Some(place) = table.auto_column() else { return Ok(()) };
         let index = targets.add_if_missing(place, rows, &Value::Null);
         self.number_rows(table, rows.iter_mut().map(|row| &mut row[index]))
+    }
+
+    pub(super) fn compute_default(&self, sql: &str) -> Result<Value, SqlError> {
+        single_value(&mut self.session.prepare(&format!("SELECT ({sql})"))?)
+    }
+
+    pub(super) fn check_column_default(&self, spec: &ColumnSpec) -> Result<(), SqlError> {
+        spec.options
+            .default_sql
+            .clone()
+            .map_or(Ok(()), |sql| self.check_default(&spec.name, &ColumnDefault::Computed(sql)))
+    }
+
+    /// Refuses a computed default that has columns, subqueries, parameters, aggregates or unknown functions.
+    pub(super) fn check_default(&self, column: &str, default: &ColumnDefault) -> Result<(), SqlError> {
+        let ColumnDefault::Computed(sql) = default else { return Ok(()) };
+        if self.texts_after(&[&format!("CREATE TABLE t (c DEFAULT ({sql}))")], &[])?.is_none() {
+            return Err(bad(&format!("default value of column [{column}] is not constant")).into());
+        }
+        self.session.prepare(&format!("SELECT 1 WHERE ({sql})")).map(drop)
     }
 
     /// Replaces each null by a number: a reserved one, or one after all that the column has had.
@@ -53,4 +88,13 @@ impl Executor<'_> {
         let claim = |number| Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number });
         claimed.map_or(Ok(()), |number| self.step(&table.name, claim(number)))
     }
+}
+
+fn single_value(query: &mut Query<'_>) -> Result<Value, SqlError> {
+    let mut value = Value::Null;
+    query.for_each(|row, _| {
+        value = convert_value::own(row.get_ref(0).unwrap_or(rusqlite::types::ValueRef::Null))?;
+        Ok(())
+    })?;
+    Ok(value)
 }

@@ -10,10 +10,12 @@ use super::executor::Executor;
 use super::unsupported::refused;
 use super::update_delete::{delete, put};
 use super::write_set::creates_table;
+use crate::catalog::generate::is_constraint;
+use crate::catalog::scope::Scope;
 use crate::error::SqlError;
 use ddb_model::{
-    Alteration, Cell, Code, Constraint, Failure, Index, IndexSpec, IndexState, PutMode, THIRD_EDITION, Table, Write,
-    suggestion,
+    Alteration, Cell, Code, Constraint, Failure, Index, IndexSpec, IndexState, PutMode, Reason, Refusal, THIRD_EDITION,
+    Table, Write, suggestion,
 };
 
 /// The longest name of an index, in bytes.
@@ -29,7 +31,10 @@ pub(super) struct IndexOwners(BTreeMap<String, BTreeSet<String>>);
 impl IndexOwners {
     pub(super) fn add(&mut self, table: &Table) {
         for index in &table.indexes {
-            self.0.entry(index.name.to_ascii_lowercase()).or_default().insert(table.name.clone());
+            self.0
+                .entry(table.declared_index_name(index).unwrap_or(&index.name).to_ascii_lowercase())
+                .or_default()
+                .insert(table.name.clone());
         }
     }
 }
@@ -56,8 +61,27 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         let table = self.altered(table)?;
         let definition = convert_index(index.bind(&table)?, &table, &self.notes);
-        let same = table.indexes.iter().find(|own| alike(&own.name, name));
-        let name = same.map_or(name, |own| &own.name).to_string();
+        let mut same =
+            table.indexes.iter().find(|own| alike(table.declared_index_name(own).unwrap_or(&own.name), name));
+        let mut name = name.to_string();
+        if table.has_sqlite_types() {
+            // As in SQLite, the name of a constraint is free, and that of another table's index is not.
+            same.take_if(|index| is_constraint(&table, index) || table.is_key_index(index));
+            let is_elsewhere = same.is_none() && self.declared_index(&name).is_some();
+            if (is_elsewhere || same.is_some()) && !if_not_exists {
+                return Err(Failure::from(Refusal::from(Reason::IndexExists {
+                    table: table.name.clone(),
+                    index: name,
+                }))
+                .into());
+            } else if is_elsewhere {
+                return Ok(());
+            }
+            while same.is_none() && table.indexes.iter().any(|index| alike(&index.name, &name)) {
+                name.push('_');
+            }
+        }
+        let name = same.map_or(name, |own| own.name.clone());
         let terms: Vec<String> = definition.terms.iter().map(|term| table.term_text(term)).collect();
         if let Some(own) = same.filter(|own| own.unique != unique || table.index_terms(own) != terms) {
             self.notes.warn(format!(
@@ -66,7 +90,8 @@ impl Executor<'_> {
             ));
         }
         let has_constraints = self.draft.view().edition() >= THIRD_EDITION;
-        let is_plain = index.as_columns().is_some() && !(has_constraints && terms == ["id"]);
+        let is_plain =
+            index.as_columns().is_some() && !(has_constraints && terms == ["id"] && table.is_id_column("id"));
         let builds_at_once = !is_plain || !self.is_single_statement && has_constraints;
         // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
         let is_unreliable = |own: &Index| own.is_failed() || own.unique && own.state != IndexState::Ready;
@@ -129,7 +154,7 @@ impl Executor<'_> {
         self.steps.push(&table.name, index)?;
         for row in view.scan(table, None) {
             let (key, row) = row?;
-            let named = table.columns.iter().zip(row.values).filter(|(column, _)| column.name != "id");
+            let named = table.columns.iter().zip(row.values).filter(|(column, _)| !table.is_id_column(&column.name));
             let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
             self.steps.push(&table.name, put(table, key.text(table), cells, PutMode::Insert))?;
         }
@@ -170,8 +195,8 @@ impl Executor<'_> {
         Ok(true)
     }
 
-    /// The index with this name, and its table before it.
-    pub(super) fn find_index(&mut self, name: &str, if_exists: bool) -> Result<Option<(String, String)>, SqlError> {
+    /// The tables that may have an index with this name.
+    fn index_owners(&mut self, name: &str) -> Vec<Arc<Table>> {
         let view = self.draft.view();
         let owners = self.index_owners.get_or_insert_with(|| {
             let mut owners = IndexOwners::default();
@@ -179,13 +204,45 @@ impl Executor<'_> {
             owners
         });
         let candidates = owners.0.get(&name.to_ascii_lowercase()).into_iter().flatten();
-        let mut found = BTreeSet::new();
-        for table in candidates.flat_map(|table| view.tables_ignoring_case(table)) {
-            let alike = table.indexes.iter().filter(|index| index.name.eq_ignore_ascii_case(name));
+        candidates.flat_map(|table| view.tables_ignoring_case(table)).collect()
+    }
+
+    /// The table with `sqlite_types` on which `CREATE INDEX` has used this name, and the index's name there.
+    fn declared_index(&mut self, name: &str) -> Option<(String, String)> {
+        self.index_owners(name).iter().filter(|table| table.has_sqlite_types()).find_map(|table| {
+            let index = table
+                .indexes
+                .iter()
+                .find(|index| table.declared_index_name(index).is_some_and(|declared| alike(declared, name)))?;
+            Some((table.name.clone(), index.name.clone()))
+        })
+    }
+
+    /// The index with this name, and its table before it.
+    pub(super) fn find_index(&mut self, name: &str, if_exists: bool) -> Result<Option<(String, String)>, SqlError> {
+        let (view, mut found) = (self.draft.view(), BTreeSet::new());
+        for table in self.index_owners(name) {
+            // An application knows nothing of the indexes of its constraints.
+            let is_shown = |index: &&Index| {
+                !(table.has_sqlite_types() || self.settings.is_driver)
+                    || !(is_constraint(&table, index) || table.is_key_index(index))
+            };
+            let alike = table
+                .indexes
+                .iter()
+                .filter(|index| alike(table.declared_index_name(index).unwrap_or(&index.name), name))
+                .filter(is_shown);
             found.extend(alike.map(|index| (table.name.clone(), index.name.clone())));
         }
         if found.iter().any(|(_, index)| index == name) {
             found.retain(|(_, index)| index == name);
+        }
+        // The catalog tells namesakes apart.
+        let is_qualified = || name.match_indices('_').any(|(at, _)| view.has_table(&name[..at]));
+        if (found.len() > 1 && self.settings.is_driver || found.is_empty() && is_qualified())
+            && let Some((table, index)) = Scope::new(view.clone(), &self.notes).find_index(name)
+        {
+            return Ok(Some((table.name.clone(), index.clone())));
         }
         if found.len() > 1 {
             let instead = "drop it with: ddb table index TABLE drop";

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::clauses::{Insert, OnClash};
+use super::convert_value;
 use super::executor::{Executor, id_of};
 use super::new_values::{Layout, Rows, Targets, ValueQuery, given_id, places};
 use super::update_delete::{delete, put};
@@ -171,6 +172,13 @@ impl Executor<'_> {
         let default = match table.default_of(place) {
             Some(ColumnDefault::Now(form)) => form.value(table.columns[place].kind, self.notes.now_ms),
             Some(ColumnDefault::Constant(value)) => Some(value),
+            Some(ColumnDefault::Computed(sql)) => {
+                let kind = table.columns[place].kind;
+                self.compute_default(&sql)
+                    .ok()
+                    .and_then(|value| convert_value::constant(kind, value).fit(kind).ok())
+                    .filter(|value| *value != Value::Null)
+            }
             None => None,
         };
         default.is_some_and(|default| replace_null(&table.columns[place], default, write))

@@ -13,13 +13,14 @@
 //!    found by mistake.
 //! 4. `insert`, `upsert`, `update_delete`, `take_next`, `execute_ddl`, `add_constraints` and `indexes`
 //!    write to the draft, which follows the
-//!    rules of the store, and add to the `write_set` for the log.
+//!    rules of the store, and add to the `write_set` for the log. `source_text` keeps what `sqlite_master` shows.
 //!
 //! An `interactive` transaction gets its statements one by one, between those that `control` it.
 
 mod add_constraints;
 mod check_comparisons;
 mod clauses;
+mod column_text;
 mod compile_expression;
 mod control;
 mod convert_constants;
@@ -42,9 +43,12 @@ mod parse_alter;
 mod parse_ddl;
 mod parse_statement;
 mod parse_view;
+mod redefine_column;
 mod returning;
 mod row_order;
 mod row_value;
+mod settings;
+mod source_text;
 mod split_statements;
 mod stable_key;
 mod statements;
@@ -55,6 +59,7 @@ mod type_names;
 mod unsupported;
 mod update_delete;
 mod upsert;
+mod user_version;
 mod validate;
 mod write_set;
 
@@ -82,7 +87,7 @@ mod update_delete_tests;
 pub(super) use executor::{INPUT, column_of};
 pub(super) use update_delete::row_id;
 
-pub use control::{Control, Setting, each_statement};
+pub use control::{Control, each_statement};
 pub use describe::describe;
 pub use interactive::InteractiveTransaction;
 pub(super) use last_write::LastWrite;
@@ -90,4 +95,6 @@ pub(super) use new_ids::ID_SEQUENCE;
 pub use new_ids::{NewIds, ReservedIds};
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
 pub(super) use parse_ddl::{NOT_ROW_ID, is_statistics};
+pub use settings::{Overrides, Setting};
 pub use statements::{Statements, Syntax};
+pub(super) use type_names::strict_name;

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::clauses::Insert;
+use super::clauses::{Insert, Update};
 use super::executor::Executor;
+use super::unsupported::refused;
 use crate::error::SqlError;
+use crate::read_sqlite_file::quoted;
 use ddb_model::{Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write};
 
 /// In `sqlite_sequence`, it follows the name of a table with a numbered column for the row of its ids.
@@ -105,9 +107,42 @@ impl Executor<'_> {
     /// Raises the last ids of tables, as a dump of SQLite asks by the rows that it writes to `sqlite_sequence`. So no new
     /// row gets the id of one that was deleted before the dump.
     pub(super) fn raise_ids(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
+        let columns = own
+            .columns
+            .as_ref()
+            .map_or("name, seq".into(), |names| names.iter().map(|name| quoted(name)).collect::<Vec<_>>().join(", "));
+        let rows = own.rows.as_deref().unwrap_or_default();
+        self.raise_ids_to(&format!(
+            "WITH _ddb_new({columns}) AS ({rows}) SELECT name, CAST(seq AS INTEGER) FROM _ddb_new"
+        ))
+        .map(|_| SqlResult { changed: Some(0), ..SqlResult::default() })
+    }
+
+    /// `UPDATE sqlite_sequence`, which can only raise them as well.
+    pub(super) fn update_sequence(&mut self, update: &Update) -> Result<SqlResult, SqlError> {
+        let Update { dml, set, from, selection } = update;
+        if from.is_some()
+            || dml.returning.is_some()
+            || !matches!(&set.columns[..], [only] if only.eq_ignore_ascii_case("seq"))
+        {
+            return Err(refused(
+                "only seq can be set in sqlite_sequence",
+                "write UPDATE sqlite_sequence SET seq = … WHERE name = …",
+            )
+            .into());
+        }
+        let query = format!(
+            "{} SELECT name, CAST({} AS INTEGER) FROM sqlite_sequence AS {}{}",
+            dml.with, set.values, dml.alias, selection.text
+        );
+        Ok(SqlResult { changed: Some(self.raise_ids_to(&query)?), ..SqlResult::default() })
+    }
+
+    /// Raises the last ids to the rows of a query; returns how many it has.
+    pub(super) fn raise_ids_to(&mut self, query: &str) -> Result<u64, SqlError> {
         let session = self.session.clone();
-        let mut query = self.prepare(&session, own.rows.as_deref().unwrap_or_default())?;
-        for row in self.answer(&mut query, &[])? {
+        let rows = self.answer(&mut self.prepare(&session, query)?, &[])?;
+        for row in &rows {
             let [Value::Text(name), Value::Int(last), ..] = &row[..] else { continue };
             let table = self.named(name.trim_end_matches(ID_SEQUENCE))?;
             let claim = Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last });
@@ -130,7 +165,7 @@ impl Executor<'_> {
                 }
             }
         }
-        Ok(SqlResult { changed: Some(0), ..SqlResult::default() })
+        Ok(rows.len() as u64)
     }
 
     fn next_id(&mut self, table: &Arc<Table>) -> Result<i64, SqlError> {

@@ -36,6 +36,15 @@ impl Targets {
         targets
     }
 
+    /// Gives a column, or the row id, the value at `index`. Returns false if it has one already.
+    pub(super) fn add(&mut self, place: Option<usize>, index: usize) -> bool {
+        index
+            == *match place {
+                Some(place) => self.columns.entry(place).or_insert(index),
+                None => self.id.get_or_insert(index),
+            }
+    }
+
     /// The index of the value for the column at `place`. If there is none, each row gets `value` for it.
     pub(super) fn add_if_missing(&mut self, place: usize, rows: &mut [Vec<Value>], value: &Value) -> usize {
         *self.columns.entry(place).or_insert_with(|| {

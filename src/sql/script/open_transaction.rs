@@ -208,11 +208,19 @@ impl Transaction {
     }
 
     pub(super) fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {
-        let id_guards = self.id_guards();
+        let (mut id_guards, read_set) = (self.id_guards(), &self.workspace.read_set);
+        let (has_catalog, has_user_version) =
+            (read_set.has_catalog.load(Relaxed), read_set.has_user_version.load(Relaxed));
+        if self.view.edition() >= ddb_model::FOURTH_EDITION {
+            // The write lock does not keep others from creating tables, and an open transaction cannot run again.
+            id_guards.extend((has_catalog && !self.is_interactive).then(|| self.view.schema_guard()));
+            id_guards.extend(has_user_version.then(|| Guard::UserVersion(self.view.user_version())));
+        }
         let Transaction { view, workspace, ids, warnings, .. } = self;
         let Taken { choices, answers, filters } = taken;
         let (seen, reads, mut guards) = workspace.read_set.seen(&view)?;
         let reads_only_by_id = reads.is_empty()
+            && !has_catalog
             && seen.iter().all(|seen| seen.parts.is_empty())
             && !workspace.read_set.has_revision.load(Relaxed);
         guards.extend(id_guards);

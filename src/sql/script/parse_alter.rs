@@ -11,7 +11,7 @@ use crate::error::bad;
 use crate::lexer::Tokens;
 use ddb_model::{Alteration, ColumnDefault, Constraint, Failure, Value};
 
-/// The statement that begins on this line, if it adds a constraint, or sets or drops a default.
+/// The statement that begins on this line, if it adds a constraint, redefines a column, or sets or drops a default.
 pub(super) fn declared(tokens: &Tokens<'_>, line: usize) -> Result<Option<Declared>, Failure> {
     if [0, 1].map(|at| tokens.kind(at)) != [TK_ALTER, TK_TABLE] {
         return Ok(None);
@@ -27,6 +27,13 @@ pub(super) fn declared(tokens: &Tokens<'_>, line: usize) -> Result<Option<Declar
             add_constraint(tokens, name + 2, line, &mut constraints)?;
             return Ok(Some(Declared::Alter { table, change: None, constraints }));
         }
+        [TK_ALTER, _, TK_TO, ..] => {
+            return Ok(Some(Declared::Redefine {
+                table,
+                column: tokens.name(column).into(),
+                definition: rest(column + 2).into(),
+            }));
+        }
         [TK_ALTER, _, TK_DROP, TK_DEFAULT, TK_EOF] => ColumnDefault::Constant(Value::Null),
         [TK_ALTER, _, TK_SET, TK_DEFAULT, _] => {
             with_body(&format!("c DEFAULT ({})", rest(column + 3)), line, |body| match body {
@@ -35,7 +42,11 @@ pub(super) fn declared(tokens: &Tokens<'_>, line: usize) -> Result<Option<Declar
                         && let [only] = only.constraints
                         && let ColumnConstraint::Default(value) = &only.constraint =>
                 {
-                    column_default(&tokens.name(column), value)
+                    column_default(
+                        &tokens.name(column),
+                        value,
+                        Some(tokens.span(tokens.without_parentheses(column + 3..tokens.len()))),
+                    )
                 }
                 _ => Err(bad("near \"DEFAULT\": syntax error")),
             })?

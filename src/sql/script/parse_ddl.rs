@@ -11,7 +11,7 @@ use super::{parse_alter, translate_ddl};
 use crate::error::{Location, invalid, located};
 use crate::lexer::{Tokens, unquote};
 use ddb_model::SqlErrorKind::Syntax;
-use ddb_model::{Failure, check_name, normalize_name};
+use ddb_model::{Failure, Naming, check_name, normalize_name};
 
 /// The name of the constraint that replaces `GENERATED … AS IDENTITY`, which SQLite's grammar does not have.
 pub(super) const IDENTITY: &str = "generated as identity";
@@ -38,7 +38,7 @@ pub(super) fn check_size(tokens: &Tokens<'_>, range: std::ops::Range<usize>) -> 
 }
 
 /// Parses the statement that begins on this line.
-pub(super) fn parse(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure> {
+pub(super) fn parse(tokens: &Tokens<'_>, line: usize, sqlite_types: bool) -> Result<Statement, Failure> {
     check_size(tokens, tokens.indexes())?;
     let mut replaced_until = 0;
     let text = tokens.rewrite(tokens.len(), |at| {
@@ -51,13 +51,13 @@ pub(super) fn parse(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failu
         Some(format!("CONSTRAINT \"{}\" NULL ", if counts_otherwise { OTHER_IDENTITY } else { IDENTITY }))
     });
     if let Some(declared) = parse_alter::declared(tokens, line)? {
-        return Ok(Statement::Declare(Box::new(declared)));
+        return Ok(Statement::declaring(declared, tokens.source, sqlite_types));
     }
     with_tree(&text, line, |statement| match statement {
         Some(Stmt::Begin(..)) => Ok(Statement::Begin),
         Some(Stmt::Commit(_)) => Ok(Statement::Commit),
         Some(Stmt::Rollback { savepoint_name: None, .. }) => Ok(Statement::Rollback),
-        Some(statement) => translate_ddl::declared(statement),
+        Some(statement) => translate_ddl::declared(statement, tokens, sqlite_types),
         None => Ok(Statement::Read(tokens.source.into())),
     })
 }
@@ -98,9 +98,9 @@ pub(super) fn plain(name: &Name<'_>) -> String {
 }
 
 /// The name of something new; `what` is the noun for the message.
-pub(super) fn new_name(what: &str, name: &Name<'_>) -> Result<String, Failure> {
+pub(super) fn new_name(what: &str, name: &Name<'_>, is_punctuated: bool) -> Result<String, Failure> {
     let name = plain(name);
-    check_name(what, &name)?;
+    if is_punctuated { Naming::Punctuated.check(what, &name) } else { check_name(what, &name) }?;
     Ok(name)
 }
 

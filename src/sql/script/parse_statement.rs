@@ -11,9 +11,11 @@ use sqlite3_parser::dialect::TokenType::*;
 
 use super::clauses::{Assignments, Delete, Dml, Insert, Joins, OnClash, Selection, Statement, Update, UpsertClause};
 use super::compile_expression::UnboundIndex;
+use super::settings::Setting;
 use super::unsupported::refused;
 use super::validate::check_syntax;
 use super::{detect_queue, parse_ddl, parse_view, row_value, translate_ddl};
+use crate::catalog::pragma::Pragma;
 use crate::error::bad;
 use crate::foreign_key_check::KeyCheck;
 use crate::lexer::Tokens;
@@ -35,12 +37,15 @@ pub(super) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
         [TK_ANALYZE, ..] if verb == 0 => Ok(Statement::Statistics),
         [TK_INSERT, TK_INTO, _] if super::parse_ddl::is_statistics(&tokens.name(2)) => Ok(Statement::Statistics),
         [TK_SET, ..] if tokens.is_any(1, &["foreign_keys"]) => {
-            translate_ddl::switch(tokens.text(tokens.len().min(4) - 1)).map(Statement::ForeignKeys)
+            Ok(Statement::Set(Setting::ForeignKeys, Setting::ForeignKeys.parse(tokens.text(tokens.len().min(4) - 1))?))
         }
         [TK_CREATE, TK_TRIGGER, _] | [TK_CREATE, TK_TEMP, TK_TRIGGER] => {
             Err(refused("ddb has no triggers", "put what the trigger does into the same request"))
         }
-        [TK_CREATE, TK_VIEW, _] => Ok(Statement::Declare(Box::new(parse_view::create_view(tokens, line)?))),
+        [TK_CREATE, TK_VIEW, _] => {
+            Ok(Statement::declaring(parse_view::create_view(tokens, line)?, tokens.source, false))
+        }
+        [TK_PRAGMA, ..] if let Some(statement) = pragma(tokens.source)? => Ok(statement),
         [TK_PRAGMA, ..] if let Some(check) = KeyCheck::parse(tokens) => Ok(Statement::CheckKeys(check)),
         [TK_INSERT | TK_REPLACE | TK_UPDATE | TK_DELETE, ..] => {
             let mut cutter = Cutter { tokens, at: verb, omitted: Vec::new(), end: tokens.len() };
@@ -51,8 +56,25 @@ pub(super) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
             }
             statement
         }
-        _ => parse_ddl::parse(tokens, line),
+        _ => parse_ddl::parse(tokens, line, false).or_else(|_| parse_ddl::parse(tokens, line, true)),
     }
+}
+
+/// A PRAGMA that ddb has, other than `foreign_key_check`.
+fn pragma(text: &str) -> Result<Option<Statement>, Failure> {
+    let Some(pragma) = Pragma::parse(text) else { return Ok(None) };
+    Ok(Some(match (pragma.name.as_str(), &pragma.value) {
+        _ if pragma.is_query() => Statement::Read(text.into()),
+        _ if pragma.has_no_effect() => Statement::Statistics,
+        (name, Some(word)) if let Some(setting) = Setting::named(name) => Statement::Set(setting, setting.parse(word)?),
+        ("user_version", Some(word)) if pragma.is_of_main() => {
+            let version = word.parse().map_err(|_| bad("user_version is an integer of 32 bits"))?;
+            Statement::declaring(translate_ddl::Declared::UserVersion(version), text, false)
+        }
+        // Dumps have it for SQLite. Checks hold nevertheless.
+        ("ignore_check_constraints", Some(_)) => Statement::Statistics,
+        _ => return Ok(None),
+    }))
 }
 
 /// The first token after `WITH …`.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::clauses::Statement;
 use super::parse_statement::cut;
+use super::settings::{Overrides, Setting};
 use super::split_statements::{Names, Piece, numbered, position_of, split};
 use super::translate_ddl::Declared;
 use super::unsupported::refused_as;
@@ -19,7 +20,7 @@ use crate::pool::{PoolKey, Purpose};
 use crate::text_cache::TextCache;
 use crate::watchdog::supervise;
 use crate::words;
-use ddb_model::{Alteration, Failure, KeyMode, Part, SqlAction, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value};
+use ddb_model::{Alteration, Failure, Part, SqlAction, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value};
 
 /// How long parsing may take outside of a request.
 const PARSE_TIME: Duration = Duration::from_secs(60);
@@ -33,6 +34,9 @@ pub struct Statements {
     /// That of their connection, if they have one.
     #[doc(hidden)]
     pub context: SqlContext,
+    /// With shards, if they read the catalog.
+    #[doc(hidden)]
+    pub cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
     /// The values of the parameters, by the names in the statements.
     pub(super) given: HashMap<String, Value>,
     pub(super) flags: ParameterFlags,
@@ -55,8 +59,8 @@ impl Deref for Statements {
 #[derive(Default)]
 pub struct Syntax {
     pub(super) all: Vec<Statement>,
-    /// How foreign keys work in each statement, by the PRAGMAs before it.
-    pub(super) key_modes: Vec<KeyMode>,
+    /// For each statement, what the PRAGMAs before it have set.
+    overrides: Vec<Overrides>,
     parameters: Names,
     /// The words of the text as written.
     pub(super) words: Arc<HashSet<String>>,
@@ -116,12 +120,21 @@ impl Statements {
         };
         let flags = ParameterFlags::of(&query.params);
         let pool_key = PoolKey::new(&text, Purpose::Script, flags).filter(|_| !syntax.declare());
-        Ok(Statements { syntax, context: SqlContext::default(), given, flags, pool_key, budget, _memory: memory })
+        Ok(Statements {
+            syntax,
+            context: SqlContext::default(),
+            cluster_catalog: None,
+            given,
+            flags,
+            pool_key,
+            budget,
+            _memory: memory,
+        })
     }
 
-    pub(super) fn key_mode(&self, index: usize) -> KeyMode {
-        let (own, outer) = (self.key_modes[index], self.context.key_mode);
-        KeyMode { is_off: own.is_off || outer.is_off, is_deferred: own.is_deferred || outer.is_deferred }
+    /// The settings under which a statement runs.
+    pub(super) fn settings(&self, index: usize) -> SqlContext {
+        self.overrides[index].apply(self.context)
     }
 }
 
@@ -132,7 +145,7 @@ impl Syntax {
         budget: &Budget,
         cancellation: &QueryCancellation,
     ) -> Result<(), Failure> {
-        let (mut key_mode, mut has_begun, mut has_ended) = (KeyMode::default(), false, false);
+        let (mut overrides, mut has_begun, mut has_ended) = (Overrides::default(), false, false);
         let mut was_off_at_begin = false;
         let several = pieces.iter().filter(|piece| !piece.is_frame).count() > 1;
         for piece in pieces {
@@ -146,10 +159,10 @@ impl Syntax {
             self.is_query &= matches!(statement, Statement::Read(_)) && !words::ask_for_last_write(&tokens);
             match statement {
                 // SQLite ignores it after BEGIN, so it must not turn on actions that delete rows.
-                Statement::ForeignKeys(is_on) => key_mode.is_off = !is_on || was_off_at_begin,
-                Statement::DeferForeignKeys(is_on) => key_mode.is_deferred = is_on,
-                Statement::Begin if !has_begun && self.all.is_empty() => {
-                    (has_begun, was_off_at_begin) = (true, key_mode.is_off)
+                Statement::Set(Setting::ForeignKeys, _) if was_off_at_begin => {}
+                Statement::Set(setting, value) => overrides.set(setting, value),
+                Statement::Begin if !has_begun && self.all.iter().all(is_pragma) => {
+                    (has_begun, was_off_at_begin) = (true, overrides.apply(SqlContext::default()).key_mode.is_off)
                 }
                 Statement::Commit | Statement::Rollback if !has_ended => {
                     has_ended = true;
@@ -159,14 +172,14 @@ impl Syntax {
                 Statement::CheckKeys(_) if has_ended => {
                     return Err(one_transaction().hint("write PRAGMA foreign_key_check before COMMIT"));
                 }
-                _ if has_ended => return Err(one_transaction()),
                 Statement::Statistics => {}
+                _ if has_ended => return Err(one_transaction()),
                 // Dumps empty this table before they fill it. A new table has no last id.
                 Statement::Delete(delete) if delete.dml.is_numbering() => {}
                 statement => {
                     self.all.push(statement);
                     self.places.push(piece.place);
-                    self.key_modes.push(key_mode);
+                    self.overrides.push(overrides);
                 }
             }
         }
@@ -254,6 +267,7 @@ impl Syntax {
     pub fn checked_table(&self) -> Option<&str> {
         match self.all.as_slice().first().filter(|_| self.all.len() == 1)?.declared()? {
             _ if self.rolls_back => None,
+            Declared::Redefine { table, .. } => Some(table),
             Declared::Index { table, index, unique: true, .. } if index.as_columns().is_none() => Some(table),
             Declared::Alter { table, change, constraints }
                 if !constraints.is_empty() || matches!(change, Some(Alteration::Constrain(_))) =>
@@ -289,7 +303,7 @@ impl Syntax {
 
     /// Whether they change a schema.
     pub fn declare(&self) -> bool {
-        self.all.iter().any(|statement| matches!(statement, Statement::Declare(_)))
+        self.all.iter().any(|statement| matches!(statement, Statement::Declare(..)))
     }
 
     /// The actions of the statements, for a dry run; empty if everything is rolled back at the end.
@@ -299,11 +313,16 @@ impl Syntax {
                 Statement::Insert(own) => ("insert", &own.dml.table, false),
                 Statement::Update(own) => ("update", &own.dml.table, own.selection.is_whole),
                 Statement::Delete(own) => ("delete", &own.dml.table, own.selection.is_whole),
-                Statement::Declare(own) => match &**own {
+                Statement::Declare(own, _) => match &**own {
                     Declared::Table(table) => ("create_table", &table.name, false),
                     Declared::View { name, .. } => ("create_view", name, false),
                     Declared::DropView { name, .. } => ("drop_view", name, false),
-                    Declared::Alter { table, .. } | Declared::Rename { table, .. } => ("alter_table", table, false),
+                    Declared::UserVersion(_) => {
+                        return SqlAction { action: "set_user_version", name: None, all_rows: false };
+                    }
+                    Declared::Redefine { table, .. }
+                    | Declared::Alter { table, .. }
+                    | Declared::Rename { table, .. } => ("alter_table", table, false),
                     Declared::DropTable { name, .. } => ("drop_table", name, true),
                     Declared::Index { table, .. } => ("create_index", table, false),
                     Declared::DropIndex { name, .. } => ("drop_index", name, false),
@@ -381,4 +400,9 @@ fn given(params: &SqlParams, names: &Names, memory: &mut Reservation) -> Result<
         )),
         None => Ok(given),
     }
+}
+
+/// Whether it is a PRAGMA with an answer, as `journal_mode` is at the top of many scripts.
+fn is_pragma(statement: &Statement) -> bool {
+    matches!(statement, Statement::Read(text) if crate::catalog::pragma::Pragma::parse(text).is_some())
 }

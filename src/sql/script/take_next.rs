@@ -52,7 +52,7 @@ impl Executor<'_> {
             _ => Vec::new(),
         };
         // What keys do for one row may depend on the others, which are not taken with it.
-        if self.draft.has_key_work() || self.statements.key_modes[0] != KeyMode::default() {
+        if self.draft.has_key_work() || self.statements.settings(0).key_mode != KeyMode::default() {
             return Ok(None);
         }
         let mut taken = Taken { filters: self.filters(&table, next), ..Taken::default() };

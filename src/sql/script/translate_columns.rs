@@ -5,6 +5,7 @@ use sqlite3_parser::ast::{
     Literal, Name, NamedTableConstraint, RefAct, RefArg, ResolveType, TableConstraint, TypeSize,
 };
 
+use super::column_text::ColumnText;
 use super::compile_expression::{Unbound, UnboundIndex, constant, is_nocase, truth};
 use super::convert_value;
 use super::parse_ddl::{IDENTITY, NOT_ROW_ID, OTHER_IDENTITY, new_name, plain, unquoted};
@@ -21,6 +22,10 @@ pub(super) struct Constraints {
     pub(super) foreign_keys: Vec<ForeignKey<String>>,
     /// Whether they are added to existing columns.
     pub(super) is_added: bool,
+    /// Whether a column is declared as the primary key, which is not among the keys if it is the row id.
+    pub(super) has_primary_key: bool,
+    /// Whether their table has `sqlite_types`.
+    pub(super) sqlite_types: bool,
 }
 
 /// A primary key, or a `UNIQUE`.
@@ -57,14 +62,16 @@ impl Constraints {
     pub(super) fn add_column(
         &mut self,
         definition: &ColumnDefinition<'_>,
+        text: Option<&ColumnText<'_>>,
         has_row_id: bool,
     ) -> Result<ColumnSpec, Failure> {
-        let name = new_name("column", &definition.col_name)?;
-        let is_ordinary =
-            has_row_id || definition.constraints.iter().any(|own| constraint_name(own.name.as_ref()) == NOT_ROW_ID);
+        let name = new_name("column", &definition.col_name, self.sqlite_types)?;
+        let is_ordinary = self.sqlite_types
+            || has_row_id
+            || definition.constraints.iter().any(|own| constraint_name(own.name.as_ref()) == NOT_ROW_ID);
         // SQL ignores case, but only a column named `id` in lower case is the row id.
         let name = if name.eq_ignore_ascii_case("id") && !is_ordinary { "id".into() } else { name };
-        let mut spec = ColumnSpec::plain(&name, column_type(&name, definition.col_type.as_ref())?);
+        let mut spec = ColumnSpec::plain(&name, column_type(&name, definition.col_type.as_ref(), self.sqlite_types)?);
         spec.options.auto = is_numbered(&name, definition)?;
         let mut default = ColumnDefault::Constant(Value::Null);
         for own in definition.constraints {
@@ -79,7 +86,7 @@ impl Constraints {
                 ColumnConstraint::PrimaryKey { conflict_clause, auto_increment, .. } => {
                     check_conflict_clause(*conflict_clause)?;
                     spec.options.auto |= auto_increment;
-                    (spec.not_null, spec.unique) = (true, true);
+                    (spec.not_null, spec.unique, self.has_primary_key) = (true, true, true);
                     self.keys.push(key(true));
                 }
                 ColumnConstraint::NotNull { nullable, conflict_clause } => {
@@ -91,7 +98,9 @@ impl Constraints {
                     spec.unique = true;
                     self.keys.push(key(false));
                 }
-                ColumnConstraint::Default(value) => default = column_default(&name, value)?,
+                ColumnConstraint::Default(value) => {
+                    default = column_default(&name, value, text.and_then(ColumnText::default_expression))?
+                }
                 ColumnConstraint::Defer(clause) => {
                     self.foreign_keys.last_mut().into_iter().for_each(|key| key.is_deferred = is_deferred(Some(clause)))
                 }
@@ -101,8 +110,8 @@ impl Constraints {
                 ColumnConstraint::Check(expression) => self.checks.push((constraint, Unbound::new(expression)?)),
                 // Only texts have a case.
                 ColumnConstraint::Collate { collation_name } => {
-                    spec.options.nocase =
-                        is_nocase(collation_name.0)? && matches!(spec.kind, ColumnType::Text | ColumnType::Any);
+                    spec.options.nocase = is_nocase(collation_name.0)?
+                        && matches!(spec.kind, ColumnType::Text | ColumnType::Any | ColumnType::Variant);
                 }
                 ColumnConstraint::Generated { .. } => {
                     return Err(refused(
@@ -112,15 +121,7 @@ impl Constraints {
                 }
             }
         }
-        match default {
-            ColumnDefault::Now(form) => spec.options.default_now = Some(form),
-            ColumnDefault::Constant(value) => {
-                convert_value::check_blob(spec.kind, &value)?;
-                let cell = convert_value::constant(spec.kind, value);
-                spec = spec.with_default(Some(cell))?;
-            }
-        }
-        Ok(spec)
+        with_default(spec, default)
     }
 
     /// Adds a constraint of the table; returns whether it is a primary key with `AUTOINCREMENT`.
@@ -170,6 +171,19 @@ impl Constraints {
     }
 }
 
+fn with_default(mut spec: ColumnSpec, default: ColumnDefault) -> Result<ColumnSpec, Failure> {
+    match default {
+        ColumnDefault::Now(form) => spec.options.default_now = Some(form),
+        ColumnDefault::Computed(sql) => spec.options.default_sql = Some(sql),
+        ColumnDefault::Constant(value) => {
+            convert_value::check_blob(spec.kind, &value)?;
+            let cell = convert_value::constant(spec.kind, value);
+            return spec.with_default(Some(cell));
+        }
+    }
+    Ok(spec)
+}
+
 /// Whether the type of a column says that it is numbered.
 fn is_numbered(name: &str, definition: &ColumnDefinition<'_>) -> Result<bool, Failure> {
     let type_name = type_name(definition.col_type.as_ref());
@@ -194,7 +208,7 @@ fn names(columns: &[IndexedColumn<'_>]) -> Vec<String> {
 }
 
 /// The default that an expression gives; a constant is not converted to the column's type yet.
-pub(super) fn column_default(column: &str, value: &Expr<'_>) -> Result<ColumnDefault, Failure> {
+pub(super) fn column_default(column: &str, value: &Expr<'_>, text: Option<&str>) -> Result<ColumnDefault, Failure> {
     let mut inner = value;
     while let Expr::Parenthesized(own) = inner
         && let [only] = &own[..]
@@ -208,19 +222,15 @@ pub(super) fn column_default(column: &str, value: &Expr<'_>) -> Result<ColumnDef
     };
     let default =
         constant(inner).or(word).map(ColumnDefault::Constant).or_else(|| now_form(inner).map(ColumnDefault::Now));
-    default.ok_or_else(|| {
-        let what = format!("the default of column \"{column}\" is neither a constant nor the current time");
-        refused(
-            what,
-            "write DEFAULT CURRENT_TIMESTAMP or (unixepoch()), or leave it out and write the value with each row",
-        )
+    default.or(text.map(|sql| ColumnDefault::Computed(sql.into()))).ok_or_else(|| {
+        refused(format!("the default of column \"{column}\" is no constant"), "put an expression in parentheses")
     })
 }
 
 /// The form in which an expression gives the current time, if it does.
 fn now_form(value: &Expr<'_>) -> Option<NowForm> {
     let (value, cast) = match value {
-        Expr::Cast { expr, type_name } => (*expr, Some(column_type("", type_name.as_ref()).ok()?)),
+        Expr::Cast { expr, type_name } => (*expr, Some(column_type("", type_name.as_ref(), false).ok()?)),
         value => (value, None),
     };
     let form = match value {

@@ -2,15 +2,17 @@
 
 use std::collections::HashMap;
 
-use sqlite3_parser::ast::{AlterTableBody, CreateTableBody, PragmaBody, Stmt, TabFlags};
+use sqlite3_parser::ast::{AlterTableBody, CreateTableBody, Stmt, TabFlags};
 
 use super::clauses::Statement;
+use super::column_text::ColumnText;
 use super::compile_expression::UnboundIndex;
-use super::parse_ddl::{new_name, own_name, plain, single_word};
+use super::parse_ddl::{new_name, own_name, plain};
 use super::translate_columns::Constraints;
 use super::type_names::type_name;
 use super::unsupported::refused;
-use ddb_model::{Alteration, ColumnSpec, ColumnType, Constraint, Failure, ViewDefinition, check_name};
+use crate::lexer::Tokens;
+use ddb_model::{Alteration, ColumnSpec, ColumnType, Constraint, Failure, TableFlags, ViewDefinition, check_name};
 
 /// A change of tables, indexes or views.
 #[derive(Debug)]
@@ -29,6 +31,13 @@ pub(super) enum Declared {
         change: Option<Alteration>,
         constraints: Constraints,
     },
+    /// `ALTER COLUMN … TO`.
+    Redefine {
+        table: String,
+        column: String,
+        definition: String,
+    },
+    UserVersion(i32),
     Rename {
         table: String,
         to: String,
@@ -65,32 +74,25 @@ pub(super) struct NewTable {
     pub(super) hides_ids: bool,
     /// The position of its `INTEGER PRIMARY KEY`, which is numbered since edition 3.
     pub(super) integer_key: Option<usize>,
-}
-
-/// Parses the value of a PRAGMA that turns something on or off.
-pub(super) fn switch(word: &str) -> Result<bool, Failure> {
-    match word.to_ascii_lowercase().as_str() {
-        "off" | "0" | "no" | "false" => Ok(false),
-        "on" | "1" | "yes" | "true" => Ok(true),
-        _ => Err(refused("foreign_keys is on or off", "write: PRAGMA foreign_keys = OFF")),
-    }
+    pub(super) flags: Option<TableFlags>,
 }
 
 /// Translates a statement that declares tables or indexes; refuses everything that ddb does not support.
-pub(super) fn declared(statement: &Stmt<'_>) -> Result<Statement, Failure> {
+pub(super) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: bool) -> Result<Statement, Failure> {
+    let texts = ColumnText::all(tokens);
     let what = match statement {
         Stmt::CreateTable { temporary: true, .. } => {
             return Err(refused("ddb has no temporary tables", "write WITH name AS (SELECT …) before the statement"));
         }
         Stmt::CreateTable { if_not_exists, tbl_name, body, .. } => {
-            Declared::Table(create_table(own_name(tbl_name)?, *if_not_exists, body)?)
+            Declared::Table(create_table(own_name(tbl_name)?, *if_not_exists, body, &texts, sqlite_types)?)
         }
         Stmt::CreateIndex { unique, if_not_exists, idx_name, tbl_name, columns, where_clause } => {
             let (name, index) = (own_name(idx_name)?, UnboundIndex::new(columns, where_clause.as_ref())?);
-            check_name("index", &name)?;
+            new_name("index", &idx_name.name, sqlite_types)?;
             Declared::Index { table: plain(tbl_name), name, unique: *unique, index, if_not_exists: *if_not_exists }
         }
-        Stmt::AlterTable(table, body) => alter_table(own_name(table)?, body)?,
+        Stmt::AlterTable(table, body) => alter_table(own_name(table)?, body, texts.first(), sqlite_types)?,
         Stmt::DropTable { if_exists, tbl_name } => {
             Declared::DropTable { name: own_name(tbl_name)?, if_exists: *if_exists }
         }
@@ -102,19 +104,9 @@ pub(super) fn declared(statement: &Stmt<'_>) -> Result<Statement, Failure> {
         }
         // There is none.
         Stmt::DropTrigger { if_exists: true, .. } => return Ok(Statement::Statistics),
-        Stmt::Pragma(name, Some(PragmaBody::Equals(value) | PragmaBody::Call(value))) => {
-            let is_on = || switch(&single_word(value).unwrap_or_default());
-            return match own_name(name)?.to_ascii_lowercase().as_str() {
-                "foreign_keys" => is_on().map(Statement::ForeignKeys),
-                "defer_foreign_keys" => is_on().map(Statement::DeferForeignKeys),
-                // Dumps have it for SQLite. Checks hold nevertheless.
-                "ignore_check_constraints" => Ok(Statement::Statistics),
-                _ => Err(unknown(statement)),
-            };
-        }
         other => return Err(unknown(other)),
     };
-    Ok(Statement::Declare(Box::new(what)))
+    Ok(Statement::declaring(what, tokens.source, sqlite_types))
 }
 
 fn unknown(statement: &Stmt<'_>) -> Failure {
@@ -127,64 +119,68 @@ fn unknown(statement: &Stmt<'_>) -> Failure {
         Stmt::Savepoint(_) | Stmt::Release(_) | Stmt::Rollback { .. } => {
             ("savepoints within one request", "send each statement alone, in ddb txn -- COMMAND or through a driver")
         }
-        Stmt::Pragma(..) => (
-            "PRAGMAs but foreign_keys, defer_foreign_keys and foreign_key_check",
-            "leave it out; tables: ddb table list, ddb table show NAME",
-        ),
+        Stmt::Pragma(..) => {
+            ("such PRAGMA", "leave it out; it has those that describe tables, those of foreign keys, and user_version")
+        }
         Stmt::Attach { .. } | Stmt::Detach(_) => ("other databases to attach", "read the file with: ddb import"),
         _ => ("VACUUM and REINDEX", "leave it out: the cluster looks after its files by itself"),
     };
     refused(format!("ddb has no {what}"), instead)
 }
 
-fn create_table(name: String, if_not_exists: bool, body: &CreateTableBody<'_>) -> Result<NewTable, Failure> {
+fn create_table(
+    name: String,
+    if_not_exists: bool,
+    body: &CreateTableBody<'_>,
+    texts: &[ColumnText<'_>],
+    sqlite_types: bool,
+) -> Result<NewTable, Failure> {
     let CreateTableBody::ColumnsAndConstraints { columns: definitions, constraints: declared, flags } = body else {
         return Err(refused("CREATE TABLE … AS is not known", "create the table, then INSERT INTO … SELECT"));
     };
     check_name("table", &name)?;
-    let (mut columns, mut positions, mut constraints) = (Vec::new(), HashMap::new(), Constraints::default());
-    let has_row_id = definitions.iter().any(|definition| plain(&definition.col_name) == "row_id");
-    for definition in definitions {
-        let column = constraints.add_column(definition, has_row_id)?;
-        if positions.insert(column.name.to_ascii_lowercase(), columns.len()).is_some() {
-            let what = format!("there are two columns \"{}\"", column.name);
-            return Err(refused(what, "give one of them another name; case does not matter"));
-        }
-        columns.push(column);
-    }
+    let mut constraints = Constraints { sqlite_types, ..Constraints::default() };
+    let (mut columns, positions) = add_columns(definitions, texts, &mut constraints)?;
     let counts = declared
         .iter()
         .copied()
         .flatten()
         .try_fold(false, |counts, own| constraints.add(own).map(|own| counts | own))?;
+    let flags_of_table =
+        sqlite_types.then(|| TableFlags { sqlite_types, ordinary_id: !has_id_key(&columns, &constraints) });
+    let is_id = |column: &ColumnSpec| column.name == "id" && flags_of_table.is_none_or(|flags| !flags.ordinary_id);
     let (mut integer_key, mut row_id) = (None, None);
     for key in &constraints.keys {
         for name in key.index.terms.iter().filter_map(|(term, _)| term.as_name()) {
             let place = positions.get(&name.to_ascii_lowercase());
             let place = *place.ok_or_else(|| refused(format!("there is no column \"{name}\""), "declare it first"))?;
             let (column, is_alone) = (&mut columns[place], key.index.terms.len() == 1);
-            if column.name == "id" && key.is_primary && !is_alone {
+            if is_id(column) && key.is_primary && !is_alone {
                 let what = "the column \"id\" is the row id, which is unique by itself";
                 return Err(refused(what, "give the column another name, as in PRIMARY KEY (number, version)"));
             }
             column.not_null |= key.is_primary;
-            column.unique |= column.name == "id" && is_alone;
+            column.unique |= is_id(column) && is_alone;
             if key.is_primary && is_alone {
                 column.options.auto |= counts;
                 let is_integer = type_name(definitions[place].col_type.as_ref()) == "INTEGER"
                     && !flags.contains(TabFlags::WithoutRowid);
-                integer_key = Some(place)
-                    .filter(|_| is_integer && column.default.is_none() && column.options.default_now.is_none());
+                integer_key = Some(place).filter(|_| is_integer && !has_default(column));
             }
-            if is_alone && column.not_null && column.name == "row_id" && column.kind == ColumnType::Text {
+            if is_alone
+                && column.not_null
+                && column.name == "row_id"
+                && column.kind == ColumnType::Text
+                && (place == 0 || !sqlite_types)
+            {
                 row_id = Some(place);
             }
         }
     }
-    let has_implicit_key = columns.iter().any(|column| column.name == "id" && !column.unique);
-    let has_id = columns.iter().any(|column| column.name == "id");
+    let has_implicit_key = columns.iter().any(|column| is_id(column) && !column.unique);
+    let has_id = columns.iter().any(is_id);
     // The row id is always unique and not null.
-    for column in columns.iter_mut().filter(|column| column.name == "id") {
+    for column in columns.iter_mut().filter(|column| is_id(column)) {
         (column.not_null, column.unique) = (false, false);
     }
     let integer_key = integer_key.map(|key| key - usize::from(!has_id && row_id.is_some_and(|place| place < key)));
@@ -193,20 +189,70 @@ fn create_table(name: String, if_not_exists: bool, body: &CreateTableBody<'_>) -
         has_id && name.eq_ignore_ascii_case("id") || row_id.is_some() && name.eq_ignore_ascii_case("row_id")
     };
     constraints.keys.retain(|key| !key.index.as_columns().is_some_and(|names| names.iter().all(is_row_id)));
-    let (hides_ids, integer_key) = (
-        !has_id && row_id.is_none(),
-        integer_key.filter(|_| !columns.iter().any(|own| own.options.auto && own.name != "id")),
-    );
-    Ok(NewTable { name, if_not_exists, columns, constraints, has_implicit_key, hides_ids, integer_key })
+    let hides_ids = !has_id && row_id.is_none();
+    let integer_key = integer_key.filter(|_| !columns.iter().any(|own| own.options.auto && !is_id(own)));
+    Ok(NewTable {
+        name,
+        if_not_exists,
+        columns,
+        constraints,
+        has_implicit_key,
+        hides_ids,
+        integer_key,
+        flags: flags_of_table,
+    })
 }
 
-fn alter_table(table: String, body: &AlterTableBody<'_>) -> Result<Declared, Failure> {
-    let mut constraints = Constraints::default();
+/// The columns, and their positions by their names in lower case.
+fn add_columns(
+    definitions: &[sqlite3_parser::ast::ColumnDefinition<'_>],
+    texts: &[ColumnText<'_>],
+    constraints: &mut Constraints,
+) -> Result<(Vec<ColumnSpec>, HashMap<String, usize>), Failure> {
+    let (mut columns, mut positions) = (Vec::new(), HashMap::new());
+    let has_row_id = definitions.iter().any(|definition| plain(&definition.col_name) == "row_id");
+    for definition in definitions {
+        let column = constraints.add_column(definition, texts.get(columns.len()), has_row_id)?;
+        if positions.insert(column.name.to_ascii_lowercase(), columns.len()).is_some() {
+            let what = format!("there are two columns \"{}\"", column.name);
+            return Err(refused(what, "give one of them another name; case does not matter"));
+        }
+        columns.push(column);
+    }
+    Ok((columns, positions))
+}
+
+fn has_default(ColumnSpec { default, options, .. }: &ColumnSpec) -> bool {
+    default.is_some() || options.default_now.is_some() || options.default_sql.is_some()
+}
+
+/// Whether `id` is the whole primary key, and keeps its values and its order as the row id.
+fn has_id_key(columns: &[ColumnSpec], constraints: &Constraints) -> bool {
+    let key = constraints.keys.iter().find(|key| key.is_primary).and_then(|key| key.index.as_columns());
+    let is_plain = |ColumnSpec { kind, default, options, .. }: &ColumnSpec| {
+        matches!(kind, ColumnType::Int | ColumnType::Text)
+            && default.is_none()
+            && options.default_now.is_none()
+            && !options.nocase
+    };
+    matches!(key.as_deref(), Some([only]) if only.eq_ignore_ascii_case("id"))
+        && columns.iter().any(|column| column.name == "id" && is_plain(column))
+}
+
+fn alter_table(
+    table: String,
+    body: &AlterTableBody<'_>,
+    text: Option<&ColumnText<'_>>,
+    sqlite_types: bool,
+) -> Result<Declared, Failure> {
+    let mut constraints = Constraints { sqlite_types, ..Constraints::default() };
     let change = match body {
-        AlterTableBody::RenameTo(to) => return Ok(Declared::Rename { table, to: new_name("table", to)? }),
-        AlterTableBody::AddColumn(definition) => Some(Alteration::Add(constraints.add_column(definition, false)?)),
+        AlterTableBody::RenameTo(to) => return Ok(Declared::Rename { table, to: new_name("table", to, false)? }),
+        AlterTableBody::AddColumn(definition) => {
+            Some(Alteration::Add(constraints.add_column(definition, text, false)?))
+        }
         AlterTableBody::RenameColumn { old, new } => {
-            Some(Alteration::Rename { from: plain(old), to: new_name("column", new)? })
+            Some(Alteration::Rename { from: plain(old), to: new_name("column", new, sqlite_types)? })
         }
         AlterTableBody::DropColumn(name) => Some(Alteration::Drop { column: plain(name) }),
         AlterTableBody::SetColumnNotNull(name, _) => {

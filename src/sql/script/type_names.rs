@@ -5,10 +5,12 @@ use sqlite3_parser::ast::{Expr, Type, TypeSize};
 use super::compile_expression::constant;
 use super::parse_ddl::unquoted;
 use super::unsupported::refused;
+use crate::write_sqlite_file::declared;
 use ddb_model::{ColumnType, Failure, Precision, Value};
 
 /// The SQL names of column types that SQLite's rules do not give.
-const NAMES: [(ColumnType, &[&str]); 9] = [
+const NAMES: [(ColumnType, &[&str]); 10] = [
+    (ColumnType::Variant, &["VARIANT"]),
     (ColumnType::Any, &["", "ANY"]),
     (ColumnType::Int, &["SERIAL", "BIGSERIAL", "SMALLSERIAL", "YEAR"]),
     (ColumnType::Bool, &["BOOL", "BOOLEAN"]),
@@ -19,9 +21,9 @@ const NAMES: [(ColumnType, &[&str]); 9] = [
         &["TIMESTAMP", "TIMESTAMPTZ", "DATETIME", "TIMESTAMP WITH TIME ZONE", "TIMESTAMP WITHOUT TIME ZONE"],
     ),
     (ColumnType::Text, &["UUID", "STRING", "TIME", "ENUM", "SET"]),
-    (ColumnType::Date, &["DATE"]),
+    (ColumnType::Date, &["DATE", "STRICT_DATE"]),
     (ColumnType::Bytes, &["BYTEA", "BINARY", "VARBINARY"]),
-    (ColumnType::Decimal(None), &["DECIMAL", "NUMERIC"]),
+    (ColumnType::Decimal(None), &["DECIMAL", "NUMERIC", "STRICT_DECIMAL"]),
 ];
 
 /// SQLite's rules for other names: the first part that one has decides.
@@ -36,6 +38,18 @@ const PARTS: [(&str, ColumnType); 8] = [
     ("DOUB", ColumnType::Float),
 ];
 
+/// The names that mean `variant` under `sqlite_types`, as unknown ones do.
+const VARIANTS: [&str; 7] = ["DATE", "DATETIME", "TIMESTAMP", "JSON", "JSONB", "DECIMAL", "NUMERIC"];
+
+/// A name that means this type even under `sqlite_types`.
+pub(crate) fn strict_name(kind: ColumnType) -> String {
+    match kind {
+        ColumnType::Timestamp => "TIMESTAMPTZ".into(),
+        ColumnType::Date | ColumnType::Decimal(_) => format!("STRICT_{}", declared(kind)),
+        _ => declared(kind).into(),
+    }
+}
+
 /// The type's words in upper case, without quotes.
 pub(super) fn type_name(declared: Option<&Type<'_>>) -> String {
     let words = declared.map_or("", |declared| declared.name).split_whitespace();
@@ -43,10 +57,17 @@ pub(super) fn type_name(declared: Option<&Type<'_>>) -> String {
 }
 
 /// The type of a column that is declared so.
-pub(super) fn column_type(column: &str, declared: Option<&Type<'_>>) -> Result<ColumnType, Failure> {
+pub(super) fn column_type(
+    column: &str,
+    declared: Option<&Type<'_>>,
+    sqlite_types: bool,
+) -> Result<ColumnType, Failure> {
     let name = type_name(declared);
     let named = NAMES.iter().find(|(_, names)| names.contains(&name.as_str())).map(|(kind, _)| *kind);
     let kind = named.or_else(|| PARTS.iter().find(|(part, _)| name.contains(part)).map(|(_, kind)| *kind));
+    if sqlite_types && (kind.is_none() || VARIANTS.contains(&name.as_str())) {
+        return Ok(ColumnType::Variant);
+    }
     let number =
         |size: &Expr<'_>| if let Some(Value::Int(number)) = constant(size) { u32::try_from(number).ok() } else { None };
     let kind = match (kind, declared.and_then(|declared| declared.size.as_ref())) {

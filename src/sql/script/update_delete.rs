@@ -173,7 +173,7 @@ impl Executor<'_> {
             values[column] = table.ids().value(&new_id);
         }
         table.fill(&table.ids().value(&new_id), cells, &mut values).map_err(Failure::from)?;
-        let named = table.columns.iter().zip(values).filter(|(column, _)| column.name != "id");
+        let named = table.columns.iter().zip(values).filter(|(column, _)| !table.is_id_column(&column.name));
         let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
         if self.draft.view().has_keys(table)? {
             return Ok((

@@ -95,11 +95,10 @@ impl<'s> Upserts<'s> {
         if let (Some((columns, other)), Write::Put { cells, .. }) = (clash(table, &refusal), &write) {
             let (new_id, mut values) = (table.ids().value(&id), table.defaults());
             table.fill(&new_id, cells.clone(), &mut values).map_err(Failure::from)?;
-            let lacks_value = table
-                .columns
-                .iter()
-                .zip(&values)
-                .any(|(column, value)| column.not_null && column.name != "id" && *value == Value::Null);
+            let lacks_value =
+                table.columns.iter().zip(&values).any(|(column, value)| {
+                    column.not_null && !table.is_id_column(&column.name) && *value == Value::Null
+                });
             if lacks_value && on_clash == OnClash::Ignore {
                 return Ok(None);
             }
@@ -182,7 +181,9 @@ impl<'s> Upserts<'s> {
         let exact = spelled(&head, &mut run.notes.budget.empty())?;
         let words: HashSet<String> = exact.iter().map(|word| word.to_ascii_lowercase()).collect();
         let mut columns: Vec<_> = (FIRST_COLUMN..).zip(&table.columns).collect();
-        columns.retain(|(_, column)| column.name != "id" && words.contains(&column.name.to_ascii_lowercase()));
+        columns.retain(|(_, column)| {
+            !table.is_id_column(&column.name) && words.contains(&column.name.to_ascii_lowercase())
+        });
         // Of names that differ only in case, SQLite takes the first.
         columns.sort_by_key(|(_, column)| !exact.contains(&column.name));
         let mut excluded = format!(":{INPUT}{NEW_ID} AS {}", id_of(table));

@@ -121,7 +121,14 @@ impl WriteSet {
     }
 
     /// The writes for the log, and their memory.
-    pub(super) fn finish(self) -> (Vec<Write>, Reservation) {
+    pub(super) fn finish(mut self) -> (Vec<Write>, Reservation) {
+        // Of the sources of one table, the last replaces all.
+        let sets_source =
+            |position: &&Position| matches!(self.all.get(position), Some(Write::Define(Definition::SetSource { .. })));
+        let outdated: Vec<&Position> =
+            self.by_table.values().flat_map(|positions| positions.iter().rev().filter(sets_source).skip(1)).collect();
+        outdated.into_iter().for_each(|position| drop(self.all.remove(position)));
+
         (if self.has_effect() { together(self.all.into_values()) } else { Vec::new() }, self.memory)
     }
 }

@@ -46,7 +46,13 @@ impl Tab {
                     if let VtabColumn::Column(at) = place { Some(table.columns[at].kind) } else { table.id_type() };
                 let is_number = matches!(
                     kind,
-                    Some(ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Decimal(_))
+                    Some(
+                        ColumnType::Int
+                            | ColumnType::Float
+                            | ColumnType::Variant
+                            | ColumnType::Bool
+                            | ColumnType::Decimal(_)
+                    )
                 );
                 match info.rhs_value(at).ok().flatten() {
                     _ if info.is_in_constraint(at)? => sign = Sign::AnyOf,

@@ -17,18 +17,30 @@ impl WriteExecutor<'_, '_> {
     pub(super) fn define(&mut self, definition: &Definition) -> Result<Effect, ApplyError> {
         match definition {
             Definition::CreateTable { name, columns, hides_ids, changes } => {
-                let table = self.declare_table(name, columns, Naming::Wide)?;
+                let table = self.declare_table(name, columns, Naming::Wide, ddb_model::TableFlags::among(changes))?;
                 let table = if *hides_ids { table.hiding_ids() } else { table };
-                let table =
-                    if changes.is_empty() { table } else { table.alter_in(changes, self.context(0, Naming::Wide))? };
+                let table = if changes.is_empty() {
+                    table
+                } else {
+                    self.with_index_room(&table, |table| table.alter_in(changes, self.context(0, Naming::Wide)))?
+                };
                 let table = self.bind_new_keys(None, table)?;
                 self.add_table(&table)?;
                 Ok(described(table))
             }
             Definition::AlterTable { name, changes } => self.alter_table(name, changes, Naming::Wide),
-            Definition::RenameTable { name, to } => self.rename_table(name, to),
+            Definition::RenameTable { name, to } => self.rename_table(name, to, true),
+            Definition::RenameTableOnly { name, to } => self.rename_table(name, to, false),
+            Definition::SetSource { name, source } => {
+                let table = self.load(name)?.ok_or_else(|| Reason::TableNotFound { table: name.clone() })?;
+                let table = table.with_source(source.clone());
+                self.batch.put(keys::table(name), encode_table(self.batch.file(), &table)?);
+                self.catalog.set_table(Arc::new(table));
+                Ok(Effect::Built)
+            }
             Definition::CreateView { name, view } => {
-                let table = self.declare_table(name, &[ColumnSpec::plain("id", ColumnType::Any)], Naming::Wide)?;
+                let table =
+                    self.declare_table(name, &[ColumnSpec::plain("id", ColumnType::Any)], Naming::Wide, None)?;
                 self.add_table(&table.with_options(vec![TableOption::View(view.clone())]))?;
                 Ok(Effect::Built)
             }
@@ -55,11 +67,15 @@ impl WriteExecutor<'_, '_> {
         let before = self.settled(name)?;
         // An empty part must change as those do that have rows.
         let rows = self.row_count(name).max(self.catalog.hashed(name).is_some().into());
-        let table = self.date_new_columns(before.alter_in(changes, self.context(rows, naming))?);
+        let table = self.with_index_room(&before, |table| table.alter_in(changes, self.context(rows, naming)))?;
+        if table.flags().is_some() || table.computed_defaults().next().is_some() {
+            self.catalog.hashed(name).map_or(Ok(()), |_| table.check_hashable())?;
+        }
+        let table = self.date_new_columns(table);
         let table = self.follow_parent(&before, table)?;
         let mut table = self.bind_new_keys(Some(&before), table)?;
         if table.retypes(&before) {
-            if table.options() != before.options() {
+            if table.rules().ne(before.rules()) {
                 return Err(Reason::RetypedWithConstraints { table: name.into() }.into());
             }
             return self.await_rows(&before, table);
@@ -158,7 +174,7 @@ impl WriteExecutor<'_, '_> {
         self.put_table(name, child).map(drop)
     }
 
-    fn rename_table(&mut self, name: &str, to: &str) -> Result<Effect, ApplyError> {
+    fn rename_table(&mut self, name: &str, to: &str, keys_follow: bool) -> Result<Effect, ApplyError> {
         Naming::Wide.check("table", to)?;
         let before = self.settled(name)?;
         if self.load(to)?.is_some() {
@@ -166,6 +182,12 @@ impl WriteExecutor<'_, '_> {
         }
         let mut table = Table::clone(&before);
         for link in self.references_to(&before)? {
+            if !keys_follow {
+                if link.key.is_enforced {
+                    self.catalog.key_work.check_all_later(&link, true);
+                }
+                continue;
+            }
             let follow = |table: &Table| {
                 table.with_keys(|own| {
                     if own.name == link.key.name {

@@ -72,7 +72,7 @@ impl WriteExecutor<'_, '_> {
 
     /// Whether replacing a row of this table needs its old values.
     pub(super) fn needs_values(&mut self, table: &Arc<Table>) -> Result<bool, StoreError> {
-        Ok(!table.has_no_entries() || !table.options().is_empty() || self.links(table)?.is_some())
+        Ok(!table.has_no_entries() || table.has_rules() || self.links(table)?.is_some())
     }
 
     /// As `change_row`, without foreign keys. All checks that may refuse the change are made before anything changes.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{ColumnSpec, Effect, Naming, Reason, Retype, SHARED_TABLE_IDS, Table};
+use ddb_model::{ColumnSpec, Effect, Naming, Reason, Retype, SHARED_TABLE_IDS, Table, TableFlags};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_record::TableChange;
@@ -19,12 +19,12 @@ impl WriteExecutor<'_, '_> {
         ttl: Option<&str>,
         hides_ids: bool,
     ) -> Result<Effect, ApplyError> {
-        let mut table = self.declare_table(name, columns, Naming::Ascii)?;
+        let mut table = self.declare_table(name, columns, Naming::Ascii, None)?;
         ttl.map_or(Ok(()), |ttl| table.expire_by(ttl, true))?;
         let table = if hides_ids { table.hiding_ids() } else { table };
         self.add_table(&table)?;
         // The answer must be the same when it is stored, which keeps only the schema.
-        Ok(Effect::Created(table.with(Retype::default())))
+        Ok(Effect::Created(table.with(Retype::default()).with_options(Vec::new())))
     }
 
     /// The schema of a new table, if its name is free and there is room for it.
@@ -33,6 +33,7 @@ impl WriteExecutor<'_, '_> {
         name: &str,
         columns: &[ColumnSpec],
         naming: Naming,
+        flags: Option<TableFlags>,
     ) -> Result<Table, ApplyError> {
         if self.catalog.tables.contains_key(name) {
             return Err(Reason::TableExists { table: name.into() }.into());
@@ -45,7 +46,11 @@ impl WriteExecutor<'_, '_> {
             return Err(Reason::TooManyTables { most: limits::MAX_TABLES as u64 }.into());
         }
         let id = self.catalog.shared_id(name).unwrap_or(self.catalog.counters.next_table);
-        Ok(Table::declare_named(id, name, columns, self.revision, naming)?)
+        let declare = |flags| Table::declare_with(id, name, columns, self.revision, naming, flags);
+        Ok(match declare(flags) {
+            Err(refusal) if self.needs_index_room(&refusal) => declare(Some(flags.unwrap_or_default())),
+            result => result,
+        }?)
     }
 
     /// Adds an empty table with the next id.

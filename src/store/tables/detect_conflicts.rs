@@ -57,6 +57,9 @@ impl WriteExecutor<'_, '_> {
             Guard::Schemas(fingerprint) => {
                 self.batch.snapshot.summary.fingerprint == *fingerprint && !self.catalog.has_changed_schemas()
             }
+            Guard::UserVersion(version) => {
+                self.load(ddb_model::USER_VERSION)?.and_then(|view| view.user_version()).unwrap_or(0) == *version
+            }
             Guard::UnusedId { table, id } => {
                 let table = self.table(table)?;
                 table.ids() == Ids::Int && self.next_id(&table)? <= *id

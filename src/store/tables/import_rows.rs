@@ -134,7 +134,7 @@ fn id_after(table: &Table, rows: &[PutRow]) -> i64 {
 /// The defaults of a table, with the number and the times that an existing row has got.
 fn generated_as(table: &Table, row: &Found) -> Vec<Value> {
     let mut values = table.defaults();
-    for (place, value) in values.iter_mut().enumerate().filter(|_| !table.options().is_empty()) {
+    for (place, value) in values.iter_mut().enumerate().filter(|_| table.has_rules()) {
         if table.auto_column() == Some(place) || matches!(table.default_of(place), Some(ColumnDefault::Now(_))) {
             value.clone_from(&row.values[place]);
         }

@@ -122,11 +122,30 @@ impl WriteExecutor<'_, '_> {
         Ok(table)
     }
 
+    /// Whether a table has reached the index limit of edition 3, which no longer holds.
+    pub(super) fn needs_index_room(&self, refusal: &Refusal) -> bool {
+        self.catalog.edition >= ddb_model::FOURTH_EDITION && matches!(refusal.reason(), Reason::TooManyIndexes { .. })
+    }
+
+    /// Changes a schema, and raises its index limit if it has to.
+    pub(super) fn with_index_room(
+        &self,
+        table: &Table,
+        change: impl Fn(&Table) -> Result<Table, Refusal>,
+    ) -> Result<Table, Refusal> {
+        match change(table) {
+            Err(refusal) if self.needs_index_room(&refusal) => change(&table.with_index_room()),
+            result => result,
+        }
+    }
+
     pub(crate) fn create_index(&mut self, name: &str, spec: &IndexSpec) -> Result<Effect, ApplyError> {
-        let mut table = Table::clone(&*self.settled(name)?);
         let empty = self.catalog.tables.get(name).is_none_or(|entry| entry.rows == 0);
-        table.add_index(spec, empty)?;
-        table.update_key_indexes(empty)?;
+        let mut table = self.with_index_room(&*self.settled(name)?, |table| {
+            let mut table = table.clone();
+            table.add_index(spec, empty)?;
+            table.update_key_indexes(empty).map(|()| table)
+        })?;
         table.revision = self.revision;
         self.put_table(name, table)
     }
@@ -249,7 +268,8 @@ impl WriteExecutor<'_, '_> {
 
 /// The answer to a change of a schema. It must be the same when it is stored, which keeps only parts of a `Table`.
 pub(super) fn described(table: Table) -> Effect {
-    let (options, table) = (table.options().to_vec(), table.with(Retype::default()).with_options(Vec::new()));
+    let (options, table) =
+        (table.rules().cloned().collect::<Vec<_>>(), table.with(Retype::default()).with_options(Vec::new()));
     if options.is_empty() { Effect::Altered(table) } else { Effect::Defined(table, options) }
 }
 

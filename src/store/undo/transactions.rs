@@ -99,7 +99,7 @@ fn delete(revert: &Revert) -> Operation {
 
 fn operation(mut revert: Revert) -> Operation {
     let Some(values) = revert.target.take() else { return delete(&revert) };
-    let cells = revert.table.columns.iter().zip(values).filter(|(column, _)| column.name != "id");
+    let cells = revert.table.columns.iter().zip(values).filter(|(column, _)| !revert.table.is_id_column(&column.name));
     let cells = cells.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
     let (table, row_id) = (revert.table.name.clone(), revert.key.text(&revert.table));
     Operation::Put { table, row_id, cells, mode: PutMode::Replace }

@@ -6,10 +6,8 @@ use super::runner::Runner;
 use crate::reply;
 use crate::request::{RequestContext, bad};
 use ddb_model::Failure;
-use ddb_protocol::hrana::{
-    Pipeline, Request, Sql, Statement, Step, parse_pipeline, write_description, write_error, write_head,
-};
-use ddb_service::{Session, each_statement};
+use ddb_protocol::hrana::{Pipeline, Request, Sql, Step, parse_pipeline, write_description, write_error, write_head};
+use ddb_service::Session;
 
 pub(crate) async fn pipeline(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let Pipeline { baton, requests } = parse_pipeline(&request.body)?;
@@ -90,19 +88,6 @@ impl Runner {
         }
         self.out.extend([br#"],"step_errors":["#, &errors[..], b"]}"].into_iter().flatten());
         self.connection.begins_immediately = false;
-    }
-
-    async fn sequence(&mut self, sql: Sql) -> Result<(), Failure> {
-        let (text, start) = (self.text(&sql).await?, self.out.len());
-        for own in each_statement(&text) {
-            self.execute(
-                Statement { sql: Sql::Text(own.into()), listed: Vec::new(), named: Vec::new(), wants_rows: false },
-                None,
-            )
-            .await?;
-            self.out.truncate(start);
-        }
-        Ok(())
     }
 
     async fn describe(&mut self, sql: Sql) -> Result<(), Failure> {

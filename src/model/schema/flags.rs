@@ -1,0 +1,58 @@
+//! The properties that a table gets when it is created. Since edition 4.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Alteration, Constraint, Table, TableOption};
+use crate::Naming;
+
+/// The properties of a table. One that has them, even all unset, may have `MAX_INDEXES` indexes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TableFlags {
+    /// SQL declares its columns by SQLite's rules.
+    pub sqlite_types: bool,
+    /// A column named `id` is not its row id.
+    pub ordinary_id: bool,
+}
+
+impl TableFlags {
+    /// The flags among the changes that come with a new table.
+    pub fn among(changes: &[Alteration]) -> Option<TableFlags> {
+        changes.iter().find_map(|change| match change {
+            Alteration::Constrain(Constraint::SetFlags(flags)) => Some(*flags),
+            _ => None,
+        })
+    }
+}
+
+impl Table {
+    /// Its flags. They are the first option, because each row's key depends on them.
+    #[doc(hidden)]
+    #[inline]
+    pub fn flags(&self) -> Option<TableFlags> {
+        if let Some(TableOption::Flags(flags)) = self.options.first() { Some(*flags) } else { None }
+    }
+
+    /// Whether it was created under `PRAGMA sqlite_types`.
+    pub fn has_sqlite_types(&self) -> bool {
+        self.flags().is_some_and(|flags| flags.sqlite_types)
+    }
+
+    /// Whether a column with this name is, or would be, its row id.
+    #[inline]
+    pub fn is_id_column(&self, name: &str) -> bool {
+        name == "id" && !self.flags().is_some_and(|flags| flags.ordinary_id)
+    }
+
+    /// The same schema with the index limit of edition 4.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_index_room(&self) -> Table {
+        let flags = self.flags().is_none().then(|| TableOption::Flags(TableFlags::default()));
+        self.clone().with_options(flags.into_iter().chain(self.options.iter().cloned()).collect())
+    }
+
+    /// The rules for the names of its columns, indexes and constraints, in a write with these rules.
+    pub(crate) fn naming(&self, of_write: Naming) -> Naming {
+        if self.has_sqlite_types() { Naming::Punctuated } else { of_write }
+    }
+}

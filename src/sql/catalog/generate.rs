@@ -1,0 +1,224 @@
+//! Writes the declarations of tables and indexes, for dumps and where the catalog has no text of the user.
+
+use std::collections::HashSet;
+use std::iter::once;
+
+use ddb_model::{
+    Action, ColumnDefault, ColumnType, ForeignKey, Ids, Index, IndexState, Table, Value, quote_if_needed, sql_literal,
+};
+
+use crate::dump::shell_text::{is_mangled, without_affinity};
+use crate::script::{NOT_ROW_ID, strict_name};
+use crate::views::create_view;
+use crate::write_sqlite_file::declared;
+
+/// How a table is written.
+#[derive(Clone, Copy)]
+pub(crate) struct Layout {
+    pub(crate) shows_row_id: bool,
+    /// Whether its types and `AUTOINCREMENT` are those of its declaration.
+    pub(crate) is_as_declared: bool,
+}
+
+/// The text of a table or view in the catalog.
+pub(crate) fn table_sql(table: &Table) -> String {
+    let layout = Layout { shows_row_id: table.id_column().is_none() && !table.hides_ids(), is_as_declared: true };
+    match (table.source_sql(), table.view()) {
+        (Some(sql), _) => sql.into(),
+        (None, Some(view)) => create_view(&table.name, view, &view.select),
+        (None, None) => create_table(table, layout, |_| true),
+    }
+}
+
+/// The text of an index in the catalog, where it has this name.
+pub(crate) fn index_sql(table: &Table, index: &Index, name: &str) -> String {
+    let source = table.index_source_sql(index).filter(|_| table.declared_index_name(index) == Some(name));
+    source.map_or_else(|| create_index(table, index, name), String::from)
+}
+
+/// Whether the catalog shows a table with `AUTOINCREMENT`. ddb never uses a key twice, whatever it shows.
+pub(crate) fn has_autoincrement(table: &Table) -> bool {
+    table.source().is_none_or(|source| source.has_autoincrement) && integer_key(table).is_some()
+}
+
+/// The position of the column that SQLite's `rowid` stands for.
+pub(crate) fn integer_key(table: &Table) -> Option<usize> {
+    [table.id_column(), table.auto_column()].into_iter().flatten().find(|place| is_integer_key(table, *place))
+}
+
+pub(crate) fn is_reserved(name: &str) -> bool {
+    name.to_ascii_lowercase().starts_with("sqlite_")
+}
+
+fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
+    names.into_iter().map(quote_if_needed).collect::<Vec<_>>().join(", ")
+}
+
+/// Whether the column at `place` is the primary key, and SQLite numbers it.
+pub(crate) fn is_integer_key(table: &Table, place: usize) -> bool {
+    match table.primary_key() {
+        Some(index) => index.columns == [table.columns[place].id] && table.auto_column() == Some(place),
+        None => table.id_column() == Some(place) && table.ids() == Ids::Int,
+    }
+}
+
+/// Whether an index is written as a `UNIQUE` of its table, which gives it the same name again.
+fn is_inline(table: &Table, index: &Index) -> bool {
+    // A `UNIQUE` of the row id makes no index.
+    !table.is_id_column(&index.name)
+        && index.unique
+        && index.state == IndexState::Ready
+        && table.index_columns(index).join("_") == index.name
+}
+
+/// Whether an index is a part of its table's text.
+pub(crate) fn is_constraint(table: &Table, index: &Index) -> bool {
+    Some(index) == table.primary_key()
+        || table.source().is_some_and(|source| source.constraints.contains(&index.name))
+        || table.source_sql().is_none() && table.declared_index_name(index).is_none() && is_inline(table, index)
+}
+
+pub(crate) fn create_table(table: &Table, layout: Layout, is_kept: impl Fn(&ForeignKey) -> bool) -> String {
+    let row_id = if table.primary_key().is_some() { "row_id TEXT NOT NULL UNIQUE" } else { "row_id TEXT PRIMARY KEY" };
+    let mut parts: Vec<String> = layout.shows_row_id.then(|| row_id.into()).into_iter().collect();
+    parts.extend((0..table.columns.len()).map(|place| column(table, place, layout)));
+    let key = table.primary_key();
+    let constraint = |kind: &str, index: &Index| match is_inline(table, index) {
+        true => format!("{kind} ({})", terms(table, index)),
+        false => format!("CONSTRAINT {} {kind} ({})", quote_if_needed(&index.name), terms(table, index)),
+    };
+    parts.extend(key.filter(|_| integer_key(table).is_none()).map(|index| constraint("PRIMARY KEY", index)));
+    let unique =
+        table.indexes.iter().filter(|index| Some(*index) != key && !index.is_failed() && is_constraint(table, index));
+    parts.extend(unique.map(|index| constraint("UNIQUE", index)));
+    parts.extend(table.checks().map(|check| {
+        format!(
+            "CONSTRAINT {} CHECK ({})",
+            quote_if_needed(&check.name),
+            without_affinity(&check.expression.to_sql(table))
+        )
+    }));
+    parts.extend(table.foreign_keys().filter(|key| is_kept(key)).map(|key| foreign_key(table, key)));
+    format!("CREATE TABLE {} (\n  {}\n)", quote_if_needed(&table.name), parts.join(",\n  "))
+}
+
+/// The type of a column, and the key that it is by itself.
+fn column_type(table: &Table, place: usize, layout: Layout) -> String {
+    let (column, is_id) = (&table.columns[place], table.id_column() == Some(place));
+    let source = table.declared_type(place).filter(|_| layout.is_as_declared);
+    match column.kind {
+        _ if is_integer_key(table, place) && (!layout.is_as_declared || has_autoincrement(table)) => {
+            "INTEGER PRIMARY KEY AUTOINCREMENT".into()
+        }
+        _ if is_integer_key(table, place) => format!("{} PRIMARY KEY", source.filter(|_| is_id).unwrap_or("INTEGER")),
+        ColumnType::Int if is_id => "INTEGER UNIQUE".into(),
+        _ if is_id => format!(
+            "{} {}",
+            source.unwrap_or("TEXT"),
+            if table.primary_key().is_some() { "UNIQUE" } else { "PRIMARY KEY" }
+        ),
+        _ if table.auto_column() == Some(place) => "SERIAL".into(),
+        // As a primary key, INTEGER would be numbered.
+        ColumnType::Int if table.primary_key().is_some_and(|index| index.columns == [column.id]) => {
+            source.filter(|name| *name != "INTEGER").unwrap_or("BIGINT").into()
+        }
+        _ if let Some(source) = source => source.into(),
+        kind if table.has_sqlite_types() => strict_name(kind),
+        kind => declared(kind).into(),
+    }
+}
+
+fn column(table: &Table, place: usize, layout: Layout) -> String {
+    let (column, kind) = (&table.columns[place], column_type(table, place, layout));
+    let default = match table.default_of(place) {
+        Some(ColumnDefault::Now(form)) => format!("DEFAULT {}", form.sql()),
+        Some(ColumnDefault::Computed(sql)) => format!("DEFAULT ({sql})"),
+        // Older releases take nothing but a literal here.
+        Some(ColumnDefault::Constant(Value::Text(text))) if column.kind != ColumnType::Json && !is_mangled(&text) => {
+            format!("DEFAULT '{}'", text.replace('\'', "''"))
+        }
+        Some(ColumnDefault::Constant(value)) => match literal(column.kind, &value) {
+            cast if cast.starts_with("CAST") => format!("DEFAULT ({cast})"),
+            plain => format!("DEFAULT {plain}"),
+        },
+        None => String::new(),
+    };
+    let (not_null, nocase) =
+        (if column.not_null { "NOT NULL" } else { "" }, if table.is_nocase(place) { "COLLATE NOCASE" } else { "" });
+    // Without a column `row_id` before it, a column `ID` would become the row id.
+    let resembles_id =
+        column.name != "id" && column.name.eq_ignore_ascii_case("id") && table.hides_ids() && !table.has_sqlite_types();
+    let marker = if resembles_id { format!("CONSTRAINT \"{NOT_ROW_ID}\" NULL") } else { String::new() };
+    let words = [&*quote_if_needed(&column.name), &kind, &marker, not_null, nocase, &default].map(String::from);
+    words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+pub(crate) fn foreign_key(table: &Table, key: &ForeignKey) -> String {
+    let columns = list(key.columns.iter().map(|id| table.column_name(*id)));
+    let mut sql = format!(
+        "CONSTRAINT {} FOREIGN KEY ({columns}) REFERENCES {}",
+        quote_if_needed(&key.name),
+        quote_if_needed(&key.table)
+    );
+    if !key.references.is_empty() {
+        sql += &format!(" ({})", list(key.references.iter().map(String::as_str)));
+    }
+    for (event, action) in [("DELETE", key.on_delete), ("UPDATE", key.on_update)]
+        .into_iter()
+        .filter(|(_, action)| *action != Action::NoAction)
+    {
+        sql += &format!(" ON {event} {}", action.as_str().replace('-', " ").to_ascii_uppercase());
+    }
+    sql + if key.is_deferred { " DEFERRABLE INITIALLY DEFERRED" } else { "" }
+}
+
+/// The indexes that need a `CREATE INDEX`.
+pub(crate) fn separate_indexes(table: &Table) -> impl Iterator<Item = &Index> {
+    table.indexes.iter().filter(|index| {
+        !index.is_failed()
+            && !is_constraint(table, index)
+            && (table.declared_index_name(index).is_some() || !table.is_key_index(index))
+    })
+}
+
+/// Takes a name for an index; `taken` has those so far, in lower case.
+pub(crate) fn free_index_name(table: &Table, index: &Index, taken: &mut HashSet<String>) -> String {
+    let name = table.declared_index_name(index).unwrap_or(&index.name);
+    let qualified = (1..).map(|number| {
+        format!("{}_{name}{}", table.name, if number == 1 { String::new() } else { format!("_{number}") })
+    });
+    once(name.to_string())
+        .chain(qualified)
+        .map(|name| if is_reserved(&name) { format!("_{name}") } else { name })
+        .find(|name| taken.insert(name.to_ascii_lowercase()))
+        .unwrap_or_default()
+}
+
+fn terms(table: &Table, index: &Index) -> String {
+    match table.index_expression(index) {
+        Some(definition) => {
+            without_affinity(&definition.terms.iter().map(|term| table.term_sql(term)).collect::<Vec<_>>().join(", "))
+        }
+        None => list(table.index_columns(index)),
+    }
+}
+
+pub(crate) fn create_index(table: &Table, index: &Index, name: &str) -> String {
+    let filter = table.index_expression(index).and_then(|definition| definition.filter.as_ref());
+    let filter = filter.map(|filter| format!(" WHERE {}", without_affinity(&filter.to_sql(table)))).unwrap_or_default();
+    let (unique, terms) = (if index.unique { "UNIQUE " } else { "" }, terms(table, index));
+    format!("CREATE {unique}INDEX {} ON {} ({terms}){filter}", quote_if_needed(name), quote_if_needed(&table.name))
+}
+
+pub(crate) fn literal(kind: ColumnType, value: &Value) -> String {
+    match value {
+        Value::Null => sql_literal(value),
+        _ if kind == ColumnType::Json => {
+            let mut json = String::new();
+            value.write_json(&mut json);
+            sql_literal(&Value::Text(json))
+        }
+        Value::Bool(truth) => u8::from(*truth).to_string(),
+        value => sql_literal(value),
+    }
+}

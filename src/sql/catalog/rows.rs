@@ -1,0 +1,253 @@
+//! The rows of the catalog's relations.
+
+use std::sync::Arc;
+
+use ddb_model::{Code, Failure, Table, Value};
+
+use super::generate::{has_autoincrement, index_sql, table_sql};
+use super::relation::{Kind, Relation};
+use super::scope::Scope;
+use super::scratch::Scratch;
+use crate::cancellation::QueryCancellation;
+use crate::connection::Request;
+use crate::error::{SqlError, bad, ended};
+use crate::foreign_key_check::KeyCheck;
+use crate::lexer::lex;
+use crate::memory::Reservation;
+use crate::notes::Notes;
+use crate::read_sqlite_file::quoted;
+use crate::session::Session;
+use crate::write_sqlite_file::declared;
+
+const AUTOMATIC_INDEX: &str = "sqlite_autoindex_";
+const SEQUENCE: &str = "sqlite_sequence";
+
+/// The arguments of a table function. For `sqlite_master`: the type, the name and the table that rows must have.
+pub(super) type Arguments = [Option<String>; 3];
+
+pub(super) struct Reader {
+    pub(super) request: Request,
+    scope: Scope,
+}
+
+pub(super) struct Rows {
+    pub(super) all: Vec<Vec<Value>>,
+    memory: Reservation,
+}
+
+impl Rows {
+    fn push(&mut self, row: Vec<Value>) -> Result<(), SqlError> {
+        self.memory.grow(size_of_val(&row[..]) + row.iter().map(Value::size).sum::<usize>())?;
+        self.all.push(row);
+        Ok(())
+    }
+}
+
+fn text(text: &str) -> Value {
+    Value::Text(text.into())
+}
+
+fn type_of(table: &Table) -> &'static str {
+    if table.view().is_some() { "view" } else { "table" }
+}
+
+impl Reader {
+    pub(super) fn new(request: Request) -> Reader {
+        Reader { scope: Scope::new(request.view.clone(), &request.notes), request }
+    }
+
+    pub(super) fn read(&self, relation: &Relation, arguments: &Arguments) -> Result<Rows, SqlError> {
+        let (mut rows, name) =
+            (Rows { all: Vec::new(), memory: self.request.notes.budget.empty() }, arguments[0].as_deref());
+        let (view, is_local) = (&self.scope.view, self.request.notes.cluster_catalog.is_none());
+        if is_local
+            && relation.kind != Kind::UserVersion
+            && view.shard().is_some_and(|local| local.map.active().count() > 1)
+        {
+            return Err(Failure::new(Code::CrossShard, "a view cannot read the catalog of several shards").into());
+        }
+        self.request.notes.reads.iter().for_each(|reads| reads.note_catalog(relation.kind));
+        match arguments[1].as_ref().filter(|_| relation.kind != Kind::Master) {
+            Some(schema) if schema.eq_ignore_ascii_case("temp") => return Ok(rows),
+            Some(schema) if !schema.eq_ignore_ascii_case("main") => {
+                return Err(bad(&format!("unknown database {schema}")).into());
+            }
+            _ => {}
+        }
+        match relation.kind {
+            Kind::Master => self.master(arguments, &mut rows)?,
+            Kind::TempMaster => {}
+            Kind::Sequence => {
+                for table in self.scope.all() {
+                    if let last @ 1.. = self.scope.sequence(table)? {
+                        rows.push(vec![text(&table.name), Value::Int(last)])?;
+                    }
+                }
+            }
+            Kind::TableList => self.table_list(name, &mut rows)?,
+            Kind::Columns | Kind::OfTable | Kind::OfIndex => {
+                self.describe(relation, name.unwrap_or_default())?.into_iter().try_for_each(|row| rows.push(row))?
+            }
+            Kind::KeyCheck => {
+                let (check, is_draft) = (KeyCheck { table: name.map(String::from) }, self.scope.view.is_speculative());
+                check.run(&self.scope, is_draft, &self.request.gate, |row| rows.push(row))?;
+            }
+            Kind::DatabaseList => rows.push(vec![Value::Int(0), text("main"), text("")])?,
+            Kind::UserVersion => rows.push(vec![Value::Int(self.scope.view.user_version().into())])?,
+        }
+        Ok(rows)
+    }
+
+    /// SQLite's answer about a table. There is none if it cannot have the table's names.
+    fn ask(&self, statements: &[String], query: &str, name: &str) -> Result<Vec<Vec<Value>>, SqlError> {
+        let limits = (&self.request.gate, &self.request.notes.budget);
+        Ok(Scratch::with(statements, limits, |scratch| scratch.rows(query, name))?.unwrap_or_default())
+    }
+
+    fn index_owner(&self, name: &str) -> Option<Arc<Table>> {
+        match name
+            .split_at_checked(AUTOMATIC_INDEX.len())
+            .filter(|(start, _)| start.eq_ignore_ascii_case(AUTOMATIC_INDEX))
+        {
+            Some((_, rest)) => self.scope.find(rest.rsplit_once('_')?.0),
+            None => self.scope.find_index(name).map(|(table, _)| table.clone()),
+        }
+    }
+
+    fn has_sequence(&self) -> bool {
+        self.scope.all().iter().any(|table| has_autoincrement(table))
+    }
+
+    fn master(&self, [kind, name, owner]: &Arguments, rows: &mut Rows) -> Result<(), SqlError> {
+        let is = |wanted: &Option<String>, value: &str| wanted.as_ref().is_none_or(|wanted| wanted == value);
+        let tables: Vec<Arc<Table>> = match owner.as_ref().or(name.as_ref()) {
+            Some(name) => self.scope.find(name).or_else(|| self.index_owner(name)).into_iter().collect(),
+            None => self.scope.all().into(),
+        };
+        // Each row ends with its rowid. Programs take a root page of 0 for a view or a virtual table.
+        let mut add = |kind: &str, name: Value, table: &str, sql: Value, rowid: i64| {
+            rows.push(vec![
+                text(kind),
+                name,
+                text(table),
+                Value::Int(if kind == "view" { 0 } else { 2 }),
+                sql,
+                Value::Int(rowid),
+            ])
+        };
+        for table in &tables {
+            if self.request.gate.ended().is_some() {
+                return Err(ended(&self.request.gate).into());
+            }
+            let shard = if table.view().is_some() {
+                1 << 10
+            } else {
+                i64::from(self.scope.view.distribution(&table.name).first())
+            };
+            let (sql, first) = (table_sql(table), (shard << 32 | i64::from(table.id)) << 10);
+            add(type_of(table), text(&table.name), &table.name, text(&sql), first)?;
+            if is(kind, "index") && table.view().is_none() && name.as_ref() != Some(&table.name) {
+                let automatic = self.ask(&[sql], "SELECT name FROM sqlite_master WHERE type = ?1", "index")?;
+                let declared = self
+                    .scope
+                    .indexes(table)
+                    .map(|(index, name)| (text(name), Value::Text(index_sql(table, index, name))));
+                let all = automatic.into_iter().flatten().map(|name| (name, Value::Null)).chain(declared);
+                (first + 1..)
+                    .zip(all)
+                    .try_for_each(|(rowid, (name, sql))| add("index", name, &table.name, sql, rowid))?;
+            }
+        }
+        if is(name, SEQUENCE) && is(owner, SEQUENCE) && self.has_sequence() {
+            add("table", text(SEQUENCE), SEQUENCE, text("CREATE TABLE sqlite_sequence(name,seq)"), (1 << 53) - 1)?;
+        }
+        Ok(())
+    }
+
+    fn table_list(&self, wanted: Option<&str>, rows: &mut Rows) -> Result<(), SqlError> {
+        let mut add = |names: [&str; 3], numbers: [usize; 3]| {
+            rows.push([names.map(text), numbers.map(|number| Value::Int(number as i64))].concat())
+        };
+        for table in
+            wanted.map_or_else(|| self.scope.all().to_vec(), |name| self.scope.find(name).into_iter().collect())
+        {
+            let sql = table.source_sql().filter(|_| table.view().is_none()).unwrap_or_default();
+            let tokens: Vec<&str> = lex(sql).map(|(range, _)| &sql[range]).collect();
+            let has = |option: &str| {
+                tokens.iter().rev().take_while(|token| **token != ")").any(|token| token.eq_ignore_ascii_case(option))
+            };
+            let width = match table.view() {
+                Some(_) => self.view_columns(&table, 0).map_or(0, |columns| columns.len()),
+                None => table.columns.len() + usize::from(table.id_column().is_none() && !table.hides_ids()),
+            };
+            add(["main", &table.name, type_of(&table)], [width, has("rowid").into(), has("strict").into()])?;
+        }
+        for (schema, name, width) in
+            [("main", SEQUENCE, 2), ("main", "sqlite_schema", 5), ("temp", "sqlite_temp_schema", 5)]
+        {
+            if wanted.is_none_or(|wanted| wanted.eq_ignore_ascii_case(name))
+                && (name != SEQUENCE || self.has_sequence())
+            {
+                add([schema, name, "table"], [width, 0, 0])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The answer to a PRAGMA about one table, view or index.
+    fn describe(&self, relation: &Relation, name: &str) -> Result<Vec<Vec<Value>>, SqlError> {
+        let query = format!("SELECT * FROM {}(?1)", relation.name);
+        let owner = (relation.kind == Kind::OfIndex).then(|| self.index_owner(name)).flatten();
+        let Some(table) = owner.or_else(|| self.scope.find(name)) else {
+            return match Relation::named(name).map(|relation| relation.kind) {
+                Some(Kind::Master | Kind::TempMaster) => self.ask(&[], &query, name),
+                Some(Kind::Sequence) if self.has_sequence() => {
+                    self.ask(&["CREATE TABLE t(name,seq)".into()], &query, "t")
+                }
+                _ => Ok(Vec::new()),
+            };
+        };
+        if table.view().is_some() {
+            return if relation.kind == Kind::Columns {
+                self.view_columns(&table, relation.columns().count())
+            } else {
+                Ok(Vec::new())
+            };
+        }
+        let mut statements = vec![table_sql(&table)];
+        if relation.kind != Kind::Columns {
+            let indexes = self
+                .scope
+                .indexes(&table)
+                .filter(|(_, index)| relation.kind == Kind::OfTable || index.eq_ignore_ascii_case(name));
+            statements.extend(indexes.map(|(index, name)| index_sql(&table, index, name)));
+        }
+        self.ask(&statements, &query, name)
+    }
+
+    /// The first `width` values of `table_xinfo` for each column of a view; none if the reader may not read its tables.
+    fn view_columns(&self, view: &Table, width: usize) -> Result<Vec<Vec<Value>>, SqlError> {
+        // The request does not read the view's tables, and must not be told that it does.
+        let cancellation = Arc::new(QueryCancellation::new(self.request.gate.time()));
+        let notes = Arc::new(Notes { budget: self.request.notes.budget.clone(), ..Notes::default() });
+        let session = Session::open(self.scope.schemas()?, &cancellation, &notes, None)?;
+        let columns = match session.prepare(&format!("SELECT * FROM {}", quoted(&view.name))) {
+            Err(SqlError::Refused(failure)) if failure.code == Code::Forbidden => Vec::new(),
+            query => query?.columns,
+        };
+        let rows = (0..).zip(columns).map(|(position, column)| {
+            let kind = column.declared_type.unwrap_or_else(|| declared(column.kind).into());
+            [
+                Value::Int(position),
+                Value::Text(column.name),
+                Value::Text(kind),
+                Value::Int(0),
+                Value::Null,
+                Value::Int(0),
+                Value::Int(0),
+            ][..width]
+                .to_vec()
+        });
+        Ok(rows.collect())
+    }
+}

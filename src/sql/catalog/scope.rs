@@ -1,0 +1,165 @@
+//! The tables, views and indexes that a reader of the catalog sees.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use ddb_model::{Distribution, Index, KeyRange, Row, Table, USER_VERSION, Value};
+use ddb_store::{StoreError, View, VisibleSchemas};
+
+use super::generate::{free_index_name, has_autoincrement, separate_indexes};
+use crate::notes::Notes;
+
+/// The readable tables of all shards, each with its row in `sqlite_sequence`.
+#[derive(Default)]
+pub struct ClusterCatalog(BTreeMap<String, (Arc<Table>, i64)>);
+
+impl ClusterCatalog {
+    /// Adds a table, or another part of a hashed one.
+    pub fn add(&mut self, table: Table, sequence: i64) {
+        let (_, highest) = self.0.entry(table.name.clone()).or_insert((Arc::new(table), sequence));
+        *highest = sequence.max(*highest);
+    }
+
+    /// The highest key that a table with `AUTOINCREMENT` has had; otherwise 0.
+    pub fn sequence(view: &View, table: &Arc<Table>) -> Result<i64, StoreError> {
+        if !has_autoincrement(table) {
+            return Ok(0);
+        } else if table.primary_key().is_some() {
+            return view.last_number(table);
+        }
+        let deleted = view.last_deleted_id(table)?;
+        Ok(match view.range_back(table, &KeyRange::default()).next().transpose()? {
+            Some((_, Row { id: Value::Int(id), .. })) => deleted.max(id),
+            _ => deleted,
+        })
+    }
+}
+
+/// In SQLite all indexes and tables have different names. In ddb only the indexes of one table do, so some are shown with
+/// their table's name in front.
+#[derive(Default)]
+struct IndexNames {
+    /// By the name in the catalog, in lower case: the table, and the name there.
+    owners: HashMap<String, (Arc<Table>, String)>,
+    /// By table and index id.
+    names: HashMap<String, BTreeMap<u32, String>>,
+}
+
+/// ORMs ask about one table after another, which must not take the time of all each time.
+static LATEST: Mutex<Option<(VisibleSchemas, Arc<IndexNames>)>> = Mutex::new(None);
+
+impl IndexNames {
+    fn new(tables: &[Arc<Table>]) -> IndexNames {
+        let mut taken: HashSet<String> = tables.iter().map(|table| table.name.to_ascii_lowercase()).collect();
+        let mut indexes: Vec<_> =
+            tables.iter().flat_map(|table| separate_indexes(table).map(move |index| (table, index))).collect();
+        // Those of applications keep their names.
+        indexes.sort_by_key(|&(table, index)| {
+            (table.declared_index_name(index).is_none(), !table.has_sqlite_types(), &table.name)
+        });
+        let mut all = IndexNames::default();
+        for (table, index) in indexes {
+            let name = free_index_name(table, index, &mut taken);
+            all.owners.insert(name.to_ascii_lowercase(), (table.clone(), index.name.clone()));
+            all.names.entry(table.name.clone()).or_default().insert(index.id, name);
+        }
+        all
+    }
+}
+
+pub(crate) struct Scope {
+    pub(crate) view: View,
+    cluster: Option<Arc<ClusterCatalog>>,
+    /// Whether the view has only the tables that the query names.
+    is_scattered: bool,
+    all: OnceCell<Vec<Arc<Table>>>,
+    index_names: OnceCell<Arc<IndexNames>>,
+}
+
+impl Scope {
+    pub(crate) fn new(view: View, notes: &Notes) -> Scope {
+        let (all, index_names) = Default::default();
+        Scope { view, cluster: notes.cluster_catalog.clone(), is_scattered: notes.remote.is_some(), all, index_names }
+    }
+
+    /// Whether the view has all of a table, with the changes of its transaction.
+    pub(crate) fn is_local(&self, table: &Table) -> bool {
+        self.cluster.is_none()
+            || table.view().is_some()
+            || !self.is_scattered && self.view.distribution(&table.name) == Distribution::whole(self.view.shard_id())
+    }
+
+    fn remote(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.cluster
+            .iter()
+            .flat_map(|cluster| cluster.0.values())
+            .map(|(table, _)| table)
+            .filter(|table| !self.is_local(table))
+    }
+
+    /// All tables and views. Those of one shard are in the order of their creation.
+    pub(crate) fn all(&self) -> &[Arc<Table>] {
+        self.all.get_or_init(|| {
+            let local = self.view.shown().chain(self.view.views()).filter(|table| self.is_local(table));
+            let mut all: Vec<Arc<Table>> = local.chain(self.remote()).cloned().collect();
+            all.sort_by_cached_key(|table| (self.view.distribution(&table.name).first(), table.id));
+            all
+        })
+    }
+
+    /// The table or view with this name, in any case.
+    pub(crate) fn find(&self, name: &str) -> Option<Arc<Table>> {
+        let is_shown =
+            |table: &Arc<Table>| table.name != USER_VERSION && self.view.may_see(&table.name) && self.is_local(table);
+        let local =
+            self.view.named_ignoring_case(name).into_iter().filter(is_shown).min_by_key(|table| table.name != name);
+        let exact = || self.cluster.as_ref()?.0.get(name).map(|(table, _)| table).filter(|table| !self.is_local(table));
+        local.or_else(|| exact().or_else(|| self.remote().find(|table| table.name.eq_ignore_ascii_case(name))).cloned())
+    }
+
+    fn index_names(&self) -> &IndexNames {
+        self.index_names.get_or_init(|| {
+            if self.cluster.is_some() {
+                return Arc::new(IndexNames::new(self.all()));
+            }
+            let latest = || LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+            let known = latest()
+                .as_ref()
+                .filter(|(schemas, _)| schemas.are_those_of(&self.view))
+                .map(|(_, names)| names.clone());
+            known.unwrap_or_else(|| {
+                let names = Arc::new(IndexNames::new(self.all()));
+                *latest() = Some((self.view.visible_schemas(), names.clone()));
+                names
+            })
+        })
+    }
+
+    /// The indexes that are no part of a table's text, with their names in the catalog.
+    pub(crate) fn indexes<'s>(&'s self, table: &'s Table) -> impl Iterator<Item = (&'s Index, &'s str)> {
+        separate_indexes(table)
+            .filter_map(|index| Some((index, self.index_names().names.get(&table.name)?.get(&index.id)?.as_str())))
+    }
+
+    /// The table of such an index, and its name there.
+    pub(crate) fn find_index(&self, name: &str) -> Option<&(Arc<Table>, String)> {
+        self.index_names().owners.get(&name.to_ascii_lowercase())
+    }
+
+    pub(super) fn sequence(&self, table: &Arc<Table>) -> Result<i64, StoreError> {
+        match self.cluster.as_ref().filter(|_| !self.is_local(table)) {
+            Some(cluster) => Ok(cluster.0.get(&table.name).map_or(0, |(_, sequence)| *sequence)),
+            None => ClusterCatalog::sequence(&self.view, table),
+        }
+    }
+
+    /// A view in which queries of all tables can be prepared.
+    pub(super) fn schemas(&self) -> Result<View, StoreError> {
+        if self.cluster.is_none() {
+            return Ok(self.view.clone());
+        }
+        let tables = self.all().iter().filter(|table| table.view().is_none());
+        self.view.with_remote_tables(tables.map(|table| (Table::clone(table), 0)).collect())
+    }
+}

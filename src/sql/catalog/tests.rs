@@ -1,0 +1,223 @@
+//! Compares tables with `sqlite_types`, and the catalog, with SQLite.
+
+use ddb_model::{Alteration, Code, ColumnSpec, ColumnType, Value, Write};
+use rusqlite::Connection;
+
+use crate::script::tests::Tables;
+use crate::{each_statement, value};
+
+const SCHEMA: &str = r#"
+    create table IF NOT EXISTS users ( id integer primary key autoincrement, -- the key
+      email VARCHAR(80) NOT NULL unique, born DATETIME DEFAULT CURRENT_TIMESTAMP, "2 ""%" money DEFAULT (1 + 2));
+    CREATE TABLE posts (Id INTEGER PRIMARY KEY, author int REFERENCES users (id) ON DELETE CASCADE,
+      mail TEXT REFERENCES users (email), price DECIMAL(10, 2) CHECK (price >= 0), CONSTRAINT one UNIQUE (author, price));
+    CREATE TABLE tags (id TEXT, post INTEGER, PRIMARY KEY (id, post)) WITHOUT ROWID, STRICT;
+    CREATE INDEX one ON posts (price DESC, lower(mail)) WHERE price > 0;
+    CREATE UNIQUE INDEX email ON users (email COLLATE NOCASE, born);
+    CREATE VIEW prices AS  SELECT price FROM posts;
+    INSERT INTO users (email, born) VALUES ('a', '2024-06-01 10:00:00.000'), ('b', 1717236000000.0);
+    INSERT INTO posts VALUES (5, 1, 'a', '1.50'), (NULL, 2, NULL, '007');
+    INSERT INTO tags VALUES ('x', 5), ('x', 6)"#;
+
+const CATALOG: [&str; 9] = [
+    "SELECT type, name, tbl_name, sql FROM sqlite_master ORDER BY name",
+    "SELECT name FROM main.sqlite_schema WHERE name = 'tags' OR tbl_name = 'posts' OR name = 'one' ORDER BY 1",
+    "SELECT m.name, c.* FROM sqlite_master m, pragma_table_xinfo(m.name) c ORDER BY 1, 2",
+    "SELECT m.name, i.* FROM sqlite_master m JOIN pragma_index_list(m.name) i ORDER BY 1, 2",
+    "SELECT m.name, i.* FROM pragma_index_xinfo(m.name, 'main') i, sqlite_master m ORDER BY 1, 2",
+    "SELECT m.name, k.* FROM sqlite_master m, pragma_foreign_key_list(m.name) k ORDER BY 1, 2, 3",
+    "SELECT * FROM pragma_table_list ORDER BY name",
+    "SELECT * FROM sqlite_sequence",
+    "SELECT count(sqlite_master.name), (SELECT count(*) FROM sqlite_temp_master) FROM sqlite_master",
+];
+
+struct Both {
+    ddb: Tables,
+    sqlite: Connection,
+}
+
+impl Both {
+    fn new(schema: &str) -> Both {
+        let both = Both { ddb: Tables::with("SELECT 1"), sqlite: crate::authorizer::open().unwrap() };
+        both.compare(schema);
+        both
+    }
+
+    /// Each statement has the same columns and rows in both, or fails in both.
+    fn compare(&self, script: &str) {
+        for text in each_statement(script) {
+            let expected = self.sqlite.prepare(text).and_then(|mut statement| {
+                let names: Vec<String> = statement.columns().map(|column| column.name().into()).collect();
+                let read =
+                    |row: &rusqlite::Row<'_>| (0..names.len()).map(|at| row.get_ref(at).map(value::verbatim)).collect();
+                let rows = statement.query_map([], read)?.collect::<Result<Vec<Vec<Value>>, _>>()?;
+                Ok((names, rows))
+            });
+            let actual = self.ddb.write(&format!("PRAGMA sqlite_types = ON; {text}")).map(|mut results| {
+                let result = results.pop().unwrap_or_default();
+                (result.columns.into_iter().map(|column| column.name).collect::<Vec<_>>(), result.rows)
+            });
+            match (actual, expected) {
+                (Ok((_, rows)), Ok((_, expected))) if expected.is_empty() => assert_eq!(rows, expected, "{text}"),
+                (Ok(actual), Ok(expected)) => assert_eq!(actual, expected, "{text}"),
+                (actual, expected) => assert!(
+                    actual.is_err() && expected.is_err() && text.contains("/* fails */"),
+                    "{text}: {actual:?} {expected:?}"
+                ),
+            }
+        }
+    }
+
+    fn compare_catalog(&self) {
+        CATALOG.iter().for_each(|query| self.compare(query));
+    }
+}
+
+#[test]
+fn catalog_matches_sqlite_after_each_change() {
+    let both = Both::new(SCHEMA);
+    for change in [
+        "PRAGMA table_info = 'USERS'; PRAGMA temp.table_info(users); PRAGMA main.index_info(\"one\"); PRAGMA index_list(none)",
+        "ALTER TABLE users ADD COLUMN doc JSON NOT NULL DEFAULT '{ }'",
+        "ALTER TABLE users RENAME COLUMN email TO \"e/mail\"",
+        "ALTER TABLE users RENAME TO people",
+        "ALTER TABLE people DROP COLUMN \"2 \"\"%\"",
+        "CREATE INDEX IF NOT EXISTS one ON tags (post); CREATE INDEX one ON tags (post) /* fails */",
+        "DROP INDEX email; DROP INDEX IF EXISTS email; INSERT INTO people (\"e/mail\") VALUES ('a') /* fails */",
+        "UPDATE sqlite_sequence SET seq = seq + 10 WHERE name = 'people'; SELECT * FROM people",
+        "PRAGMA user_version; PRAGMA user_version = -7; PRAGMA user_version = 8; SELECT * FROM pragma_user_version",
+        "DROP VIEW prices; DROP TABLE tags; SELECT name FROM temp.sqlite_master",
+    ] {
+        both.compare(change);
+        both.compare_catalog();
+    }
+}
+
+#[test]
+fn variants_store_compare_and_sort_as_in_sqlite() {
+    let long = |last: char| format!("'{}{last}'", "x".repeat(600));
+    let constants = "NULL|0|-0.0|5|5.0|5.5|'5'|' 05 '|'5.'|'.5'|'+5e0'|'0x10'|'5a'|''|'inf'|'-'|'e'|'2024-06-01'|'A'|'a'|X''|X'35'|\
+        1e18|9223372036854775807|'9223372036854775808'|-9223372036854775808.0|'1e-400'|'[1, 2]'";
+    let values: Vec<String> = constants.split('|').map(String::from).chain(['b', 'a', 'c'].map(long)).collect();
+    for (collation, index) in [("", ""), ("", ", UNIQUE (v, id)"), ("COLLATE NOCASE", ", UNIQUE (v, id)")] {
+        let both = Both::new(&format!("CREATE TABLE t (id INTEGER PRIMARY KEY, v DATETIME {collation}{index})"));
+        both.compare(&format!("INSERT INTO t (v) VALUES ({})", values.join("), (")));
+        both.compare(
+            "SELECT v FROM t ORDER BY v, id LIMIT 50; SELECT quote(max(v)), min(v) FROM t;
+            SELECT count(*) FROM t GROUP BY v ORDER BY v; SELECT count(*) FROM t a JOIN t b USING (v)",
+        );
+        for (value, operator) in
+            values.iter().flat_map(|value| ["=", "<", ">=", "IN"].map(|operator| (value, operator)))
+        {
+            both.compare(&format!("SELECT id FROM t WHERE v {operator} ({value}) ORDER BY +id"));
+        }
+    }
+}
+
+#[test]
+fn rowid_names_the_integer_key_of_the_innermost_table() {
+    let both = Both::new(SCHEMA);
+    both.compare(
+        "SELECT rowid, u._rowid_, max(oid) FROM users u WHERE rowid > 0;
+        SELECT rowid FROM (SELECT rowid FROM posts) ORDER BY rowid DESC; SELECT rowid FROM users, posts /* fails */;
+        INSERT INTO posts (rowid) VALUES (9) RETURNING rowid; UPDATE posts SET oid = 11 WHERE rowid = 9;
+        SELECT -Id AS oid FROM posts ORDER BY oid; SELECT rowid FROM posts ORDER BY rowid DESC",
+    );
+    let refused = both.ddb.write("DELETE FROM users WHERE id IN (SELECT rowid FROM tags)").unwrap_err();
+    assert!(refused.hint.unwrap().contains("row_id"));
+    both.ddb.write("CREATE TABLE orders (oid INTEGER); INSERT INTO orders VALUES (1), (3)").unwrap();
+    assert_eq!(both.ddb.line("SELECT oid FROM orders WHERE EXISTS (SELECT 1 FROM users WHERE id = oid)"), "1");
+}
+
+#[test]
+fn ordinary_id_repeats_and_takes_nulls() {
+    Both::new("CREATE TABLE t (id INTEGER, n INTEGER UNIQUE CHECK (n > id)); CREATE INDEX i ON t (id);
+        INSERT INTO t VALUES (1, 2), (1, 3), (NULL, 4); INSERT INTO t VALUES (9, 5) /* fails */;
+        INSERT INTO t VALUES (0, 3) ON CONFLICT (n) DO UPDATE SET id = excluded.id; SELECT * FROM t ORDER BY id LIMIT 9;
+        UPDATE t SET id = 1; DELETE FROM t WHERE id = (SELECT id FROM t LIMIT 1) RETURNING 1; ALTER TABLE t RENAME id TO x");
+}
+
+#[test]
+fn defaults_are_computed_for_each_row() {
+    let tables = Tables::with(
+        "CREATE TABLE t (id TEXT PRIMARY KEY DEFAULT (lower(hex(randomblob(8)))), r INT DEFAULT (random()), n INT);
+        INSERT INTO t (n) VALUES (1), (2); INSERT INTO t DEFAULT VALUES; INSERT INTO t (r) VALUES (NULL)",
+    );
+    assert_eq!(tables.line("SELECT count(*), count(DISTINCT r), min(length(id)), max(length(id)) FROM t"), "4,3,16,16");
+    for default in ["(n)", "((SELECT 1))", "(nothing())", "(count(*))"] {
+        assert_eq!(
+            tables.write(&format!("CREATE TABLE u (n, d DEFAULT {default})")).unwrap_err().code,
+            Code::BadSql,
+            "{default}"
+        );
+    }
+}
+
+#[test]
+fn redefined_column_checks_and_converts_rows() {
+    let tables = Both::new(SCHEMA).ddb;
+    let alter = |definition: &str| {
+        tables.write(&format!("ALTER TABLE posts ALTER COLUMN {definition}")).map(drop).map_err(|failure| failure.code)
+    };
+    assert_eq!(alter("mail TO mail TEXT NOT NULL"), Err(Code::NotNullViolation));
+    assert_eq!(alter("mail TO mail INTEGER"), Err(Code::TypeMismatch));
+    assert_eq!(alter("Id TO Id INTEGER"), Err(Code::BadSql));
+    assert_eq!([alter("mail TO mail text DEFAULT 'nobody'"), alter("price TO price text")], [Ok(()); 2]);
+    tables.write("INSERT INTO posts (price) VALUES (-1); DELETE FROM users WHERE id = 2").unwrap();
+    assert_eq!(tables.line("SELECT Id, mail, quote(price) FROM posts ORDER BY 1"), "5,a,'1.5' 7,nobody,'-1'");
+    assert_eq!(
+        tables.line("SELECT name FROM sqlite_master WHERE sql LIKE '%price text%' OR sql LIKE '%DESC%'"),
+        "posts one"
+    );
+}
+
+#[test]
+fn legacy_rename_leaves_keys_with_the_old_name() {
+    let tables = Tables::with(
+        "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p INT REFERENCES p); INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)",
+    );
+    let rename = "PRAGMA foreign_keys = OFF; PRAGMA legacy_alter_table = ON; ALTER TABLE p RENAME TO old;";
+    assert_eq!(tables.write(rename).unwrap_err().code, Code::ForeignKeyViolation);
+    let rebuild = "CREATE TABLE p (id INTEGER PRIMARY KEY); PRAGMA foreign_key_check; INSERT INTO p SELECT * FROM old; DROP TABLE old";
+    assert_eq!(tables.write(&format!("{rename}{rebuild}")).unwrap()[2].rows.len(), 1);
+    assert_eq!(tables.line("SELECT sql FROM sqlite_master WHERE name = 'c'"), "CREATE TABLE c (p INT REFERENCES p)");
+}
+
+#[test]
+fn text_is_generated_after_a_command_and_keeps_declared_types() {
+    let tables = Both::new(SCHEMA).ddb;
+    let changes = vec![
+        Alteration::Add(ColumnSpec::plain("day", ColumnType::Date)),
+        Alteration::Retype { column: "email".into(), kind: ColumnType::Text },
+    ];
+    tables.apply(Write::alter_table("users".into(), changes), None).unwrap();
+    assert_eq!(
+        tables.line("SELECT type FROM pragma_table_info('users')"),
+        "INTEGER VARCHAR(80) DATETIME money STRICT_DATE"
+    );
+    assert_eq!(tables.line("SELECT name FROM pragma_index_list('users')"), "email sqlite_autoindex_users_1");
+    let columns = tables.write("SELECT * FROM prices").unwrap().remove(0).columns;
+    assert_eq!(columns[0].declared_type.as_deref(), Some("DECIMAL(10, 2)"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn table_takes_256_indexes_and_keys() {
+    let columns: Vec<String> = (0..256).map(|number| format!("c{number} INT REFERENCES t")).collect();
+    let tables = Tables::with(&format!("CREATE TABLE t (id INTEGER PRIMARY KEY, n INT, {})", columns.join(", ")));
+    let indexes: String = (0..256).map(|number| format!("CREATE INDEX i{number} ON t (n, c{number});")).collect();
+    tables.write(&indexes).unwrap();
+    assert!(tables.write("CREATE INDEX more ON t (n)").unwrap_err().message.contains("256"));
+}
+
+#[test]
+fn script_conflicts_if_the_catalog_that_it_read_changes() {
+    for (read, change) in [("pragma_user_version", "PRAGMA user_version = 1"), ("sqlite_master", "CREATE TABLE u (n)")]
+    {
+        let tables = Tables::with("CREATE TABLE t (n)");
+        let output = tables.run(&format!("INSERT INTO t SELECT count(*) FROM {read}")).unwrap();
+        tables.write(change).unwrap();
+        let write = output.script.into_checked_write(output.filters, output.reads, output.guards);
+        assert_eq!(tables.apply(write, None).unwrap_err().code, Code::Conflict);
+    }
+}
