@@ -18,6 +18,7 @@ verify-long:
 	$(MAKE) containers
 	$(MAKE) upgrade upgrade-old upgrade-next
 	$(MAKE) sql-limits memory-limit
+	$(MAKE) drivers
 	$(MAKE) flights
 	$(MAKE) workload SEEDS=200
 	$(MAKE) shards SEEDS=100
