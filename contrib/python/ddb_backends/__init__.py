@@ -1,0 +1,1 @@
+"""SQLAlchemy and Django back ends for ddb. See docs/python.md."""

@@ -1,0 +1,72 @@
+// SQLAlchemy, Alembic, pandas and Django, compared with SQLite; and the examples of docs/python.md.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { Cluster } from './cluster.mjs';
+import { dialectUrl, DJANGO, install, PYTEST, ROOT, SQLALCHEMY, startProject } from './python.mjs';
+
+const libsql = ['sqlalchemy-libsql==0.2.0', 'libsql-experimental==0.0.55'];
+const python = install('python-orms', [...SQLALCHEMY, ...libsql, DJANGO, PYTEST, 'pandas==3.1.2']);
+const options = { skip: !python };
+
+for (const script of ['alembic_shop.py', 'pandas_sales.py']) {
+  for (const driver of ['ddb', 'libsql']) {
+    test(`${script} prints the same through sqlite+${driver} as on SQLite`, options, async (t) => {
+      const { cluster, run } = await startProject(t, python, 'orms');
+      const expected = await run([script, 'sqlite:///expected.db']);
+      assert.equal(await run([script, dialectUrl(cluster.urls[1], driver)]), expected);
+    });
+  }
+}
+
+test('Django migrates and queries as on SQLite', options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'django_project');
+  const env = { DJANGO_SETTINGS_MODULE: 'settings' };
+  await run(['-m', 'django', 'makemigrations', 'library'], env);
+  const expected = await run(['scenario.py'], env);
+  assert.equal(await run(['scenario.py'], { ...env, DATABASE_URL: cluster.urls[1] }), expected);
+});
+
+test("Django's test runner uses only an empty cluster, and leaves it empty", options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'django_project');
+  const env = { DJANGO_SETTINGS_MODULE: 'settings', DATABASE_URL: cluster.urls[0] };
+  const runTests = (url = '') => run(['-m', 'django', 'test', '--noinput', 'library.tests'], { ...env, TEST_URL: url });
+  await run(['-m', 'django', 'makemigrations', 'library'], env);
+  await assert.rejects(runTests(), /must be the URL of an empty cluster/);
+  await runTests(cluster.urls[1]);
+  await cluster.ddb('sql', '--write', 'CREATE TABLE kept (id INTEGER PRIMARY KEY)');
+  await assert.rejects(runTests(cluster.urls[1]), /is not empty/);
+  assert.equal(await cluster.ddb('sql', "SELECT name FROM sqlite_master WHERE name NOT LIKE 'sqlite%'", '-o', 'raw'), 'kept');
+});
+
+test('URLs, errors and lost connections of ddb-backends', options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'orms');
+  await run(['-m', 'pytest', '-q', '--tb=short'], { DATABASE_URL: dialectUrl(cluster.urls[1]) });
+});
+
+test('the examples of docs/python.md, with TLS and a token', options, async (t) => {
+  const cluster = await Cluster.start('https');
+  t.after(() => cluster.stop());
+  await cluster.ddb('user', 'create', 'shop', 'schema', '--no-password');
+  const token = await cluster.ddb('token', 'create', 'web', 'schema', '--user', 'shop');
+  const env = { DDB_TOKEN: token, SSL_CERT_FILE: join(cluster.directory, 'cluster.crt') };
+  const manual = readFileSync(join(ROOT, 'docs/python.md'), 'utf8').replaceAll('db1:8080', new URL(cluster.urls[1]).host);
+  const blocks = [...manual.matchAll(/^```python\n(.*?)^```$/gms)].map((block) => block[1]);
+  assert.equal(blocks.length, 5);
+  const [engine, pandas, alembic, libsqlEngine, settings] = blocks;
+  const migrate = `
+import django.conf, django.core.management
+django.conf.settings.configure(DATABASES=DATABASES, INSTALLED_APPS=["django.contrib.contenttypes"])
+django.core.management.execute_from_command_line(["manage.py", "migrate", "--verbosity=0"])
+from django.contrib.contenttypes.models import ContentType
+print(ContentType.objects.get().model)  # prints contenttype`;
+
+  for (const code of [engine + pandas + alembic, libsqlEngine, settings + migrate]) {
+    const run = (changes = {}) => cluster.run(python, ['-c', code], { ...env, ...changes });
+    await assert.rejects(run({ SSL_CERT_FILE: undefined }), { stderr: /certificate/i });
+    await assert.rejects(run({ DDB_TOKEN: '' }), { stderr: /\b401\b|SQLITE_AUTH/ });
+    assert.equal(await run(), [...code.matchAll(/# prints (.*)/g)].map((match) => match[1]).join('\n'));
+  }
+});

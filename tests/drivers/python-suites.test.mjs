@@ -1,0 +1,39 @@
+// The test suites of SQLAlchemy and Optuna, through the dialect in contrib/python.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { dialectUrl, install, PYTEST, SQLALCHEMY, startProject } from './python.mjs';
+
+const python = install('python-suites', [...SQLALCHEMY, PYTEST, 'optuna==5.1.0']);
+const options = { skip: !python };
+const pytest = ['-m', 'pytest', '-q', '--tb=short', '--disable-warnings'];
+
+const DESELECTED = [
+  // ATTACH.
+  'test_check_constraint and True',
+  'test_metadata and True',
+  // Names of tables and indexes that ddb refuses.
+  'QuotedNameArgument',
+  'indexes_quoted_name',
+  'long_convention_name[ix',
+  'test_fk_ref and not plain-',
+  // Generated columns and CREATE TABLE AS: 16 of the remaining 1,120 tests.
+  'ComputedColumnTest or ComputedReflectionTest or create_table_as or select_into or test_without_metadata[plain',
+];
+
+test("SQLAlchemy's dialect suite", options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'dialect_suite');
+  const output = await run([...pytest, '--dburi', dialectUrl(cluster.urls[1]), '-k', `not (${DESELECTED.join(' or ')})`]);
+  assert.match(output, /^1104 passed/m);
+});
+
+test("Optuna's storage tests", options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'optuna_suite');
+  assert.match(await run(pytest, { DATABASE_URL: dialectUrl(cluster.urls[1]) }), /^59 passed/m);
+});
+
+test('four Optuna processes share a study', options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'optuna_suite');
+  const numbers = await run(['shared_study.py', ...[0, 1, 2, 0].map((node) => dialectUrl(cluster.urls[node]))]);
+  assert.deepEqual(JSON.parse(numbers), [...Array(60).keys()]);
+});

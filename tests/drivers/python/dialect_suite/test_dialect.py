@@ -1,0 +1,3 @@
+"""The compliance suite that SQLAlchemy ships for dialects."""
+
+from sqlalchemy.testing.suite import *  # noqa: F403

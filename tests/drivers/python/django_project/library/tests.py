@@ -1,0 +1,72 @@
+"""Where the back end differs from Django's own for SQLite."""
+
+from datetime import timedelta
+from unittest import mock
+
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management import CommandError, call_command
+from django.db import DatabaseError, NotSupportedError, OperationalError, connection, transaction
+from django.db.models import F, Func, IntegerField, StdDev, Variance, functions
+from django.test import TestCase, TransactionTestCase
+
+from .models import Author, Book, Tag
+
+
+class BackendTest(TestCase):
+    def test_missing_functions_are_refused(self):
+        books = Book.objects
+        text_functions = "MD5", "SHA1", "SHA224", "SHA256", "SHA384", "SHA512", "Reverse"
+        expressions = [
+            *(getattr(functions, name)("title") for name in text_functions),
+            *(function("title", 3) for function in (functions.LPad, functions.RPad, functions.Repeat)),
+            *(function("pages") for function in (functions.Cot, StdDev, Variance)),
+            F("pages").bitxor(1),
+            F("published") + timedelta(days=1),
+            F("published") - F("published"),
+        ]
+        queries = [
+            books.filter(title__regex="a"),
+            books.exclude(title__iregex="a"),
+            books.filter(published__month=1),
+            books.filter(published__date="2025-01-01"),
+            books.filter(published__time="10:00"),
+            books.dates("published", "year"),
+            books.datetimes("published", "day"),
+            books.order_by("?"),
+            *(books.values(value=expression) for expression in expressions),
+        ]
+        for query in queries:
+            with self.subTest(str(query.query)), self.assertRaisesMessage(NotSupportedError, "written in Python"):
+                list(query)
+        with self.assertRaisesMessage(NotSupportedError, "written in Python"):
+            books.update(title=functions.Reverse("title"))
+
+    def test_random_order(self):
+        author = Author.objects.create(name="Ada")
+        self.assertEqual(Author.objects.order_by(Func(function="random", output_field=IntegerField())).first(), author)
+
+    def test_invalid_settings_are_refused(self):
+        for changes in {"NAME": "db.sqlite3"}, {"OPTIONS": {"uri": True}}, {"OPTIONS": {"transaction_mode": "x"}}:
+            with mock.patch.dict(connection.settings_dict, changes), self.assertRaises(ImproperlyConfigured):
+                connection.copy().connect()
+
+    def test_options(self):
+        other = connection.copy()
+        other.settings_dict["OPTIONS"] = {"timeout": 2, "init_command": "PRAGMA foreign_keys = OFF;"}
+        with other.cursor() as cursor:
+            self.assertEqual(cursor.execute("PRAGMA busy_timeout").fetchone(), (2000,))
+            self.assertEqual(cursor.execute("PRAGMA foreign_keys").fetchone(), (0,))
+
+    def test_dbshell_is_refused(self):
+        with self.assertRaisesMessage(CommandError, "ddb shell"):
+            call_command("dbshell")
+
+
+class LostConnectionTest(TransactionTestCase):
+    def test_no_part_of_an_atomic_block_is_committed(self):
+        with self.assertRaises(DatabaseError), transaction.atomic():
+            Tag.objects.create(name="before")
+            with mock.patch("urllib.request.urlopen", side_effect=ConnectionResetError):
+                self.assertRaises(OperationalError, Tag.objects.count)
+            Tag.objects.create(name="after")
+        self.assertEqual(Tag.objects.count(), 0)

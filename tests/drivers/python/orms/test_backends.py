@@ -1,0 +1,72 @@
+"""What the dialect adds to the driver."""
+
+import os
+from datetime import date
+from unittest import mock
+
+import pytest
+import sqlalchemy as sa
+
+URL = os.environ["DATABASE_URL"]
+items = sa.Table("items", sa.MetaData(), sa.Column("name", sa.Text, unique=True))
+
+
+@pytest.fixture
+def engine():
+    engine = sa.create_engine(f"{URL}?timeout=0.1", connect_args={"check_same_thread": False})
+    items.create(engine)
+    yield engine
+    items.drop(sa.create_engine(URL))
+
+
+@pytest.mark.parametrize(
+    "rest", ["/file.db", "secret@db1", ":secret@db1/shop", ":secret@db1?ssl=true", "db1?secure=maybe", "db1?timeout=x"]
+)
+def test_invalid_url_is_refused(rest):
+    with pytest.raises(sa.exc.ArgumentError) as error:
+        sa.create_engine(f"sqlite+ddb://{rest}")
+    assert "secret" not in str(error.value)
+
+
+def test_url_with_ipv6_address():
+    url = sa.make_url("sqlite+ddb://:secret@[::1]:8080?secure=true&timeout=2")
+    assert url.get_dialect()().create_connect_args(url) == (
+        ["https://[::1]:8080"],
+        {"auth_token": "secret", "timeout": 2},
+    )
+
+
+def test_parameters_are_adapted(engine):
+    with engine.connect() as connection:
+        row = connection.exec_driver_sql("SELECT ?, ?", (date(2025, 1, 2), memoryview(b"\0\xff"))).one()
+    assert row == ("2025-01-02", b"\0\xff")
+
+
+def test_regular_expressions_are_refused(engine):
+    with engine.connect() as connection, pytest.raises(sa.exc.NotSupportedError, match="written in Python"):
+        connection.execute(items.select().where(items.c.name.regexp_match("a")))
+
+
+def test_errors_have_codes(engine):
+    with sa.create_engine(URL).connect() as holder, engine.connect() as waiter:
+        holder.execute(items.insert().values(name="a"))
+        with pytest.raises(sa.exc.IntegrityError) as error:
+            holder.execute(items.insert().values(name="a"))
+        assert error.value.orig.sqlite_errorname == "SQLITE_CONSTRAINT_UNIQUE"
+        with pytest.raises(sa.exc.OperationalError) as error:
+            waiter.exec_driver_sql("BEGIN IMMEDIATE")
+        assert error.value.orig.sqlite_errorname == "SQLITE_BUSY"
+
+
+def test_commit_fails_after_a_lost_connection(engine):
+    with sa.create_engine(URL).connect() as connection:
+        connection.execute(items.insert().values(name="a"))
+        with (
+            mock.patch("urllib.request.urlopen", side_effect=ConnectionResetError),
+            pytest.raises(sa.exc.OperationalError),
+        ):
+            connection.execute(items.select())
+        with pytest.raises(sa.exc.PendingRollbackError):
+            connection.commit()
+        connection.rollback()
+        assert connection.execute(items.select()).all() == []
