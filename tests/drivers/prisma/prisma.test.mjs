@@ -1,0 +1,77 @@
+// Prisma Client, with migration files in the style of Prisma Migrate, compared with an SQLite file.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { after, test } from 'node:test';
+import { createClient } from '@libsql/client';
+import { PrismaLibSql } from '@prisma/adapter-libsql';
+import { Cluster } from '../cluster.mjs';
+import { Project } from '../project.mjs';
+
+const cluster = await Cluster.start();
+after(() => cluster.stop());
+const project = new Project(cluster, 'prisma');
+project.write('schema.prisma', readFileSync('prisma/schema.prisma', 'utf8'));
+await project.sh('prisma generate');
+const { PrismaClient } = await import(project.path('generated/index.js'));
+const urls = [cluster.urls[1], `file:${project.path('expected.db')}`];
+const [ddb, sqlite] = urls.map((url) => new PrismaClient({ adapter: new PrismaLibSql({ url }) }));
+
+async function migrate(name) {
+  for (const url of urls) await createClient({ url }).executeMultiple(readFileSync(`prisma/migrations/${name}/migration.sql`, 'utf8'));
+}
+
+/** Asserts that ddb answers like SQLite, and returns the answer. */
+async function compare(call) {
+  const actual = await call(ddb);
+  assert.deepEqual(actual, await call(sqlite));
+  return actual;
+}
+
+const allTickets = (db) => db.ticket.findMany({ include: { team: true, labels: { orderBy: { name: 'asc' } } }, orderBy: { id: 'asc' } });
+
+test('a migration rebuilds related tables with rows', async () => {
+  await migrate('1_init');
+  const create = [1, 2, 3, 4].map((n) => ({
+    id: `t${n}`, title: `Ticket ${n}`, done: n === 2, createdAt: new Date(Date.UTC(1950 + 15 * n, 0, 1, 2, 3, 4, 500)), cost: `${n * 4}.25`,
+    serial: 2n ** 50n + BigInt(n), fields: { size: n, owner: { name: `dev${n % 2}` } }, image: new Uint8Array([0, n, 255]),
+    labels: { connectOrCreate: ['bug', `area${n % 2}`].map((name) => ({ where: { name }, create: { name } })) },
+  }));
+  await compare((db) => db.team.create({ data: { name: 'core', tickets: { create } } }));
+  await compare((db) => db.$executeRaw`INSERT INTO "Team" ("name") VALUES (${'web'})`);
+  await assert.rejects(ddb.team.delete({ where: { name: 'core' } }), { code: 'P2039', message: /FOREIGN KEY constraint failed/ });
+  const before = await compare(allTickets);
+  await migrate('2_redefine');
+  assert.deepEqual(await compare(allTickets), before);
+  assert.equal((await ddb.team.findUnique({ where: { name: 'web' } })).plan, 'free');
+  await compare((db) => db.$queryRaw`SELECT name, sql FROM sqlite_master ORDER BY name`);
+});
+
+test('filters, pages and aggregates', async () => {
+  const filters = [
+    { createdAt: { lt: new Date('1990-01-01') } },
+    { cost: { gt: '9' } },
+    { serial: { gt: 2n ** 50n + 2n } },
+    { fields: { path: '$.owner.name', equals: 'dev1' } },
+    { labels: { some: { name: 'area0' } }, team: { name: { startsWith: 'co' } } },
+  ];
+  for (const where of filters) assert.equal((await compare((db) => db.ticket.findMany({ where, orderBy: { cost: 'desc' } }))).length, 2);
+  await compare((db) => db.ticket.findMany({ cursor: { id: 't2' }, skip: 1, take: 2, orderBy: { createdAt: 'asc' } }));
+  await compare((db) => db.ticket.groupBy({ by: 'done', _sum: { cost: true }, _max: { createdAt: true }, _count: true, orderBy: { done: 'asc' } }));
+  await compare((db) => db.team.findMany({ include: { _count: true }, orderBy: { tickets: { _count: 'desc' } } }));
+  await compare((db) => db.$queryRaw`SELECT * FROM "Ticket" ORDER BY id`);
+});
+
+// Over HTTP, @libsql/client drops the extended error code from which Prisma derives P2002 and P2003.
+test('transactions and constraints', async () => {
+  await assert.rejects(ddb.$transaction([ddb.ticket.deleteMany(), ddb.team.create({ data: { name: 'web' } })]), { code: 'P2039', message: /UNIQUE constraint failed: Team.name/ });
+  await assert.rejects(ddb.ticket.create({ data: { title: 'orphan', teamId: 9 } }), { code: 'P2039', message: /FOREIGN KEY constraint failed/ });
+  await compare((db) => db.$transaction(async (tx) => {
+    const team = await tx.team.upsert({ where: { name: 'web' }, create: { name: 'web' }, update: { plan: 'paid' } });
+    await tx.ticket.update({ where: { id: 't1' }, data: { id: 'moved', teamId: team.id, cost: { increment: '0.5' } } });
+    return tx.team.delete({ where: { name: 'core' } });
+  }, { timeout: 60_000 }));
+  assert.deepEqual((await compare(allTickets)).map(({ id, labels }) => [id, labels.length]), [['moved', 2]]);
+});
+
+test('the example in the manual', () => new Project(cluster, 'prisma').runManualSection('Prisma'));
