@@ -43,16 +43,17 @@ lint:
 lint-minimal:
 	$(CARGO) clippy --locked --no-default-features -- -D warnings
 
-# Checks the format, lints and types of the query benchmark and the driver tests; needs pip.
+# Checks the format, lints and types of the query benchmark, ddb-backends and the driver tests; needs pip.
 LINTERS = $(TARGET)/lint-python
 SQLBENCH = contrib/bench/sqlbench
-PYTHON_SOURCES = $(SQLBENCH) tests/drivers
+PYTHON_SOURCES = $(SQLBENCH) contrib/python tests/drivers
 
 lint-python:
-	@if contrib/bench/venv "$(LINTERS)" ruff==0.17.8 mypy==2.5.0; then \
+	@if contrib/bench/venv "$(LINTERS)" ruff==0.17.8 mypy==2.5.0 SQLAlchemy==2.1.10 turso-serverless==0.1.0; then \
 		"$(LINTERS)/bin/ruff" format --no-cache --check $(PYTHON_SOURCES) && \
 		"$(LINTERS)/bin/ruff" check --no-cache $(PYTHON_SOURCES) && \
-		"$(LINTERS)/bin/python" -m mypy --config-file $(SQLBENCH)/pyproject.toml --cache-dir "$(LINTERS)/cache" $(PYTHON_SOURCES); \
+		"$(LINTERS)/bin/python" -m mypy --config-file $(SQLBENCH)/pyproject.toml --cache-dir "$(LINTERS)/cache" $(SQLBENCH) tests/drivers/*.py && \
+		"$(LINTERS)/bin/python" -m mypy --config-file contrib/python/pyproject.toml --cache-dir "$(LINTERS)/cache" contrib/python; \
 	else \
 		echo "not run: the Python lints (ruff and mypy cannot be installed by pip)"; \
 	fi
