@@ -6,6 +6,7 @@ from typing import Any
 import turso_serverless
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError
+from django.db import IntegrityError
 from django.db.backends.base.client import BaseDatabaseClient
 from django.db.backends.sqlite3 import base, features, operations
 from django.utils.asyncio import async_unsafe
@@ -44,6 +45,10 @@ class DatabaseFeatures(features.DatabaseFeatures):
 
 
 class DatabaseOperations(operations.DatabaseOperations):
+    def max_name_length(self) -> int:
+        """ddb's limit for table names, less the prefix of a migration's copy."""
+        return 63 - len("new__")
+
     def _quote_params_for_last_executed_query(self, params: Sequence[object]) -> tuple[str, ...]:
         """Quotes parameters for the debug log, without the base class's extra query."""
         return tuple(map(self.connection.schema_editor().quote_value, params))
@@ -94,6 +99,14 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     def create_cursor(self, name: str | None = None) -> Cursor:
         return Cursor(self.connection)
+
+    def check_constraints(self, table_names: Iterable[str] | None = None) -> None:
+        """The base class looks up an invalid row by its rowid, which only tables with an integer key have."""
+        arguments = [""] if table_names is None else [f"({self.ops.quote_name(name)})" for name in table_names]
+        with self.cursor() as cursor:
+            for argument in arguments:
+                for table, row_id, parent, _ in cursor.execute(f"PRAGMA foreign_key_check{argument}"):
+                    raise IntegrityError(f'row {row_id} of table "{table}" refers to a missing row of table "{parent}"')
 
     def is_usable(self) -> bool:
         return not self.connection.closed

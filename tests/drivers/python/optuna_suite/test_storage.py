@@ -10,9 +10,10 @@ from sqlalchemy import MetaData
 
 @pytest.fixture(scope="module")
 def tables():
+    """The tables to empty after each test, children first."""
     metadata = MetaData()
     metadata.reflect(RDBStorage(os.environ["DATABASE_URL"]).engine)
-    return metadata
+    return [table for table in reversed(metadata.sorted_tables) if "version" not in table.name]
 
 
 class TestDdb(StorageTestCase):
@@ -21,5 +22,7 @@ class TestDdb(StorageTestCase):
         storage = RDBStorage(os.environ["DATABASE_URL"])
         yield storage
         storage.remove_session()
-        tables.drop_all(storage.engine)
+        with storage.engine.begin() as connection:
+            for table in tables:
+                connection.execute(table.delete())
         storage.engine.dispose()

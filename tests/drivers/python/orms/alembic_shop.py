@@ -19,8 +19,6 @@ ENV = """
 from alembic import context
 
 with context.config.attributes["engine"].connect() as connection:
-    connection.exec_driver_sql("PRAGMA foreign_keys = OFF")
-    connection.commit()
     metadata = context.config.attributes["metadata"]
     context.configure(connection, target_metadata=metadata, render_as_batch=True, compare_server_default=True)
     with context.begin_transaction():

@@ -5,11 +5,20 @@ from unittest import mock
 
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
-from django.db import DatabaseError, NotSupportedError, OperationalError, connection, transaction
+from django.db import (
+    DatabaseError,
+    IntegrityError,
+    NotSupportedError,
+    OperationalError,
+    connection,
+    models,
+    transaction,
+)
 from django.db.models import F, Func, IntegerField, StdDev, Variance, functions
 from django.test import TestCase, TransactionTestCase
+from django.test.utils import isolate_apps
 
-from .models import Author, Book, Tag
+from .models import Author, Book, Loan, Tag
 
 
 class BackendTest(TestCase):
@@ -41,6 +50,14 @@ class BackendTest(TestCase):
         with self.assertRaisesMessage(NotSupportedError, "written in Python"):
             books.update(title=functions.Reverse("title"))
 
+    def test_invalid_foreign_keys_are_reported(self):
+        loan = Loan(id=1, book_id=99, day="2025-01-01", time="10:00", period=timedelta())
+        for row, message in (Author(id=7, mentor_id=99), 'row 7 of table "library_author"'), (loan, f"row {1:032} of"):
+            for tables in None, [row._meta.db_table]:
+                with self.assertRaisesMessage(IntegrityError, message), transaction.atomic():
+                    row.save()
+                    connection.check_constraints(tables)
+
     def test_random_order(self):
         author = Author.objects.create(name="Ada")
         self.assertEqual(Author.objects.order_by(Func(function="random", output_field=IntegerField())).first(), author)
@@ -60,6 +77,19 @@ class BackendTest(TestCase):
     def test_dbshell_is_refused(self):
         with self.assertRaisesMessage(CommandError, "ddb shell"):
             call_command("dbshell")
+
+
+class LongNameTest(TransactionTestCase):
+    @isolate_apps("library")
+    def test_table_is_created_and_rebuilt(self):
+        model = type("Long" * 20, (models.Model,), {"__module__": __name__})
+        field = models.IntegerField(default=1)
+        field.set_attributes_from_name("added")
+        with connection.schema_editor() as editor:
+            editor.create_model(model)
+            model.objects.create()
+            editor.add_field(model, field)
+        self.assertEqual(model.objects.count(), 1)
 
 
 class LostConnectionTest(TransactionTestCase):
