@@ -144,11 +144,9 @@ fn mathematical_functions_are_there() {
 #[test]
 fn what_only_sqlite_has_is_named_with_what_ddb_has_instead() {
     let (view, _) = events(false);
-    for (query, hint) in [
-        ("SELECT name FROM sqlite_master", "ddb table list"),
-        ("SELECT name FROM pragma_table_info('events')", "ddb table show"),
-        ("SELECT rowid, age FROM events", "column id"),
-    ] {
+    for (query, hint) in
+        [("PRAGMA page_count", "ddb table list"), ("SELECT rowid FROM (SELECT age FROM events)", "column id")]
+    {
         let hinted = ask(&view, query).err().and_then(|failure| failure.hint).unwrap_or_default();
         assert!(hinted.contains(hint), "{query}: {hinted}");
     }

@@ -365,9 +365,9 @@ fn what_does_more_than_read_is_refused() {
         ("ATTACH 'x.db' AS x", "attach or detach a database"),
         ("VACUUM INTO 'x.db'", "there is no SELECT in it"),
         ("PRAGMA hard_heap_limit", "run the PRAGMA \"hard_heap_limit\""),
-        ("SELECT * FROM pragma_table_info('students')", "run the PRAGMA \"table_info\""),
+        ("SELECT * FROM pragma_page_count", "run the PRAGMA \"page_count\""),
         ("SELECT load_extension('x')", "load an extension"),
-        ("SELECT name FROM sqlite_master", "\"sqlite_master\""),
+        ("PRAGMA user_version = 1", "user_version"),
         ("BEGIN", "begin or end a transaction"),
         ("EXPLAIN DELETE FROM students", "change table \"students\""),
     ] {

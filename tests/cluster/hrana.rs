@@ -15,11 +15,15 @@ pub(crate) struct Stream {
     requests: usize,
 }
 
-fn execute(sql: &str) -> Value {
+pub(crate) fn execute(sql: &str) -> Value {
     json!({"type": "execute", "stmt": {"sql": sql}})
 }
 
 impl Stream {
+    pub(crate) fn with_token(token: &str) -> Stream {
+        Stream { token: token.into(), ..Stream::default() }
+    }
+
     async fn post(&mut self, cluster: &Cluster, path: &str, mut body: Value) -> Answer {
         let running: Vec<u64> = cluster.ids().into_iter().filter(|id| cluster.is_running(*id)).collect();
         let (node, bearer) = (running[self.requests % running.len()], format!("Bearer {}", self.token));
@@ -42,7 +46,7 @@ impl Stream {
         result["error"]["code"].as_str().or(value.as_str()).unwrap_or("ok").into()
     }
 
-    async fn expect(&mut self, cluster: &Cluster, steps: &[(&str, &str)]) {
+    pub(crate) async fn expect(&mut self, cluster: &Cluster, steps: &[(&str, &str)]) {
         for (sql, expected) in steps {
             assert_eq!(self.run(cluster, sql).await, *expected, "{sql}");
         }
@@ -197,7 +201,7 @@ async fn large_read_commits_after_many_changes_to_other_tables() {
 async fn time_compared_with_ambiguous_number_is_an_error() {
     let (cluster, mut stream) = (Cluster::start(1).await, Stream::default());
     stream
-        .expect(&cluster, &[("CREATE TABLE e (at DATETIME)", "ok"), ("INSERT INTO e VALUES ('2024-03-05')", "ok")])
+        .expect(&cluster, &[("CREATE TABLE e (at TIMESTAMPTZ)", "ok"), ("INSERT INTO e VALUES ('2024-03-05')", "ok")])
         .await;
     let queries = [
         ("SELECT count(*) FROM e WHERE at < 31536000000.0", "SQLITE_ERROR"),

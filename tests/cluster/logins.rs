@@ -135,9 +135,10 @@ async fn every_route_wants_a_login_but_those_that_say_otherwise() {
             let answer = cluster.request(1, &method.to_uppercase(), &named, body).await;
             // No login helps there: it is for the nodes of other shards.
             let expected = if path == "/peer/shard" { (403, "forbidden") } else { (401, "unauthenticated") };
-            match answer.json["code"].as_str() {
-                Some(code) => assert_eq!((answer.status, code), (401, "SQLITE_AUTH"), "{route}"),
-                None => assert_eq!((answer.status, answer.code()), expected, "{route}: {}", answer.text),
+            if path.starts_with("/v2/") || path.starts_with("/v3/") {
+                assert_eq!((answer.status, &answer.json["code"]), (401, &json!("SQLITE_AUTH")), "{route}");
+            } else {
+                assert_eq!((answer.status, answer.code()), expected, "{route}: {}", answer.text);
             }
             asked += 1;
         }

@@ -221,3 +221,12 @@ fn script_conflicts_if_the_catalog_that_it_read_changes() {
         assert_eq!(tables.apply(write, None).unwrap_err().code, Code::Conflict);
     }
 }
+
+#[test]
+fn key_may_precede_the_unique_index_of_its_parent() {
+    Both::new(
+        "CREATE TABLE p (id INTEGER PRIMARY KEY, s TEXT); CREATE TABLE c (s TEXT REFERENCES p (s) ON DELETE CASCADE);
+        INSERT INTO c VALUES ('a') /* fails */; CREATE UNIQUE INDEX i ON p (s); INSERT INTO c VALUES ('a') /* fails */;
+        INSERT INTO p VALUES (1, 'a'); INSERT INTO c VALUES ('a'); DELETE FROM p; SELECT count(*) FROM c",
+    );
+}

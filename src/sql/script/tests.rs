@@ -341,7 +341,7 @@ fn what_ddb_does_not_keep_is_refused_with_what_to_write_instead() {
         ("CREATE TABLE t (a INT, b INT GENERATED ALWAYS AS (a * 2))", Code::BadSql, "compute"),
         ("CREATE TABLE t (id INT, v INT, PRIMARY KEY (id, v))", Code::BadSql, "another name"),
         ("CREATE TRIGGER x AFTER INSERT ON students BEGIN DELETE FROM students; END", Code::BadSql, "same request"),
-        ("PRAGMA journal_mode = WAL; DELETE FROM students", Code::BadSql, "leave it out"),
+        ("PRAGMA writable_schema = ON; DELETE FROM students", Code::BadSql, "leave it out"),
         ("COMMIT; DELETE FROM students", Code::BadSql, "BEGIN"),
         ("SAVEPOINT a", Code::BadSql, "ddb txn"),
         ("INSERT INTO students (name) VALUES (x'00')", Code::BadSql, "hex"),

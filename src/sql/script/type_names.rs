@@ -84,6 +84,6 @@ pub(super) fn column_type(
         }
         (kind, _) => kind,
     };
-    let instead = "types are INTEGER, REAL, DECIMAL, TEXT, BLOB, BOOLEAN, TIMESTAMP, DATE and JSON";
+    let instead = "types are INTEGER, REAL, DECIMAL, TEXT, BLOB, BOOLEAN, TIMESTAMP, DATE and JSON; --sqlite-types allows any name";
     kind.ok_or_else(|| refused(format!("ddb has no type {name}, which column \"{column}\" is to have"), instead))
 }
