@@ -50,6 +50,8 @@ pub(crate) struct Context {
     pub(crate) paged: bool,
     /// Whether the command is a statement in a script of the shell.
     pub(crate) in_script: bool,
+    /// What the PRAGMAs of its shell have set.
+    pub(crate) sql_settings: Option<ddb_model::SqlContext>,
     /// The open transaction that SQL joins, if any.
     pub(crate) transaction: Option<Rc<Transaction>>,
     /// Connections shared with other commands, if any.
@@ -85,6 +87,7 @@ impl Context {
             literal: global.literal,
             paged: !global.no_pager,
             in_script: false,
+            sql_settings: None,
             transaction: Transaction::inherited(),
             pool: None,
             lasting: false,

@@ -46,6 +46,7 @@ mod saved_contexts;
 mod session_options;
 mod shell;
 mod signals;
+mod sql_settings;
 mod supervisor;
 mod text_file;
 mod transaction;

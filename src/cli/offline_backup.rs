@@ -8,7 +8,7 @@ use super::context::Context;
 use super::error::{CliError, exit, unreadable};
 use ddb_backup::{OpenError, open_backup};
 use ddb_model::spelling::normalize_filters;
-use ddb_model::{Condition, Failure, Filter, SqlColumn, SqlQuery, Value};
+use ddb_model::{ColumnType, Condition, Failure, Filter, SqlColumn, SqlQuery, Value};
 use ddb_protocol::{LineFormat, write_csv_head, write_line};
 use ddb_sql::{QueryCancellation, Sink, SqlError, run};
 use ddb_store::{StoreError, View};
@@ -109,6 +109,7 @@ pub(crate) fn sql(
 }
 
 /// Writes the rows of a table in the backup that pass all filters, in the format of an export.
+/// Returns whether a `variant` in them is a blob.
 ///
 /// # Errors
 /// As `tables`, an unknown table or column, or an error of `write`.
@@ -118,11 +119,11 @@ pub(crate) fn export(
     filters: &[Filter],
     format: LineFormat,
     mut write: impl FnMut(&[u8]) -> Result<(), CliError>,
-) -> Result<(), CliError> {
+) -> Result<bool, CliError> {
     let view = tables(file)?;
     let table = view.table(table)?;
     let conditions = Condition::bind_all(&normalize_filters(filters, &table), &table).map_err(Failure::from)?;
-    let mut out = Vec::new();
+    let (mut out, mut has_blobs) = (Vec::new(), false);
     if format == LineFormat::Csv {
         write_csv_head(&mut out, &table);
     }
@@ -130,11 +131,16 @@ pub(crate) fn export(
         let (_, row) = row.map_err(|error| broken(&error))?;
         if Condition::all_pass(&conditions, &row) {
             write_line(&mut out, format, &table, &row);
+            has_blobs |= table
+                .columns
+                .iter()
+                .zip(&row.values)
+                .any(|(column, value)| matches!((column.kind, value), (ColumnType::Variant, Value::Bytes(_))));
         }
         if out.len() >= BYTES {
             write(&out)?;
             out.clear();
         }
     }
-    write(&out)
+    write(&out).map(|()| has_blobs)
 }

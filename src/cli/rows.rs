@@ -3,7 +3,7 @@
 use super::print::{Format, number};
 use ddb_client::{Client, ClientError};
 use ddb_model::{ColumnType, Value};
-use ddb_protocol::RowObject;
+use ddb_protocol::{RowObject, TableInfo};
 
 /// The name of the row id if the table has no column for it.
 pub(crate) const ROW_ID: &str = "row_id";
@@ -18,13 +18,23 @@ pub(crate) struct Shape(Vec<String>);
 impl Shape {
     /// All columns of rows like this one.
     pub(crate) fn of(row: &RowObject) -> Shape {
-        Shape::table(row.data.iter().map(|(name, _)| name.clone()))
+        Shape::of_all(std::slice::from_ref(row))
     }
 
-    /// All columns of a table with these declared ones.
-    pub(crate) fn table(declared: impl IntoIterator<Item = String>) -> Shape {
-        let mut columns: Vec<String> = declared.into_iter().collect();
-        if !columns.iter().any(|name| name == "id") {
+    /// All columns of these rows. An ordinary column `id` does not show their row ids.
+    pub(crate) fn of_all(rows: &[RowObject]) -> Shape {
+        let shows_id = |row: &RowObject| row.data.iter().any(|(name, value)| name == "id" && *value == row.id);
+        let names = rows.iter().take(1).flat_map(|row| &row.data).map(|(name, _)| name.clone());
+        Shape::new(names.collect(), rows.iter().all(shows_id))
+    }
+
+    /// All columns of a table.
+    pub(crate) fn table(table: &TableInfo) -> Shape {
+        Shape::new(table.columns.iter().map(|column| column.name.clone()).collect(), table.id_column().is_some())
+    }
+
+    fn new(mut columns: Vec<String>, has_row_id: bool) -> Shape {
+        if !has_row_id {
             columns.insert(0, ROW_ID.into());
         }
         Shape(columns)
@@ -125,8 +135,8 @@ mod tests {
         assert_eq!(shape.columns(), ["row_id", "a", "b"]);
         assert_eq!(shape.flat(row(&["a", "b"]))[0], Value::Int(7));
         let shape = Shape::of(&row(&["a", "id"]));
-        assert_eq!(shape.columns(), ["a", "id"]);
-        assert_eq!(shape.flat(row(&["a", "id"]))[1], Value::Text("ID".into()));
+        assert_eq!(shape.columns(), ["row_id", "a", "id"]);
+        assert_eq!(Shape::of(&RowObject { id: Value::Text("ID".into()), ..row(&["a", "id"]) }).columns(), ["a", "id"]);
     }
 
     #[test]

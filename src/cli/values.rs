@@ -6,7 +6,8 @@ use super::print::escape;
 use super::text_file;
 use ddb_client::{Client, Import, Piece};
 use ddb_model::{
-    Cell, Code, ColumnType, Failure, Naming, OnConflict, Value, check_name, encode_base64, io_message, normalize_name,
+    Cell, Code, ColumnSpec, ColumnType, Failure, Naming, OnConflict, Value, check_name, encode_base64, io_message,
+    normalize_name,
 };
 use ddb_protocol::LineFormat;
 
@@ -27,11 +28,7 @@ type Read<'a> = Option<&'a mut dyn FnMut(&str) -> std::io::Result<String>>;
 ///
 /// # Errors
 /// Such a file cannot be read.
-pub(crate) async fn with_binary_files(
-    words: &[String],
-    table: &str,
-    context: &Context,
-) -> Result<Vec<String>, CliError> {
+async fn with_binary_files(words: &[String], table: &str, context: &Context) -> Result<Vec<String>, CliError> {
     fn file(word: &str) -> Option<(&str, &str)> {
         word.split_once('=')
             .and_then(|(name, value)| Some((name, value.strip_prefix('@').filter(|file| !file.starts_with('@'))?)))
@@ -92,8 +89,16 @@ async fn takes_only_base64(client: &Client, table: &str, column: &str) -> Result
 ///
 /// # Errors
 /// The invalid argument.
-pub(crate) fn cells(words: &[String], context: &Context) -> Result<Vec<(String, Cell)>, CliError> {
-    let cells = changes(words, context)?;
+pub(crate) async fn cells(words: &[String], table: &str, context: &Context) -> Result<Vec<(String, Cell)>, CliError> {
+    without_increments(changes(words, table, context).await?)
+}
+
+/// As `cells`, for the parameters of SQL.
+pub(crate) fn parameters(words: &[String], context: &Context) -> Result<Vec<(String, Cell)>, CliError> {
+    without_increments(read_and_parse(words, &[], context)?)
+}
+
+fn without_increments(cells: Vec<(String, Cell)>) -> Result<Vec<(String, Cell)>, CliError> {
     match cells.iter().find(|(_, cell)| matches!(cell, Cell::Increment(_))) {
         Some((name, _)) => {
             Err(usage(format!("only ddb update can increment \"{name}\""), format!("write {name}=VALUE")))
@@ -106,7 +111,25 @@ pub(crate) fn cells(words: &[String], context: &Context) -> Result<Vec<(String, 
 ///
 /// # Errors
 /// The invalid argument.
-pub(crate) fn changes(words: &[String], context: &Context) -> Result<Vec<(String, Cell)>, CliError> {
+pub(crate) async fn changes(words: &[String], table: &str, context: &Context) -> Result<Vec<(String, Cell)>, CliError> {
+    let mut names = words
+        .iter()
+        .filter_map(|word| word.split_once('='))
+        .map(|(name, _)| name.strip_suffix([':', '+', '-']).unwrap_or(name));
+    // A name with punctuation is a usage error unless the table has it.
+    let columns =
+        match names.any(|name| !name.is_empty() && check_name("column", name).is_err()).then(|| context.client()) {
+            Some(Ok(client)) => client.schema(table).await.map(|table| table.columns).unwrap_or_default(),
+            _ => Vec::new(),
+        };
+    read_and_parse(&with_binary_files(words, table, context).await?, &columns, context)
+}
+
+fn read_and_parse(
+    words: &[String],
+    columns: &[ColumnSpec],
+    context: &Context,
+) -> Result<Vec<(String, Cell)>, CliError> {
     let mut stdin_read = false;
     let mut read = |source: &str| {
         if source == "-" && std::mem::replace(&mut stdin_read, true) {
@@ -114,13 +137,13 @@ pub(crate) fn changes(words: &[String], context: &Context) -> Result<Vec<(String
         }
         text_file::exact(source).map_err(std::io::Error::other)
     };
-    parse(words, if context.literal { None } else { Some(&mut read) })
+    parse(words, columns, if context.literal { None } else { Some(&mut read) })
 }
 
-fn parse(words: &[String], mut read: Read<'_>) -> Result<Vec<(String, Cell)>, CliError> {
+fn parse(words: &[String], columns: &[ColumnSpec], mut read: Read<'_>) -> Result<Vec<(String, Cell)>, CliError> {
     let mut cells: Vec<(String, Cell)> = Vec::with_capacity(words.len());
     for word in words {
-        let (name, cell) = cell(word, &mut read)?;
+        let (name, cell) = cell(word, columns, &mut read)?;
         if cells.iter().any(|(other, _)| *other == name) {
             return Err(CliError::Usage { message: format!("column \"{name}\" is given twice"), hint: None });
         }
@@ -129,7 +152,7 @@ fn parse(words: &[String], mut read: Read<'_>) -> Result<Vec<(String, Cell)>, Cl
     Ok(cells)
 }
 
-fn cell(word: &str, read: &mut Read<'_>) -> Result<(String, Cell), CliError> {
+fn cell(word: &str, columns: &[ColumnSpec], read: &mut Read<'_>) -> Result<(String, Cell), CliError> {
     let Some((name, value)) = word.split_once('=') else {
         let shown = short(word);
         return Err(usage(
@@ -137,8 +160,10 @@ fn cell(word: &str, read: &mut Read<'_>) -> Result<(String, Cell), CliError> {
             "write COLUMN=VALUE, or COLUMN:=JSON",
         ));
     };
+    let is_known = |name: &str| columns.iter().any(|column| column.name == name);
+    let check = |name: &str| if is_known(name) { Ok(()) } else { check_name("column", name).map_err(Failure::from) };
     if let Some(column) = name.strip_suffix(['+', '-']) {
-        check_name("column", column).map_err(Failure::from)?;
+        check(column)?;
         let (is_negative, digits) =
             value.strip_prefix('-').map_or((false, value.trim_start_matches('+')), |rest| (true, rest));
         let sign = if is_negative == name.ends_with('-') { "" } else { "-" };
@@ -148,7 +173,7 @@ fn cell(word: &str, read: &mut Read<'_>) -> Result<(String, Cell), CliError> {
     }
     let (name, json) = name.strip_suffix(':').map_or((name, false), |name| (name, true));
     let name = &*normalize_name(name);
-    check_name("column", name).map_err(Failure::from)?;
+    check(name)?;
     let text = match value.strip_prefix('@').zip(read.as_mut()) {
         None => value.to_string(),
         Some((rest, _)) if rest.starts_with('@') => rest.to_string(),
@@ -194,6 +219,7 @@ mod tests {
         let words: Vec<String> = words.iter().map(ToString::to_string).collect();
         parse(
             &words,
+            &[],
             Some(&mut |source| match source {
                 "-" => Ok("from stdin\n".into()),
                 "list.json" => Ok(" [1, 2.50]\n".into()),

@@ -44,8 +44,8 @@ impl Client {
         let has_zeros = row_id.len() > 1 && row_id.trim_start_matches('-').starts_with('0');
         let Some(number) = row_id.parse::<i64>().ok().filter(|_| has_zeros) else { return row_id.into() };
         // A missing table is reported by the request itself.
-        let columns = self.table(table).await.map(|known| known.columns).unwrap_or_default();
-        let has_int_ids = columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Int);
+        let has_int_ids =
+            self.table(table).await.is_ok_and(|known| known.id_column().is_some_and(|id| id.kind == ColumnType::Int));
         if has_int_ids { number.to_string().into() } else { row_id.into() }
     }
 

@@ -16,6 +16,7 @@ const MAX_NAME_BYTES: usize = 4 << 10;
 pub(super) enum Meaning {
     /// Its name is that of its column.
     Same,
+    /// The name of its column, escaped for JSON.
     Column(String),
     Left,
     Unknown(String),
@@ -127,6 +128,8 @@ impl ObjectNames {
             self.positional.extend(self.names.is_positional(&name, &column).then(|| (name.clone(), column.clone())));
             self.renamed.push((name, column.clone()));
         }
+        // A column has no control characters in its name.
+        let column = column.replace('\\', r"\\").replace('"', "\\\"");
         if column.as_bytes() == key { Meaning::Same } else { Meaning::Column(column) }
     }
 }

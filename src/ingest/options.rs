@@ -179,6 +179,16 @@ impl Target {
         Target { table: table.into(), columns, id, open: false, extends: false }
     }
 
+    /// As `new`, for a table whose column `id` is not the row id.
+    #[doc(hidden)]
+    pub fn with_ordinary_id(table: &str, mut columns: Vec<(String, ColumnType)>, id: Option<&str>) -> Target {
+        let id = id.unwrap_or("row_id");
+        if columns.iter().all(|(name, _)| name != id) {
+            columns.push((id.into(), ColumnType::Text));
+        }
+        Target::new(table, columns, Some(id))
+    }
+
     /// A table that will be created from the file.
     pub fn open(table: &str, id: Option<&str>) -> Target {
         Target { table: table.into(), columns: Vec::new(), id: id.unwrap_or("id").into(), open: true, extends: false }
@@ -194,7 +204,7 @@ impl Target {
         let table = &self.table;
         let dots = if word.chars().count() > 60 { "…" } else { "" };
         let word = excerpt(word, 60);
-        if column == "id" && kind == ColumnType::Int {
+        if column == "id" && kind == ColumnType::Int && self.id != "row_id" {
             return format!(
                 "row id \"{word}{dots}\" is not an integer, which column \"id\" of table \"{table}\" requires"
             );

@@ -75,6 +75,21 @@ pub struct Filter {
 const GRAMMAR: &str = "write a filter as column=value, column!=value, or with .gt= .ge= .lt= .le= .prefix= .contains= \
                        .in=a,b,c .null=true|false after the column; ddb sql has OR, NOT IN, LIKE and functions";
 
+/// The characters that end a name, unless it is in double quotes.
+const OPERATOR_CHARS: [char; 8] = ['=', '.', '!', '<', '>', '~', '^', '*'];
+
+/// The quoted name at the start of a filter, if it needs its quotes, and the rest. A quote in it is doubled.
+fn split_quoted(text: &str) -> Option<(String, &str)> {
+    let (mut name, mut rest) = (String::new(), text);
+    while let Some(inner) = rest.strip_prefix('"') {
+        let part;
+        (part, rest) = inner.split_once('"')?;
+        name.extend([part, "\""]);
+    }
+    name.pop();
+    name.contains(OPERATOR_CHARS).then_some((name, rest))
+}
+
 impl Filter {
     /// Parses `column=value`, `column.gt=value` and so on.
     ///
@@ -83,12 +98,15 @@ impl Filter {
     pub fn parse(text: &str) -> Result<Filter, Failure> {
         let bad = |why: String| Err(Failure::new(Code::BadFilter, why).hint(GRAMMAR));
         let shown = excerpt(text, 80);
-        // Neither names nor operators contain `=`, so the first one ends them; the rest is the value.
+        let quoted = split_quoted(text);
+        let text = quoted.as_ref().map_or(text, |(_, rest)| rest);
+        // Neither bare names nor operators contain `=`, so the first one ends them; the rest is the value.
         let Some(equals) = text.find('=') else {
             return bad(format!("\"{shown}\" is not a filter: it has no ="));
         };
         let (head, word) = (&text[..equals], &text[equals + 1..]);
-        let (column, sign) = match head.find(['.', '!', '<', '>', '~', '^', '*']) {
+        let (column, sign) = match head.find(OPERATOR_CHARS) {
+            _ if let Some((name, _)) = &quoted => (name.as_str(), head),
             Some(at) => head.split_at(at),
             None => (head, ""),
         };
@@ -154,6 +172,9 @@ impl Filter {
 
 impl fmt::Display for Filter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.column.contains(OPERATOR_CHARS) {
+            return write!(f, "\"{}\"{}{}", self.column.replace('"', "\"\""), self.op.sign(), self.text);
+        }
         write!(f, "{}{}{}", self.column, self.op.sign(), self.text)
     }
 }
@@ -181,6 +202,7 @@ mod tests {
             ("a=", "a", Op::Eq, ""),
             ("a==b!=c", "a", Op::Eq, "=b!=c"),
             ("a!=1", "a", Op::Ne, "1"),
+            (r#""a.""=".gt="1""#, r#"a."="#, Op::Gt, r#""1""#),
             ("a.gt=1", "a", Op::Gt, "1"),
             ("a.ge=1", "a", Op::Ge, "1"),
             ("a.lt=-1.5", "a", Op::Lt, "-1.5"),

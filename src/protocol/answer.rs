@@ -178,6 +178,12 @@ pub struct TableInfo {
     /// The columns of its primary key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub primary_key: Vec<String>,
+    /// Whether it was created under `PRAGMA sqlite_types`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sqlite_types: bool,
+    /// Whether it has a column `id` that is not its row id.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ordinary_id: bool,
     /// Its checks, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<NamedSql>,
@@ -232,6 +238,8 @@ impl TableInfo {
             columns,
             indexes,
             primary_key,
+            sqlite_types: false,
+            ordinary_id: false,
             checks,
             foreign_keys,
             type_change,
@@ -255,6 +263,8 @@ impl TableInfo {
             columns,
             indexes,
             primary_key: primary_key(table),
+            sqlite_types: table.has_sqlite_types(),
+            ordinary_id: !table.is_id_column("id") && table.columns.iter().any(|column| column.name == "id"),
             checks: checks(table),
             foreign_keys,
             type_change,
@@ -265,6 +275,17 @@ impl TableInfo {
             bytes: None,
             revision: table.revision,
         }
+    }
+
+    /// The column that is the row id.
+    pub fn id_column(&self) -> Option<&ColumnSpec> {
+        self.columns.iter().find(|column| column.name == "id" && !self.ordinary_id)
+    }
+
+    /// Whether its primary key is something else than the row id.
+    #[doc(hidden)]
+    pub fn has_separate_key(&self) -> bool {
+        self.primary_key.iter().any(|column| column != "id" || self.ordinary_id)
     }
 
     /// Adds what the schema does not say: the size of the rows, and the progress of indexes being built or, for `None`,

@@ -24,6 +24,9 @@ pub struct ForeignKeyInfo {
     pub table: String,
     /// The names of the parent's columns; none for a primary key that is not known.
     pub references: Vec<String>,
+    /// Whether one of them is a column `id` that is not the parent's row id.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ordinary_id: bool,
     /// `no-action`, `restrict`, `cascade`, `set-null` or `set-default`.
     pub on_delete: String,
     /// The same for a change of the parent's key.
@@ -42,6 +45,7 @@ impl ForeignKeyInfo {
             columns: key.columns.iter().map(|id| table.column_name(*id).into()).collect(),
             table: key.table.clone(),
             references: key.references.clone(),
+            ordinary_id: false,
             on_delete: key.on_delete.as_str().into(),
             on_update: key.on_update.as_str().into(),
             enforced: key.is_enforced,

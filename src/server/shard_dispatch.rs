@@ -69,6 +69,8 @@ impl App {
                         Target::Sql(references, ..) => {
                             sql_may_write && session.can_call_with(references, key.is_some())
                         }
+                        // Only the shard knows whether the `id` in the body is the row id.
+                        Target::Rows(_) if matches!(endpoint, Endpoint::InsertNew) => false,
                         // In a trial, the shard records what it would refuse.
                         _ => is_for_one_row(endpoint) && !session.is_on_trial(),
                     };

@@ -63,6 +63,15 @@ impl Session {
         Ok(Revisioned { value, revision })
     }
 
+    /// Whether a value for `id` names the row in a table of this shard. A missing table is left to the write.
+    #[doc(hidden)]
+    pub async fn takes_id_as_row_id(&self, name: &str, deadline: Instant) -> Result<bool, Failure> {
+        if !self.group().local().has_table(name) {
+            Box::pin(self.read_latest(deadline)).await?;
+        }
+        Ok(self.group().local().table(name).map_or(true, |table| table.is_id_column("id")))
+    }
+
     /// Creates or alters a table, or creates or drops an index. Returns the new schema, and a warning. If types change,
     /// the old schema stays until all rows are checked.
     #[doc(hidden)]
@@ -145,6 +154,7 @@ fn name_references(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
         let link = view.link(table, key);
         if let Some(parent) = link.parent.as_ref().filter(|parent| view.may_see(&parent.name)) {
             (described.table, described.references) = (parent.name.clone(), link.referenced_names());
+            described.ordinary_id = !parent.is_id_column("id") && described.references.iter().any(|name| name == "id");
         }
     }
 }

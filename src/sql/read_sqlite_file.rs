@@ -77,6 +77,14 @@ impl SqliteFile {
         Ok(found)
     }
 
+    /// The first column to which `sqlite_types` would give another type.
+    #[doc(hidden)]
+    pub fn first_variant_column(&self) -> Option<String> {
+        let mut query = self.connection.prepare("SELECT sql FROM sqlite_schema WHERE type = 'table'").ok()?;
+        let texts = query.query_map([], |row| row.get::<_, String>(0)).ok()?;
+        texts.map_while(Result::ok).find_map(|text| crate::Dump::first_variant_column(&text))
+    }
+
     /// The names of its tables.
     ///
     /// # Errors

@@ -13,9 +13,9 @@ use crate::output;
 use crate::print::{Format, Layout, Printer, View, escape, number, plural, text};
 use crate::row_output::RowOutput;
 use crate::rows::{JsonColumns, ROW_ID, Shape};
-use ddb_client::{Export, Search};
-use ddb_model::NumericIdBound;
+use ddb_client::{Client, Export, Search};
 use ddb_model::{ColumnType, Failure, Filter, Value};
+use ddb_model::{NumericIdBound, SqlParams, SqlQuery, quote_if_needed};
 use ddb_protocol::{LineFormat, TableInfo, parse_exported};
 use ddb_sql::{SqliteFile, SqliteTable};
 
@@ -94,7 +94,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let skips_header = format == LineFormat::Csv && context.style.no_header;
     let mut lines = Lines { terminal: context.style.terminal, held: Vec::new(), skips_header, output: RowOutput };
     if let Some(file) = &args.backup {
-        offline_backup::export(file, &args.table, &filters, format, |bytes| lines.write(bytes))?;
+        if offline_backup::export(file, &args.table, &filters, format, |bytes| lines.write(bytes))? {
+            context.warn(&blob_warning(&args.table));
+        }
         return lines.end();
     }
     let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
@@ -110,7 +112,31 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     while let Some(bytes) = export.next().await? {
         lines.write(&bytes)?;
     }
-    lines.end()
+    lines.end()?;
+    warn_of_blobs(&client, &args.table, context).await;
+    Ok(())
+}
+
+fn blob_warning(table: &str) -> String {
+    format!(
+        "blobs in the variant columns of table \"{table}\" are exported as base64, and come back as text; ddb dump keeps them"
+    )
+}
+
+/// Warns if a `variant` column has a blob, or may have one. The export is complete, whatever fails here.
+async fn warn_of_blobs(client: &Client, table: &str, context: &Context) {
+    let client = client.until(client.timeout());
+    let columns = client.schema_then(table).await.map(|table| table.columns).unwrap_or_default();
+    let variants = columns.iter().filter(|column| column.kind == ColumnType::Variant);
+    let types: Vec<String> = variants.map(|column| format!("typeof({})", quote_if_needed(&column.name))).collect();
+    if types.is_empty() {
+        return;
+    }
+    let text = format!("SELECT 1 FROM {} WHERE 'blob' IN ({}) LIMIT 1", quote_if_needed(table), types.join(", "));
+    let first = async { client.sql(&SqlQuery { text, params: SqlParams::Listed(Vec::new()) }).await?.next().await };
+    if !matches!(first.await, Ok(None)) {
+        context.warn(&blob_warning(table));
+    }
 }
 
 fn words(filters: &[Filter]) -> Vec<String> {
@@ -157,6 +183,7 @@ async fn into(file: &str, args: &Args, filters: &[Filter], context: &Context) ->
         count += rows.len() as u64;
     }
     into.finish()?;
+    warn_of_blobs(&context.client()?, table, context).await;
     let sentence = format!("wrote {} of {table} into {file}", plural(count, "row"));
     let row = vec![text(table), number(count), text(file)];
     context.done(&View::single(&["table", "rows", "file"], row).layout(Layout::Sentence(sentence)))
@@ -165,10 +192,11 @@ async fn into(file: &str, args: &Args, filters: &[Filter], context: &Context) ->
 /// The columns of an export, with their types.
 fn columns(table: &TableInfo) -> Vec<(String, ColumnType)> {
     let kind = |name: &String| table.columns.iter().find(|column| column.name == *name).map(|column| column.kind);
-    let shape = Shape::table(table.columns.iter().map(|column| column.name.clone()));
+    let shape = Shape::table(table);
     // Row ids are texts unless declared otherwise.
     let typed = |name: &String| match (name.as_str(), kind(name)) {
-        ("id", Some(ColumnType::Any)) | (_, None) => ColumnType::Text,
+        ("id", Some(ColumnType::Any)) if !table.ordinary_id => ColumnType::Text,
+        (_, None) => ColumnType::Text,
         (_, Some(kind)) => kind,
     };
     shape.columns().iter().map(|name| (name.clone(), typed(name))).collect()

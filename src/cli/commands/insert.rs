@@ -58,7 +58,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 
 async fn insert(args: &Args, row_id: &str, context: &Context) -> Result<(), CliError> {
     let client = context.client()?;
-    let cells = values::cells(&values::with_binary_files(&args.values, &args.table, context).await?, context)?;
+    let cells = values::cells(&args.values, &args.table, context).await?;
     // Stdin may have taken time.
     let client = client.until(client.timeout());
     // After `--` it is an id, whatever it looks like; it is also one if the table has such a row.
@@ -104,7 +104,7 @@ fn check_meant(table: &TableInfo, column: &str, word: &str, values: &[String]) -
     };
     let value = word.split_once('=').map_or("", |(_, value)| value);
     let hint = match column {
-        "id" => format!("the row id stands alone: {}", form(&[value], values)),
+        "id" if !table.ordinary_id => format!("the row id stands alone: {}", form(&[value], values)),
         _ if has_int_ids(table) => format!("write {}; an id is a number", form(&["ROW_ID", word], values)),
         _ => {
             let form = form(&["ROW_ID", word], values);
@@ -125,7 +125,7 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
         ));
     }
     let client = context.client()?;
-    let cells = values::cells(&values::with_binary_files(&words, &args.table, context).await?, context)?;
+    let cells = values::cells(&words, &args.table, context).await?;
     // Stdin may have taken time.
     let client = client.until(client.timeout());
     let written = match client.insert_new(&args.table, &cells).await {
@@ -144,5 +144,5 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
 }
 
 fn has_int_ids(table: &TableInfo) -> bool {
-    table.columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Int)
+    table.id_column().is_some_and(|column| column.kind == ColumnType::Int)
 }

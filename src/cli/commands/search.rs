@@ -217,8 +217,10 @@ impl<'a> Listing<'a> {
     async fn run(mut self, client: &Client, search: &Search) -> Result<u64, CliError> {
         let mut pages = client.search(search);
         while let Some(page) = pages.next().await? {
-            let Some(first) = page.rows.first() else { continue };
-            let shape = self.shape.get_or_insert_with(|| Shape::of(first)).clone();
+            if page.rows.is_empty() {
+                continue;
+            }
+            let shape = self.shape.get_or_insert_with(|| Shape::of_all(&page.rows)).clone();
             if self.json.is_none() && !self.bare {
                 self.json = Some(JsonColumns::of(client, &search.table, self.context.format, &shape).await?);
             }
@@ -227,9 +229,7 @@ impl<'a> Listing<'a> {
         let shape = match self.shape.take() {
             Some(shape) => shape,
             // Without a row, the columns are known only from the table.
-            None => {
-                Shape::table(client.schema_then(&search.table).await?.columns.into_iter().map(|column| column.name))
-            }
+            None => Shape::table(&client.schema_then(&search.table).await?),
         };
         self.end(&shape)
     }

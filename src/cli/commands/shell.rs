@@ -7,6 +7,7 @@ use crate::global::Global;
 use crate::shell::{Session, Source, interact, play};
 use crate::signals;
 use crate::signals::Interrupts;
+use crate::sql_settings::SqliteTypes;
 
 const AFTER: &str = "\
 Statements are commands without ddb, each on its own line or ended by a
@@ -48,6 +49,8 @@ pub(crate) struct Args {
     /// Do not ask before SQL drops a table, or changes all of its rows
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    types: SqliteTypes,
 }
 
 pub(crate) fn run(args: &Args, global: &Global) -> Result<(), CliError> {
@@ -56,12 +59,18 @@ pub(crate) fn run(args: &Args, global: &Global) -> Result<(), CliError> {
         None if !args.commands.is_empty() => args.commands.iter().cloned().map(Source::Text).collect(),
         None if !stdin().is_terminal() => vec![Source::File("-".into())],
         None => {
-            let result = interact(&mut Session::new(global, args.yes, Some(Interrupts::listen()), true)?);
+            let result = interact(&mut Session::new(
+                global,
+                args.yes,
+                args.types.settings(None),
+                Some(Interrupts::listen()),
+                true,
+            )?);
             crate::ctrl_c::mark_handled();
             return result;
         }
     };
     signals::end_on_signal();
     let lasting = args.commands.is_empty();
-    play(&mut Session::new(global, args.yes, None, lasting)?, &sources, args.keep_going)
+    play(&mut Session::new(global, args.yes, args.types.settings(None), None, lasting)?, &sources, args.keep_going)
 }

@@ -12,6 +12,7 @@ use crate::offline_backup::Rows;
 use crate::pager::Pages;
 use crate::pasted::{CURLY, plain_query};
 use crate::print::{Format, Printer};
+use crate::sql_settings::{Preamble, SqliteTypes, read_setting};
 use crate::{text_file, values};
 use ddb_model::{Cell, SqlParams, SqlQuery, Value};
 use ddb_sql::{Control, Statements, find_semicolon};
@@ -84,6 +85,8 @@ pub(crate) struct Args {
     /// Do not ask before a table or a column is dropped, or all rows are changed
     #[arg(long, requires = "write")]
     yes: bool,
+    #[command(flatten)]
+    types: SqliteTypes,
     /// Look into this backup, without a cluster
     #[arg(long, value_name = "FILE")]
     backup: Option<String>,
@@ -118,17 +121,19 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
     if curly {
         context.note(CURLY);
     }
-    text = plain.into_owned();
+    let settings = args.types.settings(context.sql_settings);
+    text = read_setting(&plain, &settings).unwrap_or_else(|| plain.into_owned());
     if args.explain {
         text.insert_str(0, "EXPLAIN QUERY PLAN ");
     }
-    let given = values::cells(&args.params, context)?.into_iter().map(|(name, cell)| match cell {
+    let given = values::parameters(&args.params, context)?.into_iter().map(|(name, cell)| match cell {
         Cell::Exact(value) | Cell::Increment(value) => (name, value),
         Cell::Text(text) => (name, Value::Text(text)),
+        Cell::Default(default) => (name, default.value),
     });
     let given: Vec<(String, Value)> = given.collect();
     let params = if given.is_empty() { SqlParams::Listed(Vec::new()) } else { SqlParams::Named(given) };
-    let query = SqlQuery { text, params };
+    let mut query = SqlQuery { text, params };
     if let Some(transaction) = context.transaction.as_ref().filter(|_| args.backup.is_none()) {
         if args.dry_run || args.at.is_some() || args.shard.is_some() {
             return Err(usage("--dry-run, --at and --shard cannot be used in a transaction", "run it on its own"));
@@ -140,7 +145,7 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
                     "exit with 0 to commit, or use SAVEPOINT",
                 ));
             }
-            Some(Control::Empty) | None => {}
+            Some(Control::Empty | Control::Pragma(_, None)) | None => {}
             Some(_) => return transaction.execute(&query, true, context).await.map(|_| 0),
         }
     }
@@ -150,13 +155,17 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
             if args.at.is_some() {
                 return Err(usage("--at is for queries: the past cannot be changed", "leave --at out"));
             }
-            return sql_write::run(&query, &all, (args.yes, args.dry_run), context).await;
+            let preamble = Preamble::insert(&mut query.text, settings);
+            return sql_write::run(&query, &all, (args.yes, args.dry_run), context)
+                .await
+                .map_err(|error| preamble.relocate(error));
         }
     } else if has_several_queries(&query) {
         if args.explain || args.backup.is_some() || args.at.is_some() || args.shard.is_some() {
             return Err(usage("--explain, --backup, --at and --shard take one query", "run each query on its own"));
         }
-        return sql_write::run_queries(&query, context).await;
+        let preamble = Preamble::insert(&mut query.text, settings);
+        return sql_write::run_queries(&query, context).await.map_err(|error| preamble.relocate(error));
     }
     show_query(&query, &args, context).await
 }

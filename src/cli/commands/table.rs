@@ -289,6 +289,12 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         title += &format!(", in {}", shards_in_words(&table.shards));
         title.extend(table.separator.map(|separator| format!(" by the id up to \"{separator}\"")));
     }
+    if table.sqlite_types {
+        title += "\nwith sqlite_types";
+    }
+    if table.ordinary_id {
+        title += "; its column id is not the row id";
+    }
     if !table.primary_key.is_empty() {
         title += &format!("\nprimary key ({})", table.primary_key.join(", "));
     }

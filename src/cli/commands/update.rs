@@ -75,7 +75,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
                 "name the rows by one of them",
             )),
             Some(_) => {
-                let cells = values::changes(&values::with_binary_files(&words, &table, context).await?, context)?;
+                let cells = values::changes(&words, &table, context).await?;
                 hint_at_operators(&table, &cells, context).await;
                 which.change(&table, Change::Update(cells), context).await
             }
@@ -83,7 +83,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     which.check_single()?;
     let Some(row_id) = row_id.filter(|_| !values.is_empty()) else { return Err(nothing()) };
-    let cells = values::changes(&values::with_binary_files(&values, &table, context).await?, context)?;
+    let cells = values::changes(&values, &table, context).await?;
     hint_at_operators(&table, &cells, context).await;
     let client = context.client()?;
     let key = PrimaryKey::of(&client, &table, key).await?;
@@ -124,12 +124,12 @@ async fn hint_at_operators(table: &str, cells: &[(String, Cell)], context: &Cont
         let Ok(info) = client.schema(table).await else { return };
         let kind = info.columns.iter().find(|column| column.name == *name).map(|column| column.kind);
         match (word.strip_prefix('+'), kind) {
-            (None, Some(ColumnType::Text | ColumnType::Any)) => {
+            (None, Some(ColumnType::Text | ColumnType::Any | ColumnType::Variant)) => {
                 context.note(&format!("hint: {name}=null writes the text \"null\"; for no value write {name}:=null"));
             }
             // Longer ones are phone numbers.
-            (Some(amount), Some(ColumnType::Any)) if amount.len() > 6 => {}
-            (Some(amount), Some(ColumnType::Int | ColumnType::Float | ColumnType::Any)) => {
+            (Some(amount), Some(ColumnType::Any | ColumnType::Variant)) if amount.len() > 6 => {}
+            (Some(amount), Some(ColumnType::Int | ColumnType::Float | ColumnType::Any | ColumnType::Variant)) => {
                 context.note(&format!("hint: {name}={word} sets the value; to add to it write {name}+={amount}"));
             }
             _ => {}

@@ -207,7 +207,7 @@ fn assigned(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn
         place.given.iter().any(|(id, word)| *id == "values" && named(word))
     };
     // The row id is a separate word.
-    let free = cluster.columns(table).into_iter().filter(|(name, _)| name != "id" && !given(name));
+    let free = cluster.columns(table).into_iter().filter(|(name, _)| !is_row_id(name, table, cluster) && !given(name));
     free.map(|(name, kind)| Candidate::new(format!("{name}="), kind.as_str()).open()).collect()
 }
 
@@ -226,7 +226,7 @@ fn filtered(table: &str, current: &str, cluster: &dyn ClusterNames) -> Vec<Candi
             .map(|(operator, help)| Candidate::new(format!("{name}.{operator}="), help).open())
             .collect();
     }
-    with_row_id(cluster.columns(table))
+    with_row_id(table, cluster)
         .into_iter()
         .map(|(name, kind)| Candidate::new(format!("{name}="), kind).open())
         .collect()
@@ -247,16 +247,22 @@ fn listed(table: &str, current: &str, cluster: &dyn ClusterNames) -> Vec<Candida
     let dash = usize::from(current[before..].starts_with('-'));
     let (typed, taken) = (&current[..before + dash], &current[..before]);
     let given: Vec<&str> = taken.split(',').map(|name| name.trim_start_matches('-')).collect();
-    with_row_id(cluster.columns(table))
+    with_row_id(table, cluster)
         .into_iter()
         .filter(|(name, _)| !given.contains(&name.as_str()))
         .map(|(name, kind)| Candidate::new(name, kind).behind(typed).open())
         .collect()
 }
 
+fn is_row_id(column: &str, table: &str, cluster: &dyn ClusterNames) -> bool {
+    column == "id" && !cluster.has_ordinary_id(table)
+}
+
 /// The columns, and `row_id` if none of them is the row id.
-fn with_row_id(columns: Vec<(String, ColumnType)>) -> Vec<(String, &'static str)> {
-    let row_id = (!columns.is_empty() && !columns.iter().any(|(name, _)| name == "id")).then_some("row_id");
+fn with_row_id(table: &str, cluster: &dyn ClusterNames) -> Vec<(String, &'static str)> {
+    let columns = cluster.columns(table);
+    let row_id =
+        (!columns.is_empty() && !columns.iter().any(|(name, _)| is_row_id(name, table, cluster))).then_some("row_id");
     let columns = columns.into_iter().map(|(name, kind)| (name, kind.as_str()));
     columns.chain(row_id.map(|name| (name.to_string(), "the row id"))).collect()
 }

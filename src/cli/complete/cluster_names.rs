@@ -22,6 +22,8 @@ pub(super) trait ClusterNames {
     fn tables(&self) -> Vec<String>;
     /// The columns of a table.
     fn columns(&self, table: &str) -> Vec<(String, ColumnType)>;
+    /// Whether a table's column `id` is not its row id.
+    fn has_ordinary_id(&self, table: &str) -> bool;
     /// The names of a table's indexes.
     fn indexes(&self, table: &str) -> Vec<String>;
     /// The nodes of the configuration: id and address.
@@ -86,6 +88,10 @@ impl ClusterNames for Cluster {
             .unwrap_or_default()
     }
 
+    fn has_ordinary_id(&self, table: &str) -> bool {
+        !table.is_empty() && self.ask(async |client| client.schema(table).await).is_some_and(|table| table.ordinary_id)
+    }
+
     fn indexes(&self, table: &str) -> Vec<String> {
         let table = self.ask(async |client| client.schema(table).await);
         table.map(|table| table.indexes.into_iter().map(|index| index.name).collect()).unwrap_or_default()
@@ -101,12 +107,16 @@ impl ClusterNames for Cluster {
 
     fn row_ids(&self, table: &str, prefix: &str) -> Vec<String> {
         let page = self.ask(async |client| {
-            let columns = client.schema(table).await?.columns;
-            let id = columns.iter().find(|column| column.name == "id");
+            let schema = client.schema(table).await?;
+            let id = schema.id_column();
             // Integers have no prefix, but the first ones that begin with these digits are next to them.
             let op = if id.is_some_and(|id| id.kind == ColumnType::Int) { Op::Ge } else { Op::Prefix };
             let filters = Filter::new("row_id", op, prefix).into_iter().filter(|_| !prefix.is_empty()).collect();
-            let columns = id.or(columns.first()).map(|column| column.name.clone()).into_iter().collect();
+            let columns = id
+                .or(schema.columns.iter().find(|column| !column.name.contains(',')))
+                .map(|column| column.name.clone())
+                .into_iter()
+                .collect();
             client
                 .search(&Search {
                     table: table.into(),

@@ -25,6 +25,10 @@ impl ClusterNames for Said {
         }
     }
 
+    fn has_ordinary_id(&self, _: &str) -> bool {
+        false
+    }
+
     fn indexes(&self, table: &str) -> Vec<String> {
         if table == "people" { vec!["active".into(), "by_name".into()] } else { Vec::new() }
     }

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Instant;
 
+use ddb_model::SqlContext;
 use tokio::runtime::Runtime;
 
 use super::statement::{Statement, first_word};
@@ -15,7 +16,7 @@ use crate::run::{ask, local, report_usage_error};
 use crate::session_options::Options;
 use crate::signals::Interrupts;
 use crate::transaction::{OwnedTransaction, Transaction, check_allowed};
-use ddb_sql::{Control, Setting};
+use ddb_sql::{Control, Setting, each_statement};
 
 /// What happens after a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,8 +43,8 @@ pub(crate) struct Session {
     pub(super) inherited: Option<Rc<Transaction>>,
     /// Whether SQL may drop tables and change all of their rows without asking.
     yes: bool,
-    /// Whether SQL accepts REFERENCES, which `PRAGMA foreign_keys = OFF` allows.
-    references: bool,
+    /// What its PRAGMAs have set.
+    settings: SqlContext,
     /// The connections, kept between statements.
     pool: Pool,
     runtime: Runtime,
@@ -61,12 +62,13 @@ impl Session {
     pub(crate) fn new(
         global: &Global,
         yes: bool,
+        settings: SqlContext,
         interrupts: Option<Interrupts>,
         lasting: bool,
     ) -> Result<Session, CliError> {
         let runtime = crate::runtime::for_client(true).map_err(CliError::Runtime)?;
         let options = Options::of(global);
-        let (timing, keep_going, include_depth, references, pool) = Default::default();
+        let (timing, keep_going, include_depth, pool) = Default::default();
         Ok(Session {
             options,
             timing,
@@ -75,7 +77,7 @@ impl Session {
             owned: None,
             inherited: Transaction::inherited(),
             yes,
-            references,
+            settings,
             pool,
             runtime,
             lasting,
@@ -90,7 +92,7 @@ impl Session {
             Statement::Meta(words) => return self.meta(&words),
             Statement::Command(words) => self.words(words),
             Statement::Sql(query) => {
-                let control = Control::parse(&query).ok().flatten();
+                let control = parse_control(&query);
                 let after = control.as_ref().and_then(|control| self.control(control));
                 after.unwrap_or_else(|| After::Goes(self.sql(query, control.as_ref())))
             }
@@ -101,31 +103,42 @@ impl Session {
         after
     }
 
-    /// Runs SQL. Each statement is a request of its own, but `PRAGMA foreign_keys` holds for all that follow.
+    /// Runs SQL. Each statement is a request of its own, but settings hold for all that follow.
     fn sql(&mut self, query: String, control: Option<&Control>) -> u8 {
         let in_transaction = self.owned.is_some() || self.inherited.is_some();
-        let defers_keys = in_transaction && matches!(control, Some(Control::Pragma(Setting::DeferForeignKeys, _)));
-        let word = first_word(&query);
-        let sets_foreign_keys = || query.contains(['=', '(']) && query.to_ascii_lowercase().contains("foreign_keys");
-        if ["pragma", "set"].contains(&word.as_str()) && sets_foreign_keys() && !defers_keys {
-            if self.owned.is_some() {
+        match control {
+            Some(Control::Pragma(Setting::ForeignKeys, Some(_))) if self.owned.is_some() => {
                 self.context().warn("PRAGMA foreign_keys has no effect within a transaction; set it before BEGIN;");
                 return exit::DONE;
             }
-            if let Some(Control::Pragma(Setting::ForeignKeys, Some(value))) = control {
-                self.references = *value == 0;
+            // It ends with the transaction, which keeps it.
+            Some(Control::Pragma(Setting::DeferForeignKeys, Some(1))) if in_transaction => {}
+            Some(&Control::Pragma(setting, Some(value))) => {
+                setting.set(&mut self.settings, value);
+                if !in_transaction || setting == Setting::ForeignKeys {
+                    return exit::DONE;
+                }
             }
-            return exit::DONE;
+            _ => {}
         }
-        let declares = ["create", "alter", "begin", "start"].contains(&word.as_str());
+        let declares = ["create", "alter", "begin", "start"].contains(&first_word(&query).as_str());
         let writes_in_transaction = in_transaction && control.is_none() && !Control::is_select(&query);
-        let query = if self.references && (declares || writes_in_transaction) {
+        let query = if self.settings.key_mode.is_off && (declares || writes_in_transaction) {
             format!("PRAGMA foreign_keys = OFF; {query}")
         } else {
             query
         };
         let words = ["sql", "--write"].into_iter().chain(self.yes.then_some("--yes")).chain(["--", &query]);
-        self.command(&words.map(String::from).collect::<Vec<_>>())
+        let code = self.command(&words.map(String::from).collect::<Vec<_>>());
+        // Those of a whole transaction outlast it, unless they concern its keys.
+        for control in each_statement(&query).take_while(|_| code == exit::DONE).filter_map(parse_control) {
+            if let Control::Pragma(setting, Some(value)) = control
+                && !matches!(setting, Setting::ForeignKeys | Setting::DeferForeignKeys)
+            {
+                setting.set(&mut self.settings, value);
+            }
+        }
+        code
     }
 
     pub(super) fn words(&mut self, mut words: Vec<String>) -> After {
@@ -226,6 +239,7 @@ impl Session {
 
     fn context_with(&self, global: &Global) -> Context {
         let mut context = Context::new(global).sharing(self.pool.clone(), self.lasting);
+        context.sql_settings = Some(self.settings);
         context.transaction = self.owned.as_ref().map(|owner| &owner.transaction).or(self.inherited.as_ref()).cloned();
         context
     }
@@ -233,5 +247,13 @@ impl Session {
     /// Whether statements come from a person, and not from a script.
     pub(super) fn is_at_prompt(&self) -> bool {
         self.interrupts.is_some() && self.include_depth == 0
+    }
+}
+
+/// The control statement that SQL is, if any. `SET` is another word for `PRAGMA`.
+fn parse_control(query: &str) -> Option<Control> {
+    match query.split_once(char::is_whitespace) {
+        Some((first, rest)) if first.eq_ignore_ascii_case("set") => Control::parse(&format!("PRAGMA {rest}")).ok()?,
+        _ => Control::parse(query).ok()?,
     }
 }

@@ -47,6 +47,16 @@ impl Failure {
         &self.message[..start.unwrap_or(self.message.len())]
     }
 
+    /// Corrects the message for SQL whose first line was sent with `width` characters in front.
+    #[doc(hidden)]
+    pub fn shift_column_left(&mut self, width: usize) {
+        let Some((before, after)) = self.message.rsplit_once("at line 1 column ") else { return };
+        let (digits, rest) = after.split_at(after.bytes().take_while(u8::is_ascii_digit).count());
+        if let Some(column) = digits.parse::<usize>().ok().and_then(|column| column.checked_sub(width)) {
+            self.message = format!("{before}at line 1 column {column}{rest}");
+        }
+    }
+
     /// The same error with another cause, and its own consequence.
     #[must_use]
     pub fn with_cause(mut self, cause: &str) -> Failure {

@@ -50,7 +50,7 @@ impl RowReader {
             .collect();
         let slot = slots.entry(id.clone()).or_insert(Slot { id: true, column: None });
         slot.id = true;
-        if id == "id" {
+        if table.is_id_column(&id) {
             // The column is the row id itself, which is not stored among the values.
             slot.column = None;
         }
@@ -197,7 +197,7 @@ impl RowReader {
     /// The row id in a JSON value.
     fn id_text(&self, value: &Value) -> Result<Option<String>, Failure> {
         // If the row id is a declared column, its type decides which JSON type is accepted.
-        let kind = if self.id == "id" { self.table.id_type() } else { None };
+        let kind = if self.table.is_id_column(&self.id) { self.table.id_type() } else { None };
         match (value, kind) {
             (Value::Null, _) => Ok(None),
             (Value::Int(number), Some(ColumnType::Int | ColumnType::Any) | None) => Ok(Some(number.to_string())),

@@ -12,8 +12,8 @@ pub fn write_csv_head(out: &mut Vec<u8>, table: &Table) {
         if at > 0 {
             out.push(b',');
         }
-        // Names never need quotes: see `model::check_name`.
-        out.extend_from_slice(name.as_bytes());
+        // The header of an import decides its separator.
+        write_csv_field(out, name, b',', name.contains([';', '|']));
     }
     out.push(b'\n');
 }

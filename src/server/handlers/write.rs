@@ -60,7 +60,9 @@ pub(crate) async fn put(session: &Session, request: RequestContext, mode: PutMod
 pub(crate) async fn insert_new(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let cells = parse_row_body(&request.body)?;
     let table = request.table.clone();
-    if let Some(row_id) = given_id(&cells) {
+    if let Some(row_id) = given_id(&cells)
+        && session.takes_id_as_row_id(&table, request.deadline).await?
+    {
         check_row_id(&row_id)?;
         let write =
             Write::Put { table, row_id: row_id.clone(), cells, mode: PutMode::Insert, when: Precondition::Always };
@@ -231,7 +233,7 @@ fn written(status: u16, table: &str, row_id: &str, applied: &Applied, warning: O
 /// The id among the cells of a new row.
 pub(crate) fn given_id(cells: &[(String, Cell)]) -> Option<String> {
     cells.iter().find(|(name, _)| name == "id").and_then(|(_, cell)| match cell {
-        Cell::Exact(Value::Null) | Cell::Increment(_) => None,
+        Cell::Exact(Value::Null) | Cell::Increment(_) | Cell::Default(_) => None,
         Cell::Exact(Value::Text(id)) | Cell::Text(id) => Some(id.clone()),
         Cell::Exact(other) => {
             let mut id = String::new();

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use sqlite3_parser::dialect::TokenType::TK_ON;
 
+use super::column_types::NO_AFFINITY;
 use super::conversions::Conversions;
 use super::stage::{StagedDump, TRIGGER, VIRTUAL_TABLE, bad};
 use crate::lexer::lex;
@@ -12,8 +13,8 @@ use crate::read_sqlite_file::quoted;
 use crate::script::{ID_SEQUENCE, column_of, convert_value, row_id};
 use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
-    Alteration, Code, ColumnType, Constraint, Failure, HistoryLimits, NEWEST_EDITION, OnConflict, Proposal, PutRow,
-    SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
+    Alteration, Code, ColumnType, Constraint, Definition, Failure, HistoryLimits, NEWEST_EDITION, OnConflict, Proposal,
+    PutRow, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
 };
 use ddb_store::{Build, RaftMetadata, Store};
 
@@ -36,6 +37,7 @@ struct Loader<'a> {
     now_ms: u64,
     progress: &'a mut dyn FnMut(String),
     conversions: Conversions,
+    keeps_texts: bool,
 }
 
 impl StagedDump {
@@ -82,10 +84,22 @@ impl StagedDump {
         now_ms: u64,
         progress: &mut dyn FnMut(String),
     ) -> Result<Vec<String>, SqlError> {
-        let (mut objects, mut loader) =
-            (self.objects()?, Loader { store, now_ms, progress, conversions: Conversions::default() });
+        let (mut objects, mut loader) = (
+            self.objects()?,
+            Loader {
+                store,
+                now_ms,
+                progress,
+                conversions: Conversions::default(),
+                keeps_texts: !self.is_for_edition_3,
+            },
+        );
         for table in objects.iter_mut().filter(|object| object.kind == "table") {
-            self.declare_integer_ids(&table.name, &mut table.sql)?;
+            if self.has_sqlite_types(&table.name) {
+                table.sql = format!("PRAGMA sqlite_types = ON; {}", table.sql.replace(NO_AFFINITY, ""));
+            } else {
+                self.declare_integer_ids(&table.name, &mut table.sql)?;
+            }
         }
         loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
         loader.apply(Write::LimitHistory(HistoryLimits { max_bytes: 0, ..HistoryLimits::default() }))?;
@@ -115,7 +129,19 @@ impl StagedDump {
         view.shown()
             .filter(|table| table.foreign_keys().next().is_some())
             .try_for_each(|table| loader.enforce(&table.name))?;
-        Ok(loader.conversions.warnings())
+        let mut warnings = loader.conversions.warnings();
+        match self
+            .connection
+            .query_row("PRAGMA user_version", [], |row| row.get::<_, i32>(0))
+            .map_err(|error| bad(&error))?
+        {
+            0 => {}
+            version if self.is_for_edition_3 => {
+                warnings.push(format!("left out user_version {version}, which needs: ddb upgrade finish"))
+            }
+            version => loader.execute(&format!("PRAGMA user_version = {version}"))?,
+        }
+        Ok(warnings)
     }
 
     fn copy_rows(
@@ -184,8 +210,13 @@ impl Loader<'_> {
         let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?;
         let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(600)));
         let transaction = Transaction::begin(self.store.view(), NewIds::new(String::new), self.now_ms)?;
-        let (output, _) =
+        let (mut output, _) =
             transaction.execute_all(&statements, ExecutionContext { cancellation: &cancellation, choices: 1 })?;
+        output
+            .script
+            .steps
+            .retain(|step| self.keeps_texts || !matches!(step, Write::Define(Definition::SetSource { .. })));
+        output.script.steps.iter_mut().for_each(postpone_keys);
         self.apply(output.script.into_write(Vec::new()))
     }
 
@@ -207,6 +238,7 @@ impl Loader<'_> {
         let broken = |failure: Failure| {
             Failure { hint: None, code: Code::ForeignKeyViolation, ..failure }.with_consequence("nothing was imported")
         };
+        let source = self.store.view().table(name)?.source().cloned();
         match self.apply(Write::alter_table(name.into(), vec![Alteration::Constrain(Constraint::Enforce)])) {
             Err(SqlError::Refused(failure)) => return Err(broken(failure).into()),
             other => other?,
@@ -219,11 +251,23 @@ impl Loader<'_> {
                 None => Write::FitRows { table, rows },
             })?;
         }
-        self.store
-            .view()
-            .table(name)?
-            .retype_refusal()
-            .map_or(Ok(()), |refusal| Err(broken(refusal.clone().into()).into()))
+        if let Some(refusal) = self.store.view().table(name)?.retype_refusal() {
+            return Err(broken(refusal.clone().into()).into());
+        }
+        // A change of the schema discards the texts, which are still right.
+        source.map_or(Ok(()), |source| {
+            self.apply(Write::Define(Definition::SetSource { name: name.into(), source: Arc::new(source) }))
+        })
+    }
+}
+
+/// Leaves new keys unenforced. Under `sqlite_types`, `PRAGMA foreign_keys = OFF` does not.
+fn postpone_keys(step: &mut Write) {
+    let Write::Define(Definition::AlterTable { changes, .. }) = step else { return };
+    for change in changes {
+        if let Alteration::Constrain(Constraint::AddForeignKey(key)) = change {
+            key.is_enforced = false;
+        }
     }
 }
 
@@ -234,7 +278,9 @@ fn refused(error: SqlError, kind: &str, name: &str) -> SqlError {
     let cause = failure.line().map_or(failure.cause(), |(_, cause)| cause);
     let message = format!("{kind} \"{}\"{place}: {cause}; nothing was imported", excerpt(name, 80));
     let hint = match failure.code {
-        Code::RowExists => Some("a column called id is the row id, which is unique; give it another name".into()),
+        Code::RowExists => Some(
+            "a column called id is the row id, which is unique; give it another name, or add --sqlite-types".into(),
+        ),
         _ => failure.hint.clone(),
     };
     Failure { hint, ..Failure::new(Code::BadLine, message) }.into()

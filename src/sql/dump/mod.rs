@@ -4,6 +4,7 @@
 //! `split`). Then `load` puts that, or any SQLite file, into a temporary store, where the rules of the cluster check
 //! every row and key. A backup of that store is what the cluster restores, at one revision.
 
+mod column_types;
 mod conversions;
 mod load;
 mod references;

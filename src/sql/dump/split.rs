@@ -29,6 +29,11 @@ impl<'r> Splitter<'r> {
         Splitter { source, text: String::new(), partial: Vec::new(), at: 0, line: 1, has_ended: false }
     }
 
+    /// Whether the source begins with this text. It is asked before the first statement.
+    pub(super) fn starts_with(&mut self, start: &str) -> Result<bool, Failure> {
+        self.read_more().map(|()| self.text.starts_with(start))
+    }
+
     /// The next statement, from its first token to its semicolon, after the line on which it begins.
     pub(super) fn next(&mut self) -> Result<Option<(u64, &str)>, Failure> {
         let (start, end) = loop {

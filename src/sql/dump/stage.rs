@@ -1,5 +1,6 @@
 //! A dump as an SQLite database: an existing file, or a temporary one in which its statements have run.
 
+use std::collections::HashMap;
 use std::io::Read;
 use std::path::Path;
 
@@ -8,16 +9,13 @@ use rusqlite::limits::Limit;
 use rusqlite::{Connection, ffi};
 use sqlite3_parser::dialect::TokenType::*;
 
+use super::column_types::for_staging;
 use super::split::Splitter;
-use crate::SqliteFile;
 use crate::error::said;
-use crate::lexer::{Tokens, lex, unquote};
-use crate::memory::Budget;
+use crate::lexer::{lex, unquote};
 use crate::script::is_statistics;
+use crate::{Control, Dump, SqliteFile};
 use ddb_model::{Code, Failure, excerpt};
-
-/// Types that ddb keeps as text, and in which SQLite would make a number of `'007'`.
-const TEXT_TYPES: [&str; 6] = ["json", "jsonb", "uuid", "string", "time", "enum"];
 
 /// A dump that is ready to be loaded.
 pub struct StagedDump {
@@ -25,6 +23,16 @@ pub struct StagedDump {
     skips_unsupported: bool,
     /// The kinds and names of what is left out.
     pub(super) skipped: Vec<(&'static str, String)>,
+    /// `PRAGMA sqlite_types`; `None` until the caller or the dump sets it.
+    sqlite_types: Option<bool>,
+    /// That setting when each table was created, by its name in lower case.
+    table_types: HashMap<String, bool>,
+    /// The first column to which that setting would have given another type.
+    #[doc(hidden)]
+    pub variant_column: Option<String>,
+    /// Whether to leave out the texts of declarations and `user_version`, which need edition 4.
+    #[doc(hidden)]
+    pub is_for_edition_3: bool,
 }
 
 pub(super) const TRIGGER: &str = "trigger";
@@ -41,12 +49,36 @@ pub(super) fn bad(error: &rusqlite::Error) -> Failure {
 }
 
 impl StagedDump {
+    fn new(connection: Connection, skips_unsupported: bool, sqlite_types: Option<bool>) -> StagedDump {
+        let (skipped, table_types, variant_column, is_for_edition_3) = Default::default();
+        StagedDump {
+            connection,
+            skips_unsupported,
+            skipped,
+            sqlite_types,
+            table_types,
+            variant_column,
+            is_for_edition_3,
+        }
+    }
+
     /// Opens an SQLite file.
     ///
     /// # Errors
     /// `bad_line`: it is not one.
     pub fn open(path: &Path, skips_unsupported: bool) -> Result<StagedDump, Failure> {
-        Ok(StagedDump { connection: SqliteFile::open(path)?.into_connection(), skips_unsupported, skipped: Vec::new() })
+        StagedDump::open_with(path, skips_unsupported, false)
+    }
+
+    /// As `open`, perhaps for tables with `sqlite_types`.
+    #[doc(hidden)]
+    pub fn open_with(path: &Path, skips_unsupported: bool, sqlite_types: bool) -> Result<StagedDump, Failure> {
+        let file = SqliteFile::open(path)?;
+        let variant_column = file.first_variant_column().filter(|_| !sqlite_types);
+        Ok(StagedDump {
+            variant_column,
+            ..StagedDump::new(file.into_connection(), skips_unsupported, Some(sqlite_types))
+        })
     }
 
     /// Runs SQL in a temporary database, which is removed with this. `progress` is called after each statement.
@@ -58,9 +90,21 @@ impl StagedDump {
         skips_unsupported: bool,
         progress: &mut dyn FnMut(),
     ) -> Result<StagedDump, Failure> {
-        let connection = open_temporary().map_err(|error| bad(&error))?;
-        let (mut staged, mut statements) =
-            (StagedDump { connection, skips_unsupported, skipped: Vec::new() }, Splitter::new(source));
+        StagedDump::run_with(source, skips_unsupported, false, progress)
+    }
+
+    /// As `run`, perhaps with `sqlite_types` on at the start.
+    #[doc(hidden)]
+    pub fn run_with(
+        source: &mut dyn Read,
+        skips_unsupported: bool,
+        sqlite_types: bool,
+        progress: &mut dyn FnMut(),
+    ) -> Result<StagedDump, Failure> {
+        let (connection, mut statements) = (open_temporary().map_err(|error| bad(&error))?, Splitter::new(source));
+        let sqlite_types =
+            if statements.starts_with(Dump::START)? { Some(false) } else { sqlite_types.then_some(true) };
+        let mut staged = StagedDump::new(connection, skips_unsupported, sqlite_types);
         while let Some((line, text)) = statements.next()? {
             staged
                 .execute(text)
@@ -80,9 +124,14 @@ impl StagedDump {
         let head: Vec<_> =
             lex(text).take(16).filter_map(|(range, kind)| Some((kind.ok()?, unquote(&text[range])))).collect();
         let kinds: Vec<_> = head.iter().map(|(kind, _)| *kind).collect();
-        // The name that follows the first `words` tokens, after any IF NOT EXISTS and schema.
+        // The name that follows the first `words` tokens, after any IF [NOT] EXISTS and schema.
         let name = |words: usize| {
-            let at = words + if kinds.get(words) == Some(&TK_IF) { 3 } else { 0 };
+            let at = words
+                + match kinds.get(words..) {
+                    Some([TK_IF, TK_NOT, ..]) => 3,
+                    Some([TK_IF, ..]) => 2,
+                    _ => 0,
+                };
             let at = at + if kinds.get(at + 1) == Some(&TK_DOT) { 2 } else { 0 };
             head.get(at).map(|(_, name)| name.to_string()).unwrap_or_default()
         };
@@ -107,25 +156,57 @@ impl StagedDump {
             }
             [TK_INSERT, TK_INTO, ..] if is_statistics(&name(2)) => Ok(()),
             [TK_CREATE, TK_TABLE, ..] if is_internal(name(2)) => Ok(()),
-            [TK_CREATE | TK_ALTER, TK_TABLE, ..] => run(&with_text_types(text)?),
-            [TK_PRAGMA, ..]
-                if ["foreign_keys", "defer_foreign_keys", "legacy_alter_table"]
-                    .contains(&name(1).to_ascii_lowercase().as_str()) =>
-            {
-                self.connection
-                    .prepare(text)
-                    .and_then(|mut pragma| pragma.raw_query().next().map(drop))
-                    .map_err(|error| bad(&error))
+            [TK_ALTER, TK_TABLE, ..] if let Some(at) = kinds.windows(2).position(|pair| pair == [TK_RENAME, TK_TO]) => {
+                let sqlite_types = self.table_types.remove(&name(2).to_ascii_lowercase());
+                self.table_types.extend(sqlite_types.map(|is_on| (name(at + 2).to_ascii_lowercase(), is_on)));
+                run(text)
             }
+            [TK_DROP, TK_TABLE, ..] => {
+                self.table_types.remove(&name(2).to_ascii_lowercase());
+                run(text)
+            }
+            [TK_CREATE | TK_ALTER, TK_TABLE, ..] => self.declare(&name(2), text),
+            [TK_PRAGMA, ..] => self.pragma(&name(1), text),
             [TK_DROP, TK_TRIGGER, ..] => {
                 let dropped = head.iter().rev().find(|(kind, _)| *kind != TK_SEMI).map(|(_, name)| name);
                 self.skipped.retain(|(kind, name)| *kind != TRIGGER || dropped.is_none_or(|dropped| dropped != name));
                 Ok(())
             }
-            [TK_PRAGMA | TK_SELECT | TK_ANALYZE | TK_VACUUM | TK_REINDEX, ..] => Ok(()),
+            [TK_SELECT | TK_ANALYZE | TK_VACUUM | TK_REINDEX, ..] => Ok(()),
             [TK_ROLLBACK, ..] => Err(Failure::new(Code::BadLine, "the dump is rolled back; nothing was imported")),
             _ => run(text),
         }
+    }
+
+    /// Runs a `CREATE TABLE` or `ALTER TABLE`.
+    fn declare(&mut self, table: &str, text: &str) -> Result<(), Failure> {
+        let sqlite_types = self.has_sqlite_types(table);
+        self.table_types.insert(table.to_ascii_lowercase(), sqlite_types);
+        if self.sqlite_types.is_none() && self.variant_column.is_none() {
+            self.variant_column = Dump::first_variant_column(text);
+        }
+        self.connection.execute_batch(&for_staging(text, sqlite_types)?).map_err(|error| bad(&error))
+    }
+
+    /// Runs a PRAGMA that affects the result, and ignores any other.
+    fn pragma(&mut self, name: &str, text: &str) -> Result<(), Failure> {
+        match name.to_ascii_lowercase().as_str() {
+            "foreign_keys" | "defer_foreign_keys" | "legacy_alter_table" | "user_version" => {
+                self.connection
+                    .prepare(text)
+                    .and_then(|mut pragma| pragma.raw_query().next().map(drop))
+                    .map_err(|error| bad(&error))?;
+            }
+            "sqlite_types" if let Some(Control::Pragma(_, Some(value))) = Control::parse(text)? => {
+                self.sqlite_types = Some(value != 0)
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_sqlite_types(&self, table: &str) -> bool {
+        self.table_types.get(&table.to_ascii_lowercase()).copied().or(self.sqlite_types).unwrap_or(false)
     }
 
     /// Leaves out something that ddb does not have, if that is allowed.
@@ -177,23 +258,4 @@ fn open_temporary() -> rusqlite::Result<Connection> {
     connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
     Ok(connection)
-}
-
-/// A `CREATE TABLE` or `ALTER TABLE`, with `TEXT` after each type of `TEXT_TYPES`.
-fn with_text_types(text: &str) -> Result<String, Failure> {
-    let tokens = Tokens::new(text, &Budget::default())?;
-    let list = tokens
-        .top_level(tokens.indexes())
-        .take_while(|at| !matches!(tokens.kind(*at), TK_AS | TK_ADD))
-        .find_map(|at| tokens.inside(at));
-    let added = tokens.indexes().find(|at| tokens.kind(0) == TK_ALTER && tokens.kind(*at) == TK_ADD);
-    let added = added.map(|at| at + 1 + usize::from(tokens.kind(at + 1) == TK_COLUMNKW));
-    let names = list.into_iter().flat_map(|list| tokens.items(list)).map(|item| item.start).chain(added);
-    let is_text = |name: &usize| {
-        tokens.kind(*name) != TK_CONSTRAINT && tokens.is_any(name + 1, &TEXT_TYPES) && tokens.kind(name + 2) != TK_ID
-    };
-    let types: Vec<usize> = names.filter(is_text).map(|name| name + 1).collect();
-    Ok(tokens.rewrite(tokens.len(), |at| {
-        types.contains(&at).then(|| if tokens.is_any(at, &["json", "jsonb"]) { "JSON TEXT" } else { "TEXT" })
-    }))
 }

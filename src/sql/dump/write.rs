@@ -27,6 +27,10 @@ const SAME_IN_SQL: &str = "differs from another only in case, which SQL ignores"
 pub struct Dump(Box<dyn Iterator<Item = Result<String, StoreError>> + Send>);
 
 impl Dump {
+    /// How every dump begins. Its tables have `sqlite_types` only where it says so.
+    #[doc(hidden)]
+    pub const START: &str = "-- ddb dump ";
+
     /// The dump of these tables and views.
     pub fn new(view: View, all: &[Arc<Table>], schema_only: bool) -> Dump {
         let filled = if schema_only { &[] } else { all };
@@ -97,7 +101,7 @@ impl Dump {
             if table.has_sqlite_types() { table } else { table.clone().with_options(table.rules().cloned().collect()) }
         };
         let settled: Vec<Table> = tables.iter().map(|table| without_source(table.without_unchecked())).collect();
-        let mut head = format!("-- ddb dump of revision {revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\n");
+        let mut head = format!("{}of revision {revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\n", Dump::START);
         let references = References::new(all);
         head.extend(settled.iter().map(|table| create_table(table, &references)));
         // In SQLite, indexes and tables share their names.

@@ -18,9 +18,10 @@ use crate::context::Context;
 use crate::error::{CliError, exit, unreadable};
 use crate::output;
 use crate::print::escape;
+use crate::sql_settings::{SQLITE_TYPES_VARIABLE, SqliteTypes, sqlite_types_hint};
 use crate::text_file::TextError;
 use ddb_model::{file_text, with_line_ends};
-use ddb_sql::unquoted_tokens;
+use ddb_sql::{Dump, unquoted_tokens};
 
 const RUN_SCRIPT: [&str; 5] = ["sql", "--write", "--yes", "--timeout=60s", "--file"];
 
@@ -36,6 +37,8 @@ pub(super) struct LoadOptions {
     /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each
     #[arg(long, requires = "load")]
     skip_unsupported: bool,
+    #[command(flatten)]
+    types: SqliteTypes,
 }
 
 /// The position of the next to load: the first, but among data files in a row, parents before their children.
@@ -117,10 +120,14 @@ impl Loader<'_> {
         let text = self.read_sql(path)?;
         if !is_dump(&text) {
             let script = self.pipe(&RUN_SCRIPT, &text).await?;
-            if code_of(script.status) != exit::REFUSED || !only_adds(&text) {
+            if script.status.success() {
+                self.suggest_sqlite_types(&text);
+            }
+            // It may be too large for a transaction. Python's `iterdump` also has children before their parents.
+            let is_iterdump = !script.status.success() && text.starts_with("BEGIN TRANSACTION;\n");
+            if code_of(script.status) != exit::REFUSED && !is_iterdump || !only_adds(&text) {
                 return Ok(script);
             }
-            // It may be too large for a transaction.
             let import = self.pipe(&self.import_all(), &text).await?;
             return Ok(if import.status.success() { import } else { script });
         }
@@ -133,7 +140,13 @@ impl Loader<'_> {
         if !script.status.success() {
             return Ok(import);
         }
-        self.warn(path, "ddb import --all refuses this dump, so it ran as a script: its foreign keys are not enforced");
+        self.suggest_sqlite_types(&text);
+        if !self.options.types.is_on(self.context) || text.starts_with(Dump::START) {
+            self.warn(
+                path,
+                "ddb import --all refuses this dump, so it ran as a script: its foreign keys are not enforced",
+            );
+        }
         Ok(script)
     }
 
@@ -165,6 +178,13 @@ impl Loader<'_> {
         Ok(())
     }
 
+    fn suggest_sqlite_types(&mut self, script: &str) {
+        let is_silent = self.context.quiet || self.context.format.is_json() || self.options.types.is_on(self.context);
+        if !is_silent && let Some(column) = Dump::first_variant_column(script) {
+            self.messages.extend(format!("{}\n", sqlite_types_hint(&column)).bytes());
+        }
+    }
+
     fn warn(&mut self, path: &Path, message: &str) {
         self.messages.extend(format!("warning: {}\n", escape(&format!("{}: {message}", path.display()))).bytes());
     }
@@ -181,6 +201,7 @@ impl Loader<'_> {
         let is_json = self.context.format.is_json();
         let mut command = command_for(std::env::current_exe().map_err(failed)?, self.endpoints);
         command.args(words).env_remove("DDB_VERBOSE").env_remove("DDB_LEVEL");
+        command.envs(self.options.types.sqlite_types.then_some((SQLITE_TYPES_VARIABLE, "1")));
         command.envs((self.context.quiet || is_json).then_some(("DDB_QUIET", "1")));
         command.env("DDB_OUTPUT", if is_json { "json" } else { "table" }).stdout(Stdio::null()).stderr(Stdio::piped());
         Ok(command)
@@ -199,6 +220,7 @@ impl Loader<'_> {
 /// Whether a script only creates tables and inserts given values, so that it means the same as a dump.
 fn only_adds(text: &str) -> bool {
     let is_any = |token: &str, words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(token));
+    let text = &text.replace("\"sqlite_sequence\"", "sqlite_sequence");
     let tokens = unquoted_tokens(text).map(|range| &text[range]);
     let words: Vec<&str> = tokens.filter(|token| token.starts_with(|c: char| c == ';' || c.is_alphabetic())).collect();
     words.split(|word| *word == ";").all(|statement| match statement {

@@ -1,6 +1,7 @@
 //! The arguments of `ddb import`, and the reading options made from them.
 
 use super::source::Source;
+use crate::sql_settings::SqliteTypes;
 use ddb_ingest::{DateForm, Encoding, Options, decimal, delimiter, encoding, is_unquoted};
 use ddb_model::{ColumnType, OnConflict};
 use ddb_protocol::LineFormat;
@@ -37,7 +38,7 @@ equal to the file, and stop the import if they differ.
 
 A dump, and an SQLite file with --keep-schema, are checked in temporary files
 first. Then all tables appear at one revision with their keys enforced, or none
-does. This needs the right admin.
+does. This needs the right admin. With --all, --sqlite-types implies --keep-schema.
 
 Examples:
   ddb import people people.xlsx --create
@@ -80,6 +81,8 @@ pub(crate) struct Args {
     /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each
     #[arg(long, requires = "all")]
     pub(super) skip_unsupported: bool,
+    #[command(flatten)]
+    pub(super) sqlite: SqliteTypes,
     /// Do not ask
     #[arg(long)]
     pub(super) yes: bool,

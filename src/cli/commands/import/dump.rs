@@ -15,16 +15,17 @@ use crate::offline_backup::temporary_file;
 use crate::print::{Layout, View, number, plural, text};
 use crate::progress::Progress;
 use crate::signals::Unfinished;
+use crate::sql_settings::sqlite_types_hint;
 use ddb_backup::{About, Backup};
 use ddb_client::Restore;
-use ddb_model::{Code, Failure, TableRows, excerpt};
+use ddb_model::{Code, Failure, SqlParams, SqlQuery, TableRows, Value, excerpt};
 use ddb_sql::{SqlError, StagedDump};
 use ddb_store::{Store, StoreError};
 
 /// Imports all tables of `raw`, or none.
 pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) -> Result<(), CliError> {
     let existing = context.client()?.tables().await?;
-    let mut staged = stage(file, raw, args.skip_unsupported, context)?;
+    let mut staged = stage(file, raw, args, context)?;
     let names = staged.names()?;
     if names.is_empty() {
         return Err(Failure::new(Code::BadLine, format!("\"{file}\" has no tables; nothing was imported")).into());
@@ -34,7 +35,12 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
         let message = format!("table \"{}\" already exists; nothing was imported", excerpt(name, 80));
         return Err(Failure::new(Code::TableExists, message).hint("drop or rename it first").into());
     }
+    staged.is_for_edition_3 = !context.client()?.retains_tables().await?;
+    // The option may also be the remedy for an error. In JSON, that must be alone on stderr.
+    let mut hint = staged.variant_column.as_deref().map(sqlite_types_hint);
+    hint.take_if(|_| !context.format.is_json()).iter().for_each(|hint| context.note(hint));
     let view = load(&mut staged, context)?;
+    warn_of_other_version(view.user_version(), context).await?;
     staged.skipped().for_each(|what| context.warn(&format!("left out {what}")));
     drop(staged);
     let all = view.tables_and_views().map_err(broken)?;
@@ -42,9 +48,13 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
         table.view().is_none().then(|| TableRows { table: table.name.clone(), rows: *rows })
     };
     let tables: Vec<TableRows> = all.iter().filter_map(rows).collect();
-    let views = all.len() - tables.len();
+    let views = view.views().count();
+    let finish = |revision| {
+        hint.iter().for_each(|hint| context.note(hint));
+        report(&tables, views, revision, context)
+    };
     if args.dry_run {
-        return report(&tables, views, None, context);
+        return finish(None);
     }
     let path = std::env::temp_dir().join(format!("ddb-import-{}.ddb", std::process::id()));
     let _removed = Unfinished::new(&path);
@@ -54,17 +64,34 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
     drop(view);
     let restored =
         restore::send(&Restore { beside: true, ..Restore::default() }, &path.to_string_lossy(), context).await?;
-    report(&tables, views, Some(restored.revision), context)
+    finish(Some(restored.revision))
 }
 
-fn stage(file: &str, raw: Raw, skips_unsupported: bool, context: &Context) -> Result<StagedDump, CliError> {
+/// Warns if the `user_version` of the file replaces one of the cluster.
+async fn warn_of_other_version(version: i32, context: &Context) -> Result<(), CliError> {
+    if version == 0 {
+        return Ok(());
+    }
+    let query = SqlQuery { text: "PRAGMA user_version".into(), params: SqlParams::Listed(Vec::new()) };
+    let rows = context.client()?.sql(&query).await?.next().await?.unwrap_or_default();
+    if let [Value::Int(old)] = rows.concat()[..]
+        && old != 0
+        && old != i64::from(version)
+    {
+        context.warn(&format!("the file changes user_version from {old} to {version}"));
+    }
+    Ok(())
+}
+
+fn stage(file: &str, raw: Raw, args: &Args, context: &Context) -> Result<StagedDump, CliError> {
+    let (skips_unsupported, sqlite_types) = (args.skip_unsupported, args.sqlite.is_on(context));
     if raw.is_sqlite() {
         raw.check_is_plain_file()?;
-        return Ok(StagedDump::open(Path::new(file), skips_unsupported)?);
+        return Ok(StagedDump::open_with(Path::new(file), skips_unsupported, sqlite_types)?);
     }
     let source::Raw { mut bytes, size, read, .. } = raw;
     let (mut progress, mut shown) = (Progress::new(context, size), 0);
-    let staged = StagedDump::run(&mut bytes, skips_unsupported, &mut || {
+    let staged = StagedDump::run_with(&mut bytes, skips_unsupported, sqlite_types, &mut || {
         if std::mem::replace(&mut shown, read.get()) != read.get() {
             progress.show("reading the statements".into(), shown);
         }

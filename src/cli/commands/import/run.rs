@@ -9,6 +9,7 @@ use super::{add_columns, create, dump, replace};
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number, plural, text};
+use crate::sql_settings::sqlite_types_hint;
 use ddb_client::{ClientError, Import};
 use ddb_ingest::{Target, free_name, kept_name, plain_name};
 use ddb_model::{Code, ColumnSpec, Failure, OnConflict};
@@ -18,6 +19,9 @@ use ddb_sql::SqliteFile;
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
     let (table, files) = (args.table.take().unwrap_or_default(), std::mem::take(&mut args.files));
     if !args.reading.all {
+        if args.sqlite.sqlite_types {
+            return Err(usage("--sqlite-types goes with --all", "write: ddb import --all FILE --sqlite-types"));
+        }
         return import(&args, &table, &files, context).await;
     }
     if table.is_empty() || !files.is_empty() {
@@ -25,7 +29,7 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
     }
     let files = [table];
     let raw = Raw::open(&files[0])?;
-    if args.keep_schema || !raw.is_sqlite() {
+    if args.keep_schema || args.sqlite.is_on(context) || !raw.is_sqlite() {
         return dump::run(&args, &files[0], raw, context).await;
     }
     raw.check_is_plain_file()?;
@@ -41,6 +45,7 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
         })?;
         taken.push(table);
     }
+    sqlite.first_variant_column().iter().for_each(|column| context.note(&sqlite_types_hint(column)));
     if !left_out.is_empty() {
         context.warn(&format!("the file has {left_out}, which are left out; --keep-schema keeps them"));
     }
@@ -79,18 +84,19 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         replacement: None,
     };
     let mut sender = Sender::new(client.clone(), import, args, context);
-    let (mut has_key, mut old_rows) = (false, 0);
+    let (mut has_key, mut ordinary_id, mut old_rows) = (false, false, 0);
     let columns = match client.schema(table).await {
         Ok(info) => {
             replace::confirm(args, &info, files, context)?;
             sender.import.id = args.id.as_deref().map(|name| id_column(name, &info.columns));
-            has_key = args.id.is_none() && !args.replace_table && info.primary_key.iter().any(|column| column != "id");
+            has_key = args.id.is_none() && !args.replace_table && info.has_separate_key();
+            ordinary_id = info.ordinary_id;
             if has_key && sender.import.on_conflict != OnConflict::Error {
                 sender.key = info.primary_key;
             }
             let mut columns = info.columns;
             if args.add_columns {
-                let target = target(table, Some(columns.clone()), sender.import.id.as_deref());
+                let target = target(table, Some(columns.clone()), sender.import.id.as_deref(), ordinary_id);
                 columns = add_columns::run(&mut inputs, (&target, columns), &mut sender, args, context).await?;
             }
             if args.replace_table {
@@ -116,7 +122,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         Err(error) => return Err(error.into()),
     };
     let (target, replacement) =
-        (target(table, columns, sender.import.id.as_deref()), sender.import.replacement.clone());
+        (target(table, columns, sender.import.id.as_deref(), ordinary_id), sender.import.replacement.clone());
     let sent = sender.send(&mut inputs, &target).await;
     let imported = match &replacement {
         Some(name) => replace::end(sent, (table, name), &client, args.dry_run).await?,
@@ -150,9 +156,10 @@ fn id_column(name: &str, columns: &[ColumnSpec]) -> String {
 }
 
 /// The table as far as it is known: the names and types of its columns.
-fn target(table: &str, columns: Option<Vec<ColumnSpec>>, id: Option<&str>) -> Target {
+fn target(table: &str, columns: Option<Vec<ColumnSpec>>, id: Option<&str>, ordinary_id: bool) -> Target {
     let Some(columns) = columns else { return Target::open(table, id) };
-    Target::new(table, columns.into_iter().map(|ColumnSpec { name, kind, .. }| (name, kind)).collect(), id)
+    let new = if ordinary_id { Target::with_ordinary_id } else { Target::new };
+    new(table, columns.into_iter().map(|ColumnSpec { name, kind, .. }| (name, kind)).collect(), id)
 }
 
 /// Shows the result, which is a failure if too few lines were good.

@@ -11,15 +11,20 @@ use crate::complete::escape;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::value_text;
+use crate::sql_settings::Preamble;
 use ddb_client::{Client, Search};
 use ddb_model::{
-    Cell, Code, Failure, Filter, IndexSpec, Op, Part, Precondition, PutMode, SqlParams, SqlQuery, WriteOutcome,
+    Cell, Code, Failure, Filter, IndexSpec, Op, Part, Precondition, PutMode, SqlContext, SqlParams, SqlQuery,
+    WriteOutcome,
 };
 use ddb_sql::Statements;
 
 pub(super) const TABLE: &str = "ddb_migrations";
 const COLUMNS: [&str; 4] = ["id:text", "sha256:text", "applied_at:timestamp", "state:text:not-null:default=done"];
 
+/// The same for a table with `sqlite_types`, which only SQL creates.
+const SQL_COLUMNS: &str =
+    "id TEXT PRIMARY KEY, sha256 TEXT, applied_at TIMESTAMPTZ, state TEXT NOT NULL DEFAULT 'done'";
 /// The index that marks a history as ordered by version; those that release 0.3 began lack it. Unlike a column, it
 /// leaves the rows as scripts know them.
 pub(super) const ORDER_INDEX: &str = "version_order";
@@ -73,6 +78,7 @@ impl Record {
 pub(super) struct Migrator<'a> {
     pub(super) client: Client,
     pub(super) context: &'a Context,
+    pub(super) sqlite_types: bool,
 }
 
 impl Migrator<'_> {
@@ -103,7 +109,15 @@ impl Migrator<'_> {
     }
 
     pub(super) async fn create_table(&self) -> Result<(), CliError> {
+        if self.sqlite_types {
+            return self.send(format!("CREATE TABLE IF NOT EXISTS {TABLE} ({SQL_COLUMNS})")).await.map(drop);
+        }
         create_if_missing(&self.client(), TABLE, &COLUMNS, None).await
+    }
+
+    /// Whether the table was created with `--sqlite-types`.
+    pub(super) async fn remembers_sqlite_types(&self) -> Result<bool, CliError> {
+        Ok(self.client().linearizable().schema(TABLE).await?.sqlite_types)
     }
 
     /// Marks a history without records as ordered by version.
@@ -217,8 +231,11 @@ impl Migrator<'_> {
         }
     }
 
-    async fn send(&self, text: String) -> Result<u64, CliError> {
-        let (results, _) = self.client().sql_write(&query(text), false).await?;
+    async fn send(&self, mut text: String) -> Result<u64, CliError> {
+        let preamble =
+            Preamble::insert(&mut text, SqlContext { sqlite_types: self.sqlite_types, ..SqlContext::default() });
+        let (results, _) =
+            self.client().sql_write(&query(text), false).await.map_err(|error| preamble.relocate(error.into()))?;
         results.warnings.iter().for_each(|warning| self.context.warn(warning));
         Ok(results.revision)
     }

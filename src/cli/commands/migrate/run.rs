@@ -3,13 +3,16 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::apply::Migrator;
+use ddb_sql::Dump;
+
+use super::apply::{Migrator, TABLE};
 use super::files::{Migration, read_all};
 use super::plan::Plan;
 use super::remarks::{Remarks, with_names};
 use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::print::{Format, Layout, View, escape, plural, text};
+use crate::sql_settings::{SqliteTypes, sqlite_types_hint};
 
 /// The timeout of each request, and of the wait for another job, unless one is given.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -21,6 +24,9 @@ Each file is one transaction, together with its row in the table ddb_migrations,
 so jobs that run at once apply it once.
 It stops at the first failure. If an applied file has changed, nothing runs, and
 the exit code is 5. It asks no questions; --timeout applies to each request.
+
+For an application that uses a driver, add --sqlite-types to the first run.
+Later runs remember it.
 
 Rollbacks never run: *.down.sql, a file such as 1_a_undo.sql or U1__a.sql beside
 its forward file, and a section such as -- +goose Down, -- migrate:down, or
@@ -51,6 +57,8 @@ pub(crate) struct Args {
     /// Do not warn of applied files that are not in the directory
     #[arg(long)]
     ignore_missing: bool,
+    #[command(flatten)]
+    types: SqliteTypes,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
@@ -64,7 +72,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 
 async fn migrate(args: &Args, remarks: &mut Remarks, context: &Context) -> Result<(), CliError> {
     let files = read_all(&args.directory, remarks)?;
-    let migrator = Migrator { client: context.client_for(DEFAULT_TIMEOUT)?, context };
+    let mut migrator =
+        Migrator { client: context.client_for(DEFAULT_TIMEOUT)?, context, sqlite_types: args.types.is_on(context) };
     let records = migrator.records(&[]).await?;
     let (has_table, records) = (records.is_some(), records.unwrap_or_default());
     let plan = Plan { files: &files, records: &records };
@@ -81,6 +90,9 @@ async fn migrate(args: &Args, remarks: &mut Remarks, context: &Context) -> Resul
             plan.ordered(pending, &migrator, remarks).await?
         }
     };
+    if !pending.is_empty() {
+        remarks.notes.extend(choose_types(&mut migrator, has_table, &pending).await?);
+    }
     if !context.format.is_json() {
         remarks.print(context);
     }
@@ -99,6 +111,8 @@ async fn migrate(args: &Args, remarks: &mut Remarks, context: &Context) -> Resul
     }
     if !has_table {
         migrator.create_table().await?;
+        // Another job may have created it.
+        migrator.sqlite_types |= migrator.remembers_sqlite_types().await?;
     }
     if !plan.has_history() {
         migrator.set_version_order().await?;
@@ -108,6 +122,24 @@ async fn migrate(args: &Args, remarks: &mut Remarks, context: &Context) -> Resul
     }
     let sentence = format!("recorded {count} as applied, and ran none (revision {})", migrator.record(&pending).await?);
     context.done(&list(&pending, "recorded").layout(Layout::Sentence(sentence)))
+}
+
+/// Turns `sqlite_types` on if the cluster remembers it, and returns the remark about that option.
+async fn choose_types(
+    migrator: &mut Migrator<'_>,
+    has_table: bool,
+    pending: &[&Migration],
+) -> Result<Option<String>, CliError> {
+    if has_table && migrator.remembers_sqlite_types().await? {
+        migrator.sqlite_types = true;
+        return Ok(None);
+    }
+    if migrator.sqlite_types {
+        return Ok(
+            has_table.then(|| format!("{TABLE} was created without --sqlite-types, so each run needs the option"))
+        );
+    }
+    Ok(pending.iter().find_map(|file| Dump::first_variant_column(&file.text)).map(|column| sqlite_types_hint(&column)))
 }
 
 async fn apply_all(pending: Vec<&Migration>, migrator: &Migrator<'_>, context: &Context) -> Result<(), CliError> {

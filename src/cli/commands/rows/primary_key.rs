@@ -5,7 +5,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use crate::print::value_text;
 use ddb_client::{Client, ClientError, Search};
 use ddb_model::{Check, Code, Failure, Filter, Op, Operation, Part, excerpt};
-use ddb_protocol::{RowObject, Transacted};
+use ddb_protocol::{RowObject, TableInfo, Transacted};
 
 const CONCURRENT_LOOKUPS: usize = 16;
 
@@ -18,8 +18,10 @@ pub(crate) struct PrimaryKey {
 impl PrimaryKey {
     /// The key of a table if it `is_wanted`; `None` if rows are named by their ids.
     pub(crate) async fn of(client: &Client, table: &str, is_wanted: bool) -> Result<Option<PrimaryKey>, ClientError> {
-        let columns = if is_wanted { client.schema(table).await?.primary_key } else { Vec::new() };
-        Ok((!columns.is_empty() && columns != ["id"]).then(|| PrimaryKey { table: table.into(), columns }))
+        let schema = if is_wanted { Some(client.schema(table).await?) } else { None };
+        Ok(schema
+            .filter(TableInfo::has_separate_key)
+            .map(|schema| PrimaryKey { table: table.into(), columns: schema.primary_key }))
     }
 
     /// The filters for a key, whose values are separated by commas. The last value may contain more.

@@ -108,8 +108,13 @@ impl Upsert<'_> {
 
 /// The sum by the rules of the nodes.
 fn add_to_default(table: &str, column: &ColumnSpec, increment: Cell) -> Result<Value, Failure> {
-    let table =
-        Table::declare_named(0, table, &[ColumnSpec::plain(&column.name, column.kind)], 0, ddb_model::Naming::Wide)?;
+    let table = Table::declare_named(
+        0,
+        table,
+        &[ColumnSpec::plain(&column.name, column.kind)],
+        0,
+        ddb_model::Naming::Punctuated,
+    )?;
     let mut sum = column.default.clone().unwrap_or(Value::Null);
     table.fill_one(&Value::Null, 0, increment, std::slice::from_mut(&mut sum))?;
     Ok(sum)
