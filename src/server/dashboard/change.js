@@ -3,6 +3,7 @@
  */
 
 import { Failure, look, read, send, Signal, skills, write, writeKey } from './api.js';
+import { variants } from './blobs.js';
 import { both, cellWords, idWord, rowPath, tablePath } from './copy.js';
 import { members } from './exact.js';
 import { undoOf } from './history.js';
@@ -30,12 +31,13 @@ export async function rowNow(table, id, signal) {
 
 /**
  * Undoes a write by its inverse, unless foreign keys have actions on the table: only the node knows the rows that
- * these changed, and its undo runs no new ones.
+ * these changed, and its undo runs no new ones. Only the node can bring back a blob in a variant, too.
  * @param {string} table @param {number | string} revision @param {() => Promise<unknown>} inverse
  */
 async function revert(table, revision, inverse) {
   const hasActions = (await dependentTables(table)).length > 0;
-  return ((hasActions && undoOf(revision)) || inverse)();
+  const hasVariants = variants(JSON.parse((await read(tablePath(table), { headers: { prefer: 'return=minimal' } })).text)).length > 0;
+  return (((hasActions || hasVariants) && undoOf(revision)) || inverse)();
 }
 
 /** The commands of an update. @param {string} table @param {Row} row @param {Map<string, Cell>} cells */

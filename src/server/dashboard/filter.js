@@ -3,6 +3,7 @@
  */
 
 import { html, useEffect, useRef, useState } from './preact.js';
+import { filterName } from './values.js';
 
 /**
  * @typedef {import('./values.js').Column} Column
@@ -40,11 +41,11 @@ const SIGNS = { '>=': '.ge=', '<=': '.le=', '<>': '!=', '==': '=', '>': '.gt=', 
  */
 function parse(text, columns) {
   const sign = String.raw`(?:\.\w+=|!=|[<>=]=|<>|[<>=])`;
-  const known = columns.map((column) => column.name).join('|');
+  const known = columns.flatMap(({ name }) => [filterName(name), name]).map((name) => name.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('|');
   const word = String.raw`[\p{L}\p{M}\p{N}_]+`;
   const next = String.raw`(?:,?\s+(?=${word}${sign})|(?:,\s*|\s+(?:(?:and|AND)\s+)?)(?=(?:${known})\s*${sign})|$)`;
   const found = text.trim().matchAll(new RegExp(String.raw`(${known}|${word})\s*(${sign}) *(?:"([^"]*)"|'([^']*)'|(.*?))${next}`, 'gsuy'));
-  return [...found].map(([, name, operator, ...value]) => name + (SIGNS[operator] ?? operator) + value.join(''));
+  return [...found].map(([, name, operator, ...value]) => (columns.some((column) => column.name === name) ? filterName(name) : name) + (SIGNS[operator] ?? operator) + value.join(''));
 }
 
 /**

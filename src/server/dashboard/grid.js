@@ -3,13 +3,14 @@
  */
 
 import { Failure, read, useSignal, writeKey } from './api.js';
+import { refuseBlobs, typedColumns } from './blobs.js';
 import { link } from './route.js';
 import { latest, remove, rowNow, update } from './change.js';
 import { tablePath } from './copy.js';
 import { attempt, changes, complain, count, counted, Failed, useLoad } from './parts.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Conflict, isConflict } from './row.js';
-import { hasId, inField, isNumber, pageOf, parentLinks, plain, typed, Value, withEnds } from './values.js';
+import { idName, inField, isNumber, pageOf, parentLinks, plain, typed, Value, valueColumns, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -135,10 +136,10 @@ export function Grid({ table, search, sort }) {
     if (first && !body.current?.querySelector('[tabindex="0"]')) first.tabIndex = 0;
   });
   if (!page) return html`<${Failed} of=${fresh.failure} />`;
-  const id = hasId(table.columns) ? 'id' : 'row_id';
-  const idType = table.columns.find((column) => column.name === 'id')?.type;
+  const id = idName(table);
+  const idType = table.columns.find((column) => column.name === idName(table))?.type;
   const wanted = columns ? columns.split(',') : table.columns.map((column) => column.name);
-  const all = table.columns.filter((column) => column.name !== 'id' && wanted.includes(column.name));
+  const all = valueColumns(table).filter((column) => wanted.includes(column.name));
   const known = new Map(page.rows.map((row) => [row.id, row.revision]));
   const now = fresh.value?.of === of ? fresh.value.rows : page.rows;
   const fresher = now.filter((row) => Number(row.revision) > Number(known.get(row.id) ?? 0)).length;
@@ -214,6 +215,7 @@ function Line({ table, columns, row, isInt, edited, begin, replace }) {
     if (key.current.word !== word) key.current = { word, name: writeKey() };
     work(true);
     try {
+      await refuseBlobs(table, from, typedColumns(cells));
       await update(table.name, from, cells, key.current.name);
       end();
     } catch (error) {
@@ -241,7 +243,7 @@ function Line({ table, columns, row, isInt, edited, begin, replace }) {
   const name = plain(row.id);
   return html`<tr ref=${line} class=${edited ? 'edited' : ''}>
     <td tabindex="-1" class=${isInt ? 'id number' : 'id'}><a tabindex="-1" href=${link(['tables', table.name, name])}>${name}</a>
-      ${parentLinks(table, row, hasId(table.columns) ? 'id' : 'row_id').map(({ href, label }) => html` <a tabindex="-1" href=${href} title=${label} aria-label=${label}>→</a>`)}</td>
+      ${parentLinks(table, row, idName(table)).map(({ href, label }) => html` <a tabindex="-1" href=${href} title=${label} aria-label=${label}>→</a>`)}</td>
     ${columns.map((column) => {
       const raw = row.data.get(column.name) ?? 'null';
       if (edited === column.name) {

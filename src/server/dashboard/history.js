@@ -3,12 +3,13 @@
  */
 
 import { Failure, read, skills, write } from './api.js';
+import { refuseBlobs } from './blobs.js';
 import { both, idWord, rowPath } from './copy.js';
 import { items, members } from './exact.js';
 import { Difference } from './live.js';
-import { changes, Copy, counted, Failed, tell, useLoad } from './parts.js';
+import { attempt, changes, Copy, counted, Failed, tell, useLoad } from './parts.js';
 import { html, useState } from './preact.js';
-import { Local, plain } from './values.js';
+import { Local, plain, valueColumns } from './values.js';
 
 /**
  * @typedef {import('./exact.js').Raw} Raw
@@ -64,12 +65,18 @@ export function History({ table, id, row, restore }) {
       if (!cursor || versions.length >= most) return { versions, older: Boolean(cursor), complete: told.get('complete') === 'true' };
     }
   }, [path, revision, most]);
-  const names = table.columns.map((column) => column.name).filter((name) => name !== 'id');
+  const names = valueColumns(table).map((column) => column.name);
   /** The cells in which a version differs from the row as it is shown. @param {Version} version */
   const cellsOf = (version) => new Map(names.flatMap((name) => {
     const raw = version.data?.get(name);
     return raw === undefined || raw === row?.data.get(name) ? [] : [/** @type {[string, {raw: Raw}]} */ ([name, { raw }])];
   }));
+  /** @param {Version} version */
+  const putBack = (version) => attempt(async () => {
+    const cells = cellsOf(version);
+    await refuseBlobs(table, { id, data: version.data ?? new Map() }, [...cells.keys()], version.revision);
+    restore(cells);
+  });
   // A row from a dump has no versions until it changes.
   if (!past && row && failure instanceof Failure && failure.status === 404) return html`<p class="soft">The history has no version of this row.</p>`;
   if (!past) return html`<${Failed} of=${failure} />`;
@@ -80,8 +87,8 @@ export function History({ table, id, row, restore }) {
       <thead><tr><th scope="col" class="number">revision</th><th scope="col">time</th><th scope="col">what</th><th scope="col">changed</th><th><span class="hidden">put back</span></th></tr></thead>
       <tbody>${value.map((version, at) => html`<tr key=${version.revision}>
         <td class="number">${version.revision}</td><td>${version.time}<${Local} time=${version.time} /></td><td>${version.op}</td>
-        <td class="wrap"><${Difference} op=${version.op} before=${value[at + 1]?.data ?? null} after=${version.data} columns=${table.columns} table="" id="" why="" /></td>
-        <td class="act always">${version.data && (!row || cellsOf(version).size > 0) && html`<button type="button" onClick=${() => restore(cellsOf(version))}>Put back</button>`}</td>
+        <td class="wrap"><${Difference} op=${version.op} before=${value[at + 1]?.data ?? null} after=${version.data} schema=${table} table="" id="" why="" /></td>
+        <td class="act always">${version.data && (!row || cellsOf(version).size > 0) && html`<button type="button" onClick=${() => putBack(version)}>Put back</button>`}</td>
       </tr>`)}</tbody>
     </table></div>
     ${past.older ? html`<footer class="pages"><button type="button" onClick=${() => more(most + 1_000)}>Older versions</button></footer>`

@@ -123,16 +123,16 @@ function useFeed(path, filter, paused) {
   return { entries, wrong };
 }
 
-/** What a change did to a row. @param {Change & {columns?: import('./values.js').Column[]}} change */
-export function Difference({ op, before, after, columns }) {
+/** What a change did to a row. @param {Change & {schema?: import('./values.js').Table}} change */
+export function Difference({ op, before, after, schema }) {
   /** @param {string} name @param {Raw} [raw] */
-  const value = (name, raw) => html`<${Value} raw=${raw} type=${columns?.some((column) => column.name === name && column.type === 'bytes') ? 'bytes' : ''} />`;
+  const value = (name, raw) => html`<${Value} raw=${raw} type=${schema?.columns.some((column) => column.name === name && column.type === 'bytes') ? 'bytes' : ''} />`;
   if (op === 'update' && before && after) {
     const changed = [...new Set([...before.keys(), ...after.keys()])].filter((name) => before.get(name) !== after.get(name));
     return html`${changed.map((name) => html`<span class="part" key=${name}>${name}: ${value(name, before.get(name))} → ${value(name, after.get(name))}</span>`)}`;
   }
   const row = after ?? before;
-  return html`${[...(row ?? [])].filter(([name, raw]) => raw !== 'null' && name !== 'id').map(([name, raw]) => html`<span class="part" key=${name}>${name}=${value(name, raw)}</span>`)}`;
+  return html`${[...(row ?? [])].filter(([name, raw]) => raw !== 'null' && (name !== 'id' || schema?.ordinary_id)).map(([name, raw]) => html`<span class="part" key=${name}>${name}=${value(name, raw)}</span>`)}`;
 }
 
 /** @param {{query: URLSearchParams}} props */
@@ -169,7 +169,7 @@ export function Live({ query }) {
       ${!entries.length && html`<p class="soft">Nothing has changed yet.</p>`}
       ${entries.map((entry) => html`<div key=${entry.revision}>${entry.changes.map((change, at) => html`<p key=${at} class=${change.op}>
         <span class=${at ? 'same' : ''}><time title=${entry.time}>${entry.time.slice(11, 19)}</time><${Local} time=${entry.time} /> <span class="revision">${entry.revision}</span></span> <span class="op">${change.op}</span>
-        ${' '}<a href=${link(['tables', change.table, ...(change.id === 'null' ? [] : [plain(change.id)])])}>${change.table}${change.id !== 'null' && ` ${plain(change.id)}`}</a> ${change.why && html`<span class="soft">${change.why}</span> `}<${Difference} ...${change} columns=${tables.find(({ name }) => name === change.table)?.columns} />${entry.by && html` <span class="soft">by ${entry.by}</span>`}</p>`)}${entry.more > 0 && html`<p class="soft">and ${counted(entry.more, 'more row')}</p>`}</div>`)}
+        ${' '}<a href=${link(['tables', change.table, ...(change.id === 'null' ? [] : [plain(change.id)])])}>${change.table}${change.id !== 'null' && ` ${plain(change.id)}`}</a> ${change.why && html`<span class="soft">${change.why}</span> `}<${Difference} ...${change} schema=${tables.find(({ name }) => name === change.table)} />${entry.by && html` <span class="soft">by ${entry.by}</span>`}</p>`)}${entry.more > 0 && html`<p class="soft">and ${counted(entry.more, 'more row')}</p>`}</div>`)}
     </div>
     ${news > 0 && html`<footer class="pages"><button type="button" class="news" onClick=${() => stay(true)}>${count(news)} new: show</button></footer>`}
     ${cluster.value && !cluster.value.quorum && html`<p class="stale">There is no leader, so nothing changes.</p>`}`;

@@ -92,7 +92,7 @@ export function changedRows({ results }) {
 /** What statements do to a schema, in words. @type {Record<string, string>} */
 const SCHEMA = {
   create_table: 'Create the table', alter_table: 'Change the schema of', drop_table: 'Drop, with all its rows, the table', create_index: 'Create an index on', drop_index: 'Drop the index',
-  create_view: 'Create the view', drop_view: 'Drop the view',
+  create_view: 'Create the view', drop_view: 'Drop the view', set_user_version: 'Set',
 };
 
 /** Whether a statement changes a schema. @param {Action} action */
@@ -100,7 +100,7 @@ export const isSchema = ({ action }) => action in SCHEMA;
 
 /** What a statement does, in words. @param {Action} action @param {Result} result */
 export function sentence({ action, name, all_rows }, { changed = 0 }) {
-  if (action in SCHEMA) return `${SCHEMA[action]} ${name}`;
+  if (action in SCHEMA) return `${SCHEMA[action]} ${name ?? 'user_version'}`;
   const rows = all_rows && changed > 1 ? `all ${counted(changed, 'row')}` : counted(changed, 'row');
   if (action === 'insert') return `Add ${rows} to ${name}`;
   return `${action === 'delete' ? 'Delete' : 'Change'} ${rows} of ${name}`;

@@ -3,13 +3,14 @@
  */
 
 import { Failure, skills, useSignal, writeKey } from './api.js';
+import { refuseBlobs, typedColumns } from './blobs.js';
 import { go, link } from './route.js';
 import { insert, insertCommands, remove, removeCommands, rowNow, update, updateCommands } from './change.js';
 import { both, idWord, rowPath } from './copy.js';
 import { History } from './history.js';
 import { attempt, changes, complain, Copy, Dialog, Failed, Stale, useLoad } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
-import { hasId, inField, Local, parentLinks, plain, typed, Value, withEnds } from './values.js';
+import { idName, inField, Local, parentLinks, plain, typed, Value, valueColumns, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -22,7 +23,7 @@ import { hasId, inField, Local, parentLinks, plain, typed, Value, withEnds } fro
 /** What a field takes, by the type of its column. @type {Record<string, string>} */
 const LIKE = {
   any: 'text, or a number', int: '42', float: '0.5', bool: 'true or false', date: '2001-02-03', timestamp: '2001-02-03T04:05:06Z', json: '{"a":1}',
-  decimal: '12.5', bytes: 'base64',
+  decimal: '12.5', bytes: 'base64', variant: 'text, or a number',
 };
 
 /**
@@ -88,13 +89,12 @@ export function isConflict(error) {
  * @param {{table: Table, close: () => void, done: () => void}} props
  */
 export function NewRow({ table, close, done }) {
-  const own = hasId(table.columns);
-  const kind = table.columns.find((column) => column.name === 'id')?.type ?? 'text';
+  const kind = table.columns.find((column) => column.name === idName(table))?.type ?? 'text';
   const [id, setId] = useState('');
   const [words, set] = useState(/** @type {Map<string, Word>} */ (new Map()));
   const [failure, fail] = useState(/** @type {unknown} */ (null));
   const [key, renew] = useState(writeKey);
-  const columns = table.columns.filter((column) => column.name !== 'id');
+  const columns = valueColumns(table);
   const cells = () => new Map(columns.flatMap((column) => {
     const word = words.get(column.name);
     return word === undefined ? [] : [/** @type {[string, Cell]} */ ([column.name, typed(column, word)])];
@@ -121,8 +121,8 @@ export function NewRow({ table, close, done }) {
   return html`<${Dialog} title=${`New row in ${table.name}`} close=${close}>
     <form onSubmit=${submit}>
       <div class="fields">
-        <div class="field"><label for="field-id">${own ? 'id' : 'row_id'} <small>${kind}</small></label>
-          <input id="field-id" placeholder=${kind === 'int' ? 'the next number' : 'a new UUID'} value=${id} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => setId(e.target.value)} /></div>
+        <div class="field"><label for="row-id">${idName(table)} <small>${kind}</small></label>
+          <input id="row-id" placeholder=${kind === 'int' ? 'the next number' : 'a new UUID'} value=${id} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => setId(e.target.value)} /></div>
         ${columns.map((column) => html`<${Field} key=${column.name} column=${column} word=${words.get(column.name)}
           set=${(/** @type {Word} */ word) => set(new Map(words).set(column.name, word === '' && (column.auto || column.default_sql) ? undefined : word))} />`)}
       </div>
@@ -160,7 +160,7 @@ export function RowPage({ table, id }) {
     if (row === null) return html`<p class="soft">There is no row ${id} in <a href=${link(['tables', table.name])}>${table.name}</a>.</p>${past && html`<${History} table=${table} id=${raw} row=${null} restore=${revive} />`}`;
     return html`<${Failed} of=${loaded.failure} />`;
   }
-  const columns = table.columns.filter((column) => column.name !== 'id');
+  const columns = valueColumns(table);
   /** @param {Column} column */
   const before = (column) => {
     const value = seen.data.get(column.name) ?? 'null';
@@ -174,6 +174,7 @@ export function RowPage({ table, id }) {
     const word = JSON.stringify([from.revision, ...mine]);
     if (key.current.word !== word) key.current = { word, name: writeKey() };
     try {
+      await refuseBlobs(table, from, typedColumns(mine));
       see(await update(table.name, from, mine, key.current.name));
       settle(mine);
       loaded.again();
@@ -218,7 +219,7 @@ export function RowPage({ table, id }) {
   const parents = (column) => parentLinks(table, seen, column).map(({ href, label }) => html`<small class="parent"> → <a href=${href}>${label}</a></small>`);
   const newer = row !== undefined && row?.revision !== seen.revision && dirty;
   return html`<section class="row"><${Stale} />
-    <p class="soft">revision ${seen.revision}${parents(hasId(table.columns) ? 'id' : 'row_id')}${newer && html` · <b>changed meanwhile</b>; both versions are shown before anything is written`}</p>
+    <p class="soft">revision ${seen.revision}${parents(idName(table))}${newer && html` · <b>changed meanwhile</b>; both versions are shown before anything is written`}</p>
     <form class="fields" onSubmit=${(/** @type {Event} */ event) => { event.preventDefault(); void attempt(() => save(seen, cells())); }}>
       ${columns.map((column) => html`<${Field} key=${column.name} column=${column} was=${before(column)}
         word=${words.has(column.name) ? words.get(column.name) : before(column)} set=${(/** @type {Word} */ word) => edit(column, word ?? null)}>${parents(column.name)}</${Field}>`)}

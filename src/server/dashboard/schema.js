@@ -8,7 +8,7 @@ import { both, identifier, isPlainName, tablePath } from './copy.js';
 import { undoOf } from './history.js';
 import { attempt, changes, Confirm, Copy, count, counted, Dialog, Failed, Stale, tell } from './parts.js';
 import { html, useState } from './preact.js';
-import { hasId, pageOf } from './values.js';
+import { idName, pageOf } from './values.js';
 
 /**
  * @typedef {import('./values.js').Table} Table
@@ -17,7 +17,7 @@ import { hasId, pageOf } from './values.js';
  * @typedef {{name: string, type: string, more: string}} Draft A column as it is being declared.
  */
 
-const TYPES = ['any', 'text', 'int', 'float', 'decimal', 'decimal(p,s)', 'bool', 'date', 'timestamp', 'json', 'bytes'];
+const TYPES = ['any', 'text', 'int', 'float', 'decimal', 'decimal(p,s)', 'bool', 'date', 'timestamp', 'json', 'bytes', 'variant'];
 
 /** @typedef {{label?: string, type: string, set: (type: string) => void}} TypeProps */
 
@@ -217,7 +217,7 @@ function Constraints({ table }) {
   return html`<h2>Constraints</h2>
     <div class="scroll" tabindex="0" role="region" aria-label="Table constraints"><table class="data">
       <thead><tr><th scope="col">name</th><th scope="col">definition</th></tr></thead>
-      <tbody>${row('', `primary key (${table.primary_key?.join(', ') ?? (hasId(table.columns) ? 'id' : 'row_id')})`)}
+      <tbody>${row('', `primary key (${table.primary_key?.join(', ') ?? idName(table)})`)}
         ${table.foreign_keys?.map((key) => row(key.name, html`foreign key (${key.columns.join(', ')}) references <a class="parent" href=${link(['tables', key.table], [['schema', '1']])}>${key.table}</a>${key.references.length > 0 && ` (${key.references.join(', ')})`}, ${options(key)}`))}
         ${table.checks?.map(({ name, sql }) => row(name, `check (${sql})`))}</tbody>
     </table></div>`;

@@ -3,6 +3,7 @@
  */
 
 import { cluster, read, write } from './api.js';
+import { variants } from './blobs.js';
 import { describeWrite } from './change.js';
 import { download } from './download.js';
 import { both, curl, ddb, quote, tablePath } from './copy.js';
@@ -15,7 +16,7 @@ import { html, useEffect, useState } from './preact.js';
 import { go, link, Title } from './route.js';
 import { NewRow, RowPage } from './row.js';
 import { DropTable, Schema } from './schema.js';
-import { hasId, tableOf } from './values.js';
+import { idName, tableOf, valueColumns } from './values.js';
 
 /**
  * @typedef {import('./values.js').Table} Table
@@ -63,7 +64,7 @@ function Rows({ table, query }) {
     event.preventDefault();
   });
   useDrop(false, () => show('import'));
-  const about = [counted(table.rows, 'row'), table.bytes !== undefined && size(table.bytes), table.shards && `shard ${table.shards}`].filter(Boolean).join(' · ');
+  const about = [counted(table.rows, 'row'), table.bytes !== undefined && size(table.bytes), table.shards && `shard ${table.shards}`, table.sqlite_types && 'SQLite types'].filter(Boolean).join(' · ');
   return html`
     <${Crumbs} />
     <header class="head">
@@ -71,7 +72,7 @@ function Rows({ table, query }) {
       <span class="tools">
         <a class="button" href=${schema ? link(path) : link(path, [['schema', '1']])}>${schema ? 'Rows' : 'Schema'}</a>
         <button type="button" onClick=${() => show('import')}>Import</button>
-        <${Export} table=${table.name} filters=${search.filters} />
+        <${Export} table=${table.name} hasVariants=${variants(table).length > 0} filters=${search.filters} />
         <${Menu} label="More">
           <button type="button" class="plain" onClick=${() => show('delete')}>Delete ${search.filters.length ? 'the rows that pass' : 'all rows'} …</button>
           <button type="button" class="plain bad" onClick=${() => show('drop')}>Drop this table …</button>
@@ -81,7 +82,7 @@ function Rows({ table, query }) {
     </header>
     ${schema ? html`<${Schema} table=${table} />` : html`
       <div class="bar">
-        <${Filters} columns=${hasId(table.columns) ? table.columns : [{ name: 'row_id', type: 'text' }, ...table.columns]} filters=${search.filters} set=${(/** @type {string[]} */ filters) => set({ filters })} />
+        <${Filters} columns=${idName(table) === 'id' ? table.columns : [{ name: 'row_id', type: 'text' }, ...table.columns]} filters=${search.filters} set=${(/** @type {string[]} */ filters) => set({ filters })} />
         <${Columns} table=${table} chosen=${search.columns} set=${(/** @type {string} */ columns) => set({ columns })} />
         <${Copy} ...${searchCommands(table.name, search)} />
       </div>
@@ -117,13 +118,14 @@ export function useDrop(inside, take) {
   });
 }
 
-/** @param {{table: string, filters: string[]}} props */
-function Export({ table, filters }) {
+/** @param {{table: string, hasVariants: boolean, filters: string[]}} props */
+function Export({ table, hasVariants, filters }) {
   const path = `${tablePath(table)}/export`;
   const query = (format = '') => /** @type {[string, string][]} */ ([['format', format], ...(cluster.value?.quorum === false ? [['level', 'stale']] : []), ...filters.map((filter) => ['filter', filter])]);
   const item = (label = '', format = '', ending = format) => html`<button type="button" class="plain" onClick=${() => attempt(() => download(path, query(format), `${table}.${ending}`))}>${label}</button>`;
   return html`<${Menu} label="Export">
     ${item('CSV', 'csv')}${item('CSV for Excel', 'excel', 'csv')}${item('JSON Lines, every value exact', 'jsonl')}
+    ${hasVariants && html`<small>Blobs in variant columns become text.</small>`}
     <hr />
     <${Copy} ddb=${`${ddb('export', table, ...filters, '-o', 'csv')} > ${quote(`${table}.csv`)}`} curl=${`${curl('GET', path, { query: query('csv') })} > ${quote(`${table}.csv`)}`} />
   </${Menu}>`;
@@ -131,7 +133,7 @@ function Export({ table, filters }) {
 
 /** Which columns are shown. @param {{table: Table, chosen: string, set: (columns: string) => void}} props */
 function Columns({ table, chosen, set }) {
-  const names = table.columns.map((column) => column.name).filter((name) => name !== 'id');
+  const names = valueColumns(table).map((column) => column.name);
   const shown = chosen ? chosen.split(',') : names;
   /** @param {string} name */
   const turn = (name) => {

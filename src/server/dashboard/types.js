@@ -64,6 +64,7 @@
  * @property {string} on_update
  * @property {boolean} enforced
  * @property {boolean} [deferred]
+ * @property {boolean} [ordinary_id] the parent's column id is not its row id
  *
  * @typedef {object} Index
  * @property {string} name
@@ -79,6 +80,8 @@
  * @property {Column[]} columns
  * @property {Index[]} [indexes]
  * @property {string[]} [primary_key]
+ * @property {boolean} [sqlite_types]
+ * @property {boolean} [ordinary_id] its column id is not the row id
  * @property {{name: string, sql: string}[]} [checks]
  * @property {ForeignKey[]} [foreign_keys]
  * @property {string} [ttl] the column with the time at which a row expires

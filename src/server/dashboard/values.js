@@ -32,13 +32,13 @@ export function tableOf(text) {
 /** Links to the parent rows that a column of a row refers to. @param {Table} table @param {Row} row @param {string} column */
 export function parentLinks(table, row, column) {
   const isId = (/** @type {string} */ name) => name === 'id' || name === 'row_id';
-  return (table.foreign_keys ?? []).flatMap(({ columns, table: parent, references }) => {
-    const raws = columns.map((name) => (isId(name) ? row.id : row.data.get(name) ?? 'null'));
+  return (table.foreign_keys ?? []).flatMap(({ columns, table: parent, references, ordinary_id }) => {
+    const raws = columns.map((name) => (name === idName(table) ? row.id : row.data.get(name) ?? 'null'));
     if (!columns.includes(column) || raws.includes('null') || references.length !== raws.length) return [];
     const values = raws.map((raw) => plain(raw));
     // Only a filter converts 1.00 or 007 to the parent's type.
-    const byId = values.length === 1 && isId(references[0]) && (/^-?[1-9]\d*$/.test(values[0]) || Number.isNaN(Number(values[0])));
-    const href = byId ? link(['tables', parent, values[0]]) : link(['tables', parent], references.map((name, at) => ['filter', `${name}=${values[at]}`]));
+    const byId = values.length === 1 && isId(references[0]) && !ordinary_id && (/^-?[1-9]\d*$/.test(values[0]) || Number.isNaN(Number(values[0])));
+    const href = byId ? link(['tables', parent, values[0]]) : link(['tables', parent], references.map((name, at) => ['filter', `${filterName(name)}=${values[at]}`]));
     return [{ href, label: `${parent} ${values.join(', ')}` }];
   });
 }
@@ -60,9 +60,19 @@ export function plain(raw, type) {
   return raw[0] === '"' && type !== 'json' ? JSON.parse(raw) : raw;
 }
 
-/** Whether two lists of columns name a column `id`: else row ids have a column of their own. @param {Column[]} columns */
-export function hasId(columns) {
-  return columns.some((column) => column.name === 'id');
+/** The name of a table's row id. @param {Table} table */
+export function idName(table) {
+  return !table.ordinary_id && table.columns.some((column) => column.name === 'id') ? 'id' : 'row_id';
+}
+
+/** The columns other than the row id. @param {Table} table */
+export function valueColumns(table) {
+  return table.columns.filter((column) => column.name !== 'id' || table.ordinary_id);
+}
+
+/** A column's name as a filter has it. @param {string} name */
+export function filterName(name) {
+  return /[=.!<>~^*]/.test(name) ? `"${name.replaceAll('"', '""')}"` : name;
 }
 
 /** Names of which each stands once, as `ddb sql -o json` makes them: id, id_2. @param {string[]} names */

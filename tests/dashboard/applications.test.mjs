@@ -1,0 +1,57 @@
+// Tables with SQLite's types: an ordinary id, punctuation in names, and blobs in variants.
+
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { launch, open } from './browser.mjs';
+import { Cluster, until } from './cluster.mjs';
+
+let cluster;
+let browser;
+
+const write = (query) => cluster.send('POST', '/v1/sql', { query, write: true });
+const stored = async () => (await cluster.get(`/v1/sql?query=${encodeURIComponent('SELECT quote(v) FROM files WHERE id = 7')}`)).rows[0]?.[0];
+
+before(async () => {
+  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY), launch()]);
+  await write(`PRAGMA sqlite_types = ON;
+    CREATE TABLE files (id INT UNIQUE, "size.kb (" NUMERIC, v JSON);
+    CREATE TABLE notes (id INTEGER PRIMARY KEY, file INT REFERENCES files (id));
+    INSERT INTO files (row_id, id, "size.kb (", v) VALUES ('a', 7, 1, X'00FF'), ('7', 8, 2, 'other');
+    INSERT INTO notes VALUES (1, 7)`);
+});
+
+after(async () => {
+  await browser?.close();
+  await cluster?.stop();
+});
+
+test('a link to an ordinary id finds its row, and filters take any name', async () => {
+  const page = await open(browser, `${cluster.address(1)}/#/tables/notes`);
+  await page.getByTitle('files 7').click();
+  await page.getByRole('gridcell', { name: 'AP8=' }).waitFor();
+  await page.getByRole('button', { name: 'Remove the filter id=7' }).click();
+  await page.getByText('1–2 of 2 rows').waitFor();
+  await page.getByRole('combobox', { name: 'Filter' }).fill('size.kb ( > 1');
+  await page.keyboard.press('Enter');
+  await page.getByText('1–1 of 1 row').waitFor();
+  await page.getByRole('gridcell', { name: '8', exact: true }).waitFor();
+  assert.deepEqual(page.faults, []);
+  await page.context().close();
+});
+
+test('a blob in a variant never becomes text', async () => {
+  const page = await open(browser, `${cluster.address(1)}/#/tables/files/a`);
+  await page.locator('#field-v').fill('AAAA');
+  await page.getByRole('button', { name: 'Save' }).click();
+  await page.getByText('change it with SQL').waitFor();
+  await page.getByRole('button', { name: 'v is null' }).click();
+  await page.getByRole('button', { name: 'Save' }).click();
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await until('the blob is back', async () => await stored() === "X'00FF'");
+  await write('UPDATE files SET v = 1');
+  await page.reload();
+  await page.getByRole('row', { name: /insert/ }).getByRole('button', { name: 'Put back' }).click();
+  await page.getByText('use ddb undo').waitFor();
+  assert.equal(await stored(), '1');
+  await page.context().close();
+});
