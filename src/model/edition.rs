@@ -5,7 +5,9 @@
 //! applied. A cluster uses one edition, which `Write::RaiseEdition` raises; docs/developing.md describes how to add a
 //! rule.
 
-use super::{Alteration, Cell, Change, ColumnSpec, Definition, OnConflict, Operation, RestoreStep, ShardStep, Write};
+use super::{
+    Alteration, Cell, Change, ColumnSpec, Definition, Guard, OnConflict, Operation, RestoreStep, ShardStep, Write,
+};
 
 /// The edition of release 0.1.
 pub const FIRST_EDITION: u32 = 1;
@@ -79,7 +81,9 @@ impl Write {
             Write::Script(script) | Write::TakeNext { script, .. } => {
                 newest(script.writes().map(Write::needs)).max(SECOND_EDITION)
             }
-            Write::CheckedScript { script, .. } => newest(script.writes().map(Write::needs)).max(THIRD_EDITION),
+            Write::CheckedScript { script, guards, .. } => {
+                newest(script.writes().map(Write::needs).chain(guards.iter().map(Guard::needs))).max(THIRD_EDITION)
+            }
             Write::Continue { write, .. } => write.needs().max(SECOND_EDITION),
             Write::Restore(step) => step.needs(),
             Write::Access(step) => step.needs(),
@@ -91,6 +95,11 @@ impl Write {
             })),
             Write::ChangeRows { change, .. } => of_change(change),
             Write::TakeRows { change, .. } => of_change(change).max(SECOND_EDITION),
+            Write::PutRows { rows, .. } | Write::AppendRows { rows, .. }
+                if rows.iter().flat_map(|row| &row.cells).any(|(_, cell)| cell.is_default()) =>
+            {
+                FOURTH_EDITION
+            }
             Write::PutRows { on_conflict, .. } => match on_conflict {
                 OnConflict::Error | OnConflict::Skip | OnConflict::Replace | OnConflict::Same => FIRST_EDITION,
                 OnConflict::Update => THIRD_EDITION,
@@ -112,6 +121,15 @@ impl Write {
             Write::Undrop(_) | Write::PurgeTable { .. } | Write::PurgeRetained { .. } => FOURTH_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
+        }
+    }
+}
+
+impl Guard {
+    fn needs(&self) -> u32 {
+        match self {
+            Guard::Schemas(_) | Guard::UnusedId { .. } | Guard::Row { .. } => THIRD_EDITION,
+            Guard::UserVersion(_) => FOURTH_EDITION,
         }
     }
 }
@@ -162,6 +180,7 @@ fn of_cells(cells: &[(String, Cell)]) -> u32 {
     newest(cells.iter().map(|(_, cell)| match cell {
         Cell::Exact(_) | Cell::Text(_) => FIRST_EDITION,
         Cell::Increment(_) => THIRD_EDITION,
+        Cell::Default(_) => FOURTH_EDITION,
     }))
 }
 

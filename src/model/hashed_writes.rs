@@ -69,9 +69,10 @@ impl Write {
             }
             Write::CreateIndex { index, .. } => index.unique.then_some("unique columns and indexes"),
             Write::DropIndex { .. } | Write::DropTable { .. } | Write::Step(ScriptStep::SetKeyMode(_)) => None,
-            Write::Define(Definition::RenameTable { .. } | Definition::SetSource { .. }) | Write::PurgeTable { .. } => {
-                None
-            }
+            Write::Define(
+                Definition::RenameTable { .. } | Definition::RenameTableOnly { .. } | Definition::SetSource { .. },
+            )
+            | Write::PurgeTable { .. } => None,
             _ => Some("such changes"),
         };
         what.map_or(Ok(()), |what| Err(not_for_hashed(table, what)))

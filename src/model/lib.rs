@@ -15,6 +15,7 @@ mod base64;
 mod check_rights;
 mod cluster;
 mod compare;
+mod computed_default;
 mod condition;
 mod decimal;
 mod definition;
@@ -78,6 +79,7 @@ pub use cluster::{
     LockHolder, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
 };
 pub use compare::compare_numbers;
+pub use computed_default::ComputedDefault;
 pub use condition::Condition;
 pub use decimal::{Decimal, Precision};
 pub use definition::Definition;

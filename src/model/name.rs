@@ -27,6 +27,8 @@ pub enum Naming {
     Wide,
     /// Since edition 4, within a table with `sqlite_types`: anything but control characters.
     Punctuated,
+    /// Since edition 4, for ddb's own view `USER_VERSION`: also reserved names.
+    Internal,
 }
 
 impl Naming {
@@ -47,12 +49,12 @@ impl Naming {
                 || name.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("_ddb_"))
         };
         match self {
+            Naming::Internal => Ok(()),
             Naming::Punctuated
                 if (1..=255).contains(&name.len()) && !name.contains(char::is_control) && !is_reserved() =>
             {
                 Ok(())
             }
-            Naming::Wide if (what, name) == ("table", crate::USER_VERSION) => Ok(()),
             Naming::Wide if is_wide() && !is_reserved() => Ok(()),
             Naming::Wide if name.len() > 63 && !name.is_ascii() => {
                 Err(Reason::NameTooLong { what: what.into(), name: excerpt(name, 80) }.into())
@@ -71,7 +73,7 @@ pub fn check_name(what: &str, name: &str) -> Result<(), Refusal> {
     let is_letter = |c: char| c.is_ascii() || unicode_ident::is_xid_continue(c) && c != '\u{200c}' && c != '\u{200d}';
     let has_letters = name.is_ascii()
         || name.chars().all(is_letter) && name.starts_with(|first: char| first.is_ascii() || first.is_alphabetic());
-    if has_letters && name != crate::USER_VERSION { Naming::Wide } else { Naming::Ascii }.check(what, name)
+    if has_letters { Naming::Wide } else { Naming::Ascii }.check(what, name)
 }
 
 /// Checks a name that is made outside of SQL, which starts with a letter and has no spaces or `-`. Returns it as NFC.

@@ -176,7 +176,7 @@ with_constraint_reasons! {
         BadRequest "an index has 1 to {most} columns, not {columns}" nothing created;
     /// The table has the maximum number of indexes.
     TooManyIndexes { table: String, most: u64 }
-        BadRequest "table \"{table}\" has {most} indexes, which is the limit; those added for foreign keys count too"
+        BadRequest "table \"{table}\" has {most} indexes, which is the limit; before edition 4, those of foreign keys count too"
         was "table \"{table}\" has {most} indexes, as many as it may have" nothing created;
     /// The row id needs no index, because rows are stored in its order.
     IndexOfId {}

@@ -6,10 +6,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::json;
 use super::json::vanishes;
 use super::time::{instant, is_date, relative_time};
 use super::{Code, ColumnType, Decimal, Failure, decode_base64, encode_base64, excerpt};
+use super::{ComputedDefault, json};
 
 /// A value of a column: any JSON value, with full 64-bit integers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -80,6 +80,9 @@ pub enum Cell {
     Text(String),
     /// A number to add to the current value; only in updates. From edition 3 on.
     Increment(Value),
+    /// A default that a node has computed. Only a new or replaced row takes it. From edition 4 on.
+    #[doc(hidden)]
+    Default(Box<ComputedDefault>),
 }
 
 impl Cell {
@@ -114,6 +117,7 @@ impl Cell {
         match self {
             Cell::Exact(value) | Cell::Increment(value) => fit_exact(value, kind),
             Cell::Text(text) => fit_text(text, kind),
+            Cell::Default(default) => fit_exact(default.value, kind),
         }
     }
 }

@@ -243,6 +243,7 @@ pub(super) fn write_cells(out: &mut Vec<u8>, cells: &[(String, Cell)]) {
             match cell {
                 Cell::Exact(value) | Cell::Increment(value) => write_value(out, value),
                 Cell::Text(word) => write_text(out, word),
+                Cell::Default(default) => write_value(out, &default.value),
             }
         }
     };

@@ -34,7 +34,7 @@ use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
 use super::write_gate::{HoldScope, LockOwner, LockRequest, LockState};
 use ddb_disk::{Disk as _, RealDisk};
 use ddb_model::{
-    Applied, Cell, Change, Choice, Code, ColumnSpec, ColumnType, Configured, Detail, Effect, Failure, Filter,
+    Actor, Applied, Cell, Change, Choice, Code, ColumnSpec, ColumnType, Configured, Detail, Effect, Failure, Filter,
     IdempotencyKey, Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Part, Precondition, Proposal, ReadRow,
     Reason, Role, RowKey, Script, ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
 };
@@ -136,6 +136,7 @@ async fn writes_the_log_of_this_release() {
         ("history", history_writes()),
         ("counters and checks", checked_writes()),
         ("keys and expressions", constraint_writes()),
+        ("SQLite's types", writes::sqlite_writes()),
         ("shards", writes::shard_writes()),
     ];
     let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();
@@ -348,6 +349,16 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
             let (_, read) = FrameReader::new(&bytes[..]).next::<Response>().await.unwrap().unwrap();
             assert_eq!(format!("{read:?}"), format!("{response:?}"));
         }
+    }
+}
+
+#[test]
+fn a_borrowed_write_has_the_bytes_of_its_item() {
+    let (write, key) = (Write::DropTable { name: "t".into() }, IdempotencyKey { key: "k".into(), digest: 7 });
+    let proposal = Proposal { write: write.clone(), key: Some(key.clone()), at_ms: 300 };
+    for (actor, edition) in [(Actor::Trusted, 1), (Actor::Anonymous, 2), (Actor::Trusted, 2)] {
+        let borrowed = Item::encode_write(&actor, (&write, Some(&key), 300), edition);
+        assert_eq!(borrowed, Item::write(&actor, proposal.clone(), edition).encode());
     }
 }
 

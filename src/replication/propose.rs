@@ -14,9 +14,7 @@ use super::hold_writes::is_holder;
 use super::peer::wire::Refusal;
 use super::types::Item;
 use ddb_disk::fail_point;
-use ddb_model::{
-    Actor, Answer, Code, FIRST_EDITION, Failure, IdempotencyKey, Proposal, ShardStep, Write, WriteOutcome,
-};
+use ddb_model::{Actor, Answer, Code, FIRST_EDITION, Failure, IdempotencyKey, ShardStep, Write, WriteOutcome};
 use ddb_mutants::{Mutant, on};
 
 /// How long a proposed write still waits after the quorum seems lost, because a change of leader looks the same at
@@ -28,19 +26,31 @@ impl Group {
     ///
     /// # Errors
     /// The store refused the write, it was not proposed, or its outcome is unknown.
-    #[crate::boxed]
     pub async fn propose(&self, actor: &Actor, write: Write, key: Option<IdempotencyKey>, deadline: Instant) -> Answer {
+        self.propose_borrowed(actor, &write, key.as_ref(), deadline).await
+    }
+
+    /// As `propose`, for a caller that may need the write again.
+    #[doc(hidden)]
+    #[crate::boxed]
+    pub async fn propose_borrowed(
+        &self,
+        actor: &Actor,
+        write: &Write,
+        key: Option<&IdempotencyKey>,
+        deadline: Instant,
+    ) -> Answer {
         let needs = write.needs();
         if needs > FIRST_EDITION && needs > self.core.store.view().edition() && !on(Mutant::LetThrough) {
             self.await_edition(needs, deadline).await?;
         }
         // The second round of a snapshot is what its hold waits for.
         let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
-        let _permit = if passes { None } else { Some(self.core.write_gate.admit(&write, deadline).await?) };
-        let repeatable = key.as_ref().is_some_and(|key| !key.is_for_fence());
-        let proposal = Proposal { write, key, at_ms: self.core.world.clock.now_ms() };
+        let _permit = if passes { None } else { Some(self.core.write_gate.admit(write, deadline).await?) };
+        let repeatable = key.is_some_and(|key| !key.is_for_fence());
+        let proposal = (write, key, self.core.world.clock.now_ms());
         let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.store.view().edition() };
-        self.propose_item(Item::write(actor, proposal, edition), repeatable, deadline).await
+        self.propose_encoded(Item::encode_write(actor, proposal, edition), repeatable, deadline).await
     }
 
     /// Lets a batch that is ready leave first, so that it is replicated while the caller prepares its write.
@@ -52,10 +62,14 @@ impl Group {
     /// Proposes an item until there is an answer or the deadline has passed. Tries again only if the item is certainly
     /// in no log, or may be repeated.
     pub(super) async fn propose_item(&self, item: Item, repeatable: bool, deadline: Instant) -> Answer {
+        self.propose_encoded(item.encode(), repeatable, deadline).await
+    }
+
+    async fn propose_encoded(&self, item: postcard::Result<Bytes>, repeatable: bool, deadline: Instant) -> Answer {
         self.core.check_accepts_writes()?;
         self.core.check_split(true)?;
         fail_point("propose").map_err(|e| Failure::internal(format!("{e}; nothing was written")))?;
-        let bytes = match item.encode() {
+        let bytes = match item {
             Ok(bytes) => bytes,
             Err(e) => return Err(Failure::new(Code::Internal, format!("cannot encode the write: {e}"))),
         };

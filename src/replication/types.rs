@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut, Bytes};
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
-use ddb_model::{Actor, Answer, FIRST_EDITION, NEWEST_EDITION, Proposal, SECOND_EDITION, Write};
+use ddb_model::{Actor, Answer, FIRST_EDITION, IdempotencyKey, NEWEST_EDITION, Proposal, SECOND_EDITION, Write};
 
 openraft::declare_raft_types!(
     /// The types of a group's Raft.
@@ -65,6 +65,22 @@ impl Item {
         }
     }
 
+    /// As `encode`, for a write of `actor` in a cluster that uses `edition`. It borrows the fields of the `Proposal`.
+    pub(crate) fn encode_write(
+        actor: &Actor,
+        proposal: (&Write, Option<&IdempotencyKey>, u64),
+        edition: u32,
+    ) -> Result<Bytes, postcard::Error> {
+        // A variant is encoded as its position, followed by its fields.
+        const WRITE: u32 = 0;
+        const WRITE_BY: u32 = 2;
+        if *actor == Actor::Anonymous || edition < SECOND_EDITION {
+            with_length(&(WRITE, proposal))
+        } else {
+            with_length(&(WRITE_BY, actor, proposal))
+        }
+    }
+
     /// The write, if it is one.
     pub(crate) fn proposal(&self) -> Option<&Proposal> {
         match self {
@@ -75,13 +91,17 @@ impl Item {
 
     /// The item's encoding in a batch.
     pub(crate) fn encode(&self) -> Result<Bytes, postcard::Error> {
-        let mut out = Vec::with_capacity(256);
-        out.put_u32_le(0);
-        let mut out = postcard::to_extend(self, out)?;
-        let length = (out.len() - 4) as u32;
-        out[..4].copy_from_slice(&length.to_le_bytes());
-        Ok(out.into())
+        with_length(self)
     }
+}
+
+fn with_length(item: &impl Serialize) -> Result<Bytes, postcard::Error> {
+    let mut out = Vec::with_capacity(256);
+    out.put_u32_le(0);
+    let mut out = postcard::to_extend(item, out)?;
+    let length = (out.len() - 4) as u32;
+    out[..4].copy_from_slice(&length.to_le_bytes());
+    Ok(out.into())
 }
 
 /// The approximate size of an entry.

@@ -20,11 +20,14 @@ mod auth;
 mod backup;
 mod blocking;
 mod bulk;
+#[cfg(test)]
+mod call_formats;
 mod change_feed;
 mod cluster;
 mod cluster_catalog;
 mod cluster_id;
 mod commit;
+mod computed_defaults;
 mod contention;
 mod driver;
 mod drop_table;

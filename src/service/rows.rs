@@ -231,7 +231,7 @@ impl Session {
         let Applied { revision, effect } = if options.dry_run {
             self.normalize_conditions(&mut write, options.deadline).await?;
             let view = self.read_latest(options.deadline).await?;
-            Applied { revision: view.revision(), ..self.service.dry_run(view, write).await? }
+            Applied { revision: view.revision(), ..self.dry_run(view, write, options.deadline).await? }
         } else {
             self.write(write, options).await?
         };

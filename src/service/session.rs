@@ -42,6 +42,13 @@ pub struct Session {
     pub(super) route: Route,
 }
 
+/// Where a write comes from, and in whose name.
+#[derive(Clone, Copy)]
+pub(crate) enum Sender<'a> {
+    Client(&'a Requester),
+    OtherShard(&'a Requester),
+}
+
 /// How an operation has ended.
 pub struct Outcome<'a> {
     /// What was asked, in the front end's words: `DELETE`.
@@ -238,7 +245,10 @@ impl Session {
             return Box::pin(self.propose_elsewhere(shard, write, key, deadline)).await;
         }
         let has_effect = !write.changes_nothing();
-        let answer = self.trace.measure(Wait::Write, self.service.propose(&self.requester, write, key, deadline)).await;
+        let answer = self
+            .trace
+            .measure(Wait::Write, self.propose_here(Sender::Client(&self.requester), write, key, deadline))
+            .await;
         if has_effect && answer.is_ok() {
             self.trace.record_write();
         }

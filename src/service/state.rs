@@ -176,19 +176,19 @@ impl Service {
     pub(super) async fn propose(
         &self,
         requester: &Requester,
-        write: Write,
-        key: Option<IdempotencyKey>,
+        write: &Write,
+        key: Option<&IdempotencyKey>,
         deadline: Instant,
     ) -> Answer {
         if self.group.auth_mode() != AuthMode::Off {
             // Boxed, because it would make the future of every write larger.
-            Box::pin(self.auth.check_write(requester, &write)).await?;
+            Box::pin(self.auth.check_write(requester, write)).await?;
         }
         let is_one_row = matches!(write, Write::Put { .. } | Write::Delete { .. } | Write::InsertNew { .. });
         if !is_one_row && self.is_sharded() {
             return Box::pin(self.shards.write(&requester.actor, write, key, deadline)).await;
         }
-        match self.group.propose(&requester.actor, write, key, deadline).await {
+        match self.group.propose_borrowed(&requester.actor, write, key, deadline).await {
             Err(failure) if failure.code == Code::TypeMismatch && self.group.local().edition() < SECOND_EDITION => {
                 Err(Box::pin(self.explain_relative_time(failure)).await)
             }

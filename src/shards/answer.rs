@@ -3,14 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::batched_calls::{is_batch_of, serve_batch};
 use super::call::{
-    Adopt, AskNodes, Borrow, Call, Confirm, CountRestored, Define, Describe, Described, DryRun, Fetch, FinishUpgrade,
-    FollowMain, GetProgress, GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Propose, Pull,
-    Raise, ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, encode_reply, serve,
+    Adopt, AskNodes, Borrow, Call, Confirm, CountRestored, Define, Describe, Described, Fetch, FinishUpgrade,
+    FollowMain, GetProgress, GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Pull, Raise,
+    ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, encode_reply, serve,
 };
 use super::catalog_ids::Trailing;
 use super::link::{PING, Pong, lock};
@@ -53,12 +51,6 @@ impl Shards {
                 serve(body, |ExchangeSyncPoints { recorded }| self.answer_sync(recorded, deadline)).await
             }
             Raise::NAME => serve(body, |Raise { to }| self.raise(to, deadline)).await,
-            Propose::NAME => serve(body, |call| self.propose_for(call, deadline)).await,
-            _ if is_batch_of::<Propose>(name) => {
-                let propose = |(call, deadline)| self.propose_for(call, deadline);
-                serve_batch::<Propose, _>(body, async |calls| Ok(join_all(calls.into_iter().map(propose)).await)).await
-            }
-            DryRun::NAME => serve(body, |DryRun { actor, write }| self.dry_run(actor, write, deadline)).await,
             Define::NAME => serve(body, |call| self.commit_definition(call, deadline)).await,
             Describe::NAME => serve(body, |call| self.describe_own(call, deadline)).await,
             MoveNames::NAME => {

@@ -24,13 +24,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Shards {
-    /// The result that a write would have in this shard.
-    pub(super) async fn dry_run(&self, actor: Actor, write: Write, deadline: Instant) -> Answer {
-        let (view, now_ms) =
-            (self.read(deadline).await?.seen_by(&Requester { actor, trial: None })?, self.group.leaders_time_ms());
-        self.group.read_blocking(move || view.dry_run_write(&write, now_ms)).await?
-    }
-
     /// Changes the schema of the hashed table `name`, in one of its shards; or creates it in `target`, in main.
     #[crate::boxed]
     pub async fn define(
@@ -41,6 +34,10 @@ impl Shards {
         key: Option<IdempotencyKey>,
         deadline: Instant,
     ) -> Answer {
+        // The catalog carries the steps as bytes, whose edition no later write checks.
+        if write.needs() > self.group.local().edition() {
+            self.group.await_edition(write.needs(), deadline).await?;
+        }
         loop {
             let before = self.required()?;
             let answer = self.try_define(actor, (name, target), &write, key.as_ref(), deadline).await;

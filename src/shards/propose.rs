@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::call::{Describe, Propose, Raise};
+use super::call::{Describe, Raise};
 use super::catalog_limit::growth;
 use super::node::Shards;
 use ddb_model::{
@@ -45,9 +45,15 @@ fn changes_views(write: &Write) -> bool {
 
 impl Shards {
     /// Replicates a write of rows that another shard has sent.
-    pub(super) async fn propose_for(&self, Propose { actor, write, key }: Propose, deadline: Instant) -> Answer {
-        self.follow_command(&write, deadline).await?;
-        self.group.propose(&actor, write, key, deadline).await
+    pub async fn propose_for(
+        &self,
+        actor: &Actor,
+        write: &Write,
+        key: Option<&IdempotencyKey>,
+        deadline: Instant,
+    ) -> Answer {
+        self.follow_command(write, deadline).await?;
+        self.group.propose_borrowed(actor, write, key, deadline).await
     }
 
     /// Skips to the beginning of a command that another shard has begun, as a write can only continue an earlier one.
@@ -88,7 +94,7 @@ impl Shards {
     }
 
     /// Replicates a write in this shard.
-    pub async fn write(&self, actor: &Actor, write: Write, key: Option<IdempotencyKey>, deadline: Instant) -> Answer {
+    pub async fn write(&self, actor: &Actor, write: &Write, key: Option<&IdempotencyKey>, deadline: Instant) -> Answer {
         let (local, mut defined, mut new_names) = (self.required()?, Vec::new(), Vec::new());
         // It refuses nothing.
         let _ = write.each_need(&mut |need| {
@@ -97,13 +103,13 @@ impl Shards {
             }
             Ok(())
         });
-        let renamed = parts(&write).into_iter().find_map(Write::renamed_table);
+        let renamed = parts(write).into_iter().find_map(Write::renamed_table);
         defined.retain(|name| renamed.is_none_or(|(from, to)| name != to || name == from));
         if let Some(name) = defined.iter().find(|name| local.map.distribution(name).is_hashed()) {
-            return self.define(actor, (name, None), write, key, deadline).await;
+            return self.define(actor, (name, None), write.clone(), key.cloned(), deadline).await;
         }
         let mut is_shared = false;
-        for part in parts(&write) {
+        for part in parts(write) {
             is_shared |= changes_views(part);
             if let Some((_, to)) = part.renamed_table() {
                 new_names.extend(
@@ -113,18 +119,18 @@ impl Shards {
         }
         // A retry would find the new name or the room taken.
         let access = self.group.access();
-        let added: usize = parts(&write).into_iter().map(|part| growth(part, &access)).sum();
+        let added: usize = parts(write).into_iter().map(|part| growth(part, &access)).sum();
         let is_retry = (added > 0 || !new_names.is_empty())
             && key.is_some()
-            && self.stored_answer(actor, key.as_ref().map(|key| key.key.clone()), deadline).await?.is_some();
+            && self.stored_answer(actor, key.map(|key| key.key.clone()), deadline).await?.is_some();
         if !new_names.is_empty() && !is_retry {
             self.move_names(new_names, Distribution::whole(local.id), deadline).await?;
         }
-        self.follow_command(&write, deadline).await?;
-        let revokes = revokes(&write) && !on(Mutant::RevokedInMainOnly);
+        self.follow_command(write, deadline).await?;
+        let revokes = revokes(write) && !on(Mutant::RevokedInMainOnly);
         let grants = matches!(write, Write::Access(_));
         let room = if added > 0 && !is_retry { Some(self.reserve_catalog(added, deadline).await?) } else { None };
-        let answer = self.group.propose(actor, write, key, deadline).await;
+        let answer = self.group.propose_borrowed(actor, write, key, deadline).await;
         drop(room);
         let soon = deadline.min(Instant::now() + FOLLOW_UP_TIMEOUT);
         match &answer {

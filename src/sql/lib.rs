@@ -6,7 +6,8 @@
 //!
 //! - **Running.** `run` runs a query in a `session`, with `parameters` and ddb's own `functions`. `shortcut` answers
 //!   without a scan, and `foreign_key_check` that PRAGMA. `views` adds the views that a statement names.
-//!   `script` runs statements that write, and `read_set` records what they read.
+//!   `script` runs statements that write, and `read_set` records what they read. `command_defaults` computes defaults
+//!   for other writes.
 //! - **Text.** `lexer` makes the tokens. In them `words` finds what to warn about, `hints` what plans must know, and
 //!   `instants` where timestamps need their collation, by their `column_types`. `ambiguous_names` resolves names that
 //!   differ only in case.
@@ -45,6 +46,7 @@ mod catalog;
 mod choose_index;
 mod coercion;
 mod column_types;
+mod command_defaults;
 mod connection;
 mod cursor;
 mod driver_statement;
@@ -108,6 +110,7 @@ mod tests;
 
 pub use cancellation::{QueryCancellation, thread_cpu_time};
 pub use catalog::ClusterCatalog;
+pub use command_defaults::add_defaults;
 pub use driver_statement::DriverStatement;
 pub use dump::{Dump, StagedDump};
 pub use error::{SqlError, late, only_reading};

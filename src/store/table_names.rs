@@ -25,6 +25,12 @@ impl View {
         Ok(named.into_iter().map(|table| self.rows(&table).map(|rows| (table, rows))).collect())
     }
 
+    /// The schema with exactly this name, even if it is hidden or the reader may not see it.
+    #[doc(hidden)]
+    pub fn schema_for_write(&self, name: &str) -> Option<&Arc<Table>> {
+        self.snapshot().schemas.get(name)
+    }
+
     /// Whether a table has exactly this name, even if the reader may not see it.
     pub fn has_table(&self, name: &str) -> bool {
         !is_hidden(name) && self.snapshot().schemas.contains_key(name)

@@ -9,7 +9,8 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 
-use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope, create_table};
+use super::create_table::create_table;
+use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope};
 use super::history::Command;
 use super::open_transaction::OPEN_TRANSACTION;
 use super::table::{EXPIRED, TableState};

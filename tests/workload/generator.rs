@@ -9,10 +9,9 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use serde_json::{Value, json};
 
-use super::constraints::hashed_table;
+use super::Request;
 use super::oracle::{into_values, literal, replace_row};
 use super::table::{Cells, EXPIRED, TableState, identity, text};
-use super::{Options, Request};
 
 /// The oldest release that a node may run meanwhile. Only what it does correctly is generated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,7 +51,7 @@ pub(super) const GENERATED_IDS: Kind =
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
-pub(super) const KINDS: [Kind; 39] = [
+pub(super) const KINDS: [Kind; 42] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -92,13 +91,16 @@ pub(super) const KINDS: [Kind; 39] = [
     ("spelled filter", Release::Current, Scope::Rows, |g| g.change_by_spelled_filter()),
     ("import by key", Release::Current, Scope::Rows, |g| g.import_by_key()),
     ("raise last id", Release::V0_3, Scope::Rows, |g| g.raise_last_id()),
+    ("variant column", Release::Current, Scope::Schema, |g| g.add_variant_column()),
+    ("computed default", Release::Current, Scope::Schema, |g| g.change_computed_default()),
+    ("user version", Release::Current, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {
     KINDS.into_iter().map(|(name, ..)| name)
 }
 
-fn operation(request: Request, sql: String) -> Operation {
+pub(super) fn operation(request: Request, sql: String) -> Operation {
     Operation { requests: vec![request], sql, ttl: None }
 }
 
@@ -108,28 +110,6 @@ pub(super) fn sql(query: String) -> Operation {
 
 fn assignments(cells: &Cells) -> String {
     cells.iter().map(|(name, value)| format!("{name} = {}", literal(value))).collect::<Vec<_>>().join(", ")
-}
-
-/// Creates and fills a table: with integer ids, with text ids and expiry, or with a primary key that is not the id.
-pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operation {
-    let columns = |id: &str| {
-        json!([id, "k:int:unique", "g:int", "n:int:not-null:default=0", "s:text", "until:timestamp", "x0:int"])
-    };
-    let create = |body| operation(Request::new("POST", "/v1/tables").json(body), String::new());
-    let (mut operation, id) = match (shape, options.release) {
-        _ if options.is_hashed => (create(hashed_table(name, shape)), ["id", "id", "row_id"][shape]),
-        (0, _) => (create(json!({"name": name, "columns": columns("id:int")})), "id"),
-        (_, Release::V0_1) => (create(json!({"name": name, "columns": columns("id:text")})), "id"),
-        (1, _) => (create(json!({"name": name, "columns": columns("id:text"), "ttl": "until"})), "id"),
-        _ => {
-            let columns = "k INT PRIMARY KEY, g INT, n INT NOT NULL DEFAULT 0, s TEXT, until DATETIME, x0 INT";
-            (sql(format!("CREATE TABLE {name} ({columns}); CREATE INDEX by_g ON {name} (g)")), "row_id")
-        }
-    };
-    let rows: String = (1..=8).map(|row| format!("{row},{row},{},a,{row}\n", row % 3)).collect();
-    let import = Request::new("POST", format!("/v1/tables/{name}/import"));
-    operation.requests.push(import.body("text/csv", format!("{id},k,g,s,x0\n{rows}")));
-    operation
 }
 
 pub(super) struct Generator<'a> {
@@ -174,7 +154,7 @@ impl Generator<'_> {
         for column in self.table.columns() {
             let value = match (column["name"].as_str().unwrap(), column["type"].as_str().unwrap()) {
                 ("k", _) if is_whole => json!(self.below(80)),
-                ("id" | "k", _) => continue,
+                (name, _) if name == "k" || name == self.table.id_column() => continue,
                 ("g", _) => json!(self.below(3)),
                 _ if self.below(2) == 0 => continue,
                 _ if self.below(if column["not_null"] == true { 40 } else { 6 }) == 0 => Value::Null,
@@ -182,6 +162,7 @@ impl Generator<'_> {
                 (_, "bytes") => json!(self.one_of(["Lg==", "/w=="])),
                 ("until", _) if self.table.may_expire() && self.below(3) == 0 => json!(EXPIRED),
                 ("until", _) => json!("2100-01-01T00:00:00Z"),
+                (_, "variant") => self.one_of([json!("a"), json!("1"), json!(1), json!(2.0)]),
                 (_, "text") => json!(self.one_of(["a", "1", "2"])),
                 _ => json!(self.below(5)),
             };
@@ -332,7 +313,7 @@ impl Generator<'_> {
         Operation { sql: format!("{}; {}", self.delete_where("true"), import.sql), ..import }
     }
 
-    fn alter(&self, change: Value, clause: &str) -> Operation {
+    pub(super) fn alter(&self, change: Value, clause: &str) -> Operation {
         let sql = if clause.is_empty() { String::new() } else { format!("ALTER TABLE {} {clause}", self.table.name) };
         operation(self.request("PATCH", "").json(json!({"changes": [change]})), sql)
     }

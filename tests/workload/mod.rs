@@ -15,6 +15,7 @@
 
 mod background;
 mod constraints;
+mod create_table;
 mod driver;
 mod generator;
 mod history;
@@ -24,6 +25,7 @@ mod open_transaction;
 mod oracle;
 pub(crate) mod serializability;
 mod spellings;
+mod sqlite_types;
 mod table;
 mod transport;
 mod undrop;

@@ -15,7 +15,7 @@ pub(super) fn literal(value: &Value) -> String {
 
 /// The statement that puts a row. One that exists is updated, so no action runs for it.
 pub(super) fn replace_row(table: &TableState, id: &str, cells: &Cells) -> String {
-    let names = table.columns().iter().map(|column| text(&column["name"])).filter(|name| name != "id");
+    let names = table.columns().iter().map(|column| text(&column["name"])).filter(|name| name != table.id_column());
     let all: Vec<String> = names.map(|name| format!("{name} = excluded.{name}")).collect();
     format!("INSERT {} ON CONFLICT DO UPDATE SET {}", into_values(table, Some(id), cells), all.join(", "))
 }
@@ -39,9 +39,11 @@ fn execute(before: &TableState, sql: &str) -> rusqlite::Result<(Vec<String>, Row
                 text(&key["on_delete"]).replace('-', " ")
             )
         });
-        format!(", {} {} DEFAULT {} {key}", text(&column["name"]), text(&column["type"]), literal(&column["default"]))
+        let default = column.get("default_sql").map_or_else(|| literal(&column["default"]), text);
+        format!(", {} {} DEFAULT {default} {key}", text(&column["name"]), text(&column["type"]))
     };
-    let columns: String = before.columns().iter().filter(|column| column["name"] != "id").map(declare).collect();
+    let columns: String =
+        before.columns().iter().filter(|column| column["name"] != before.id_column()).map(declare).collect();
     let id_type = if before.has_integer_ids() { "INT" } else { "TEXT" };
     let checks: String =
         list(&before.schema["checks"]).iter().map(|check| format!(", CHECK ({})", text(&check["sql"]))).collect();
@@ -76,7 +78,13 @@ fn execute(before: &TableState, sql: &str) -> rusqlite::Result<(Vec<String>, Row
 /// Requires that `after` is what `sql` makes of `before`.
 pub(super) fn check(before: &TableState, sql: &str, after: &TableState) -> Checked {
     let (columns, rows) = execute(before, sql).map_err(|error| format!("SQLite refuses {sql}: {error}"))?;
-    if !after.columns().iter().map(|column| text(&column["name"])).filter(|name| name != "id").eq(columns.clone()) {
+    if !after
+        .columns()
+        .iter()
+        .map(|column| text(&column["name"]))
+        .filter(|name| name != after.id_column())
+        .eq(columns.clone())
+    {
         return Err(format!("L2: SQLite has the columns {columns:?} after {sql}, and ddb {}", after.schema["columns"]));
     }
     let (mut expected, actual) = (after.project(&unexpired(&rows)), after.project(&unexpired(&after.rows)));

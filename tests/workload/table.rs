@@ -122,8 +122,8 @@ impl TableState {
         let pick = |all: &[Value], keys: &[&str]| -> Vec<Vec<Value>> {
             all.iter().map(|one| keys.iter().map(|key| one[key].clone()).collect()).collect()
         };
-        let columns = pick(self.columns(), &["name", "type", "not_null", "default"]);
-        let rules = ["ttl", "checks", "foreign_keys"].map(|rule| &self.schema[rule]);
+        let columns = pick(self.columns(), &["name", "type", "not_null", "default", "default_sql"]);
+        let rules = ["ttl", "checks", "foreign_keys", "sqlite_types"].map(|rule| &self.schema[rule]);
         // The index of a key goes once another one that suits it is ready.
         let indexes: Vec<Value> =
             self.indexes().iter().filter(|index| !text(&index["name"]).ends_with("_auto")).cloned().collect();
@@ -151,7 +151,7 @@ impl TableState {
             // 7, 7.0 and "7" are one value before and after a change of type; `check_constraints` checks the type.
             (name, text(value).parse::<f64>().map_or_else(|_| value.clone(), |number| json!(number)))
         };
-        let columns = || self.columns().iter().filter(|column| column["name"] != "id");
+        let columns = || self.columns().iter().filter(|column| column["name"] != self.id_column());
         rows.iter().map(|(id, cells)| (id.clone(), columns().map(|column| cell(cells, column)).collect())).collect()
     }
 
@@ -164,6 +164,7 @@ impl TableState {
                     (Some(value), "int") => value.is_i64(),
                     (Some(value), "float") => value.is_f64(),
                     (Some(value), "decimal(6,2)") => value.is_number(),
+                    (Some(value), "variant") => value.is_i64() || text(value).parse::<f64>().is_err(),
                     (Some(value), _) => value.is_string(),
                 };
                 if !fits {

@@ -28,7 +28,7 @@ impl Refusal {
 
     /// Whether a new attempt may succeed. Such a refusal is not stored under the idempotency key.
     pub fn is_conflict(&self) -> bool {
-        matches!(*self.reason, Reason::ReadChanged {} | Reason::ReadTooOld {})
+        matches!(*self.reason, Reason::ReadChanged {} | Reason::ReadTooOld {} | Reason::DefaultsChanged { .. })
     }
 
     /// Whether it is one of those that constraints give, which earlier editions do not know.

@@ -1,4 +1,4 @@
-//! The end of the table of reasons: shards, from edition 3 on.
+//! The end of the table of reasons: shards, from edition 3 on, and later additions.
 
 /// The table of the `earlier` reasons, and these.
 macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
@@ -36,6 +36,12 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
         hint "name rows by their ids, one key for each transaction; ddb update and ddb delete take --where";
     /// The rows of SQL are in another shard, which gets the request. It is never stored as an answer.
     OtherShard { shard: u64 } TableMoved "the rows are in shard {shard}" hint "send the request again";
+
+    // Computed defaults, from edition 4 on.
+
+    /// The defaults of a new row were not computed for the current schema. It is never stored as an answer.
+    DefaultsChanged { table: String } Conflict "the defaults of table \"{table}\" have changed meanwhile"
+        nothing written hint "send the request again";
 } } }
 
 pub(super) use with_shard_reasons;

@@ -235,7 +235,7 @@ impl Table {
         let is_of_edition_4 = self.flags().is_some()
             || self.source().is_some()
             || self.computed_defaults().next().is_some()
-            || self.name.ends_with(crate::USER_VERSION);
+            || self.is_user_version();
         let waits = match &self.retype.waits {
             _ if is_of_edition_4 => crate::FOURTH_EDITION,
             _ if is_new => THIRD_EDITION,

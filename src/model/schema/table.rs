@@ -218,7 +218,7 @@ impl Table {
 
     fn check_id_cell(&self, id: &Value, cell: Cell) -> Result<(), Refusal> {
         let same = match (id, &cell) {
-            (_, Cell::Exact(Value::Null)) => true,
+            (_, Cell::Exact(Value::Null) | Cell::Default(_)) => true,
             (Value::Int(own), Cell::Exact(Value::Int(given))) => own == given,
             (Value::Int(own), Cell::Text(given)) => own.to_string() == *given,
             (Value::Text(own), Cell::Text(given) | Cell::Exact(Value::Text(given))) => own == given,

@@ -5,10 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ddb_model::{
-    Alteration, Cell, Check, ColumnSpec, Constraint, DefineAction, Definition, Distribution, Effect, Filter, Guard,
-    IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, MoveKind, MoveStep, NEWEST_EDITION, OnConflict, Op,
-    Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RowKey, SchemaUpdate, SchemaVersion, Script,
-    ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, SyncPoint, Undrop, UndropTable, Value, Write,
+    Alteration, Cell, Check, ColumnSpec, ComputedDefault, Constraint, DefineAction, Definition, Distribution, Effect,
+    Filter, Guard, IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, MoveKind, MoveStep, NEWEST_EDITION,
+    OnConflict, Op, Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RestoreStep, RowKey,
+    SchemaUpdate, SchemaVersion, Script, ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, SyncPoint,
+    USER_VERSION, Undrop, UndropTable, Value, Write,
 };
 use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
 use ddb_store::{RaftMetadata, Store, View};
@@ -104,8 +105,8 @@ fn execute(view: View, text: &str) -> ScriptOutput {
     Transaction::begin(view, ids, 1_000_000_000_000).unwrap().execute_all(&statements, context).unwrap().0
 }
 
-/// Writes that define and use each constraint, type and operator; some are refused.
-pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
+/// The writes of SQL scripts that are separated by empty lines.
+fn script_writes(scripts: &str) -> Vec<Write> {
     let store = Store::in_memory().unwrap();
     let apply = |write| store.apply(&[Proposal { write, key: None, at_ms: 0 }], RaftMetadata::default()).unwrap();
     apply(Write::RaiseEdition { to: NEWEST_EDITION }).remove(0).unwrap();
@@ -115,6 +116,11 @@ pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
         // The log has other tables and revisions, so the script claims to have read nothing.
         Script { seen: Vec::new(), revision: u64::MAX, ..script }.into_write(Vec::new())
     };
+    scripts.split("\n\n").map(sql).collect()
+}
+
+/// Writes that define and use each constraint, type and operator; some are refused.
+pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
     let put = |table: &str, row_id: &str, words: &[(&str, &str)]| {
         let cells = words.iter().map(|(name, text)| (name.to_string(), Cell::Text(text.to_string()))).collect();
         Write::Put {
@@ -125,8 +131,7 @@ pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
             when: Precondition::Always,
         }
     };
-    let mut writes: Vec<Write> =
-        include_str!("../../../tests/data/formats/constraints.sql").split("\n\n").map(sql).collect();
+    let mut writes = script_writes(include_str!("../../../tests/data/formats/constraints.sql"));
     for (at, (d, s)) in
         (10..).zip([("1.5", "ab"), ("-1", "AB"), ("9.99", " 7"), ("1.005", "x"), ("3", "[1]"), ("2", "é%")])
     {
@@ -139,6 +144,58 @@ pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
     }));
     writes.push(Write::DropTable { name: "parents".into() });
     writes.into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
+}
+
+/// Writes for flags, sources, variants, computed defaults and `user_version`; some are refused.
+pub(super) fn sqlite_writes() -> Vec<Vec<Proposal>> {
+    // Computed defaults name the revision of their schema, and the log has other revisions before.
+    const REVISION: u64 = 1 << 40;
+    let mut writes = vec![Write::Restore(RestoreStep::Begin { least: REVISION - 1 })];
+    writes.extend(script_writes(include_str!("../../../tests/data/formats/sqlite_types.sql")));
+    let (table, columns) = (|| "tokens".to_string(), || vec!["id".to_string(), "secret".to_string()]);
+    let default = |text: &str, schema_revision| {
+        Cell::Default(Box::new(ComputedDefault { value: Value::Text(text.into()), schema_revision }))
+    };
+    for (id, revision, count) in [("a", REVISION, 2), ("stale", 1, 2), ("incomplete", REVISION, 1)] {
+        let cells = columns().into_iter().take(count).map(|name| (name, default(id, revision))).collect();
+        writes.push(Write::InsertNew { table: table(), row_id: "u".into(), cells });
+    }
+    for (name, on_conflict) in OnConflict::NAMES {
+        let cells = vec![(0, default(name, REVISION)), (1, default(name, REVISION))];
+        let rows = ["a", ""].map(|id| PutRow { line: 1, row_id: id.into(), cells: cells.clone() }).into();
+        writes.push(Write::AppendRows {
+            table: table(),
+            columns: columns(),
+            rows,
+            on_conflict,
+            text_ids: vec!["u".into()],
+        });
+    }
+    for version in [6, 7] {
+        let steps = vec![Write::Define(Definition::DropView { name: USER_VERSION.into() })];
+        let script = Script { revision: 0, seen: Vec::new(), steps, choices: Vec::new(), answer: None };
+        writes.push(script.into_checked_write(Vec::new(), Vec::new(), vec![Guard::UserVersion(version)]));
+    }
+    let unique = (0..33).map(|number| ColumnSpec::parse(&format!("c{number}:int:unique")).unwrap());
+    writes.push(Write::CreateTable { name: "many_indexes".into(), columns: unique.collect() });
+    writes.into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
+}
+
+#[test]
+fn apply_refuses_stale_and_missing_defaults_without_storing_that() {
+    let store = Store::in_memory().unwrap();
+    let apply =
+        |write, key| store.apply(&[Proposal { write, key, at_ms: 0 }], RaftMetadata::default()).unwrap().remove(0);
+    apply(Write::RaiseEdition { to: NEWEST_EDITION }, None).unwrap();
+    let mut refusals = Vec::new();
+    for (digest, Proposal { write, .. }) in (0..).zip(sqlite_writes().concat()) {
+        let answer = apply(write, Some(IdempotencyKey { key: digest.to_string(), digest }));
+        refusals.extend(answer.err().map(|failure| (failure.code.as_str(), failure.settled)));
+    }
+    assert_eq!(refusals, [("conflict", false), ("conflict", false), ("row_exists", true), ("conflict", false)]);
+    let (view, table) = (store.view(), store.view().table("tokens").unwrap());
+    let secrets: Vec<_> = view.scan(&table, None).map(|row| row.unwrap().1.values.remove(1)).collect();
+    assert_eq!(secrets, ["replace", "replace", "same", "skip", "update"].map(|text| Value::Text(text.into())));
 }
 
 /// Each step of a cluster with shards, as main applies it: a table leaves, and comes back with another row.

@@ -106,8 +106,9 @@ impl BatchWriter {
 
     /// Leaves out the last rows of a batch if the actions of foreign keys would make it too large. The answer tells a
     /// command, and any retry of it, where to continue. So the digest must not depend on this.
-    pub(super) async fn limit_actions(&self, mut write: Write) -> Result<Write, Failure> {
+    pub(super) async fn limit_actions(&self, write: Write) -> Result<Write, Failure> {
         let view = self.session.read_latest(self.deadline()).await?;
+        let mut write = self.session.with_defaults(&view, write, self.deadline()).await?;
         let now_ms = self.session.group().leaders_time_ms();
         blocking(move || {
             let (Write::ChangeRows { table, .. } | Write::PutRows { table, .. }) = &write else { return Ok(write) };

@@ -170,7 +170,8 @@ impl Import<'_> {
         let (numbered, longest) =
             (self.generate_ids.is_some() || self.append || self.matches_by_key(table), self.limits.row_bytes);
         let options = Options { numbered, longest, ..reading.clone() };
-        Reader::new(Target::new(&table.name, columns, self.id_column), options)
+        let target = if table.is_id_column("id") { Target::new } else { Target::with_ordinary_id };
+        Reader::new(target(&table.name, columns, self.id_column), options)
     }
 }
 
@@ -370,7 +371,8 @@ impl Importer<'_> {
             let call = DryRun { actor: session.requester.actor.clone(), write: self.with_new_ids(write) };
             return session.service.shards.call(shard, &call, self.writer.deadline()).await;
         }
-        session.service.dry_run(session.read_latest(self.writer.deadline()).await?, self.with_new_ids(write)).await
+        let deadline = self.writer.deadline();
+        session.dry_run(session.read_latest(deadline).await?, self.with_new_ids(write), deadline).await
     }
 
     /// The error of an import that has stopped, with the lines that were left out before.

@@ -73,15 +73,36 @@ impl KeyedBatch {
         let view = writer.session.read_latest(writer.deadline()).await?;
         let (planned_on, now_ms) = (view.clone(), writer.session.group().leaders_time_ms());
         let stored_key = key.as_ref().map(|(name, _)| writer.key_of(name));
+        let batch = self.with_defaults(writer, &view, count).await;
         let write = blocking(move || {
             let is_answered = planned_on.stored_digests(stored_key).map_err(store_failure)?.iter().any(Option::is_some);
             // Any write under a known key gets the stored answer.
-            if is_answered { Ok(answer_only(Ok(Vec::new()))) } else { self.plan(&planned_on, count, now_ms) }
+            if is_answered { Ok(answer_only(Ok(Vec::new()))) } else { batch?.plan(&planned_on, count, now_ms) }
         })
         .await?;
         let Some((name, digest)) = key else { return writer.session.service.dry_run(view, write).await };
         drop(view);
         writer.write(name, digest, write).await
+    }
+
+    /// A batch whose first `count` rows have their computed defaults, which may be a part of the key.
+    async fn with_defaults(
+        self: Arc<Self>,
+        writer: &BatchWriter,
+        view: &View,
+        count: usize,
+    ) -> Result<Arc<Self>, Failure> {
+        if view.schema_for_write(&self.table).is_none_or(|table| table.computed_defaults().next().is_none()) {
+            return Ok(self);
+        }
+        let (table, columns, rows) = (self.table.clone(), self.columns.clone(), self.rows[..count].to_vec());
+        let write = Write::PutRows { table, columns, rows, on_conflict: self.on_conflict };
+        match writer.session.with_defaults(view, write, writer.deadline()).await? {
+            Write::PutRows { table, columns, rows, on_conflict } => {
+                Ok(Arc::new(KeyedBatch { table, columns, rows, on_conflict }))
+            }
+            other => Err(Failure::internal(format!("a batch has become {other:?}"))),
+        }
     }
 
     /// The write for the first `count` rows.
@@ -134,6 +155,7 @@ enum Target {
 struct Matcher<'a> {
     view: &'a View,
     table: &'a Arc<Table>,
+    columns: &'a [String],
     index: &'a Index,
     key_columns: Vec<usize>,
     /// For each column of the batch that is in the key, its position in the table.
@@ -144,7 +166,7 @@ struct Matcher<'a> {
 }
 
 impl<'a> Matcher<'a> {
-    fn new(view: &'a View, table: &'a Arc<Table>, columns: &[String], now_ms: u64) -> Result<Matcher<'a>, Failure> {
+    fn new(view: &'a View, table: &'a Arc<Table>, columns: &'a [String], now_ms: u64) -> Result<Matcher<'a>, Failure> {
         let lost = || Failure::new(Code::BadRequest, format!("table \"{}\" no longer has a primary key", table.name));
         let (index, key_columns) = (table.primary_key().ok_or_else(lost)?, key_columns(table));
         let place = |name: &String| key_columns.iter().copied().find(|place| table.columns[*place].name == *name);
@@ -153,7 +175,7 @@ impl<'a> Matcher<'a> {
             Ids::Int => Some(Draft::new(view).and_then(|mut draft| draft.next_id(table)).map_err(store_failure)??),
             Ids::Text => None,
         };
-        Ok(Matcher { view, table, index, key_columns, places, now_ms, next_id })
+        Ok(Matcher { view, table, columns, index, key_columns, places, now_ms, next_id })
     }
 
     /// The rows with their ids, up to as many existing bytes as a transaction may change.
@@ -175,6 +197,9 @@ impl<'a> Matcher<'a> {
             let (row_id, target) = match (entry.as_ref().and_then(|entry| earlier.get(entry)), stored) {
                 (Some(row_id), _) => (row_id.clone(), Target::Repeated),
                 (None, Some((row_id, stored))) => (row_id.clone(), Target::Stored(self.check(row_id, &stored))),
+                (None, None) if let Some(id) = self.table.computed_id(row.named_cells(self.columns))? => {
+                    (id.clone(), Target::New)
+                }
                 (None, None) => (self.take_id().unwrap_or(text_id), Target::New),
             };
             earlier.extend(entry.map(|entry| (entry, row_id.clone())));

@@ -139,7 +139,7 @@ impl Drop for Staging {
             let call =
                 Propose { actor: Actor::Trusted, write: Write::Restore(RestoreStep::Abandon { restore }), key: None };
             if is_local {
-                return drop(service.propose(&Requester::trusted(), call.write, None, deadline).await);
+                return drop(service.propose(&Requester::trusted(), &call.write, None, deadline).await);
             }
             futures::future::join_all(targets.iter().map(|shard| shards.call(*shard, &call, deadline))).await;
         });

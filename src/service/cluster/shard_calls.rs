@@ -1,5 +1,6 @@
 //! Answers the calls of other shards, or passes them to the module that does.
 
+use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::shard_reports::ListTables;
@@ -15,7 +16,7 @@ use crate::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, Sear
 use crate::session::Session;
 use crate::table_snapshot::OpenTables;
 use ddb_model::{Code, Failure, Level};
-use ddb_shards::{Call, PING, WITHIN_GROUP, is_batch_of, serve, serve_batch};
+use ddb_shards::{Call, DryRun, PING, Propose, WITHIN_GROUP, is_batch_of, serve, serve_batch};
 
 impl Session {
     /// Admits a request if it comes from another shard; it is then that of the client who has sent it there. `has_key`
@@ -70,6 +71,12 @@ impl Session {
             CallStream::NAME => serve(body, async |call| Ok(self.answer_stream(call))).await,
             _ if name != PING && !self.is_sharded() => Err(Failure::new(Code::Forbidden, "this cluster has no shards")),
             _ if is_batch_of::<GetRow>(name) => serve_batch(body, |calls| self.get_for_others(calls, deadline)).await,
+            _ if is_batch_of::<Propose>(name) => {
+                let propose = |(call, deadline)| self.propose_for_shard(call, deadline);
+                serve_batch::<Propose, _>(body, async |calls| Ok(join_all(calls.into_iter().map(propose)).await)).await
+            }
+            Propose::NAME => serve(body, |call| self.propose_for_shard(call, deadline)).await,
+            DryRun::NAME => serve(body, |call| self.dry_run_for_shard(call, deadline)).await,
             HasAnswer::NAME => serve(body, |call| self.has_answer(call, deadline)).await,
             ExecuteSql::NAME => serve(body, |call| self.execute_for_shard(call)).await,
             UndoPart::NAME => serve(body, |call| self.undo_part(call, deadline)).await,

@@ -90,7 +90,7 @@ impl Executor<'_> {
     }
 }
 
-fn single_value(query: &mut Query<'_>) -> Result<Value, SqlError> {
+pub(crate) fn single_value(query: &mut Query<'_>) -> Result<Value, SqlError> {
     let mut value = Value::Null;
     query.for_each(|row, _| {
         value = convert_value::own(row.get_ref(0).unwrap_or(rusqlite::types::ValueRef::Null))?;

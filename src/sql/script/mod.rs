@@ -85,6 +85,7 @@ pub(crate) mod tests;
 mod update_delete_tests;
 
 pub(super) use executor::{INPUT, column_of};
+pub(super) use generated_values::single_value;
 pub(super) use update_delete::row_id;
 
 pub use control::{Control, each_statement};

@@ -290,6 +290,7 @@ pub(crate) fn row_id(table: &Table, value: Value) -> Option<String> {
     match convert_value::constant(kind, value) {
         Cell::Exact(value) | Cell::Increment(value) => text_of(&value),
         Cell::Text(text) => Some(text),
+        Cell::Default(default) => text_of(&default.value),
     }
 }
 

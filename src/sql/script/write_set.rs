@@ -169,6 +169,7 @@ fn weight(step: &Write) -> usize {
     let cell = |(_, cell): &(String, Cell)| match cell {
         Cell::Exact(value) | Cell::Increment(value) => value.size(),
         Cell::Text(text) => 8 + text.len(),
+        Cell::Default(default) => default.value.size(),
     };
     match step {
         Write::Define(Definition::CreateView { view, .. }) => view.select.len(),

@@ -39,8 +39,8 @@ impl WriteExecutor<'_, '_> {
                 Ok(Effect::Built)
             }
             Definition::CreateView { name, view } => {
-                let table =
-                    self.declare_table(name, &[ColumnSpec::plain("id", ColumnType::Any)], Naming::Wide, None)?;
+                let naming = if name == ddb_model::USER_VERSION { Naming::Internal } else { Naming::Wide };
+                let table = self.declare_table(name, &[ColumnSpec::plain("id", ColumnType::Any)], naming, None)?;
                 self.add_table(&table.with_options(vec![TableOption::View(view.clone())]))?;
                 Ok(Effect::Built)
             }

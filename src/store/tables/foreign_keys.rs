@@ -191,6 +191,12 @@ impl WriteExecutor<'_, '_> {
             (Action::Cascade, Some(new)) => Some(link.in_child(new).ok_or_else(|| self.violation(link, first, true))?),
             (Action::SetNull, _) => Some(vec![Value::Null; old.len()]),
             (Action::SetDefault, _) => {
+                let is_in_key = |(place, _): &(usize, &str)| link.child_places().any(|key| key == Some(*place));
+                if let Some((place, _)) = link.child.computed_defaults().find(is_in_key) {
+                    let (table, column) = (link.child.name.clone(), link.child.columns[place].name.clone());
+                    let what = "compute its default for the action SET DEFAULT".into();
+                    return Err(Reason::ColumnUnfit { table, column, what }.into());
+                }
                 let defaults = link.child.defaults_at(self.catalog.counters.now_ms);
                 Some(
                     link.child_places()
@@ -301,6 +307,10 @@ impl WriteExecutor<'_, '_> {
         let Some(link) = links.iter().flat_map(|links| &links.parents).find(|link| link.key.name == check.key) else {
             return Ok(());
         };
+        // Migrations create a parent's unique index after its children, each statement by itself.
+        if link.child.has_sqlite_types() && self.row_count(&check.child) == 0 {
+            return Ok(());
+        }
         check_parent_key(link)?;
         let (orphan, is_parent_removed) = match &check.scope {
             Scope::Child(key) => {

@@ -16,13 +16,13 @@ impl WriteExecutor<'_, '_> {
     pub(super) fn put_rows(
         &mut self,
         name: &str,
-        columns: &[String],
+        names: &[String],
         rows: &[PutRow],
         way: OnConflict,
         text_ids: Option<&[String]>,
     ) -> Result<Effect, ApplyError> {
         let table = if is_hidden(name) { self.hidden_table(name)? } else { self.table(name)? };
-        let columns: Vec<Result<usize, Refusal>> = columns.iter().map(|column| table.column(column)).collect();
+        let columns: Vec<Result<usize, Refusal>> = names.iter().map(|column| table.column(column)).collect();
         let mut counts = Counts::default();
         // A row that is replaced whole, or left as it is, and is in no index, need not be decoded.
         let needs_values = matches!(way, OnConflict::Same | OnConflict::Update);
@@ -44,6 +44,7 @@ impl WriteExecutor<'_, '_> {
             way.overwrites().then(|| self.begin_row()).transpose()?;
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
             let row_id = match row.row_id.is_empty().then(|| text_ids.next()).flatten() {
+                Some(_) if let Some(computed) = table.computed_id(row.named_cells(names))? => computed,
                 Some(_) if table.ids() == Ids::Int => {
                     &self.next_id_from(&table, least_id).map_err(|stop| stop.of(Part::Line(row.line)))?.to_string()
                 }
@@ -71,9 +72,8 @@ impl WriteExecutor<'_, '_> {
                     continue;
                 }
                 (Some(before), OnConflict::Same) => {
-                    if before.values
-                        != self.values(&table, &columns, &key, row, generated_as(&table, before)).map_err(at_line)?
-                    {
+                    let values = self.values(&table, &columns, &key, row, Some(generated_as(&table, before)));
+                    if before.values != values.map_err(at_line)? {
                         let (table, row_id) = there();
                         return Err(at_line(Reason::ImportedDiffers { table, row_id }.into()).into());
                     }
@@ -85,9 +85,9 @@ impl WriteExecutor<'_, '_> {
                     return Err(at_line(Reason::ImportedExists { table, row_id }.into()).into());
                 }
             }
-            let merged = before.as_ref().filter(|_| way == OnConflict::Update);
-            let base = merged.map_or_else(|| table.defaults_at(self.catalog.counters.now_ms), |row| row.values.clone());
-            let mut values = self.values(&table, &columns, &key, row, base).map_err(at_line)?;
+            let merged = before.as_ref().filter(|_| way == OnConflict::Update).map(|row| row.values.clone());
+            merged.is_none().then(|| table.check_defaults(row.named_cells(names), false)).transpose()?;
+            let mut values = self.values(&table, &columns, &key, row, merged).map_err(at_line)?;
             self.fill_number(&table, before.as_ref().map(|row| row.values.as_slice()), &mut values)
                 .and_then(|()| self.change_row(&table, &key, before.as_ref(), Some(&values)))
                 .map_err(|stop| stop.of(Part::Line(row.line)))?;
@@ -102,17 +102,18 @@ impl WriteExecutor<'_, '_> {
     }
 
     /// The values of a row in an import, in the table's column order; `columns` are the positions of the cells'
-    /// columns. Other columns keep their `values`.
+    /// columns. Other columns keep their `existing` values, or else get their defaults.
     fn values(
         &self,
         table: &Table,
         columns: &[Result<usize, Refusal>],
         key: &RowKey,
         row: &PutRow,
-        mut values: Vec<Value>,
+        existing: Option<Vec<Value>>,
     ) -> Result<Vec<Value>, Refusal> {
-        let (id, now_ms) = (key.id(table), self.now_ms());
-        for (column, cell) in &row.cells {
+        let (id, now_ms, takes_defaults) = (key.id(table), self.now_ms(), existing.is_none());
+        let mut values = existing.unwrap_or_else(|| table.defaults_at(self.catalog.counters.now_ms));
+        for (column, cell) in row.cells.iter().filter(|(_, cell)| takes_defaults || !cell.is_default()) {
             let place = columns.get(*column as usize).ok_or(Reason::CellWithoutColumn {})?.clone()?;
             let mut cell = cell.clone();
             if let Some(now_ms) = now_ms {
@@ -131,11 +132,13 @@ fn id_after(table: &Table, rows: &[PutRow]) -> i64 {
     highest.map_or(i64::MIN, |highest| highest.saturating_add(1))
 }
 
-/// The defaults of a table, with the number and the times that an existing row has got.
+/// The defaults of a table, with the number, the times and the computed values that an existing row has got.
 fn generated_as(table: &Table, row: &Found) -> Vec<Value> {
     let mut values = table.defaults();
     for (place, value) in values.iter_mut().enumerate().filter(|_| table.has_rules()) {
-        if table.auto_column() == Some(place) || matches!(table.default_of(place), Some(ColumnDefault::Now(_))) {
+        if table.auto_column() == Some(place)
+            || matches!(table.default_of(place), Some(ColumnDefault::Now(_) | ColumnDefault::Computed(_)))
+        {
             value.clone_from(&row.values[place]);
         }
     }

@@ -19,9 +19,10 @@ impl WriteExecutor<'_, '_> {
         cells: &[(String, Cell)],
     ) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
-        let row_id = match table.ids() {
-            Ids::Int => self.next_id(&table)?.to_string(),
-            Ids::Text => row_id.to_string(),
+        let row_id = match (table.computed_id(cells.iter().map(|(name, cell)| (name, cell)))?, table.ids()) {
+            (Some(computed), _) => computed.clone(),
+            (None, Ids::Int) => self.next_id(&table)?.to_string(),
+            (None, Ids::Text) => row_id.to_string(),
         };
         self.put(name, &row_id, cells, PutMode::Insert, Precondition::Always)?;
         Ok(Effect::InsertedNew(table.ids().value(&row_id)))

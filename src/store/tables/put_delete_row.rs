@@ -42,6 +42,11 @@ impl WriteExecutor<'_, '_> {
             (PutMode::Insert, None) | (PutMode::Replace, _) => table.defaults_at(self.catalog.counters.now_ms),
         };
         let mut cells = cells.to_vec();
+        if mode == PutMode::Update {
+            cells.retain(|(_, cell)| !cell.is_default());
+        } else {
+            table.check_defaults(cells.iter().map(|(name, cell)| (name, cell)), false)?;
+        }
         if let Some(now_ms) = self.now_ms() {
             let kind = |name: &str| table.columns.iter().find(|column| column.name == name).map(|column| column.kind);
             cells.iter_mut().for_each(|(name, cell)| cell.set_time(now_ms, || kind(name)));

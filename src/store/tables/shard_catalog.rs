@@ -16,7 +16,7 @@ use super::{history, idempotency, keys, users};
 use crate::error::StoreError;
 use ddb_model::{
     AccessControl, Applied, CatalogUpdate, Definition, Effect, MAIN, MapChange, MoveStep, Reason, RestoreStep,
-    ShardStep, Table, Write, hidden_parts, is_hidden, move_job, next_revision,
+    ShardStep, Table, USER_VERSION, Write, hidden_parts, is_hidden, move_job, next_revision,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -175,6 +175,11 @@ impl WriteExecutor<'_, '_> {
                 } else if placement.epoch > 0 && !placement.distribution.contains(local.id) {
                     self.give_up(table)?;
                 }
+            }
+            let is_restoring = before.map.moves.values().any(|job| job.kind.is_restore());
+            if local.id == MAIN && is_restoring && before.map.restored < local.map.restored {
+                // A backup without this view has the version 0.
+                self.define_if_possible(&Definition::DropView { name: USER_VERSION.into() })?;
             }
             tables.iter().try_for_each(|table| self.settle_copy(&local, table))?;
         }

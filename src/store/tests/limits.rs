@@ -85,21 +85,22 @@ fn a_table_has_a_thousand_columns() {
 }
 
 #[test]
-fn a_table_has_thirty_two_indexes_of_eight_columns() {
+fn a_table_has_256_indexes_of_eight_columns_and_32_before_edition_4() {
+    check_index_limit(3, 32);
+    check_index_limit(4, MAX_INDEXES);
+}
+
+fn check_index_limit(edition: u32, most: usize) {
     let store = Store::in_memory().unwrap();
+    one(&store, Write::RaiseEdition { to: edition }).unwrap();
     let columns = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];
     one(&store, create("t", &columns)).unwrap();
     refused(&store, index(&columns, "nine"), Code::BadRequest, "an index has 1 to 8 columns, not 9");
     refused(&store, index(&[], "none"), Code::BadRequest, "1 to 8 columns, not 0");
-    for number in 0..MAX_INDEXES {
+    for number in 0..most {
         one(&store, index(&columns[..MAX_INDEX_COLUMNS], &format!("i{number}"))).unwrap();
     }
-    refused(
-        &store,
-        index(&["i"], "more"),
-        Code::BadRequest,
-        "has 32 indexes, which is the limit; those added for foreign keys count too",
-    );
+    refused(&store, index(&["i"], "more"), Code::BadRequest, &format!("has {most} indexes, which is the limit"));
     one(&store, put("t", 1, &[("a", "x"), ("h", "y")])).unwrap();
     let view = store.view();
     let table = view.table("t").unwrap();
@@ -109,7 +110,7 @@ fn a_table_has_thirty_two_indexes_of_eight_columns() {
     one(&store, index(&["i"], "more")).unwrap();
     let unique: Vec<String> = (0..=MAX_INDEXES).map(|number| format!("c{number}:unique")).collect();
     let unique: Vec<&str> = unique.iter().map(String::as_str).collect();
-    refused(&store, create("u", &unique), Code::BadRequest, "32 indexes");
+    refused(&store, create("u", &unique), Code::BadRequest, &format!("{most} indexes"));
 }
 
 #[test]

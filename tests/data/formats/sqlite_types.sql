@@ -1,0 +1,12 @@
+CREATE TABLE tokens (id TEXT PRIMARY KEY DEFAULT (hex(randomblob(8))), secret TEXT NOT NULL DEFAULT (hex(randomblob(8))))
+
+PRAGMA sqlite_types = ON;
+CREATE TABLE readings (sensor INT, id INT, "1st.value" NUMERIC, at DATETIME DEFAULT CURRENT_TIMESTAMP, PRIMARY KEY (sensor, id));
+CREATE INDEX by_value ON readings ("1st.value");
+INSERT INTO readings (sensor, id, "1st.value") VALUES (1, 1, ' 7 '), (2, 1, 2.0), (3, 1, '1e-1'), (4, 1, 'a'), (5, 1, x'61')
+
+ALTER TABLE readings RENAME COLUMN at TO taken
+
+PRAGMA foreign_keys = OFF; PRAGMA legacy_alter_table = ON; ALTER TABLE readings RENAME TO old_readings
+
+PRAGMA user_version = 7
