@@ -216,6 +216,8 @@ impl Condition {
             Predicate::Less(word, equal) => word.compare(value).is_some_and(|o| o.is_lt() || *equal && o.is_eq()),
             Predicate::Greater(word, equal) => word.compare(value).is_some_and(|o| o.is_gt() || *equal && o.is_eq()),
             Predicate::In(words) => words.iter().any(|word| word.equals(value)),
+            // Only a `variant` column gets here with bytes.
+            Predicate::Prefix(_) | Predicate::Contains(_) if matches!(value, ValueRef::Bytes(_)) => false,
             Predicate::Prefix(text) => shown(value).starts_with(text.as_str()),
             Predicate::Contains(text) => shown(value).contains(text.as_str()),
             Predicate::Null(null) => !null,

@@ -244,10 +244,7 @@ fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
         Predicate::Prefix(text) => match kind {
             ColumnType::Text | ColumnType::Date => Some(vec![beginning(text)]),
             // A number can begin with any text.
-            ColumnType::Any => Some(vec![(vec![NUMBER], vec![TEXT]), beginning(text)]),
-            ColumnType::Variant => {
-                Some(vec![(vec![NUMBER], vec![TEXT]), beginning(text), (vec![TEXT + 1], vec![NULL])])
-            }
+            ColumnType::Variant | ColumnType::Any => Some(vec![(vec![NUMBER], vec![TEXT]), beginning(text)]),
             ColumnType::Int
             | ColumnType::Float
             | ColumnType::Bool

@@ -13,7 +13,7 @@ const NAMES: &str = "SELECT group_concat(name ORDER BY name) FROM sqlite_master"
 #[tokio::test]
 async fn catalog_shows_a_limited_user_no_other_table() {
     let cluster = closed(1).await;
-    let (token, rights) = (saved_token(&cluster), json!({"name": "app", "rights": ["schema:app*"]}));
+    let (token, rights) = (saved_token(&cluster), json!({"name": "app", "rights": ["schema:app%"]}));
     let created = ask(&cluster, 1, &token, ("POST", "/v1/tokens"), Some(rights)).await;
     let schema = [
         "CREATE TABLE secret (id INTEGER PRIMARY KEY AUTOINCREMENT, pin UNIQUE)",
@@ -57,8 +57,8 @@ async fn catalog_has_all_shards_and_decides_none() {
         "PRAGMA user_version = 2",
     ];
     stream.expect(&shards[2], &schema.map(|sql| (sql, "ok"))).await;
-    shards[0].type_in("table move b --shards 1", 0);
-    shards[0].type_in("table move h --shards 0,1,2", 0);
+    shards[0].type_in("table move b --shards 1 --yes", 0);
+    shards[0].type_in("table move h --shards 0,1,2 --yes", 0);
     stream
         .expect(
             &shards[2],

@@ -5,6 +5,7 @@
 use std::fs;
 
 use crate::harness::{Cluster, ddb};
+use crate::scripts::stdout_of;
 
 /// As Python's `iterdump` writes it: children before their parents, and indexes last.
 const APPLICATION: &str = r#"BEGIN TRANSACTION;
@@ -156,4 +157,16 @@ async fn edition_3_imports_only_ordinary_tables() {
         .failure()
         .stderr(predicates::str::contains("ddb upgrade"));
     assert!(remarks(&cluster, &["import", "--all", "dump.sql"], "left out user_version 2"));
+}
+
+#[tokio::test]
+async fn filters_treat_variants_alike_in_tables_and_views() {
+    let cluster = Cluster::start(1).await;
+    let script = r#"ddb -q sql --write --sqlite-types "CREATE TABLE t (id INTEGER PRIMARY KEY, a JSON COLLATE NOCASE,
+        n INT DEFAULT (1 + 2)); INSERT INTO t (a) VALUES (X'31'), ('mq=='), (5); CREATE VIEW v AS SELECT * FROM t"
+        for name in t v; do for filter in a=MQ== a.prefix=MQ a.gt=z a=05; do
+            ddb search $name $filter --columns id -o raw
+        done; ddb export $name 2>&1 | grep -c -e MQ== -e base64; done
+        ddb update t 9 n+=1 --upsert 2>&1 | grep -c 'computed default' || true"#;
+    assert_eq!(stdout_of(&cluster, script).replace('\n', ""), "22132221321");
 }

@@ -103,8 +103,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut export = match client.export(&args.table, &words(&filters), format).await {
         Ok(export) => export,
         Err(error) => {
-            let source =
-                Source::View(Box::new(SqlView::instead_of_table(&client, &args.table, error.into(), context).await?));
+            let view = SqlView::instead_of_table(&client, &args.table, error.into(), context).await?;
+            warn_of_blobs_in(&client, &args.table, view.columns.clone(), context).await;
+            let source = Source::View(Box::new(view));
             let format = if format == LineFormat::Csv { Format::Csv } else { Format::Jsonl };
             return printed(source.rows(&filters, context).await?, format, context).await;
         }
@@ -127,8 +128,13 @@ fn blob_warning(table: &str) -> String {
 async fn warn_of_blobs(client: &Client, table: &str, context: &Context) {
     let client = client.until(client.timeout());
     let columns = client.schema_then(table).await.map(|table| table.columns).unwrap_or_default();
-    let variants = columns.iter().filter(|column| column.kind == ColumnType::Variant);
-    let types: Vec<String> = variants.map(|column| format!("typeof({})", quote_if_needed(&column.name))).collect();
+    warn_of_blobs_in(&client, table, columns.into_iter().map(|column| (column.name, column.kind)).collect(), context)
+        .await;
+}
+
+async fn warn_of_blobs_in(client: &Client, table: &str, columns: Vec<(String, ColumnType)>, context: &Context) {
+    let variants = columns.iter().filter(|(_, kind)| *kind == ColumnType::Variant);
+    let types: Vec<String> = variants.map(|(name, _)| format!("typeof({})", quote_if_needed(name))).collect();
     if types.is_empty() {
         return;
     }

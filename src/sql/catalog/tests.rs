@@ -125,8 +125,14 @@ fn rowid_names_the_integer_key_of_the_innermost_table() {
     );
     let refused = both.ddb.write("DELETE FROM users WHERE id IN (SELECT rowid FROM tags)").unwrap_err();
     assert!(refused.hint.unwrap().contains("row_id"));
-    both.ddb.write("CREATE TABLE orders (oid INTEGER); INSERT INTO orders VALUES (1), (3)").unwrap();
-    assert_eq!(both.ddb.line("SELECT oid FROM orders WHERE EXISTS (SELECT 1 FROM users WHERE id = oid)"), "1");
+    let (orders, query) = (
+        "CREATE TABLE orders (oid INTEGER); INSERT INTO orders VALUES (1), (3)",
+        "SELECT oid FROM orders WHERE EXISTS (SELECT 1 FROM users WHERE id = oid)",
+    );
+    both.compare(&format!("{orders}; {query}"));
+    let without_sqlite_types =
+        Tables::with(&format!("{orders}; CREATE TABLE users (id INTEGER); INSERT INTO users VALUES (1)"));
+    assert_eq!(without_sqlite_types.line(query), "1");
 }
 
 #[test]
@@ -229,4 +235,13 @@ fn key_may_precede_the_unique_index_of_its_parent() {
         INSERT INTO c VALUES ('a') /* fails */; CREATE UNIQUE INDEX i ON p (s); INSERT INTO c VALUES ('a') /* fails */;
         INSERT INTO p VALUES (1, 'a'); INSERT INTO c VALUES ('a'); DELETE FROM p; SELECT count(*) FROM c",
     );
+}
+
+#[test]
+fn rows_and_keys_are_not_dropped_by_the_way() {
+    let both =
+        Both::new("CREATE TABLE t (u UNIQUE, a, b); CREATE UNIQUE INDEX i ON t (a, b); INSERT INTO t (u) VALUES (1)");
+    both.compare("ALTER TABLE t DROP b /* fails */; ALTER TABLE t DROP u /* fails */");
+    assert_eq!(both.ddb.write("REPLACE INTO t (u) VALUES ('1')").unwrap_err().code, Code::UniqueViolation);
+    assert_eq!(both.ddb.write("PRAGMA journal_mode = WAL; BEGIN; DELETE FROM t; COMMIT").unwrap()[0].changed, Some(1));
 }

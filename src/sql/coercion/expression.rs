@@ -255,9 +255,9 @@ impl Analyzer<'_, '_> {
         let (tokens, last) = (self.tokens, self.tokens.qualified_end(start));
         self.at = last + 1;
         let (qualifier, name) = ((last > start).then(|| tokens.name(last - 2)), tokens.name(last));
-        let resolved = match self.resolve(qualifier.as_deref(), &name) {
-            None if tokens.is_any(last, &super::ROWID_NAMES) => self.resolve_rowid(qualifier.as_deref(), last)?,
-            resolved => resolved,
+        let resolved = match tokens.is_any(last, &super::ROWID_NAMES) {
+            true => self.resolve_rowid(qualifier.as_deref(), last)?,
+            false => self.resolve(qualifier.as_deref(), &name),
         };
         Ok(match resolved {
             // The new row of an upsert comes as parameters, and has the types of the existing row.

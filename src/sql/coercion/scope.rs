@@ -9,6 +9,7 @@ use super::analyzer::{Analyzer, Step};
 use super::types::Type;
 use crate::catalog::generate::integer_key;
 use crate::choose_index::VtabColumn;
+use crate::error::bad;
 use crate::read_sqlite_file::quoted;
 
 pub(crate) const ROWID_NAMES: [&str; 3] = ["rowid", "_rowid_", "oid"];
@@ -77,16 +78,25 @@ impl Analyzer<'_, '_> {
         })
     }
 
-    /// Replaces the `rowid` at this token by its table's key, and returns the type. It is only asked where no scope has a
-    /// column of that name. The virtual tables have no rowid, so SQLite refuses each one that stays.
+    /// As `resolve`, for the `rowid` at this token, which is replaced by its table's key. The virtual tables have no rowid, so
+    /// SQLite refuses one that stays. In release 0.3 it meant a column of an outer query, so that only yields to `sqlite_types`.
     pub(super) fn resolve_rowid(&mut self, qualifier: Option<&str>, token: usize) -> Step<Option<Type>> {
+        let (word, column) = (self.tokens.name(token), self.resolve(qualifier, &self.tokens.name(token)));
         let is_meant =
             |relation: &&Relation<'_>| qualifier.is_none_or(|table| relation.name.eq_ignore_ascii_case(table));
-        let mut candidates =
-            self.scopes.iter().rev().map(|scope| scope.relations.iter().filter(is_meant).collect::<Vec<_>>());
-        let innermost = candidates.find(|relations| !relations.is_empty()).unwrap_or_default();
-        let [Relation { name, source: Source::Table(table), .. }] = innermost[..] else { return Ok(None) };
-        let Some(place) = integer_key(table) else { return Ok(None) };
+        let mut scopes =
+            self.scopes.iter().rev().take_while(|scope| qualifier.is_some() || find(&scope.results, &word).is_none());
+        let innermost = scopes.find(|scope| scope.relations.iter().any(|relation| is_meant(&relation)));
+        let relations: Vec<_> = innermost.iter().flat_map(|scope| &scope.relations).filter(is_meant).collect();
+        let [relation @ Relation { name, source: Source::Table(table), .. }] = relations[..] else { return Ok(column) };
+        if column.is_some() && (!table.has_sqlite_types() || relation.column(&word).is_some()) {
+            return Ok(column);
+        }
+        let Some(place) = integer_key(table) else {
+            let ambiguous =
+                || bad(&format!("ambiguous column name: {word}")).hint("put the name of its table in front");
+            return column.map_or(Ok(None), |_| Err(ambiguous().into()));
+        };
         let (key, ty) = (quoted(&table.columns[place].name), Type::of_column(table, VtabColumn::Column(place)));
         let text = if qualifier.is_some() { key } else { format!("{}.{key}", quoted(name)) };
         self.edits.replace(token, text)?;

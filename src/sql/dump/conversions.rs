@@ -64,9 +64,17 @@ impl Conversions {
             {
                 (column.name.as_str(), time, "to keep the numbers, declare it as INTEGER")
             }
+            (Some(column), Value::Text(_) | Value::Int(_) | Value::Float(_))
+                if table.has_sqlite_types()
+                    && matches!(column.kind, ColumnType::Text | ColumnType::Bool | ColumnType::Bytes)
+                    && matches!(value, Value::Text(_)) != (column.kind == ColumnType::Text)
+                    && let Cell::Exact(stored) = convert_value::constant(column.kind, value.clone()) =>
+            {
+                (column.name.as_str(), stored, "to keep them, declare it as VARIANT")
+            }
             _ => return,
         };
-        let example = || (0, format!("{} to {}; {advice}", sql_literal(value), sql_literal(&stored)));
+        let example = || (0, format!("{:.80} to {:.80}; {advice}", sql_literal(value), sql_literal(&stored)));
         self.0.entry((table.name.clone(), column.into())).or_insert_with(example).0 += 1;
     }
 

@@ -184,21 +184,7 @@ impl Executor<'_> {
             {
                 return Err(bad(&format!("column \"{column}\" is in a primary key")).into());
             }
-            Alteration::Drop { column } => {
-                for index in &table.indexes {
-                    let columns = table.index_columns(index);
-                    if columns.contains(&column.as_str())
-                        && (index.unique || columns.len() > 1)
-                        && !table.is_key_index(index)
-                    {
-                        let (kind, columns) = (if index.unique { "unique key" } else { "index" }, columns.join(", "));
-                        self.notes.warn(format!(
-                            "{kind} \"{}\" ({columns}) of table \"{name}\" was dropped with column \"{column}\"",
-                            index.name
-                        ));
-                    }
-                }
-            }
+            Alteration::Drop { column } => self.check_dropped_indexes(&table, column)?,
             _ => {}
         }
         let Alteration::Add(mut spec) = change else { return self.alter(name, vec![change]) };
@@ -218,6 +204,32 @@ impl Executor<'_> {
             &Constraints { checks: constraints.checks.clone(), foreign_keys, ..Constraints::default() },
             key_mode,
         )
+    }
+
+    /// Warns of the keys that go with a column. With `sqlite_types` no index may, as in SQLite.
+    fn check_dropped_indexes(&self, table: &Table, column: &str) -> Result<(), Failure> {
+        for index in table.indexes.iter().filter(|index| !table.is_key_index(index)) {
+            let columns = table.index_columns(index);
+            if !columns.contains(&column) {
+                continue;
+            } else if table.has_sqlite_types() {
+                return Err(bad(&match table.declared_index_name(index) {
+                    _ if table.primary_key() == Some(index) => format!("cannot drop PRIMARY KEY column: \"{column}\""),
+                    None if index.unique => format!("cannot drop UNIQUE column: \"{column}\""),
+                    name => format!(
+                        "error in index {} after drop column: no such column: {column}",
+                        name.unwrap_or(&index.name)
+                    ),
+                }));
+            } else if index.unique || columns.len() > 1 {
+                let (kind, columns) = (if index.unique { "unique key" } else { "index" }, columns.join(", "));
+                self.notes.warn(format!(
+                    "{kind} \"{}\" ({columns}) of table \"{}\" was dropped with column \"{column}\"",
+                    index.name, table.name
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Writes the default of the column that was just added into the rows that this transaction wrote before. A read

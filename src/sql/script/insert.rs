@@ -142,10 +142,10 @@ impl Executor<'_> {
     pub(super) fn check_same_texts(&self, table: &Table, write: &Write, refusal: &Refusal) -> Result<(), SqlError> {
         let (Write::Put { cells, .. }, Some((columns, other))) = (write, clash(table, refusal)) else { return Ok(()) };
         for (name, cell) in cells.iter().filter(|(name, _)| columns.contains(name)) {
-            if let (Ok(place), Cell::Exact(Value::Text(new))) = (table.column(name), cell)
+            if let (Ok(place), Cell::Exact(new)) = (table.column(name), cell)
                 && table.columns[place].kind == ColumnType::Any
                 && let Some(row) = self.draft.view().row(table, &RowKey::new(table, &other).map_err(Failure::from)?)?
-                && matches!(&row.values[place], Value::Text(old) if !old.eq_ignore_ascii_case(new))
+                && differ_in_sql(table, &row.values[place], new)
             {
                 self.note(table, &other, false);
                 return Err(self.refused(refusal));
@@ -187,6 +187,15 @@ impl Executor<'_> {
     /// Applies one write; returns its refusal, if it is refused.
     pub(super) fn try_write(&mut self, table: &Table, write: Write) -> Result<Option<Refusal>, SqlError> {
         Ok(self.write(table, vec![write])?.pop().and_then(Result::err))
+    }
+}
+
+/// Whether two values with the same entry in an untyped index differ. Scripts may take the shell's `'1'` for 1.
+fn differ_in_sql(table: &Table, old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Text(old), Value::Text(new)) => !old.eq_ignore_ascii_case(new),
+        (Value::Text(_), _) | (_, Value::Text(_)) => table.has_sqlite_types(),
+        _ => false,
     }
 }
 

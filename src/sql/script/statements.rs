@@ -12,6 +12,7 @@ use super::split_statements::{Names, Piece, numbered, position_of, split};
 use super::translate_ddl::Declared;
 use super::unsupported::refused_as;
 use crate::cancellation::QueryCancellation;
+use crate::catalog::pragma::Pragma;
 use crate::error::{at_statement, ended};
 use crate::lexer::{Tokens, with_normalized_names};
 use crate::memory::{Budget, Reservation};
@@ -161,7 +162,8 @@ impl Syntax {
                 // SQLite ignores it after BEGIN, so it must not turn on actions that delete rows.
                 Statement::Set(Setting::ForeignKeys, _) if was_off_at_begin => {}
                 Statement::Set(setting, value) => overrides.set(setting, value),
-                Statement::Begin if !has_begun && self.all.iter().all(is_pragma) => {
+                Statement::Begin if !has_begun && self.all.iter().all(has_no_effect) => {
+                    (self.all, self.places, self.overrides) = Default::default();
                     (has_begun, was_off_at_begin) = (true, overrides.apply(SqlContext::default()).key_mode.is_off)
                 }
                 Statement::Commit | Statement::Rollback if !has_ended => {
@@ -402,7 +404,7 @@ fn given(params: &SqlParams, names: &Names, memory: &mut Reservation) -> Result<
     }
 }
 
-/// Whether it is a PRAGMA with an answer, as `journal_mode` is at the top of many scripts.
-fn is_pragma(statement: &Statement) -> bool {
-    matches!(statement, Statement::Read(text) if crate::catalog::pragma::Pragma::parse(text).is_some())
+/// Whether it is a PRAGMA such as `journal_mode`, which many scripts have before their `BEGIN`.
+fn has_no_effect(statement: &Statement) -> bool {
+    matches!(statement, Statement::Read(text) if Pragma::parse(text).is_some_and(|pragma| pragma.has_no_effect()))
 }

@@ -89,6 +89,11 @@ impl Upsert<'_> {
         if increments.peek().is_some() {
             let columns = self.client.linearizable().schema(self.table).await?.columns;
             for (name, cell) in increments {
+                if columns.iter().any(|column| column.name == *name && column.options.default_sql.is_some()) {
+                    let message =
+                        format!("cannot increment the computed default of column \"{name}\"; nothing was written");
+                    return Err(Failure::new(Code::BadRequest, message).hint("insert the row first").into());
+                }
                 let column = columns.iter().find(|column| column.name == *name && column.default.is_some());
                 *cell = match (column, &*cell) {
                     (Some(column), _) => Cell::Exact(add_to_default(self.table, column, cell.clone())?),

@@ -72,7 +72,9 @@ impl SqlView {
 
     /// Whether a column ignores case. A union takes its collation from the first query, and merges equal values.
     pub(super) async fn is_nocase(&self, position: usize) -> Result<bool, CliError> {
-        let (name, ColumnType::Text | ColumnType::Any) = &self.columns[position] else { return Ok(false) };
+        let (name, ColumnType::Text | ColumnType::Any | ColumnType::Variant) = &self.columns[position] else {
+            return Ok(false);
+        };
         let (column, view) = (quoted(name), quoted(&self.name));
         let union = format!("(SELECT {column} FROM {view} WHERE 0 UNION SELECT 'A' UNION SELECT 'a')");
         Ok(self.count_from(&union).await? == 1)

@@ -92,6 +92,7 @@ impl ViewRows {
             *value = match (&*value, kind) {
                 (Value::Int(bit @ (0 | 1)), ColumnType::Bool) => Value::Bool(*bit == 1),
                 (Value::Text(text), ColumnType::Json) if let Ok(json) = Value::parse_json(text) => json,
+                (Value::Text(text), ColumnType::Variant) => untagged(text),
                 _ => continue,
             };
         }
@@ -102,7 +103,19 @@ impl ViewRows {
 
 /// The SQL that selects a column. Only in a computed value does a JSON string keep its quotes.
 fn expression(name: &str, kind: ColumnType) -> String {
-    if kind == ColumnType::Json { format!("coalesce({}, NULL)", quoted(name)) } else { quoted(name) }
+    match (kind, quoted(name)) {
+        (ColumnType::Json, name) => format!("coalesce({name}, NULL)"),
+        (ColumnType::Variant, name) => {
+            format!("CASE typeof({name}) WHEN 'text' THEN 't' || {name} WHEN 'blob' THEN hex({name}) ELSE {name} END")
+        }
+        (_, name) => name,
+    }
+}
+
+/// The text or blob of a `variant`, which `expression` has told apart.
+fn untagged(text: &str) -> Value {
+    let bytes = (0..text.len()).step_by(2).filter_map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok());
+    text.strip_prefix('t').map_or_else(|| Value::Bytes(bytes.collect()), |text| Value::Text(text.into()))
 }
 
 type FoundRow = (Option<SortPosition>, Vec<Value>);
