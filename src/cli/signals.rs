@@ -91,19 +91,20 @@ fn leave(code: u8) {
 
 /// Calls `act` with the exit code of each signal, on a separate thread.
 fn on_signal(act: impl Fn(u8) + Send + 'static) {
+    // The handlers are installed before the command begins, because the thread may start late.
+    let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
+    let signals = {
+        let _context = runtime.enter();
+        Signals::listen()
+    };
     std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
-        let _ = runtime.map(|runtime| {
-            runtime.block_on(async {
-                let Ok(mut signals) = Signals::listen() else { return };
-                loop {
-                    match signals.next().await {
-                        exit::INTERRUPTED if PAGED.load(Ordering::Relaxed) => ctrl_c::mark_handled(),
-                        code => act(code),
-                    }
-                }
-            });
-        });
+        let Ok(mut signals) = signals else { return };
+        loop {
+            match runtime.block_on(signals.next()) {
+                exit::INTERRUPTED if PAGED.load(Ordering::Relaxed) => ctrl_c::mark_handled(),
+                code => act(code),
+            }
+        }
     });
 }
 

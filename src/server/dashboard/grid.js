@@ -3,9 +3,8 @@
  */
 
 import { Failure, read, useSignal, writeKey } from './api.js';
-import { refuseBlobs, typedColumns } from './blobs.js';
 import { link } from './route.js';
-import { latest, remove, rowNow, update } from './change.js';
+import { latest, refuseBlobs, remove, rowNow, typedColumns, update } from './change.js';
 import { tablePath } from './copy.js';
 import { attempt, changes, complain, count, counted, Failed, useLoad } from './parts.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';

@@ -2,8 +2,8 @@
  * All versions of a row, each of which can be restored, and undoing whole commands.
  */
 
+import { refuseBlobs } from './change.js';
 import { Failure, read, skills, write } from './api.js';
-import { refuseBlobs } from './blobs.js';
 import { both, idWord, rowPath } from './copy.js';
 import { items, members } from './exact.js';
 import { Difference } from './live.js';

@@ -3,9 +3,8 @@
  */
 
 import { Failure, skills, useSignal, writeKey } from './api.js';
-import { refuseBlobs, typedColumns } from './blobs.js';
 import { go, link } from './route.js';
-import { insert, insertCommands, remove, removeCommands, rowNow, update, updateCommands } from './change.js';
+import { insert, insertCommands, refuseBlobs, remove, removeCommands, rowNow, typedColumns, update, updateCommands } from './change.js';
 import { both, idWord, rowPath } from './copy.js';
 import { History } from './history.js';
 import { attempt, changes, complain, Copy, Dialog, Failed, Stale, useLoad } from './parts.js';

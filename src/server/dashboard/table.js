@@ -3,8 +3,7 @@
  */
 
 import { cluster, read, write } from './api.js';
-import { variants } from './blobs.js';
-import { describeWrite } from './change.js';
+import { describeWrite, variants } from './change.js';
 import { download } from './download.js';
 import { both, curl, ddb, quote, tablePath } from './copy.js';
 import { Filters } from './filter.js';

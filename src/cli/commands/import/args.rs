@@ -38,7 +38,8 @@ equal to the file, and stop the import if they differ.
 
 A dump, and an SQLite file with --keep-schema, are checked in temporary files
 first. Then all tables appear at one revision with their keys enforced, or none
-does. This needs the right admin. With --all, --sqlite-types implies --keep-schema.
+does. This needs the right admin. With --all, --sqlite-types implies
+--keep-schema.
 
 Examples:
   ddb import people people.xlsx --create
