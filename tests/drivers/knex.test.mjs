@@ -96,7 +96,7 @@ test('constraints survive the rebuilds', async () => {
 });
 
 test('an insert is refused if the driver sends too few values for its last row', async () => {
-  const insert = (last) => db('invoices').insert([{ customer_id: 2, total: 1 }, last]).returning('total');
+  const insert = (/** @type {object} */ last) => db('invoices').insert([{ customer_id: 2, total: 1 }, last]).returning('total');
   await assert.rejects(insert({ customer_id: 2 }), /4 parameters, but 3 values/);
   assert.deepEqual(await insert({ customer_id: 2, total: null }), [{ total: 1 }, { total: null }]);
 });
