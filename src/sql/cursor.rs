@@ -62,6 +62,9 @@ pub(super) struct Cursor {
     reach: Option<(RowsToRead, Walk)>,
     hash_index: HashIndex,
     memo: memoize::Memo,
+    /// The column by which it is anti-joined, and whether the current lookup therefore ends after one row.
+    anti_join: Option<VtabColumn>,
+    stops_at_first: bool,
     /// How many rows it has read.
     examined: u64,
     /// The memory for the values that it searches for.
@@ -87,6 +90,8 @@ impl Cursor {
         let compared = hints.compared.with_numbers.iter().filter(|(table, _)| *table == source.table.id);
         let watched =
             sized.map(|(index, _)| VtabColumn::Column(index)).chain(compared.map(|(_, column)| *column)).collect();
+        let is_local_query = source.notes.reads.is_none() && source.notes.remote.is_none();
+        let anti_join = hints.anti_join.filter(|(table, _)| *table == source.table.id && is_local_query);
         let rows = view.cursor(&source.table);
         let (base, plan, tests) = (sqlite3_vtab_cursor::default(), None, Vec::new());
         let memory = source.notes.budget.empty();
@@ -107,6 +112,8 @@ impl Cursor {
             reach,
             hash_index: HashIndex::default(),
             memo: memoize::Memo::new(),
+            anti_join: anti_join.map(|(_, position)| VtabColumn::Column(position)),
+            stops_at_first: false,
             examined,
             memory,
         }
@@ -351,6 +358,11 @@ unsafe impl VTabCursor for Cursor {
             self.tests = Test::bind(&plan.tests, &values[plan.bounds.len()..]);
             let grouped = plan.grouping.clone().map(|grouping| Grouped::new(grouping, notes.budget.empty()));
             self.seek(&plan, &values)?;
+            // An index finds exactly the rows with an integer, so the first one is a match.
+            self.stops_at_first = self.anti_join.is_some_and(|column| plan.bounds == [(column, Sign::Equal)])
+                && plan.index.is_some()
+                && plan.walk.is_none()
+                && matches!(values[..], [Sought::One(Some(ddb_model::Value::Int(_)))]);
             self.grouped = None;
             grouped.map_or(Ok(()), |grouped| self.gather(grouped))?;
             self.advance()
@@ -358,6 +370,10 @@ unsafe impl VTabCursor for Cursor {
     }
 
     fn next(&mut self) -> Result<()> {
+        if self.stops_at_first {
+            self.there = false;
+            return Ok(());
+        }
         catch_panic(|| self.advance())
     }
 

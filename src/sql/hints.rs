@@ -23,6 +23,8 @@ pub(super) struct PlanHints {
     /// After about how many ordered rows SQLite may stop.
     pub(super) limit: Option<f64>,
     pub(super) has_join: bool,
+    /// The table and column of an `anti_join`.
+    pub(super) anti_join: Option<(u32, usize)>,
     pub(super) groups_without_limit: bool,
     /// Whether a constant may come from a `CAST`, and so have an affinity, unlike a literal.
     pub(super) casts_constants: bool,
@@ -56,6 +58,7 @@ impl PlanHints {
             compared,
             limit: limit(tokens),
             has_join: has(TK_JOIN),
+            anti_join: crate::anti_join::find(tokens, tables),
             ignores_duplicates: ignores_duplicates(tokens),
             has_distinct: has(TK_DISTINCT),
             groups_without_limit: has(TK_GROUP) && !has(TK_LIMIT),

@@ -40,6 +40,7 @@
 
 mod allocator;
 mod ambiguous_names;
+mod anti_join;
 mod authorizer;
 mod cancellation;
 mod catalog;

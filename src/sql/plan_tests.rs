@@ -71,6 +71,25 @@ fn the_rows_read_follow_the_answer_and_not_the_table() {
 }
 
 #[test]
+fn anti_join_stops_at_the_first_match() {
+    let (tables, sqlite) = (Tables::with(POSTS), oracle());
+    sqlite.execute_batch(POSTS).unwrap();
+    for (stops, rest) in [
+        (true, "WHERE p.id IS NULL"),
+        (true, "WHERE u.id > 0 AND (p.author IS NULL) LIMIT 5"),
+        (false, "WHERE p.done IS NULL"),
+        (false, "WHERE p.id IS NULL OR u.id = 7"),
+        (false, "WHERE p.id IS NULL = 0"),
+        (false, "AND p.x % 7 = 3 WHERE p.id IS NULL"),
+        (false, "WHERE 1 BETWEEN 2 AND p.id IS NULL IS 0"),
+    ] {
+        let text = format!("SELECT count(*), max(u.id) FROM users u LEFT JOIN posts p ON p.author = u.id {rest}");
+        same(&tables.store.view(), &sqlite, &text);
+        assert_eq!(rows_read(&tables, &text) <= 400, stops, "{text}");
+    }
+}
+
+#[test]
 fn writes_and_later_statements_of_a_transaction_use_the_same_access_paths() {
     let tables = Tables::with(POSTS);
     for (most, text) in [

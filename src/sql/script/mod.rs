@@ -84,6 +84,7 @@ pub(crate) mod tests;
 #[cfg(test)]
 mod update_delete_tests;
 
+pub(super) use detect_queue::conjuncts;
 pub(super) use executor::{INPUT, column_of};
 pub(super) use generated_values::single_value;
 pub(super) use update_delete::row_id;
