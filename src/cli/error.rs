@@ -134,9 +134,12 @@ pub(crate) fn exit_code(failure: &Failure, write: bool) -> u8 {
         Code::NotEmpty | Code::Compacted | Code::NodeExists | Code::NodeUnfit => exit::CONFLICT,
         Code::ForeignKeyViolation if failure.stopped_import() => exit::REFUSED,
         Code::WouldLoseQuorum | Code::ChangeInProgress | Code::ForeignKeyViolation => exit::CONFLICT,
-        Code::BadLine | Code::UnknownColumn | Code::TypeMismatch | Code::TooLarge | Code::CheckViolation => {
-            exit::REFUSED
-        }
+        Code::BadLine
+        | Code::UnknownColumn
+        | Code::TypeMismatch
+        | Code::TooLarge
+        | Code::CheckViolation
+        | Code::TriggerViolation => exit::REFUSED,
         Code::NotNullViolation | Code::BadBackup | Code::BadRight | Code::UnsupportedMediaType => exit::REFUSED,
         Code::Unauthenticated | Code::Forbidden | Code::TooManyTries => exit::FORBIDDEN,
         Code::TableMoved if open => exit::UNKNOWN,

@@ -113,6 +113,9 @@ impl AccessControl {
         if *who == Principal::Trusted {
             return Ok(());
         }
+        if let Some(header) = write.script().and_then(super::Script::header) {
+            return header.rights.needs().try_for_each(|need| self.check_for(who, need));
+        }
         let mut last = None;
         write.each_need(&mut |need| {
             if last == Some(need) {

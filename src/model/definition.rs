@@ -58,6 +58,9 @@ pub enum Definition {
         /// The new one.
         to: String,
     },
+    /// Replaces the triggers of a table. Since edition 4.
+    #[doc(hidden)]
+    SetTriggers { name: String, triggers: Vec<std::sync::Arc<crate::Trigger>> },
 }
 
 impl Definition {
@@ -74,6 +77,7 @@ impl Definition {
             Definition::RenameTableOnly { name, to } | Definition::RenameTable { name, to } => vec![name, to],
             Definition::CreateView { name, .. }
             | Definition::SetSource { name, .. }
+            | Definition::SetTriggers { name, .. }
             | Definition::DropView { name } => vec![name],
         }
     }

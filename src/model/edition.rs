@@ -6,7 +6,8 @@
 //! rule.
 
 use super::{
-    Alteration, Cell, Change, ColumnSpec, Definition, Guard, OnConflict, Operation, RestoreStep, ShardStep, Write,
+    Alteration, Cell, Change, ColumnSpec, Definition, Guard, OnConflict, Operation, RestoreStep, ScriptStep, ShardStep,
+    Write,
 };
 
 /// The edition of release 0.1.
@@ -63,6 +64,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "shards notice when one of them was started from an older copy",
             "open transactions, and tables with SQLite's types for drivers and ORMs",
             "computed defaults, PRAGMA user_version, and 256 indexes for a table",
+            "large transactions, triggers, generated columns and temporary tables",
         ],
         _ => &[],
     }
@@ -117,7 +119,11 @@ impl Write {
             | Write::ReserveIds { .. } => SECOND_EDITION,
             Write::Shard(ShardStep::AdoptWithId(..) | ShardStep::Sync { .. }) => FOURTH_EDITION,
             Write::Define(definition) => definition.needs().max(THIRD_EDITION),
-            Write::Revert { .. } | Write::AppendRows { .. } | Write::Step(_) | Write::Shard(_) => THIRD_EDITION,
+            Write::Revert { .. } | Write::AppendRows { .. } | Write::Shard(_) => THIRD_EDITION,
+            Write::Step(ScriptStep::MoveRow { .. } | ScriptStep::ClaimNumber { .. } | ScriptStep::SetKeyMode(_)) => {
+                THIRD_EDITION
+            }
+            Write::Step(_) | Write::StagePiece { .. } => FOURTH_EDITION,
             Write::Undrop(_) | Write::PurgeTable { .. } | Write::PurgeRetained { .. } => FOURTH_EDITION,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => NEWEST_EDITION,
@@ -141,7 +147,9 @@ impl Definition {
                 newest(changes.iter().map(Alteration::needs)).max(of_columns(columns))
             }
             Definition::AlterTable { changes, .. } => newest(changes.iter().map(Alteration::needs)),
-            Definition::SetSource { .. } | Definition::RenameTableOnly { .. } => FOURTH_EDITION,
+            Definition::SetSource { .. } | Definition::SetTriggers { .. } | Definition::RenameTableOnly { .. } => {
+                FOURTH_EDITION
+            }
             Definition::CreateView { name, .. } if name == crate::USER_VERSION => FOURTH_EDITION,
             Definition::RenameTable { .. } | Definition::CreateView { .. } | Definition::DropView { .. } => {
                 THIRD_EDITION

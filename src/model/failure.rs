@@ -152,6 +152,8 @@ codes! {
     ShardLost = "shard_lost",
     /// An open transaction was rolled back without being asked to; the message says why.
     TransactionLost = "transaction_lost",
+    /// A trigger has refused the write; the message is its own.
+    TriggerViolation = "trigger_violation",
 }
 
 impl Code {

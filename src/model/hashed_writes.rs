@@ -32,6 +32,7 @@ impl Table {
                 "a column id that is not the row id"
             }
             () if self.computed_defaults().any(|(place, _)| Some(place) == self.id_column()) => "computed ids",
+            () if self.has_triggers() => "triggers",
             () if self.auto_column().is_some() => "auto columns",
             () if self.indexes.iter().any(|index| index.unique) => "unique columns and indexes",
             () => return Ok(()),
@@ -50,7 +51,7 @@ fn obstacle(change: &Alteration) -> Option<&'static str> {
         Alteration::Constrain(FillIndex { unique: true, .. } | PrimaryKey(_)) => "unique columns and indexes",
         Alteration::Constrain(Auto(_)) => "auto columns",
         Alteration::Constrain(AddForeignKey(_)) => "foreign keys",
-        Alteration::Retype { .. } | Alteration::Constrain(AddCheck(_) | SetNotNull(_, true)) => {
+        Alteration::Retype { .. } | Alteration::Constrain(AddCheck(_) | Generate(_) | SetNotNull(_, true)) => {
             "changes that check existing rows"
         }
         _ => return None,
@@ -73,6 +74,7 @@ impl Write {
                 Definition::RenameTable { .. } | Definition::RenameTableOnly { .. } | Definition::SetSource { .. },
             )
             | Write::PurgeTable { .. } => None,
+            Write::Define(Definition::SetTriggers { .. }) => Some("triggers"),
             _ => Some("such changes"),
         };
         what.map_or(Ok(()), |what| Err(not_for_hashed(table, what)))
@@ -94,6 +96,18 @@ impl Write {
             Some((name, to))
         } else {
             None
+        }
+    }
+
+    /// The table that it renames, or of which it renames or drops a column. Triggers have to follow that.
+    #[doc(hidden)]
+    pub fn changed_names(&self) -> Option<&str> {
+        match self {
+            Write::AlterTable { name, changes } | Write::Define(Definition::AlterTable { name, changes }) => changes
+                .iter()
+                .any(|change| matches!(change, Alteration::Rename { .. } | Alteration::Drop { .. }))
+                .then_some(name),
+            write => write.renamed_table().map(|(name, _)| name),
         }
     }
 

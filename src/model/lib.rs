@@ -45,6 +45,7 @@ mod row_id_plan;
 mod row_migration;
 mod schema;
 mod script;
+mod script_header;
 mod search_index_plan;
 mod shard_map;
 mod shard_map_changes;
@@ -112,14 +113,16 @@ pub use row_id_plan::{KeyRange, RowIdPlan};
 pub use row_migration::{MigrationError, RowMigration};
 pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
-    ColumnType, Constraint, Entry, ForeignKey, Index, IndexExpression, IndexSource, IndexSpec, IndexState, IndexTerm,
-    Link, Lookup, MAX_COLUMNS, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, NowForm, Retype, Table, TableFlags,
-    TableOption, TableSource, Unchecked, Unfit, ViewDefinition, covered_columns, decode_indexed,
+    ColumnType, Constraint, Entry, ForeignKey, GeneratedColumn, Index, IndexExpression, IndexSource, IndexSpec,
+    IndexState, IndexTerm, Link, Lookup, MAX_COLUMNS, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, NowForm,
+    Retype, Table, TableFlags, TableOption, TableSource, Trigger, TriggerEvent, Unchecked, Unfit, ViewDefinition,
+    covered_columns, decode_indexed,
 };
 pub use script::{
     Choice, Guard, KeyMode, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer,
     ScriptStep, Seen, SeenPart, SqlAction, SqlResult,
 };
+pub use script_header::{RightSet, ScriptHeader, StagedSteps};
 pub use search_index_plan::{IndexPlan, equality_range};
 pub use shard_map::{
     MAIN, MAX_SHARD, Move, MoveKind, NODES_PER_SHARD, Placement, SHARED_TABLE_IDS, SchemaLogEntry, Shard, ShardId,

@@ -62,13 +62,19 @@ impl Write {
             }
             Write::Step(ScriptStep::MoveRow { table, .. }) => check(of(TableRight::Write, table)),
             Write::Step(ScriptStep::ClaimNumber { table, .. }) => check(of(TableRight::Insert, table)),
-            Write::Step(ScriptStep::SetKeyMode(_)) => Ok(()),
+            Write::Step(ScriptStep::SetKeyMode(_) | ScriptStep::SetTriggersHandled(_)) => Ok(()),
+            Write::Step(ScriptStep::Header(header)) => header.rights.needs().try_for_each(check),
+            Write::Step(ScriptStep::Staged(staged)) => staged.tables.needs().try_for_each(check),
+            Write::Step(ScriptStep::ExpireRow { table, .. }) => check(of(TableRight::Write, table)),
+            Write::Step(ScriptStep::ValidateRows { table, .. }) => check(of(TableRight::Schema, table)),
             Write::TakeRows { table, .. } => check(of(TableRight::Write, table)),
             Write::Undrop(undrop) => undrop.tables.iter().try_for_each(|own| check(of(TableRight::Schema, &own.name))),
             Write::PurgeTable { name } => check(of(TableRight::Schema, name)),
             // Steps of the cluster's own.
             Write::BuildIndex { .. } | Write::FitRows { .. } | Write::RaiseEdition { .. } => check(Need::Admin),
-            Write::Expire { .. } | Write::Shard(_) | Write::PurgeRetained { .. } => check(Need::Admin),
+            Write::Expire { .. } | Write::StagePiece { .. } | Write::Shard(_) | Write::PurgeRetained { .. } => {
+                check(Need::Admin)
+            }
             Write::SetMembers { .. } | Write::TrimHistory { .. } | Write::LimitHistory(_) => check(Need::Admin),
             Write::Continue { write, .. } => write.each_need(check),
             #[cfg(feature = "next-edition")]

@@ -202,6 +202,12 @@ impl fmt::Display for Need<'_> {
     }
 }
 
+impl Need<'_> {
+    /// The right `schema` on all tables.
+    #[doc(hidden)]
+    pub const ALL_SCHEMAS: Need<'static> = Need::Table(TableRight::Schema, "%");
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,7 +11,7 @@ use super::{Cell, Failure, Filter, KeyRange, RowKey, SqlColumn, Value, Write};
 /// revision are compared with its `RangeRead`s; in edition 2 only the rows that it changes are checked.
 pub const MAX_SEEN_ROWS: usize = 1_024;
 
-/// The most rows that a script may change.
+/// The most rows that a script may change before it is large.
 pub const MAX_SCRIPT_ROWS: usize = 10_000;
 
 /// The largest answer that is stored under an idempotency key, in bytes.
@@ -103,6 +103,21 @@ pub enum ScriptStep {
     },
     /// Sets how foreign keys work in the steps that follow.
     SetKeyMode(KeyMode),
+    /// Describes the whole script. Since edition 4, as are the following.
+    #[doc(hidden)]
+    Header(Box<crate::ScriptHeader>),
+    /// Steps that earlier log entries have brought.
+    #[doc(hidden)]
+    Staged(crate::StagedSteps),
+    /// Sets whether the following steps include what triggers and the actions of foreign keys do.
+    #[doc(hidden)]
+    SetTriggersHandled(bool),
+    /// Deletes a row, which the history shows as expired.
+    #[doc(hidden)]
+    ExpireRow { table: String, row_id: String },
+    /// Builds the new indexes of a table and checks its new constraints, in at most this many steps.
+    #[doc(hidden)]
+    ValidateRows { table: String, steps: u32 },
 }
 
 impl ScriptStep {
@@ -110,7 +125,11 @@ impl ScriptStep {
     pub fn table(&self) -> Option<&str> {
         match self {
             ScriptStep::MoveRow { table, .. } | ScriptStep::ClaimNumber { table, .. } => Some(table),
-            ScriptStep::SetKeyMode(_) => None,
+            ScriptStep::ExpireRow { table, .. } | ScriptStep::ValidateRows { table, .. } => Some(table),
+            ScriptStep::SetKeyMode(_)
+            | ScriptStep::Header(_)
+            | ScriptStep::Staged(_)
+            | ScriptStep::SetTriggersHandled(_) => None,
         }
     }
 }

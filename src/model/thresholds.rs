@@ -11,6 +11,8 @@ pub struct Thresholds {
     pub batch_rows: usize,
     /// The bytes of a change record, or of one of its parts.
     pub record_bytes: usize,
+    /// The rows after which a transaction is large.
+    pub script_rows: usize,
 }
 
 thread_local! {
@@ -19,7 +21,8 @@ thread_local! {
 
 impl Thresholds {
     /// Lowers nothing.
-    pub const NONE: Thresholds = Thresholds { seen_rows: usize::MAX, batch_rows: usize::MAX, record_bytes: usize::MAX };
+    pub const NONE: Thresholds =
+        Thresholds { seen_rows: usize::MAX, batch_rows: usize::MAX, record_bytes: usize::MAX, script_rows: usize::MAX };
 
     /// Those of this thread.
     pub fn current() -> Thresholds {

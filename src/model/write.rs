@@ -335,6 +335,9 @@ pub enum Write {
         /// The revision of each drop, and the table's id.
         tables: Vec<(u64, u32)>,
     },
+    /// Stores a piece of a large script in a hidden table. It takes no revision.
+    #[doc(hidden)]
+    StagePiece { transaction: u64, number: u32, bytes: bytes::Bytes },
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {

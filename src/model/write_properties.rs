@@ -7,10 +7,11 @@ impl Write {
     pub fn changes_nothing(&self) -> bool {
         match self {
             Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
-                script.steps.is_empty() && script.choices.is_empty()
+                let has_plain_header = script.header().is_some_and(|header| header.answer.is_none());
+                script.steps.len() == usize::from(has_plain_header) && script.choices.is_empty()
             }
             Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
-            Write::ReserveIds { .. } | Write::PurgeRetained { .. } => true,
+            Write::ReserveIds { .. } | Write::StagePiece { .. } | Write::PurgeRetained { .. } => true,
             Write::CreateTable { .. }
             | Write::DropTable { .. }
             | Write::Put { .. }
@@ -86,6 +87,7 @@ impl Write {
             | Write::Undrop(_)
             | Write::PurgeTable { .. }
             | Write::PurgeRetained { .. }
+            | Write::StagePiece { .. }
             | Write::ReserveIds { .. } => false,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => false,

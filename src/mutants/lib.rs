@@ -147,11 +147,13 @@ pub enum Mutant {
     SavepointKeepsWrite,
     /// A commit whose answer was lost is said not to have taken effect.
     CommitNotFenced,
+    /// A write changes a row without its triggers.
+    TriggerSkipped,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 70] = [
+    pub const ALL: [(&str, Mutant); 71] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -222,6 +224,7 @@ impl Mutant {
         ("lock-trusted", Mutant::LockTrusted),
         ("savepoint-keeps-write", Mutant::SavepointKeepsWrite),
         ("commit-not-fenced", Mutant::CommitNotFenced),
+        ("trigger-skipped", Mutant::TriggerSkipped),
     ];
 }
 

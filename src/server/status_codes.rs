@@ -26,7 +26,7 @@ pub(super) fn status(code: Code) -> u16 {
         Code::TooLarge => 413,
         Code::UnsupportedMediaType => 415,
         Code::BadLine | Code::UnknownColumn | Code::TypeMismatch | Code::NotNullViolation | Code::BadBackup => 422,
-        Code::BadRight | Code::CheckViolation | Code::CrossShard => 422,
+        Code::BadRight | Code::CheckViolation | Code::TriggerViolation | Code::CrossShard => 422,
         Code::Overloaded | Code::TooManyTries => 429,
         Code::Internal => 500,
         Code::NoLeader | Code::ShuttingDown => 503,

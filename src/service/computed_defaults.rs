@@ -3,6 +3,7 @@
 //! The first attempt uses this node's schemas, which may be stale. Apply refuses it then, and the next uses the latest
 //! ones. The digest of an idempotency key is taken earlier, so it never covers the computed values.
 
+use crate::command_triggers::lacks_triggers;
 use ddb_model::{Answer, Detail, Failure, IdempotencyKey, Reason, Requester, Write};
 use ddb_replication::ReadWant;
 use ddb_shards::{DryRun, Propose};
@@ -24,7 +25,7 @@ fn has_stale_defaults(failure: &Failure) -> bool {
 }
 
 impl Session {
-    /// Replicates a write in this shard, with its computed defaults.
+    /// Replicates a write in this shard, with its computed defaults and its triggers.
     pub(crate) async fn propose_here(
         &self,
         sender: Sender<'_>,
@@ -34,7 +35,11 @@ impl Session {
     ) -> Answer {
         let (Sender::Client(requester) | Sender::OtherShard(requester)) = sender;
         let (service, key) = (&self.service, key.as_ref());
-        if needs_defaults(&self.group().local(), &write) {
+        let (has_defaults, fires) = {
+            let view = self.group().local();
+            (needs_defaults(&view, &write), view.fires_triggers(&write))
+        };
+        if has_defaults {
             write = match Box::pin(self.add_defaults(requester, self.group().local(), write.clone(), deadline)).await {
                 Ok(filled) => filled,
                 // The expression may be stale, or the write a retry with a stored answer. Apply tells both.
@@ -43,15 +48,31 @@ impl Session {
             };
         }
         loop {
-            let answer = match sender {
-                Sender::Client(_) => service.propose(requester, &write, key, deadline).await,
-                Sender::OtherShard(_) => service.shards.propose_for(&requester.actor, &write, key, deadline).await,
+            let plain = if fires { None } else { Some(self.propose_as_is(sender, &write, key, deadline).await) };
+            let answer = match plain.filter(|answer| !lacks_triggers(answer)) {
+                Some(answer) => answer,
+                None => Box::pin(self.propose_with_triggers(sender, &write, key, deadline)).await,
             };
             if !answer.as_ref().is_err_and(has_stale_defaults) || Instant::now() >= deadline {
                 return answer;
             }
             let view = Box::pin(service.read(requester, ReadWant::default(), deadline)).await?;
             write = Box::pin(self.add_defaults(requester, view, write, deadline)).await?;
+        }
+    }
+
+    pub(crate) async fn propose_as_is(
+        &self,
+        sender: Sender<'_>,
+        write: &Write,
+        key: Option<&IdempotencyKey>,
+        deadline: Instant,
+    ) -> Answer {
+        match sender {
+            Sender::Client(requester) => self.service.propose(requester, write, key, deadline).await,
+            Sender::OtherShard(requester) => {
+                self.service.shards.propose_for(&requester.actor, write, key, deadline).await
+            }
         }
     }
 

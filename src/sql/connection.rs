@@ -84,7 +84,7 @@ impl Shared {
 
 impl Request {
     fn note_table(&self, table: &Table) {
-        lock(&self.gate.tables).insert(table.name.clone());
+        lock(&self.gate.tables).extend((!self.notes.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
         self.notes.reads.iter().for_each(|reads| reads.named(table));
         lock(&self.notes.columns).extend(table.columns.iter().map(|column| column.name.clone()));
     }

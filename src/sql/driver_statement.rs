@@ -1,5 +1,6 @@
 //! Binds a driver's arguments by SQLite's rules: every parameter has a number, and may be given by it or by its name.
 
+use crate::lexer::Boundary;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -47,7 +48,8 @@ impl DriverStatement {
         let (mut by_name, mut numbers, mut renumbered, mut copied) = (HashMap::new(), HashMap::new(), String::new(), 0);
         let mut tokens =
             lex(text).map(|(range, kind)| (range, kind.ok())).skip_while(|(_, kind)| *kind == Some(TK_SEMI));
-        let own = tokens.by_ref().take_while(|(_, kind)| *kind != Some(TK_SEMI));
+        let mut boundary = Boundary::default();
+        let own = tokens.by_ref().take_while(|(_, kind)| !kind.is_some_and(|kind| boundary.advance(kind)));
         for (Range { start, end }, _) in own.filter(|(_, kind)| *kind == Some(TK_VARIABLE)) {
             let token = &text[start..end];
             let index = match token.strip_prefix('?') {

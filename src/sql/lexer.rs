@@ -62,16 +62,49 @@ fn unterminated(error: &Error) -> Option<Unterminated> {
     }
 }
 
+/// Tells which semicolons end a statement, as the body of a trigger has its own.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Boundary {
+    #[default]
+    Start,
+    Create,
+    Plain,
+    Body,
+    BodySemicolon,
+    BodyEnd,
+}
+
+impl Boundary {
+    /// Takes the next token, and returns whether it ends a statement.
+    pub(super) fn advance(&mut self, kind: TokenType) -> bool {
+        use TokenType::{TK_CREATE, TK_END, TK_TEMP, TK_TRIGGER};
+        *self = match (*self, kind) {
+            (Self::Body | Self::BodySemicolon, TK_SEMI) => Self::BodySemicolon,
+            (_, TK_SEMI) => Self::Start,
+            (Self::BodySemicolon, TK_END) => Self::BodyEnd,
+            (Self::Start, TK_CREATE) | (Self::Create, TK_TEMP) => Self::Create,
+            (Self::Create, TK_TRIGGER) | (Self::Body | Self::BodySemicolon | Self::BodyEnd, _) => Self::Body,
+            _ => Self::Plain,
+        };
+        *self == Self::Start
+    }
+}
+
 /// The position of the first semicolon that ends a statement.
 ///
 /// # Errors
 /// What is still open, and the position from which to search again once more lines are added.
 pub fn find_semicolon(text: &str) -> Result<usize, (Unterminated, usize)> {
+    let mut boundary = Boundary::default();
     let found = lex(text).find_map(|(range, token)| match token {
-        Ok(kind) => (kind == TK_SEMI).then_some(Ok(range.start)),
+        Ok(kind) => boundary.advance(kind).then_some(Ok(range.start)),
         Err(error) => unterminated(&error).map(|what| Err((what, range.start))),
     });
-    found.unwrap_or(Err((Unterminated::Statement, text.len())))
+    // A trigger has to be read from its beginning again.
+    let resumes = matches!(boundary, Boundary::Start | Boundary::Plain);
+    found
+        .unwrap_or(Err((Unterminated::Statement, text.len())))
+        .map_err(|(open, at)| (open, if resumes { at } else { 0 }))
 }
 
 /// The byte ranges of the tokens that are not quoted.

@@ -116,7 +116,7 @@ pub use driver_statement::DriverStatement;
 pub use dump::{Dump, StagedDump};
 pub use error::{SqlError, late, only_reading};
 pub use lexer::{Unterminated, find_semicolon, unquoted_tokens};
-pub use memory::Reservation;
+pub use memory::{Reservation, transaction_too_large};
 pub use read_sqlite_file::SqliteFile;
 pub use remote::{Fetch, Groups, OrderedSearch, RemoteRows, RemoteTables};
 pub use remote_aggregates::run_remote;
@@ -125,6 +125,7 @@ pub use scans::Scan;
 pub use script::first_id::IdHint;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use script::fuzz;
+pub use script::{CommandOutput, LargeLimits, run_with_triggers, stale_views};
 pub use script::{Control, InteractiveTransaction, Overrides, Setting, describe, each_statement};
 pub use script::{ExecutionContext, NewIds, ReservedIds, ScriptOutput, Statements, Syntax, Transaction};
 pub use search_plan::search_index;

@@ -90,11 +90,35 @@ impl HeapAllowance {
 
 /// The bytes that one request holds. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Budget(Arc<AtomicUsize>);
+pub(super) struct Budget(Arc<Account>);
+
+#[derive(Debug, Default)]
+struct Account {
+    used: AtomicUsize,
+    /// That of a large transaction, which takes nothing from the pool.
+    limit: std::sync::OnceLock<usize>,
+}
+
+/// The error of a large transaction with this limit.
+pub fn transaction_too_large(limit: usize) -> Failure {
+    let message = format!("the transaction needs more than {} MiB of memory; nothing was written", limit >> 20);
+    Failure::new(Code::TooLarge, message).hint("raise transaction_mb on all nodes, or change fewer rows at once")
+}
 
 impl Budget {
+    /// Makes it that of a large transaction.
+    pub(super) fn set_limit(&self, bytes: usize) {
+        if self.0.limit.set(bytes).is_ok() {
+            RESERVED.fetch_sub(self.used(), Relaxed);
+        }
+    }
+
+    pub(super) fn limit(&self) -> Option<usize> {
+        self.0.limit.get().copied()
+    }
+
     pub(super) fn used(&self) -> usize {
-        self.0.load(Relaxed)
+        self.0.used.load(Relaxed)
     }
 
     /// A reservation of nothing, which can grow.
@@ -110,17 +134,17 @@ impl Budget {
 
     /// Counts the bytes of `other` against this budget as well while `work` runs.
     pub(super) fn including<T>(&self, other: &Budget, work: impl FnOnce() -> T) -> T {
-        let bytes = other.0.load(Relaxed);
-        self.0.fetch_add(bytes, Relaxed);
+        let bytes = other.0.used.load(Relaxed);
+        self.0.used.fetch_add(bytes, Relaxed);
         let result = work();
-        self.0.fetch_sub(bytes, Relaxed);
+        self.0.used.fetch_sub(bytes, Relaxed);
         result
     }
 
     /// Asks the node's budget for `bytes`, for a request that has `own_heap` of SQLite's heap.
     fn ask_node(&self, bytes: usize, own_heap: usize) -> Result<(), Failure> {
         let Some(node) = ddb_memory::budget() else { return Ok(()) };
-        let (own, ceiling) = (self.0.load(Relaxed), node.ceiling(Priority::Low));
+        let (own, ceiling) = (self.0.used.load(Relaxed), node.ceiling(Priority::Low));
         // Others may not have allocated yet what they have reserved.
         let (others, needed) = (RESERVED.load(Relaxed).saturating_sub(own), own + own_heap + bytes);
         let others_heap = heap().saturating_sub(own_heap);
@@ -141,7 +165,7 @@ impl Budget {
 
     /// The error of this request when the pool is empty.
     pub(super) fn pool_exhausted(&self) -> Failure {
-        if RESERVED.load(Relaxed).saturating_sub(self.0.load(Relaxed)) >= CONTENDED_BYTES {
+        if RESERVED.load(Relaxed).saturating_sub(self.0.used.load(Relaxed)) >= CONTENDED_BYTES {
             let message = "other requests are using this node's memory for SQL";
             return Failure::new(Code::Overloaded, message).hint("try again, or ask another node");
         }
@@ -168,20 +192,23 @@ impl Reservation {
     /// # Errors
     /// `too_large` if the request needs too much; `overloaded` if other requests have the memory.
     pub(super) fn grow(&mut self, bytes: usize) -> Result<(), Failure> {
-        let own = self.budget.0.load(Relaxed).saturating_add(bytes);
-        if own > REQUEST_BYTES {
+        let own = self.budget.0.used.load(Relaxed).saturating_add(bytes);
+        let limit = self.budget.limit();
+        if let Some(limit) = limit.filter(|limit| own > *limit) {
+            return Err(transaction_too_large(limit));
+        } else if limit.is_none() && own > REQUEST_BYTES {
             let message = format!("the request needs more than {} MiB of memory", REQUEST_BYTES >> 20);
             let hint = "send fewer statements or values at once; for many rows: ddb import, or ddb update --where";
             return Err(Failure::new(Code::TooLarge, message).hint(hint));
         }
-        if own > GUARANTEED_BYTES && heap() + RESERVED.load(Relaxed) + bytes > POOL_BYTES {
+        if limit.is_none() && own > GUARANTEED_BYTES && heap() + RESERVED.load(Relaxed) + bytes > POOL_BYTES {
             return Err(self.budget.pool_exhausted());
         }
         if own > GUARANTEED_BYTES && own / STEP_BYTES > (own - bytes) / STEP_BYTES {
             self.budget.ask_node(bytes.max(STEP_BYTES), thread_heap())?;
         }
-        self.budget.0.fetch_add(bytes, Relaxed);
-        RESERVED.fetch_add(bytes, Relaxed);
+        self.budget.0.used.fetch_add(bytes, Relaxed);
+        RESERVED.fetch_add(if limit.is_none() { bytes } else { 0 }, Relaxed);
         self.bytes += bytes;
         Ok(())
     }
@@ -207,8 +234,8 @@ impl Reservation {
     /// Shrinks to this size, if it is larger.
     pub fn shrink_to(&mut self, bytes: usize) {
         if bytes < self.bytes {
-            self.budget.0.fetch_sub(self.bytes - bytes, Relaxed);
-            RESERVED.fetch_sub(self.bytes - bytes, Relaxed);
+            self.budget.0.used.fetch_sub(self.bytes - bytes, Relaxed);
+            RESERVED.fetch_sub(if self.budget.limit().is_none() { self.bytes - bytes } else { 0 }, Relaxed);
             self.bytes = bytes;
         }
     }

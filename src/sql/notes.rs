@@ -50,6 +50,8 @@ pub(super) struct Notes {
     pub(super) mismatch: Mutex<Option<Failure>>,
     /// Whether the client gets no warnings, so that a time that is compared with a number of unknown unit is an error.
     pub(super) is_strict: bool,
+    /// Whether the statements are those of a trigger.
+    pub(super) is_trigger: bool,
     /// What the statements of a script have written so far.
     pub(super) last: LastWrite,
     pub(super) budget: Budget,

@@ -24,6 +24,8 @@ pub(super) enum Purpose {
         groups: bool,
     },
     Script,
+    /// A statement of a trigger.
+    Trigger,
     /// The audit of a query in a script.
     Audit,
 }

@@ -10,8 +10,8 @@ use super::rows_to_read::RowsToRead;
 use super::shard_keys::ShardKeys;
 use crate::catalog::relation::Kind;
 use ddb_model::{
-    Filter, Guard, KeyRange, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION, Table,
-    Thresholds, Walk,
+    Filter, Guard, KeyRange, Link, Lookup, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart,
+    THIRD_EDITION, Table, Thresholds, Value, Walk,
 };
 use ddb_store::{RowState, StoreError, View};
 
@@ -28,6 +28,8 @@ pub(super) struct ReadSet {
     /// Whether it has read the catalog, and `user_version`.
     pub(super) has_catalog: AtomicBool,
     pub(super) has_user_version: AtomicBool,
+    /// Whether it has run the actions of foreign keys itself.
+    pub(super) has_actions: AtomicBool,
     /// In a cluster with shards.
     pub(super) shard_keys: Option<ShardKeys>,
 }
@@ -154,7 +156,31 @@ impl ReadSet {
     /// Records that a row is changed. Such rows are checked however much was read.
     pub(super) fn changed(&self, table: &Table, key: RowKey) {
         self.shard_keys.iter().for_each(|keys| keys.note_row(table, &key));
-        self.of(table, |own| own.changed.extend([key]));
+        self.of(table, |own| {
+            own.changed.insert(key);
+            // Only a large transaction has so many.
+            if own.changed.len() > 2 * ddb_model::MAX_SCRIPT_ROWS {
+                let keys = std::mem::take(&mut own.changed);
+                own.add(keys);
+            }
+        });
+    }
+
+    /// Records that the children of a parent with these values were read.
+    pub(super) fn children(&self, link: &Link, parent: &[Value]) {
+        match (&link.children, link.in_child(parent).and_then(|values| link.child_key(&values))) {
+            (Some(Lookup::RowId), Some(key)) => self.row(&link.child, RowKey(key)),
+            (Some(Lookup::Index(id, _)), Some(from)) => self.of(&link.child, |own| {
+                let to = from
+                    .iter()
+                    .rposition(|byte| *byte < u8::MAX)
+                    .map(|last| [&from[..last], &[from[last] + 1]].concat());
+                let (index, range) =
+                    if own.indexes.contains(id) { (Some(*id), KeyRange { from, to }) } else { Default::default() };
+                own.ranges.add(index, Vec::new(), [range].into_iter());
+            }),
+            _ => self.add_whole(&link.child),
+        }
     }
 
     /// Records what a cursor has read: all of `reach`, or up to the `last` row. Rows that fail the filters were skipped.

@@ -13,6 +13,7 @@ use super::simple_select::{IdCondition, SimpleSelect};
 use super::text_cache::TextCache;
 use crate::catalog::pragma::Pragma;
 use crate::catalog::relation::{Kind, Relation};
+use crate::lexer::Boundary;
 use ddb_model::{Failure, Filter, SqlParams, USER_VERSION, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
@@ -32,6 +33,12 @@ pub struct TableReferences {
     pub defined_views: BTreeSet<String>,
     /// The indexes that they drop.
     pub dropped_indexes: BTreeSet<String>,
+    /// The triggers that they drop.
+    pub dropped_triggers: BTreeSet<String>,
+    /// The triggers that they create.
+    pub created_triggers: BTreeSet<String>,
+    /// The temporary tables that they create, by `placement_key`. These are not among the tables.
+    temporary: BTreeSet<String>,
     /// Whether they create a table or a view.
     pub creates: bool,
     /// Whether a statement changes a schema.
@@ -111,7 +118,8 @@ impl TableReferences {
     fn parse(text: &str) -> Result<TableReferences, Failure> {
         let (normalized, mut found) = (with_normalized_names(text), TableReferences::default());
         let (tokens, mut start) = (Tokens::new(&normalized, &Budget::default())?, 0);
-        for end in tokens.indexes().filter(|at| tokens.kind(*at) == TK_SEMI).chain([tokens.len()]) {
+        let mut boundary = Boundary::default();
+        for end in tokens.indexes().filter(|at| boundary.advance(tokens.kind(*at))).chain([tokens.len()]) {
             found.add_statement(&tokens, std::mem::replace(&mut start, end + 1), end);
         }
         for name in found.tables.extract_if(.., |name| Relation::named(name).is_some()).collect::<Vec<_>>() {
@@ -122,6 +130,7 @@ impl TableReferences {
                 _ => found.reads_catalog = true,
             }
         }
+        found.tables.retain(|name| found.temporary.is_empty() || !found.temporary.contains(&placement_key(name)));
         found.reads_catalog |= found.checks_all_keys;
         found.id_condition = SimpleSelect::parse(&tokens).and_then(|select| select.id_condition(&tokens));
         Ok(found)
@@ -152,6 +161,16 @@ impl TableReferences {
         match (tokens.kind(start), tokens.kind(start + 1)) {
             (TK_SEMI | TK_EOF | TK_BEGIN | TK_COMMIT | TK_END | TK_ROLLBACK, _) => return,
             (TK_CREATE | TK_DROP, TK_VIEW) => _ = self.defined_views.insert(object(start + 2)),
+            (TK_CREATE, TK_TRIGGER) => {
+                self.created_triggers.insert(object(start + 2));
+                return self.add_trigger(tokens, start, end);
+            }
+            (TK_DROP, TK_TRIGGER) => _ = self.dropped_triggers.insert(object(start + 2)),
+            (TK_CREATE, TK_TEMP) => {
+                self.temporary.insert(placement_key(&object(start + 3)));
+                self.add_reads(tokens, start, end);
+            }
+            (TK_DROP, TK_TABLE) if self.temporary.contains(&placement_key(&object(start + 2))) => {}
             (TK_DROP, TK_INDEX) => _ = self.dropped_indexes.insert(object(start + 2)),
             (TK_PRAGMA, _)
                 if let Some(pragma) = Pragma::parse(tokens.span(start..end))
@@ -189,6 +208,17 @@ impl TableReferences {
             || (start..end).any(|at| tokens.kind(at) == TK_RETURNING);
         self.first_id.add_statement(tokens, start..end);
         self.statements += 1;
+    }
+
+    fn add_trigger(&mut self, tokens: &Tokens<'_>, start: usize, end: usize) {
+        let mut inner = TableReferences::default();
+        if let Ok(parts) = crate::script::TriggerParts::parse(tokens, start..end) {
+            inner.tables.insert(parts.table);
+            parts.condition.into_iter().for_each(|range| inner.add_reads(tokens, range.start, range.end));
+            parts.body.into_iter().for_each(|range| inner.add_statement(tokens, range.start, range.end));
+        }
+        self.tables.extend(inner.tables.into_iter().filter(|name| Relation::named(name).is_none()));
+        (self.defines, self.statements) = (true, self.statements + 1);
     }
 
     /// Adds the tables of each FROM, JOIN and IN.

@@ -1,9 +1,11 @@
 //! Drafts: private copies of the tables in which writes are tried out. Each write sees those before it, and the store
 //! does not change. Drafts use the same code that applies writes on every replica.
 
+use crate::engine::memtable::MemTableScan;
+use crate::{IntendedRow, ParentChange};
 use std::sync::Arc;
 
-use ddb_model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Need, Refusal, RowKey, Table, Write};
+use ddb_model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange,  Refusal, RowKey, Table, Write};
 
 use super::StoreError;
 use super::engine::snapshot::Snapshot;
@@ -25,6 +27,8 @@ pub struct Draft {
     known: ExistingKeyCache,
     /// The view that the draft started from.
     before: View,
+    /// Whether a trigger is working on it, which needs no rights.
+    is_privileged: bool,
 }
 
 /// A state of a draft between two statements, to which it can return.
@@ -43,11 +47,11 @@ impl Draft {
         let draft = Some((Arc::new(snapshot.active.sibling()), 0));
         // The changes of a draft are not recorded in the change log.
         let mut catalog = Catalog::without_tables(snapshot)?;
-        catalog.history = None;
+        (catalog.history, catalog.checksum) = (None, None);
         catalog.key_work.is_draft = true;
         catalog.asks = view.viewer.as_ref().and_then(|viewer| viewer.principal());
         let snapshot = Arc::new(Snapshot { draft, lower_draft: snapshot.draft.clone(), ..Snapshot::clone(snapshot) });
-        Ok(Draft { snapshot, catalog, known: ExistingKeyCache::default(), before: view.clone() })
+        Ok(Draft { snapshot, catalog, known: ExistingKeyCache::default(), before: view.clone(), is_privileged: false })
     }
 
     /// A draft for whole writes from the log, with their foreign keys checked as there.
@@ -70,7 +74,7 @@ impl Draft {
             return Ok(false);
         }
         let mut catalog = Catalog::without_tables(&mark.snapshot)?;
-        (catalog.history, catalog.asks) = (None, self.catalog.asks.take());
+        (catalog.history, catalog.checksum, catalog.asks) = (None, None, self.catalog.asks.take());
         catalog.key_work = std::mem::take(&mut self.catalog.key_work).rolled_back(mark.key_work);
         if !Arc::ptr_eq(&self.snapshot, &mark.snapshot) {
             mark.snapshot.draft.iter().for_each(|(changes, seq)| changes.truncate(*seq));
@@ -99,13 +103,7 @@ impl Draft {
     #[doc(hidden)]
     pub fn apply_whole(&mut self, write: &Write) -> Result<bool, StoreError> {
         let mut tables = Vec::new();
-        // It refuses nothing.
-        let _ = write.each_need(&mut |need| {
-            if let Need::Table(_, table) = need {
-                tables.push(table);
-            }
-            Ok(())
-        });
+        write.each_table(|_, table| tables.push(table));
         tables.iter().try_for_each(|table| self.catalog.load_table(&self.snapshot, table))?;
         Ok(self.apply_to(tables.first().unwrap_or(&""), std::slice::from_ref(write))?.iter().all(Result::is_ok))
     }
@@ -121,7 +119,81 @@ impl Draft {
     /// A view of the draft, with the rights of the original view's reader. Rows changed in the draft have the revision
     /// after the original view's.
     pub fn view(&self) -> View {
-        View::new(self.snapshot.clone()).read_like(&self.before)
+        let view = View::new(self.snapshot.clone());
+        if self.is_privileged { view } else { view.read_like(&self.before) }
+    }
+
+    /// Whether the reader of the original view may read a table.
+    #[doc(hidden)]
+    pub fn sender_may_see(&self, table: &str) -> bool {
+        self.before.may_see(table)
+    }
+
+    /// Sets whether its views show all tables. Returns what it was before.
+    #[doc(hidden)]
+    pub fn set_privileged(&mut self, is_privileged: bool) -> bool {
+        std::mem::replace(&mut self.is_privileged, is_privileged)
+    }
+
+    #[doc(hidden)]
+    pub fn is_privileged(&self) -> bool {
+        self.is_privileged
+    }
+
+    /// Whether the last `ScriptStep::SetTriggersHandled` was true.
+    #[doc(hidden)]
+    pub fn handles_triggers(&self) -> bool {
+        self.catalog.key_work.handles_triggers
+    }
+
+    /// Replaces the usual limits of actions by this much memory.
+    #[doc(hidden)]
+    pub fn set_action_limit(&mut self, bytes: Option<usize>) {
+        self.catalog.key_work.max_bytes = bytes;
+    }
+
+    /// The actions that the last writes have left to their script.
+    #[doc(hidden)]
+    pub fn take_actions(&mut self) -> Vec<ParentChange> {
+        std::mem::take(&mut self.catalog.key_work.delegated)
+    }
+
+    /// The first `most` rows that an action concerns.
+    #[doc(hidden)]
+    pub fn children(&mut self, change: &ParentChange, most: usize) -> Result<Vec<RowKey>, StoreError> {
+        Ok(self.inspect(|executor| Ok(executor.children(&change.link, &change.old, most)?))?.unwrap_or_default())
+    }
+
+    /// The effect of a command's write to at most one row, and what it would make of that row. Nothing changes.
+    #[doc(hidden)]
+    pub fn intent(
+        &mut self,
+        write: &Write,
+        command: Option<u64>,
+        now_ms: u64,
+    ) -> Result<Result<(Effect, Option<IntendedRow>), Refusal>, StoreError> {
+        let mut tables = Vec::new();
+        write.each_table(|_, table| tables.push(table));
+        tables.iter().try_for_each(|table| self.catalog.load_table(&self.snapshot, table))?;
+        (self.catalog.key_work.intended, self.catalog.counters.now_ms) = (Some(Vec::new()), now_ms);
+        self.catalog.log.begin(0, now_ms, command.unwrap_or(self.before.next_revision()));
+        let effect = self.inspect(|executor| executor.execute(write));
+        self.catalog.log.refuse();
+        let row = self.catalog.key_work.intended.take().and_then(|mut rows| rows.pop());
+        Ok(effect?.map(|effect| (effect, row)))
+    }
+
+    /// Sets the part of a command that is blamed if the next writes break a foreign key.
+    #[doc(hidden)]
+    pub fn set_part(&mut self, part: Option<ddb_model::Part>) {
+        self.catalog.key_work.part = part;
+    }
+
+    /// About the most memory that a node needs to apply its changes: the batch, the change record, and a copy of either.
+    #[doc(hidden)]
+    pub fn apply_bytes(&self) -> usize {
+        let (batch, record) = (self.bytes(), self.catalog.key_work.record_bytes);
+        batch + record + batch.max(record)
     }
 
     /// Refuses writes for which the view's reader lacks a right.
@@ -158,6 +230,7 @@ impl Draft {
             snapshot.schemas.keys().try_for_each(|name| self.catalog.load_table(&snapshot, name))?;
         }
         let mut batch = Batch::new(&snapshot, &mut self.known, writes.len());
+        self.catalog.key_work.delegated.clear();
         let mut effects = Vec::with_capacity(writes.len());
         for write in writes {
             effects.push(apply_write(&mut self.catalog, &mut batch, write)?.map(|applied| applied.effect));
@@ -165,7 +238,9 @@ impl Draft {
             self.catalog.counters.revision = self.before.revision();
         }
         let Finished { tip, schemas, summary } = self.catalog.finish(&mut batch, RaftMetadata::default())?;
-        let changes = batch.into_changes();
+        // Of the counters a draft only needs the id of the next table, and each version takes memory.
+        let counters = schemas.ptr_eq(&snapshot.schemas).then(keys::counters);
+        let changes = batch.into_changes().filter(|change| Some(&change.key) != counters.as_ref());
         let draft = snapshot.draft.clone().map(|(draft, seq)| (draft, seq + 1));
         if let Some((draft, seq)) = &draft {
             draft.insert(*seq, changes);
@@ -216,9 +291,15 @@ impl Draft {
         std::mem::take(&mut self.catalog.key_work.intermediate).into_values()
     }
 
-    /// The rows of a table that actions have updated, or that got another id.
-    pub fn rewritten_rows(&self, table: &Table) -> impl Iterator<Item = RowKey> {
-        self.catalog.key_work.rewritten.iter().filter(|(id, _)| *id == table.id).map(|(_, key)| key.clone())
+    /// The existing rows of a table that it has written, also by actions, in the order of their keys.
+    pub fn rewritten_rows(&self, table: &Table) -> impl Iterator<Item = RowKey> + use<> {
+        let prefix = keys::rows(table.id);
+        let scan = self
+            .snapshot
+            .draft
+            .clone()
+            .map(|(changes, seq)| MemTableScan::new(changes, prefix.clone(), keys::end(&prefix), seq, false));
+        scan.into_iter().flatten().filter_map(|(key, value)| value.map(|_| keys::row_key(&key)))
     }
 
     /// Runs code of the store that changes no table.

@@ -10,7 +10,7 @@ use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
 use ddb_disk::{File, RealFile, check_completed, fail_point};
-use ddb_model::{AccessControl, Actor, Answer, AuthMode, Proposal, Write};
+use ddb_model::{AccessControl, Actor, Answer, AuthMode, Proposal, StagedSteps, Write};
 
 use super::StoreError;
 use super::engine::backend::Backend;
@@ -152,8 +152,8 @@ impl Store {
         let changes = batch.into_changes();
         // If this was the last reference, the current snapshot can be changed without a copy.
         drop(snapshot);
-        self.inner.engine.commit(changes, catalog.log.records(), finished, catalog.access.clone());
-        catalog.log.clear();
+        self.inner.engine.commit(changes, catalog.log.take(), finished, catalog.access.clone());
+
         *writer = Some((catalog, known));
         Ok((answers, checksums))
     }
@@ -219,7 +219,32 @@ impl Store {
 
     /// Whether so many changes wait for the disk that new writes should be refused.
     pub fn is_overloaded(&self) -> bool {
-        self.pending_bytes() > self.inner.engine.budget().max_pending()
+        let engine = &self.inner.engine;
+        !self.is_applying_large() && engine.backlog() > engine.budget().max_pending()
+    }
+
+    /// `pending_bytes`, without those of one large transaction.
+    #[doc(hidden)]
+    pub fn backlog(&self) -> usize {
+        self.inner.engine.backlog()
+    }
+
+    /// Sets whether the batches from now on commit a large transaction.
+    #[doc(hidden)]
+    pub fn set_applying_large(&self, is_large: bool) {
+        self.inner.engine.is_batch_large.store(is_large, Ordering::Release);
+    }
+
+    #[doc(hidden)]
+    pub fn is_applying_large(&self) -> bool {
+        self.inner.engine.is_batch_large.load(Ordering::Acquire)
+    }
+
+    /// Whether a large transaction takes so much memory that a checkpoint is due for it alone.
+    #[doc(hidden)]
+    pub fn has_large_backlog(&self) -> bool {
+        let engine = &self.inner.engine;
+        engine.budget().checkpoint_pressure(0, engine.snapshot().large_bytes()) >= 1.0
     }
 
     /// Whether a checkpoint has something to do without new writes: garbage to collect, or space to return.
@@ -287,6 +312,19 @@ impl Store {
     /// The length of the store's file.
     pub fn disk_bytes(&self) -> u64 {
         self.inner.engine.snapshot().base.bytes()
+    }
+}
+
+#[doc(hidden)]
+impl View {
+    /// The memory that it keeps of a large transaction which was not in the file yet.
+    pub fn large_bytes(&self) -> usize {
+        self.snapshot().large_bytes()
+    }
+
+    /// Whether it has pieces of a large transaction.
+    pub fn has_pieces(&self) -> bool {
+        self.snapshot().schemas.keys().any(|name| StagedSteps::is_table(name))
     }
 }
 

@@ -19,7 +19,7 @@ impl View {
         }
     }
 
-    /// Adds the tables that refer to these, directly or not.
+    /// Adds the tables that refer to these, or that their triggers use, directly or not.
     #[doc(hidden)]
     pub fn add_descendants(&self, names: &mut BTreeSet<String>) -> Result<(), StoreError> {
         let (snapshot, mut pending): (_, Vec<String>) = (self.snapshot(), names.iter().cloned().collect());
@@ -27,6 +27,10 @@ impl View {
             let children: Option<BTreeSet<String>> =
                 snapshot.look(&keys::referrers(&name), |record| decode(snapshot.file(), record))?;
             pending.extend(children.into_iter().flatten().filter(|child| names.insert(child.clone())));
+            for table in self.has_triggers().then(|| self.named_ignoring_case(&name)).into_iter().flatten() {
+                let used = table.triggers().flat_map(|trigger| trigger.tables.iter().cloned());
+                pending.extend(used.filter(|name| names.insert(name.clone())));
+            }
         }
         Ok(())
     }

@@ -33,7 +33,7 @@ const MAX_CHANGE_BYTES: usize = 24 << 20;
 const BYTES_PER_ROW: usize = 16;
 
 impl View {
-    /// The tables with these names in any case, if no foreign key links them to others.
+    /// The tables with these names in any case, if no foreign key or trigger links them to others.
     ///
     /// # Errors
     /// `cross_shard`.
@@ -43,6 +43,15 @@ impl View {
             if let Some(key) = table.foreign_keys().find(|key| is_named(&key.table) != is_named(&table.name)) {
                 let (table, parent) = (table.name.clone(), key.table.clone());
                 return Err(Refusal::from(Reason::KeyAcrossShards { table, parent }).into());
+            }
+            for trigger in table.triggers() {
+                if let Some(name) = trigger.tables.iter().find(|name| is_named(name) != is_named(&table.name)) {
+                    return Err(Refusal::from(Reason::TriggerAcrossShards {
+                        trigger: trigger.name.clone(),
+                        table: name.clone(),
+                    })
+                    .into());
+                }
             }
         }
         Ok(names.iter().flat_map(|name| self.named_ignoring_case(name)).collect())

@@ -16,6 +16,19 @@ impl View {
             || tables.iter().any(|table| summary.last_change(table.id) > earlier.revision())
     }
 
+    /// Gives a script its revision if the script's tables are unchanged, so that apply has fewer changes to compare.
+    #[doc(hidden)]
+    pub fn advance_script(&self, script: &mut ddb_model::Script) {
+        if script
+            .seen
+            .iter()
+            .filter_map(|seen| seen.id)
+            .all(|id| self.snapshot().summary.last_change(id) <= script.revision)
+        {
+            script.revision = script.revision.max(self.revision());
+        }
+    }
+
     /// The bytes of the changes since an `earlier` view, whose pages in the file cannot be reused while it exists.
     #[doc(hidden)]
     pub fn changed_bytes_since(&self, earlier: &View) -> u64 {

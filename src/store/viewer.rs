@@ -111,7 +111,23 @@ impl View {
     /// # Errors
     /// `forbidden`.
     pub fn check(&self, need: Need<'_>) -> Result<(), Failure> {
-        self.viewer.as_ref().map_or(Ok(()), |viewer| viewer.check(need))
+        self.viewer.as_ref().filter(|_| !self.is_for_temporary(need)).map_or(Ok(()), |viewer| viewer.check(need))
+    }
+
+    fn is_for_temporary(&self, need: Need<'_>) -> bool {
+        matches!(need, Need::Table(_, name) if self.is_temporary(name))
+    }
+
+    /// Whether it has a temporary table with exactly this name.
+    #[doc(hidden)]
+    pub fn is_temporary(&self, name: &str) -> bool {
+        self.is_speculative() && self.schema_for_write(name).is_some_and(|table| table.is_temporary())
+    }
+
+    /// The same view for what needs no rights: triggers, and the check for conflicts.
+    #[doc(hidden)]
+    pub fn privileged(&self) -> View {
+        View::new(self.snapshot().clone())
     }
 
     /// The access control.
@@ -125,7 +141,7 @@ impl View {
     }
 
     pub(super) fn allows(&self, need: Need<'_>) -> bool {
-        self.viewer.as_ref().is_none_or(|viewer| viewer.allows(need))
+        self.viewer.as_ref().is_none_or(|viewer| viewer.allows(need)) || self.is_for_temporary(need)
     }
 }
 

@@ -2,35 +2,22 @@
 
 use std::cmp::Ordering;
 
+use super::error::{Budget, EvaluationError, Result};
+use super::functions::{call, cast};
+use super::json;
 use super::operand::Operand;
+use super::pattern::{glob, like};
 use super::tree::{Comparison, Expression, Function, Node, Operator, Rule};
 use crate::{ColumnType, RowKey, Table, Value};
 
-/// The most bytes that the operators of an expression may read, and the most steps of its patterns.
-const MAX_WORK: usize = 32 << 20;
-
-/// An expression takes too much work for a row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TooMuchWork;
-
-/// The work that is left.
-struct Budget(usize);
-
-impl Budget {
-    fn spend(&mut self, work: usize) -> Result<(), TooMuchWork> {
-        self.0 = self.0.checked_sub(work).ok_or(TooMuchWork)?;
-        Ok(())
-    }
-}
-
 impl Expression {
     /// Whether it is true for a row with these values, in column order; `None` if it is null.
-    pub(crate) fn truth(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Option<bool>, TooMuchWork> {
+    pub(crate) fn truth(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Option<bool>> {
         self.evaluate(table, key, values, |result| result.truth())
     }
 
     /// Its value for such a row.
-    pub(crate) fn value(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Value, TooMuchWork> {
+    pub(crate) fn value(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Value> {
         self.evaluate(table, key, values, |result| match result {
             Operand::Null => Value::Null,
             Operand::Int(number) => Value::Int(number),
@@ -47,9 +34,12 @@ impl Expression {
         key: &RowKey,
         values: &[Value],
         convert: impl FnOnce(Operand<'_>) -> T,
-    ) -> Result<T, TooMuchWork> {
-        let (id, mut budget) = (std::cell::LazyCell::new(|| key.id(table)), Budget(MAX_WORK));
+    ) -> Result<T> {
+        let (id, mut budget) = (std::cell::LazyCell::new(|| key.id(table)), Budget::new());
         let mut stack: Vec<Operand<'_>> = Vec::with_capacity(4);
+        // The operands that failed, by their positions on the stack, where they are null. All operands are computed, so
+        // an error is raised only if no operator above it short-circuits.
+        let mut errors: Vec<(usize, EvaluationError)> = Vec::new();
         for node in &self.0 {
             let operand = match node {
                 Node::Constant(value) => Operand::of(ColumnType::Any, value),
@@ -62,9 +52,20 @@ impl Expression {
                 }
                 Node::Apply(operator, count) => {
                     let first = stack.len().saturating_sub(usize::from(*count));
-                    let result = apply(*operator, &stack[first..], &mut budget)?;
+                    let (operands, inherited) = (&stack[first..], errors.partition_point(|(at, _)| *at < first));
+                    let failed = errors.drain(inherited..).map(|(at, error)| (at - first, error));
+                    let result = match raised_error(*operator, operands, failed) {
+                        Some(error) => Err(error),
+                        None => apply(*operator, operands, &mut budget),
+                    };
                     stack.truncate(first);
-                    result
+                    match result {
+                        Err(error) if error.invalid().is_some() => {
+                            errors.push((first, error));
+                            Operand::Null
+                        }
+                        result => result?,
+                    }
                 }
             };
             match &operand {
@@ -74,11 +75,46 @@ impl Expression {
             }
             stack.push(operand);
         }
-        Ok(convert(stack.pop().unwrap_or(Operand::Null)))
+        match errors.pop() {
+            Some((_, error)) => Err(error),
+            None => Ok(convert(stack.pop().unwrap_or(Operand::Null))),
+        }
     }
 }
 
-fn apply<'v>(operator: Operator, operands: &[Operand<'v>], budget: &mut Budget) -> Result<Operand<'v>, TooMuchWork> {
+/// The error of the first failed operand that short-circuit evaluation reaches.
+///
+/// Whether SQLite short-circuits `AND`, `OR` and `BETWEEN` depends on where they stand. Here they always do, also after
+/// a null, so that no row fails which SQLite accepts.
+fn raised_error<'v>(
+    operator: Operator,
+    operands: &[Operand<'v>],
+    mut failed: impl ExactSizeIterator<Item = (usize, EvaluationError)>,
+) -> Option<EvaluationError> {
+    let first = operands.first().filter(|_| failed.len() > 0)?;
+    let is_equal = |at: usize, rule| first.compare(&operands[at], rule) == Some(Ordering::Equal);
+    let end = operands.len() - 1;
+    let last_reached = match operator {
+        Operator::And => (first.truth() != Some(true)).then_some(0),
+        Operator::Or => (first.truth() != Some(false)).then_some(0),
+        Operator::Between(rule, _) => first.compare(operands.get(1)?, rule).is_none_or(Ordering::is_lt).then_some(1),
+        Operator::In(rule) => (1..end).find(|at| is_equal(*at, rule)),
+        Operator::Call(Function::Coalesce) => operands.iter().position(|operand| *operand != Operand::Null),
+        Operator::Case => (1..=end).step_by(2).find(|at| operands[at - 1].truth() == Some(true)),
+        Operator::CaseOf(rule) => (2..=end).step_by(2).find(|at| is_equal(at - 1, rule)),
+        _ => None,
+    };
+    let follows_then = |at: usize| match operator {
+        Operator::Case => at % 2 == 1,
+        Operator::CaseOf(_) => at > 0 && at.is_multiple_of(2),
+        _ => false,
+    };
+    let is_reached =
+        |at: usize| if follows_then(at) { last_reached == Some(at) } else { at <= last_reached.unwrap_or(end) };
+    failed.find(|(at, _)| is_reached(*at)).map(|(_, error)| error)
+}
+
+fn apply<'v>(operator: Operator, operands: &[Operand<'v>], budget: &mut Budget) -> Result<Operand<'v>> {
     let both = |one: Option<bool>, other: Option<bool>| match (one, other) {
         (Some(false), _) | (_, Some(false)) => Some(false),
         _ => one.and(other),
@@ -117,7 +153,20 @@ fn apply<'v>(operator: Operator, operands: &[Operand<'v>], budget: &mut Budget) 
         (Operator::CaseOf(rule), [value, arms @ ..]) => {
             choose(arms, |own| value.compare(own, rule) == Some(Ordering::Equal))
         }
-        (Operator::Call(function), arguments) => call(function, arguments).unwrap_or(Operand::Null),
+        (Operator::Call(function), arguments) => call(function, arguments, budget)?.unwrap_or(Operand::Null),
+        (Operator::Glob, [text, pattern]) => {
+            let texts = text.text().zip(pattern.text());
+            Operand::from_truth(texts.map(|(text, pattern)| glob(&text, &pattern, budget)).transpose()?)
+        }
+        (Operator::ExtractJson | Operator::ExtractValue, [document, selector]) => {
+            json::arrow(operator, document, selector, budget)?.unwrap_or(Operand::Null)
+        }
+        (_, [one]) if operator.cast_type().is_some() => cast(operator, one).unwrap_or(Operand::Null),
+        _ if operands.contains(&Operand::Null) => Operand::Null,
+        (Operator::BitNot, [one]) => Operand::Int(!one.integer()),
+        (Operator::BitAnd | Operator::BitOr | Operator::ShiftLeft | Operator::ShiftRight, [one, other]) => {
+            Operand::Int(bitwise(operator, one.integer(), other.integer()))
+        }
         _ => Operand::Null,
     })
 }
@@ -178,58 +227,13 @@ fn arithmetic(operator: Operator, one: &Operand<'_>, other: &Operand<'_>) -> Ope
     })
 }
 
-/// The result of a function; `None` for null.
-fn call<'v>(function: Function, arguments: &[Operand<'v>]) -> Option<Operand<'v>> {
-    let first = arguments.first()?;
-    Some(match (function, first) {
-        (Function::Coalesce, _) => arguments.iter().find(|argument| **argument != Operand::Null)?.clone(),
-        (Function::Length, Operand::Blob(bytes)) => Operand::Int(bytes.len() as i64),
-        (Function::Length, _) => Operand::Int(first.text()?.chars().take_while(|c| *c != '\0').count() as i64),
-        (Function::Lower, _) => Operand::Text(first.text()?.to_ascii_lowercase().into()),
-        (Function::Upper, _) => Operand::Text(first.text()?.to_ascii_uppercase().into()),
-        (Function::Trim, _) => {
-            let trimmed: std::collections::BTreeSet<char> =
-                arguments.get(1).map_or(Some(" ".into()), Operand::text)?.chars().collect();
-            Operand::Text(first.text()?.trim_matches(|c| trimmed.contains(&c)).to_string().into())
-        }
-        (Function::Abs, Operand::Int(number)) if *number > i64::MIN => Operand::Int(number.abs()),
-        (Function::Abs, Operand::Decimal(number)) => {
-            Operand::Decimal(if number.to_float() < 0.0 { number.negated() } else { *number })
-        }
-        (Function::Abs, _) => Operand::Real(first.float()?.abs()),
-        (Function::JsonValid, _) => {
-            Operand::Int(serde_json::from_str::<serde::de::IgnoredAny>(&first.text()?).is_ok().into())
-        }
-    })
-}
-
-/// Whether a text matches a pattern of `LIKE`, which ignores the case of ASCII letters.
-fn like(text: &str, pattern: &str, escape: Option<char>, budget: &mut Budget) -> Result<bool, TooMuchWork> {
-    let (mut text, mut pattern) = (text.chars(), pattern.chars());
-    // Where to try again, if what follows the last `%` does not match here.
-    let mut retry = None;
-    loop {
-        budget.spend(1)?;
-        let is_same = |wanted: Option<char>, own: Option<char>| {
-            wanted.zip(own).is_some_and(|(wanted, own)| wanted.eq_ignore_ascii_case(&own))
-        };
-        let matches = match pattern.next() {
-            None if text.as_str().is_empty() => return Ok(true),
-            None => false,
-            wanted if wanted == escape => is_same(pattern.next(), text.next()),
-            Some('%') => {
-                retry = Some((text.clone(), pattern.clone()));
-                true
-            }
-            Some('_') => text.next().is_some(),
-            wanted => is_same(wanted, text.next()),
-        };
-        if !matches {
-            let Some((from, rest)) = &mut retry else { return Ok(false) };
-            if from.next().is_none() {
-                return Ok(false);
-            }
-            (text, pattern) = (from.clone(), rest.clone());
-        }
+/// The result of a binary operator on bits. A negative distance shifts the other way.
+fn bitwise(operator: Operator, one: i64, other: i64) -> i64 {
+    let distance = other.unsigned_abs().min(64) as u32;
+    match (operator, other) {
+        (Operator::BitAnd, _) => one & other,
+        (Operator::BitOr, _) => one | other,
+        (Operator::ShiftLeft, 0..) | (Operator::ShiftRight, ..0) => one.unbounded_shl(distance),
+        _ => one.unbounded_shr(distance),
     }
 }

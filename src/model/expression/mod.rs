@@ -2,11 +2,18 @@
 //!
 //! `sql` compiles them to a `tree`, in which all conversions are explicit. Replicas `evaluate` that without SQLite, whose
 //! answers change between versions; `operand` has the values. `print` makes SQL of it again, with today's column names.
+//! `functions`, `pattern`, `json` and `datetime` implement SQLite's functions, within the budget in `error`.
 
+mod datetime;
+mod error;
 mod evaluate;
+mod functions;
+mod json;
 mod operand;
+mod pattern;
 mod print;
 mod tree;
 
+pub(crate) use error::EvaluationError;
 pub use print::{quote_if_needed, sql_literal};
 pub use tree::{Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule};

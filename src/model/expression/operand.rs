@@ -14,7 +14,7 @@ pub(super) enum Operand<'v> {
     Real(f64),
     Decimal(Decimal),
     Text(Cow<'v, str>),
-    Blob(&'v [u8]),
+    Blob(Cow<'v, [u8]>),
 }
 
 impl<'v> Operand<'v> {
@@ -26,7 +26,7 @@ impl<'v> Operand<'v> {
             (_, Value::Int(number)) => Operand::Int(*number),
             (_, Value::Float(number)) => Operand::Real(*number),
             (_, Value::Decimal(number)) => Operand::Decimal(*number),
-            (_, Value::Bytes(bytes)) => Operand::Blob(bytes),
+            (_, Value::Bytes(bytes)) => Operand::Blob(bytes.into()),
             (ColumnType::Json, Value::Text(text)) => Operand::Text(serde_json::json!(text).to_string().into()),
             (ColumnType::Timestamp, Value::Text(text)) if !text.ends_with('Z') || !text.contains('T') => {
                 Operand::Text(instant(text).and_then(utc).map_or(text.into(), Cow::Owned))
@@ -100,8 +100,17 @@ impl<'v> Operand<'v> {
             Operand::Real(number) => real_text(*number).into(),
             Operand::Decimal(number) => real_text(number.to_float()).into(),
             Operand::Text(text) => text.clone(),
-            Operand::Blob(bytes) => String::from_utf8_lossy(bytes),
+            Operand::Blob(Cow::Borrowed(bytes)) => String::from_utf8_lossy(bytes),
+            Operand::Blob(Cow::Owned(bytes)) => String::from_utf8_lossy(bytes).into_owned().into(),
         })
+    }
+
+    /// The bytes of a blob, or of any other value's text; `None` for null.
+    pub(super) fn bytes(&self) -> Option<Cow<'v, [u8]>> {
+        match self {
+            Operand::Blob(bytes) => Some(bytes.clone()),
+            other => Some(other.text()?.into_owned().into_bytes().into()),
+        }
     }
 
     fn with(&self, affinity: Affinity) -> Cow<'_, Operand<'v>> {
@@ -147,8 +156,18 @@ fn compare_texts(one: &str, other: &str, collation: Collation) -> Ordering {
     }
 }
 
+/// The text before the first NUL, which is all that many of SQLite's functions read.
+pub(super) fn until_nul(text: &str) -> &str {
+    text.split_once('\0').map_or(text, |(start, _)| start)
+}
+
+/// Whether SQLite skips a character around numbers and times.
+pub(super) fn is_space(character: char) -> bool {
+    matches!(character, '\t'..='\r' | ' ')
+}
+
 /// The number at the beginning of a text, and the rest.
-fn leading_number(text: &str) -> Option<(Operand<'static>, &str)> {
+pub(super) fn leading_number(text: &str) -> Option<(Operand<'static>, &str)> {
     let text = text.trim_ascii_start();
     let bytes = text.as_bytes();
     let signed = |at: usize| at + usize::from(matches!(bytes.get(at), Some(b'+' | b'-')));

@@ -1,8 +1,9 @@
 //! Prints expressions, names and values as SQL.
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
+use std::mem::discriminant;
 
+use super::functions::hex;
 use super::tree::{Comparison, Expression, Function, Node, Operator};
 use crate::{Table, Value};
 
@@ -12,11 +13,12 @@ const AND: u8 = 2;
 const NOT: u8 = 3;
 const EQUAL: u8 = 4;
 const LESS: u8 = 5;
-const SUM: u8 = 6;
-const PRODUCT: u8 = 7;
-const CONCAT: u8 = 8;
-const SIGN: u8 = 9;
-const ATOM: u8 = 10;
+const BITS: u8 = 6;
+const SUM: u8 = 7;
+const PRODUCT: u8 = 8;
+const CONCAT: u8 = 9;
+const SIGN: u8 = 10;
+const ATOM: u8 = 11;
 
 /// The words that need quotes. Replicas store refusals with such names, so no library decides this.
 const KEYWORDS: &str = "\
@@ -41,14 +43,7 @@ pub fn quote_if_needed(name: &str) -> Cow<'_, str> {
 
 /// A value as SQL writes it.
 pub fn sql_literal(value: &Value) -> String {
-    let blob = |bytes: &[u8]| {
-        let digits = bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut digits, byte| {
-            // Writing to a String cannot fail.
-            let _ = write!(digits, "{byte:02X}");
-            digits
-        });
-        format!("X'{digits}'")
-    };
+    let blob = |bytes: &[u8]| format!("X'{}'", hex(bytes));
     match value {
         Value::Null => "NULL".into(),
         Value::Bool(truth) => if *truth { "TRUE" } else { "FALSE" }.into(),
@@ -97,14 +92,10 @@ fn print(operator: Operator, operands: &[Printed]) -> Printed {
         |sign: &str, binding: u8| (format!("{} {sign} {}", operand(0, binding), operand(1, binding + 1)), binding);
     let list = |from: usize| (from..operands.len()).map(|at| operand(at, OR)).collect::<Vec<_>>().join(", ");
     let arms = |from: usize| -> String {
-        let word = |at: usize| {
-            if (at - from) % 2 == 1 {
-                "THEN"
-            } else if at + 1 == operands.len() {
-                "ELSE"
-            } else {
-                "WHEN"
-            }
+        let word = |at: usize| match (at - from) % 2 {
+            1 => "THEN",
+            _ if at + 1 == operands.len() => "ELSE",
+            _ => "WHEN",
         };
         (from..operands.len()).flat_map(|at| [" ".into(), word(at).into(), " ".into(), operand(at, OR)]).collect()
     };
@@ -137,9 +128,26 @@ fn print(operator: Operator, operands: &[Printed]) -> Printed {
         Operator::Like => (format!("{} LIKE {}", operand(0, SUM), operand(1, SUM)), EQUAL),
         Operator::Case => (format!("CASE{} END", arms(0)), ATOM),
         Operator::CaseOf(_) => (format!("CASE {}{} END", operand(0, OR), arms(1)), ATOM),
-        Operator::Call(function) => {
-            let name = Function::NAMES.iter().find(|(_, own, ..)| *own == function).map_or("", |(name, ..)| name);
-            (format!("{name}({})", list(0)), ATOM)
-        }
+        Operator::Call(function) => (format!("{}({})", function_name(function), list(0)), ATOM),
+        Operator::Glob => (format!("{} GLOB {}", operand(0, SUM), operand(1, SUM)), EQUAL),
+        Operator::ExtractJson => binary("->", CONCAT),
+        Operator::ExtractValue => binary("->>", CONCAT),
+        Operator::BitAnd => binary("&", BITS),
+        Operator::BitOr => binary("|", BITS),
+        Operator::BitNot => (format!("~{}", operand(0, ATOM)), SIGN),
+        Operator::ShiftLeft => binary("<<", BITS),
+        Operator::ShiftRight => binary(">>", BITS),
+        // Without the parentheses, the cast of a blob would be read as a text constant, which has no affinity.
+        Operator::CastToText if list(0).starts_with("X'") => (format!("CAST(({}) AS TEXT)", list(0)), ATOM),
+        Operator::CastToInteger
+        | Operator::CastToReal
+        | Operator::CastToNumeric
+        | Operator::CastToText
+        | Operator::CastToBlob => (format!("CAST({} AS {})", list(0), operator.cast_type().unwrap_or_default()), ATOM),
     }
+}
+
+fn function_name(function: Function) -> &'static str {
+    let known = Function::NAMES.iter().find(|(_, own, ..)| discriminant(own) == discriminant(&function));
+    known.map_or("", |(name, ..)| name)
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Value;
+use crate::{FOURTH_EDITION, THIRD_EDITION, Value};
 
 /// The most nodes of an expression.
 const MAX_NODES: usize = 2_000;
@@ -47,6 +47,48 @@ pub enum Operator {
     /// The same after a value, which is compared with the first of each pair.
     CaseOf(Rule),
     Call(Function),
+    /// Text and pattern.
+    Glob,
+    /// `->`
+    ExtractJson,
+    /// `->>`
+    ExtractValue,
+    BitAnd,
+    BitOr,
+    BitNot,
+    ShiftLeft,
+    ShiftRight,
+    CastToInteger,
+    CastToReal,
+    CastToNumeric,
+    CastToText,
+    CastToBlob,
+}
+
+impl Operator {
+    /// The name of the target type, if the operator is a `CAST`.
+    pub(super) fn cast_type(self) -> Option<&'static str> {
+        match self {
+            Operator::CastToInteger => Some("INTEGER"),
+            Operator::CastToReal => Some("REAL"),
+            Operator::CastToNumeric => Some("NUMERIC"),
+            Operator::CastToText => Some("TEXT"),
+            Operator::CastToBlob => Some("BLOB"),
+            _ => None,
+        }
+    }
+
+    /// The edition that introduced the operator.
+    fn needs(self) -> u32 {
+        use Function::{Abs, Coalesce, JsonValid, Length, Lower, Trim, Upper};
+        match self {
+            Self::Not | Self::Negate | Self::And | Self::Or | Self::Concat | Self::Like => THIRD_EDITION,
+            Self::Add | Self::Subtract | Self::Multiply | Self::Divide | Self::Modulo => THIRD_EDITION,
+            Self::Compare(..) | Self::Between(..) | Self::In(_) | Self::Case | Self::CaseOf(_) => THIRD_EDITION,
+            Self::Call(Coalesce | Length | Lower | Upper | Trim | Abs | JsonValid) => THIRD_EDITION,
+            _ => FOURTH_EDITION,
+        }
+    }
 }
 
 /// A comparison of two operands.
@@ -74,11 +116,28 @@ pub enum Function {
     Trim,
     Abs,
     JsonValid,
+    Instr,
+    Substr,
+    Replace,
+    LeftTrim,
+    RightTrim,
+    NullIf(Collation),
+    Min(Collation),
+    Max(Collation),
+    TypeOf,
+    Round,
+    Hex,
+    JsonExtract,
+    JsonType,
+    JsonArrayLength,
+    Date,
+    DateTime,
+    UnixEpoch,
 }
 
 impl Function {
     /// Each function with its name, and the least and most arguments.
-    pub const NAMES: [(&'static str, Function, usize, usize); 8] = [
+    pub const NAMES: [(&'static str, Function, usize, usize); 26] = [
         ("coalesce", Function::Coalesce, 2, 100),
         ("ifnull", Function::Coalesce, 2, 2),
         ("length", Function::Length, 1, 1),
@@ -87,6 +146,24 @@ impl Function {
         ("trim", Function::Trim, 1, 2),
         ("abs", Function::Abs, 1, 1),
         ("json_valid", Function::JsonValid, 1, 1),
+        ("instr", Function::Instr, 2, 2),
+        ("substr", Function::Substr, 2, 3),
+        ("substring", Function::Substr, 2, 3),
+        ("replace", Function::Replace, 3, 3),
+        ("ltrim", Function::LeftTrim, 1, 2),
+        ("rtrim", Function::RightTrim, 1, 2),
+        ("nullif", Function::NullIf(Collation::Binary), 2, 2),
+        ("min", Function::Min(Collation::Binary), 2, 100),
+        ("max", Function::Max(Collation::Binary), 2, 100),
+        ("typeof", Function::TypeOf, 1, 1),
+        ("round", Function::Round, 1, 2),
+        ("hex", Function::Hex, 1, 1),
+        ("json_extract", Function::JsonExtract, 2, 100),
+        ("json_type", Function::JsonType, 1, 2),
+        ("json_array_length", Function::JsonArrayLength, 1, 2),
+        ("date", Function::Date, 1, 1),
+        ("datetime", Function::DateTime, 1, 1),
+        ("unixepoch", Function::UnixEpoch, 1, 1),
     ];
 }
 
@@ -132,6 +209,15 @@ impl Expression {
     /// The ids of the columns that it reads, perhaps repeated.
     pub fn columns(&self) -> impl Iterator<Item = u32> {
         self.0.iter().filter_map(|node| if let Node::Column(id) = node { Some(*id) } else { None })
+    }
+
+    /// The edition that a cluster needs to store the expression.
+    #[doc(hidden)]
+    pub fn needs(&self) -> u32 {
+        self.0.iter().fold(THIRD_EDITION, |edition, node| match node {
+            Node::Apply(operator, _) => edition.max(operator.needs()),
+            Node::Constant(_) | Node::Column(_) => edition,
+        })
     }
 
     /// Whether it is within the limit, and each operator has its operands.

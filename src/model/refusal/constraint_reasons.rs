@@ -21,7 +21,7 @@ macro_rules! with_constraint_reasons { ($($earlier:tt)*) => { with_shard_reasons
         hint "a foreign key needs a unique index over exactly the columns that it refers to; name them if they are not a declared primary key";
     /// The actions of foreign keys would change too much.
     ActionsTooLarge { rows: u64, bytes: u64 } TooLarge "foreign keys would change more than {rows} rows or {bytes} bytes"
-        nothing written hint "change or delete the referring rows first: ddb delete TABLE --where FILTER";
+        nothing written hint "use ddb sql --write, or change or delete the referring rows first: ddb delete TABLE --where FILTER";
     /// A key or an expression has a column that is to be dropped, or to change its type.
     ColumnInUse { table: String, column: String, constraint: String } BadRequest
         "column \"{column}\" of table \"{table}\" is used by \"{constraint}\"" nothing changed hint "drop that constraint or index first";

@@ -28,7 +28,10 @@ impl Refusal {
 
     /// Whether a new attempt may succeed. Such a refusal is not stored under the idempotency key.
     pub fn is_conflict(&self) -> bool {
-        matches!(*self.reason, Reason::ReadChanged {} | Reason::ReadTooOld {} | Reason::DefaultsChanged { .. })
+        matches!(
+            *self.reason,
+            Reason::ReadChanged {} | Reason::ReadTooOld {} | Reason::DefaultsChanged { .. } | Reason::TriggersNotRun {}
+        )
     }
 
     /// Whether it is one of those that constraints give, which earlier editions do not know.
@@ -40,6 +43,7 @@ impl Refusal {
                 | Reason::NoParentKey { .. }
                 | Reason::RowHasNull { .. }
                 | Reason::ExpressionTooLarge { .. }
+                | Reason::ExpressionFailed { .. }
         )
     }
 
@@ -50,6 +54,9 @@ impl Refusal {
 
     /// The complete answer, worded for an edition.
     pub fn worded(&self, edition: u32) -> Failure {
+        if let Reason::TriggerFailed { failure } = &*self.reason {
+            return self.part.into_iter().fold(Failure::clone(failure), |failure, part| part.says(failure));
+        }
         let Words { code, message, undone, hint } = self.reason.words(edition);
         let message = match (undone, self.part) {
             // Other lines of the import may have been written.
@@ -99,6 +106,21 @@ impl Refusal {
 }
 
 impl Failure {
+    /// The facts, if it is a refusal that has kept them.
+    #[doc(hidden)]
+    pub fn reason(&self) -> Option<&Reason> {
+        if let Some(Detail::Refusal(reason)) = self.detail() { Some(reason) } else { None }
+    }
+
+    /// Whether the same statements may succeed as a large transaction.
+    #[doc(hidden)]
+    pub fn needs_large_transaction(&self) -> bool {
+        matches!(
+            self.reason(),
+            Some(Reason::ScriptTooLarge { .. } | Reason::ActionsTooLarge { .. } | Reason::TooManyRowsToCheck { .. })
+        )
+    }
+
     /// The same error for a sender who may not read the table: without the hint that lists or suggests columns.
     #[must_use]
     pub fn without_column_names(self) -> Failure {

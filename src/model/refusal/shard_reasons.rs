@@ -42,6 +42,29 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// The defaults of a new row were not computed for the current schema. It is never stored as an answer.
     DefaultsChanged { table: String } Conflict "the defaults of table \"{table}\" have changed meanwhile"
         nothing written hint "send the request again";
+
+    // Large transactions, triggers and generated columns, from edition 4 on.
+    /// A transaction has to run as a large one, where it can.
+    ScriptTooLarge { rows: u64, mib: u64 } TooLarge
+        "the write would change more than {rows} rows or {mib} MiB" nothing written
+        hint "ddb sql --write can, after ddb upgrade finish; or use ddb import, or ddb update and delete with --where";
+    /// A write has reached a trigger that its node did not run. It is never stored as an answer.
+    TriggersNotRun {} Conflict "the triggers have changed meanwhile" nothing written hint "send the request again";
+    /// `RAISE(ABORT)` or `RAISE(FAIL)`.
+    TriggerAborted { message: String } TriggerViolation "{message}";
+    /// `RAISE(ROLLBACK)`.
+    TriggerRolledBack { message: String } TriggerViolation "{message}";
+    /// `RAISE(IGNORE)` for the row of a command.
+    TriggerIgnored {} TriggerViolation "a trigger has ignored the row" nothing written;
+    /// Any other error of a command with triggers, which keeps its own code.
+    TriggerFailed { failure: Box<crate::Failure> } TriggerViolation "{failure}";
+    /// A trigger would link two shards, or use a hashed table.
+    TriggerAcrossShards { trigger: String, table: String } CrossShard
+        "trigger \"{trigger}\" uses \"{table}\", which must be in the shard of its other tables" nothing changed
+        hint "ddb table move TABLE… --shards N moves them together; views are in shard 0";
+    /// An expression has no value for a row.
+    ExpressionFailed { table: String, name: String, cause: String } CheckViolation
+        "{cause} in the expression of \"{name}\" of table \"{table}\"" nothing written;
 } } }
 
 pub(super) use with_shard_reasons;

@@ -22,6 +22,12 @@ impl Sample for Box<str> {
     }
 }
 
+impl Sample for Box<Failure> {
+    fn of(fact: &str) -> Box<Failure> {
+        Box::new(Failure::new(Code::BadSql, fact))
+    }
+}
+
 impl Sample for u64 {
     fn of(fact: &str) -> u64 {
         fact.len() as u64

@@ -68,9 +68,17 @@ impl Alteration {
             Alteration::Retype { kind, .. } => kind.edition().max(SECOND_EDITION),
             Alteration::Ttl { .. } => SECOND_EDITION,
             Alteration::Constrain(
-                Constraint::SetFlags(_) | Constraint::SetDefault(_, super::ColumnDefault::Computed(_)),
+                Constraint::SetFlags(_)
+                | Constraint::Generate(_)
+                | Constraint::AllowOrdinaryId
+                | Constraint::Temporary
+                | Constraint::SetDefault(_, super::ColumnDefault::Computed(_)),
             ) => crate::FOURTH_EDITION,
             Alteration::Constrain(Constraint::AddStamped(spec, _)) => spec.kind.edition().max(THIRD_EDITION),
+            Alteration::Constrain(Constraint::AddCheck(check)) => check.expression.needs(),
+            Alteration::Constrain(Constraint::FillIndex { definition, .. }) => {
+                definition.expressions().map(crate::Expression::needs).fold(THIRD_EDITION, u32::max)
+            }
             Alteration::Constrain(_) => THIRD_EDITION,
         }
     }

@@ -48,6 +48,15 @@ pub enum Constraint {
     Enforce,
     /// Gives a new table its flags; an existing one ignores it. Since edition 4.
     SetFlags(super::TableFlags),
+    /// Makes a new column generated. Since edition 4, as are the following.
+    #[doc(hidden)]
+    Generate(super::GeneratedColumn),
+    /// Lets a table without a column `id` get an ordinary one.
+    #[doc(hidden)]
+    AllowOrdinaryId,
+    /// Makes a new table temporary. Only drafts get it.
+    #[doc(hidden)]
+    Temporary,
 }
 
 impl Table {
@@ -102,6 +111,9 @@ impl Table {
                 unchecked.extend(unique.then(|| Unchecked::Constraint(name.clone())));
             }
             Constraint::SetFlags(_) => {}
+            Constraint::Generate(generated) => self.set_generated(generated)?,
+            Constraint::AllowOrdinaryId => self.allow_ordinary_id(),
+            Constraint::Temporary => self.options.push(TableOption::Temporary),
             Constraint::Drop(name) => self.drop_constraint(name)?,
             Constraint::Enforce => {
                 unchecked.extend(
@@ -119,7 +131,7 @@ impl Table {
         Ok(())
     }
 
-    fn unfit_for(&self, column: &str, what: &str) -> Refusal {
+    pub(super) fn unfit_for(&self, column: &str, what: &str) -> Refusal {
         Reason::ColumnUnfit { table: self.name.clone(), column: column.into(), what: what.into() }.into()
     }
 
@@ -160,6 +172,9 @@ impl Table {
             ColumnDefault::Constant(Value::Null) => default.clone(),
             _ if self.is_id_column(name) && !matches!(default, ColumnDefault::Computed(_)) => {
                 return Err(Reason::IdDefault {}.into());
+            }
+            _ if self.generated(place).is_some() => {
+                return Err(self.unfit_for(name, "have a default, as it is generated"));
             }
             _ if self.auto_column() == Some(place) => {
                 return Err(self.unfit_for(name, "have a default, as it is numbered"));
@@ -270,6 +285,7 @@ impl Table {
             match option {
                 TableOption::Check(check) => check.expression.columns().collect(),
                 TableOption::ForeignKey(key) => key.columns.clone(),
+                TableOption::Generated(generated) => generated.expression.columns().chain([generated.column]).collect(),
                 TableOption::IndexExpression(_, definition) => {
                     definition.expressions().flat_map(|own| own.columns()).collect()
                 }
@@ -282,6 +298,9 @@ impl Table {
                 let name = match option {
                     TableOption::Check(CheckConstraint { name, .. })
                     | TableOption::ForeignKey(ForeignKey { name, .. }) => Some(name),
+                    TableOption::Generated(generated) => {
+                        self.place_of(generated.column).map(|place| &self.columns[place].name)
+                    }
                     TableOption::IndexExpression(id, _) => {
                         self.indexes.iter().find(|index| index.id == *id).map(|index| &index.name)
                     }
@@ -319,6 +338,7 @@ impl Table {
 
     /// Removes what only concerns a column that is being dropped.
     pub(super) fn drop_constraints_of(&mut self, id: u32) -> Result<(), Refusal> {
+        self.options.retain(|option| !matches!(option, TableOption::Generated(generated) if generated.column == id));
         let users: Vec<_> = self
             .users_of(id)
             .into_iter()

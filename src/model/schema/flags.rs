@@ -51,6 +51,13 @@ impl Table {
         self.clone().with_options(flags.into_iter().chain(self.options.iter().cloned()).collect())
     }
 
+    pub(super) fn allow_ordinary_id(&mut self) {
+        if self.id_column().is_none() {
+            *self = self.with_index_room();
+            self.options[0] = TableOption::Flags(TableFlags { ordinary_id: true, ..self.flags().unwrap_or_default() });
+        }
+    }
+
     /// The rules for the names of its columns, indexes and constraints, in a write with these rules.
     pub(crate) fn naming(&self, of_write: Naming) -> Naming {
         if self.has_sqlite_types() { Naming::Punctuated } else { of_write }

@@ -37,7 +37,7 @@ impl IndexExpression {
         values: &[Value],
         out: &mut Vec<u8>,
     ) -> Result<Option<bool>, Refusal> {
-        let too_large = |_| table.too_much_work(index);
+        let too_large = |error| table.expression_failed(index, error);
         if let Some(filter) = &self.filter
             && filter.truth(table, key, values).map_err(too_large)? != Some(true)
         {

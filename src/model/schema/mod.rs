@@ -8,6 +8,7 @@ mod constraint_names;
 mod convert_type;
 mod flags;
 mod foreign_key;
+mod generated;
 pub(super) mod index;
 mod index_decode;
 mod index_expression;
@@ -17,6 +18,7 @@ mod options;
 mod retype;
 mod source;
 mod table;
+mod trigger;
 
 pub use alter::{AlterContext, Alteration};
 pub use column::{Column, ColumnOptions, ColumnSpec};
@@ -33,3 +35,6 @@ pub use options::{CheckConstraint, TableOption, Unchecked, ViewDefinition};
 pub use retype::{Awaited, Retype, Unfit};
 pub use source::{IndexSource, TableSource};
 pub use table::{MAX_COLUMNS, Table};
+
+pub use generated::GeneratedColumn;
+pub use trigger::{Trigger, TriggerEvent};

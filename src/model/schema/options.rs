@@ -32,6 +32,15 @@ pub enum TableOption {
     Flags(super::TableFlags),
     /// Its declaration in SQL. Since edition 4.
     Source(std::sync::Arc<super::TableSource>),
+    /// A trigger. Since edition 4.
+    #[doc(hidden)]
+    Trigger(std::sync::Arc<super::Trigger>),
+    /// A generated column. Since edition 4.
+    #[doc(hidden)]
+    Generated(super::GeneratedColumn),
+    /// It exists only in the draft of a transaction. This is never stored.
+    #[doc(hidden)]
+    Temporary,
 }
 
 /// A `CHECK`.
@@ -134,6 +143,12 @@ impl Table {
         if let Some(TableOption::View(view)) = self.options.first() { Some(view) } else { None }
     }
 
+    /// Whether it is a temporary table.
+    #[doc(hidden)]
+    pub fn is_temporary(&self) -> bool {
+        self.options.iter().any(|option| matches!(option, TableOption::Temporary))
+    }
+
     /// The name of the column with this id.
     pub fn column_name(&self, id: u32) -> &str {
         self.place_of(id).map_or("", |place| &self.columns[place].name)
@@ -165,7 +180,7 @@ impl Table {
     /// `check_violation`, or `too_large` for values that are too long to check.
     pub fn check_row(&self, key: &RowKey, values: &[Value]) -> Result<(), Refusal> {
         for CheckConstraint { name, expression } in self.checks() {
-            let truth = expression.truth(self, key, values).map_err(|_| self.too_much_work(name))?;
+            let truth = expression.truth(self, key, values).map_err(|error| self.expression_failed(name, error))?;
             if truth == Some(false) {
                 let (table, constraint, row_id) = (self.name.clone(), name.clone(), key.text(self));
                 return Err(Reason::CheckFailed { table, constraint, row_id }.into());
@@ -174,8 +189,19 @@ impl Table {
         Ok(())
     }
 
-    pub(super) fn too_much_work(&self, name: &str) -> Refusal {
-        Reason::ExpressionTooLarge { table: self.name.clone(), name: name.into() }.into()
+    pub(super) fn expression_failed(&self, name: &str, error: crate::expression::EvaluationError) -> Refusal {
+        let (table, name) = (self.name.clone(), name.into());
+        match error.invalid() {
+            Some(cause) => Reason::ExpressionFailed { table, name, cause: cause.into() }.into(),
+            None => Reason::ExpressionTooLarge { table, name }.into(),
+        }
+    }
+
+    /// The expressions of its checks and indexes.
+    pub(super) fn expressions(&self) -> impl Iterator<Item = &Expression> {
+        let indexed =
+            self.indexes.iter().filter_map(|index| self.index_expression(index)).flat_map(IndexExpression::expressions);
+        self.checks().map(|check| &check.expression).chain(indexed)
     }
 
     /// Whether the options satisfy the invariants that other code relies on.
@@ -193,7 +219,12 @@ impl Table {
             }
             TableOption::View(_) => self.view().is_some() && self.rules().count() == 1,
             TableOption::Flags(flags) => self.flags() == Some(*flags),
-            TableOption::PrimaryKey(_) | TableOption::Source(_) | TableOption::Unchecked(_) => true,
+            TableOption::Generated(generated) => is_known(generated.column) && is_sound(&generated.expression),
+            TableOption::Temporary
+            | TableOption::Trigger(_)
+            | TableOption::PrimaryKey(_)
+            | TableOption::Source(_)
+            | TableOption::Unchecked(_) => true,
         })
     }
 }

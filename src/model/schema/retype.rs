@@ -234,6 +234,9 @@ impl Table {
                 .any(|name| Naming::Ascii.check("table", name).is_err());
         let is_of_edition_4 = self.flags().is_some()
             || self.source().is_some()
+            || self.has_triggers()
+            || self.expressions().any(|expression| expression.needs() > THIRD_EDITION)
+            || self.generated_columns().next().is_some()
             || self.computed_defaults().next().is_some()
             || self.is_user_version();
         let waits = match &self.retype.waits {

@@ -202,6 +202,8 @@ impl Table {
         let Column { name, kind, .. } = &self.columns[index];
         if self.is_id_column(name) {
             return self.check_id_cell(id, cell);
+        } else if self.generated(index).is_some() {
+            return Ok(());
         }
         let cell = match cell {
             Cell::Increment(amount) => {

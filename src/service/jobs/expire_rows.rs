@@ -1,14 +1,18 @@
 //! Finds expired rows on the leader, by its clock, and proposes their deletion. While its clock differs from most
 //! voters', nothing expires.
 
+use crate::command_triggers::expand;
+use ddb_sql::{CommandOutput, SqlError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use ddb_model::{Actor, Condition, Filter, IndexPlan, MAX_TRANSACTION_BYTES, Op, Table, Value, Write, excerpt, utc};
-use ddb_replication::Group;
+use ddb_model::{
+    Actor, Code, Condition, Effect, Filter, IndexPlan, MAX_TRANSACTION_BYTES, Op, Table, Value, Write, excerpt, utc,
+};
+use ddb_replication::{Group, HoldScope};
 use ddb_store::{StoreError, View};
 
 /// The time between two searches.
@@ -28,12 +32,12 @@ pub(super) struct Expiry {
     overdue: BTreeMap<u32, String>,
 }
 
-/// The next rows to delete, and how many expired rows before them have to stay.
+/// The write that deletes the next rows, and how many expired rows before them have to stay.
 #[derive(Default)]
 struct Due {
-    row_ids: Vec<String>,
+    write: Option<Write>,
     blocked: usize,
-    /// The rows found so far whose actions exceed the limit of a write.
+    /// The rows found so far that a trigger refuses, or whose actions exceed the limit of a write.
     oversized: BTreeSet<String>,
 }
 
@@ -41,7 +45,7 @@ impl Expiry {
     /// The message of the alarm about rows whose actions exceed the limit of a write, if there are any.
     pub(super) fn overdue_message(&self) -> Option<String> {
         let tables: Vec<&str> = self.overdue.values().take(MAX_NAMED).map(String::as_str).collect();
-        let cause = "expired rows cannot be deleted, because their foreign key actions are too large for one write";
+        let cause = "expired rows cannot be deleted, because a trigger refuses it, or their foreign key actions are too large for one write";
         (!tables.is_empty()).then(|| format!("{cause}: {}", tables.join("; ")))
     }
 
@@ -68,14 +72,9 @@ impl Expiry {
         for table in tables {
             let (began, mut due) = (Instant::now(), Due::default());
             while !self.postponed.contains_key(&table.id) {
-                let Some(now_ms) = group.agreed_time_ms() else { return };
-                let (view, own) = (group.local(), table.clone());
-                due = match ddb_world::spawn_blocking(move || deletable_rows(&view, &own, now_ms, due)).await {
-                    Ok(Ok(due)) => due,
-                    Ok(Err(error)) => return group.note(&error),
-                    Err(_) => return,
-                };
-                if due.row_ids.is_empty() {
+                let Some(next) = delete_batch(group, &table, due).await else { break };
+                due = next;
+                if due.write.take().is_none() {
                     self.set_overdue(&table, &due.oversized);
                     // Looking at rows that stay takes a tenth of the time at most.
                     self.postponed.extend(
@@ -83,31 +82,62 @@ impl Expiry {
                     );
                     break;
                 }
-                let write = Write::Expire { table: table.name.clone(), row_ids: std::mem::take(&mut due.row_ids) };
-                if let Err(failure) = group.propose(&Actor::Trusted, write, None, Instant::now() + WRITE_TIMEOUT).await
-                {
-                    // The next search tries again.
-                    tracing::debug!("rows whose time has come were not deleted: {failure}");
-                    return;
-                }
             }
         }
     }
 }
 
+/// Deletes the next rows, if there are any. After `None`, the next search tries again.
+async fn delete_batch(group: &Group, table: &Arc<Table>, due: Due) -> Option<Due> {
+    let attempt = async |due: Due| {
+        let (view, table, now_ms) = (group.local(), table.clone(), group.agreed_time_ms()?);
+        let planned = ddb_world::spawn_blocking(move || deletable_rows(&view, &table, now_ms, due)).await.ok()?;
+        let due = planned.inspect_err(|error| group.note(error)).ok()?;
+        let Some(write) = &due.write else { return Some((due, None)) };
+        let answer = group.propose_borrowed(&Actor::Trusted, write, None, Instant::now() + WRITE_TIMEOUT).await;
+        Some((due, answer.err()))
+    };
+    let (mut due, mut failure) = attempt(due).await?;
+    // Others have written what its triggers use, and now wait for it.
+    if let Some(write) = due.write.take_if(|_| failure.as_ref().is_some_and(|failure| failure.code == Code::Conflict)) {
+        let mut tables = BTreeSet::new();
+        write.each_table(|_, table| _ = tables.insert(table.to_lowercase()));
+        (due, failure) =
+            group.holding_writes(HoldScope::Tables(tables), Instant::now() + WRITE_TIMEOUT, attempt(due)).await??;
+    }
+    failure.inspect(|failure| tracing::debug!("expired rows were not deleted: {failure}")).is_none().then_some(due)
+}
+
 /// The next batch of expired rows that can be deleted, after those that were `blocked` before.
 fn deletable_rows(view: &View, table: &Arc<Table>, now_ms: u64, mut due: Due) -> Result<Due, StoreError> {
+    let (fires, expire) =
+        (view.reaches_triggers(&table.name)?, |row_ids| Write::Expire { table: table.name.clone(), row_ids });
     loop {
         let mut row_ids = expired_rows(view, table, now_ms, due.blocked)?;
-        if row_ids.is_empty() || !view.has_keys(table)? {
-            return Ok(Due { row_ids, ..due });
+        if row_ids.is_empty() || !fires && !view.has_keys(table)? {
+            return Ok(Due { write: (!row_ids.is_empty()).then(|| expire(row_ids)), ..due });
         }
         let found = row_ids.len();
         row_ids.retain(|row_id| !due.oversized.contains(row_id));
-        let plan = view.plan_expiry(&table.name, row_ids, now_ms)?;
-        due.oversized.extend(plan.oversized);
-        if !plan.deletable.is_empty() {
-            return Ok(Due { row_ids: plan.deletable, ..due });
+        if fires {
+            match expand(view, &expire(row_ids.clone()), now_ms) {
+                Ok(CommandOutput { write, answer, overdue }) => {
+                    due.oversized.extend(overdue);
+                    due.write = matches!(answer, Ok(Effect::Changed { rows: 1.., .. })).then_some(write);
+                }
+                Err(SqlError::Refused(_)) => {
+                    due.oversized.extend(row_ids);
+                    return Ok(Due { blocked: due.blocked + found, ..due });
+                }
+                Err(SqlError::Store(error)) => return Err(error),
+            }
+        } else {
+            let plan = view.plan_expiry(&table.name, row_ids, now_ms)?;
+            due.oversized.extend(plan.oversized);
+            due.write = (!plan.deletable.is_empty()).then(|| expire(plan.deletable));
+        }
+        if due.write.is_some() {
+            return Ok(due);
         }
         due.blocked += found;
     }

@@ -141,13 +141,18 @@ fn column(table: &Table, place: usize, layout: Layout) -> String {
             cast if cast.starts_with("CAST") => format!("DEFAULT ({cast})"),
             plain => format!("DEFAULT {plain}"),
         },
-        None => String::new(),
+        None => table.generated(place).map_or_else(String::new, |generated| {
+            let kind = if generated.is_stored { "STORED" } else { "VIRTUAL" };
+            format!("GENERATED ALWAYS AS ({}) {kind}", without_affinity(&generated.expression.to_sql(table)))
+        }),
     };
     let (not_null, nocase) =
         (if column.not_null { "NOT NULL" } else { "" }, if table.is_nocase(place) { "COLLATE NOCASE" } else { "" });
     // Without a column `row_id` before it, a column `ID` would become the row id.
-    let resembles_id =
-        column.name != "id" && column.name.eq_ignore_ascii_case("id") && table.hides_ids() && !table.has_sqlite_types();
+    let resembles_id = !table.is_id_column(&column.name)
+        && column.name.eq_ignore_ascii_case("id")
+        && (table.hides_ids() || column.name == "id")
+        && !table.has_sqlite_types();
     let marker = if resembles_id { format!("CONSTRAINT \"{NOT_ROW_ID}\" NULL") } else { String::new() };
     let words = [&*quote_if_needed(&column.name), &kind, &marker, not_null, nocase, &default].map(String::from);
     words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")

@@ -67,16 +67,18 @@ impl Reader {
             return Err(Failure::new(Code::CrossShard, "a view cannot read the catalog of several shards").into());
         }
         self.request.notes.reads.iter().for_each(|reads| reads.note_catalog(relation.kind));
-        match arguments[1].as_ref().filter(|_| relation.kind != Kind::Master) {
-            Some(schema) if schema.eq_ignore_ascii_case("temp") => return Ok(rows),
-            Some(schema) if !schema.eq_ignore_ascii_case("main") => {
+        match arguments[1].as_ref().filter(|_| !matches!(relation.kind, Kind::Master | Kind::TempMaster)) {
+            Some(schema) if !["main", "temp"].iter().any(|known| schema.eq_ignore_ascii_case(known)) => {
                 return Err(bad(&format!("unknown database {schema}")).into());
+            }
+            Some(schema) if schema.eq_ignore_ascii_case("temp") != name.is_some_and(|name| self.is_temporary(name)) => {
+                return Ok(rows);
             }
             _ => {}
         }
         match relation.kind {
-            Kind::Master => self.master(arguments, &mut rows)?,
-            Kind::TempMaster => {}
+            Kind::Master => self.master(arguments, false, &mut rows)?,
+            Kind::TempMaster => self.master(&Arguments::default(), true, &mut rows)?,
             Kind::Sequence => {
                 for table in self.scope.all() {
                     if let last @ 1.. = self.scope.sequence(table)? {
@@ -114,28 +116,38 @@ impl Reader {
         }
     }
 
+    fn is_temporary(&self, name: &str) -> bool {
+        self.scope.view.is_speculative()
+            && self.scope.find(name).or_else(|| self.index_owner(name)).is_some_and(|table| table.is_temporary())
+    }
+
     fn has_sequence(&self) -> bool {
         self.scope.all().iter().any(|table| has_autoincrement(table))
     }
 
-    fn master(&self, [kind, name, owner]: &Arguments, rows: &mut Rows) -> Result<(), SqlError> {
+    fn master(&self, [kind, name, owner]: &Arguments, is_temporary: bool, rows: &mut Rows) -> Result<(), SqlError> {
         let is = |wanted: &Option<String>, value: &str| wanted.as_ref().is_none_or(|wanted| wanted == value);
-        let tables: Vec<Arc<Table>> = match owner.as_ref().or(name.as_ref()) {
-            Some(name) => self.scope.find(name).or_else(|| self.index_owner(name)).into_iter().collect(),
-            None => self.scope.all().into(),
+        let is_trigger = |name: &str| {
+            self.request.notes.cluster_catalog.is_some()
+                || self.scope.view.triggers().any(|(_, trigger)| trigger.name == name)
         };
+        let tables: Vec<Arc<Table>> =
+            match owner.as_ref().or(name.as_ref().filter(|name| !(is(kind, "trigger") && is_trigger(name)))) {
+                Some(name) => self.scope.find(name).or_else(|| self.index_owner(name)).into_iter().collect(),
+                None => self.scope.all().into(),
+            };
         // Each row ends with its rowid. Programs take a root page of 0 for a view or a virtual table.
         let mut add = |kind: &str, name: Value, table: &str, sql: Value, rowid: i64| {
             rows.push(vec![
                 text(kind),
                 name,
                 text(table),
-                Value::Int(if kind == "view" { 0 } else { 2 }),
+                Value::Int(if matches!(kind, "view" | "trigger") { 0 } else { 2 }),
                 sql,
                 Value::Int(rowid),
             ])
         };
-        for table in &tables {
+        for table in tables.iter().filter(|table| table.is_temporary() == is_temporary) {
             if self.request.gate.ended().is_some() {
                 return Err(ended(&self.request.gate).into());
             }
@@ -157,8 +169,11 @@ impl Reader {
                     .zip(all)
                     .try_for_each(|(rowid, (name, sql))| add("index", name, &table.name, sql, rowid))?;
             }
+            for (rowid, trigger) in (first + 600..).zip(table.triggers()) {
+                add("trigger", text(&trigger.name), &table.name, text(&trigger.sql), rowid)?;
+            }
         }
-        if is(name, SEQUENCE) && is(owner, SEQUENCE) && self.has_sequence() {
+        if !is_temporary && is(name, SEQUENCE) && is(owner, SEQUENCE) && self.has_sequence() {
             add("table", text(SEQUENCE), SEQUENCE, text("CREATE TABLE sqlite_sequence(name,seq)"), (1 << 53) - 1)?;
         }
         Ok(())
@@ -180,7 +195,10 @@ impl Reader {
                 Some(_) => self.view_columns(&table, 0).map_or(0, |columns| columns.len()),
                 None => table.columns.len() + usize::from(table.id_column().is_none() && !table.hides_ids()),
             };
-            add(["main", &table.name, type_of(&table)], [width, has("rowid").into(), has("strict").into()])?;
+            add(
+                [if table.is_temporary() { "temp" } else { "main" }, &table.name, type_of(&table)],
+                [width, has("rowid").into(), has("strict").into()],
+            )?;
         }
         for (schema, name, width) in
             [("main", SEQUENCE, 2), ("main", "sqlite_schema", 5), ("temp", "sqlite_temp_schema", 5)]

@@ -46,6 +46,11 @@ impl Scratch {
             .collect()
     }
 
+    /// The text of its only trigger.
+    pub(crate) fn trigger_sql(&self) -> rusqlite::Result<String> {
+        self.0.query_row("SELECT sql FROM sqlite_master WHERE type = 'trigger'", [], |row| row.get(0))
+    }
+
     /// The text of a table, view or index.
     pub(crate) fn sql_of(&self, name: &str) -> rusqlite::Result<String> {
         self.0.query_row("SELECT sql FROM sqlite_master WHERE name = ?1 COLLATE NOCASE", [name], |row| row.get(0))

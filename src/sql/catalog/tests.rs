@@ -245,3 +245,72 @@ fn rows_and_keys_are_not_dropped_by_the_way() {
     assert_eq!(both.ddb.write("REPLACE INTO t (u) VALUES ('1')").unwrap_err().code, Code::UniqueViolation);
     assert_eq!(both.ddb.write("PRAGMA journal_mode = WAL; BEGIN; DELETE FROM t; COMMIT").unwrap()[0].changed, Some(1));
 }
+
+#[test]
+fn triggers_follow_renames_as_in_sqlite() {
+    let both = Both::new(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, a INT, b TEXT); CREATE TABLE log (id INTEGER PRIMARY KEY, a INT);
+        create trigger if not exists main.g after update of a on t for each row when new.a > 0 begin
+            insert into log (a) select case when a then new.a end from t where id = old.id; end;
+        INSERT INTO t VALUES (1, 1, 'x')",
+    );
+    for change in [
+        "CREATE TRIGGER G DELETE ON log BEGIN SELECT 1; END /* fails */",
+        "CREATE TRIGGER h DELETE ON log BEGIN DELETE FROM t RETURNING a; END /* fails */",
+        "ALTER TABLE log RENAME TO audit",
+        "ALTER TABLE t RENAME a TO c",
+        "ALTER TABLE audit RENAME a TO d",
+        "ALTER TABLE t DROP c /* fails */",
+        "ALTER TABLE t DROP b",
+        "ALTER TABLE t RENAME id TO nr",
+        "ALTER TABLE t RENAME TO u; UPDATE u SET c = 5; SELECT * FROM audit",
+        "ALTER TABLE u ADD id TEXT NOT NULL AS (c || nr); SELECT * FROM u, audit; PRAGMA table_xinfo(u)",
+        "DROP TABLE audit; UPDATE u SET c = -1 /* fails */",
+        "DROP TABLE u; DROP TRIGGER g /* fails */",
+    ] {
+        both.compare(change);
+        both.compare("SELECT type, name, tbl_name, sql FROM sqlite_master ORDER BY name; SELECT type FROM sqlite_master WHERE name = 'g'");
+    }
+}
+
+#[test]
+fn generated_columns_and_copies_match_sqlite() {
+    Both::new(
+        "CREATE TABLE t (doc TEXT, n INT AS (doc ->> 'n') STORED UNIQUE CHECK (n < 9), ok BOOLEAN AS (n > 1), e INT DEFAULT '');
+        INSERT INTO t VALUES ('{\"n\":1}', 1); INSERT INTO t (doc) VALUES ('{\"n\":\"2\"}'); SELECT * FROM t;
+        INSERT INTO t (doc) VALUES ('{\"n\":1}') ON CONFLICT (n) DO UPDATE SET e = excluded.n + 5 RETURNING e;
+        INSERT INTO t (doc) VALUES ('{') /* fails */; INSERT INTO t (doc) VALUES ('{\"n\":9}') /* fails */;
+        INSERT INTO t (n) VALUES (3) /* fails */; UPDATE t SET ok = 1 /* fails */; ALTER TABLE t DROP doc /* fails */;
+        CREATE TABLE l (x, a AS (b), b AS (a)) /* fails */; ALTER TABLE t DROP ok; PRAGMA table_xinfo(t);
+        CREATE TABLE c AS SELECT 1 AS id, n, n, n + 1 FROM t; INSERT INTO c SELECT * FROM c; SELECT * FROM c ORDER BY n;
+        CREATE TABLE IF NOT EXISTS c AS SELECT 1; SELECT count(*) FROM c",
+    );
+}
+
+#[test]
+fn id_is_ordinary_where_it_cannot_be_the_row_id() {
+    for (schema, rows) in [
+        ("(id INT, v INT, PRIMARY KEY (id, v)); INSERT INTO t VALUES (1, 1), (1, 2)", "1,1 1,2"),
+        ("(id REAL PRIMARY KEY); INSERT INTO t VALUES (1.5)", "1.5"),
+        ("(id TEXT PRIMARY KEY COLLATE NOCASE); REPLACE INTO t VALUES ('a'), ('A')", "A"),
+        ("(id INTEGER PRIMARY KEY DEFAULT 1); INSERT INTO t DEFAULT VALUES", "1"),
+        ("(a); ALTER TABLE t ADD id INT; INSERT INTO t VALUES (1, 1), (1, 1)", "1,1 1,1"),
+        ("(a); INSERT INTO t VALUES (1), (1); ALTER TABLE t RENAME a TO id", "1 1"),
+        (
+            "(id INTEGER PRIMARY KEY); INSERT INTO t VALUES (4); ALTER TABLE t RENAME id TO a; INSERT INTO t VALUES (NULL)",
+            "4 5",
+        ),
+    ] {
+        assert_eq!(Tables::with(&format!("CREATE TABLE t {schema}")).line("SELECT * FROM t"), rows, "{schema}");
+    }
+}
+
+#[test]
+fn rename_names_the_views_that_it_breaks() {
+    let tables =
+        Tables::with("CREATE TABLE t (a, b); CREATE VIEW v AS SELECT * FROM t; CREATE VIEW w AS SELECT a FROM v");
+    for (change, views) in [("TO u", Some("\"v\"")), ("a TO c", Some("\"w\"")), ("b TO c", None)] {
+        let warnings = tables.run(&format!("ALTER TABLE t RENAME {change}")).unwrap().warnings;
+        assert_eq!(warnings.first().and_then(|warning| warning.rsplit(": ").next()), views);
+    }
+}

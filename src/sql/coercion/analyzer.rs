@@ -127,7 +127,7 @@ impl<'a> Context<'a> {
         tokens: &Tokens<'_>,
         collated: BTreeSet<usize>,
     ) -> Result<Option<String>, Failure> {
-        if self.by_name.is_empty() && !self.notes.parameters.has_ambiguous_number {
+        if self.by_name.is_empty() && !self.notes.is_trigger && !self.notes.parameters.has_ambiguous_number {
             return Ok(None);
         }
         let (text, _) = self.analyze(tokens, collated, Usage::Statement)?;

@@ -66,6 +66,7 @@ impl Analyzer<'_, '_> {
                 self.context.compared.with_volatile.insert((column, matches!(operator, Operator::Equality { .. })));
             }
         }
+        groups.iter().try_for_each(|group| self.collate_row_parameters(group.left, &group.right))?;
         let numeric = self.numeric_comparison(&operator, &groups)?;
         if self.context.notes.parameters.has_ambiguous_number {
             groups.iter().try_for_each(|group| self.convert_by_row(&operator, group, groups.len() == 1))?;

@@ -214,7 +214,9 @@ impl Analyzer<'_, '_> {
                 let kind = if parse_number(&tokens.name(start)).is_some() { Kind::Digits } else { Kind::Text };
                 Type { may_be_literal: true, ..Type::new(kind) }
             }
-            TK_VARIABLE if tokens.text(start)[1..].starts_with(INPUT) => Type::new(Kind::Opaque),
+            TK_VARIABLE if tokens.text(start)[1..].starts_with(INPUT) => {
+                super::trigger_row::input_type(tokens.text(start))
+            }
             TK_VARIABLE => Type::new(Kind::Parameter),
             TK_NOT => computed(Kind::Number, [&self.negated(true, |this| this.operand(Precedence::Not))?]),
             TK_EXISTS => self.operand(Precedence::Collate).map(|_| Type::new(Kind::Number))?,

@@ -21,6 +21,7 @@ mod minimum;
 mod mismatch;
 mod scope;
 mod select;
+mod trigger_row;
 mod types;
 
 #[cfg(test)]

@@ -14,13 +14,27 @@ use ddb_model::{
 };
 
 impl Executor<'_> {
-    /// Changes a table. If its rows are too many to be checked at once, the statement has to be the only one.
+    /// Changes a table. If its rows are too many to be checked at once, the statement has to be the only one, or the
+    /// transaction large.
     pub(super) fn alter(&mut self, name: &str, changes: Vec<Alteration>) -> Result<(), SqlError> {
         if changes.is_empty() {
             return Ok(());
         }
-        self.step(name, Write::alter_table(name.into(), changes))?;
-        if !self.is_single_statement && self.altered(name)?.is_checking_rows() {
+        let table = self.altered(name)?;
+        if table.is_temporary()
+            && changes.iter().any(|change| matches!(change, Alteration::Constrain(Constraint::AddForeignKey(_))))
+        {
+            return Err(
+                super::unsupported::refused("a temporary table has no foreign keys", "leave REFERENCES out").into()
+            );
+        }
+        self.change_names(&table, Write::alter_table(name.into(), changes))?;
+        let is_checking = !self.is_single_statement && self.altered(name)?.is_checking_rows();
+        // Other indexes are built afterwards, which takes no memory. But a rebuilt table must not be without them.
+        let is_new = table.columns.iter().all(|column| column.since > self.draft.view().revision());
+        if self.steps.large.is_some() && (is_checking || is_new) {
+            return self.validate_rows(name);
+        } else if is_checking {
             return Err(Failure::from(Refusal::from(Reason::TooManyRowsToCheck { table: name.into() })).into());
         }
         Ok(())
@@ -73,6 +87,7 @@ impl Executor<'_> {
         let is_enforced = !key_mode.is_off
             || self.statements.context.is_driver
             || self.settings.sqlite_types
+            || self.statements.enforces_keys
             || self.statements.rename_a_table();
         if !is_enforced {
             let table = child.map_or("TABLE".into(), |child| ddb_model::quote_if_needed(&child.name));

@@ -72,9 +72,11 @@ impl Executor<'_> {
             parameters: self.notes.parameters,
             budget: self.notes.budget.clone(),
             last: self.last.clone(),
+            is_trigger: self.notes.is_trigger,
             ..Notes::default()
         });
-        let key = PoolKey::new(text, Purpose::Audit, notes.parameters).filter(|_| !self.statements.declare());
+        let key = PoolKey::new(text, Purpose::Audit, notes.parameters)
+            .filter(|_| !self.statements.declare() && !notes.is_trigger);
         let session = open(self.draft, self.cancellation, &notes, key)?;
         session.position.set(self.session.position.get());
         let rows = self.count_rows(&mut self.prepare(&session, text)?, layout, inputs)?;

@@ -62,7 +62,10 @@ pub(super) struct Dml {
     pub(super) text: String,
     /// `WITH …`, or empty.
     pub(super) with: String,
-    pub(super) on_clash: OnClash,
+    /// `None` without `OR …`.
+    pub(super) on_clash: Option<OnClash>,
+    /// Whether it names the schema `temp`.
+    pub(super) is_temporary: bool,
     /// The table that it changes.
     pub(super) table: String,
     /// The quoted name that its clauses use for that table.

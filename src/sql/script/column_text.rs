@@ -19,7 +19,7 @@ impl<'t> ColumnText<'t> {
     pub(super) fn all(tokens: &'t Tokens<'t>) -> Vec<ColumnText<'t>> {
         let after_name = tokens.qualified_end(2) + 1;
         let list = match [0, 1, after_name].map(|at| tokens.kind(at)) {
-            [TK_CREATE, TK_TABLE, _] => tokens.indexes().find_map(|at| tokens.inside(at)),
+            [TK_CREATE, TK_TABLE | TK_TEMP, _] => tokens.indexes().find_map(|at| tokens.inside(at)),
             [TK_ALTER, _, TK_ADD] => {
                 Some(after_name + 1 + usize::from(tokens.kind(after_name + 1) == TK_COLUMNKW)..tokens.len())
             }

@@ -37,9 +37,9 @@ pub(super) struct UnboundIndex {
 }
 
 fn unsupported(what: &str) -> Failure {
-    let instead = "CHECK and indexes have columns, constants, comparisons, AND OR NOT IS IN BETWEEN LIKE CASE + - * / % ||, \
-                   coalesce, ifnull, length, lower, upper, trim, abs and json_valid";
-    refused(format!("ddb has no {what} in CHECK and indexes"), instead)
+    let functions = Function::NAMES.map(|(name, ..)| name).join(", ");
+    let instead = format!("CHECK and indexes have columns, constants, operators, CASE, CAST, {functions} and iif");
+    refused(format!("ddb has no {what} in CHECK and indexes"), &instead)
 }
 
 /// Whether a collation ignores case.
@@ -149,6 +149,7 @@ impl Unbound {
             Expr::Parenthesized(inner) if inner.len() == 1 => self.push(&inner[0], depth + 1)?,
             Expr::Unary(UnaryOperator::Not, operand) => self.apply(Operator::Not, [*operand], depth)?,
             Expr::Unary(UnaryOperator::Negative, operand) => self.apply(Operator::Negate, [*operand], depth)?,
+            Expr::Unary(UnaryOperator::BitwiseNot, operand) => self.apply(Operator::BitNot, [*operand], depth)?,
             Expr::IsNull(operand) => self.apply(Operator::Compare(Comparison::Is, rule), [*operand, &null], depth)?,
             Expr::NotNull(operand) => {
                 self.apply(Operator::Compare(Comparison::IsNot, rule), [*operand, &null], depth)?
@@ -159,9 +160,9 @@ impl Unbound {
                 // `IS TRUE` holds for every number but 0.
                 self.push(left, depth + 1)?;
                 self.negate(if truth == Value::Int(1) { 2 } else { 1 });
-                self.0.extend([Node::Constant(Value::Int(1)), Node::Apply(binary(*operator)?, 2)].map(Item::Node));
+                self.0.extend([Node::Constant(Value::Int(1)), Node::Apply(binary(*operator), 2)].map(Item::Node));
             }
-            Expr::Binary(left, operator, right) => self.apply(binary(*operator)?, [*left, *right], depth)?,
+            Expr::Binary(left, operator, right) => self.apply(binary(*operator), [*left, *right], depth)?,
             Expr::Between { lhs, not, start, end } => {
                 self.apply(Operator::Between(rule, rule), [*lhs, *start, *end], depth)?;
                 self.negate(usize::from(*not));
@@ -170,13 +171,8 @@ impl Unbound {
                 self.apply(Operator::In(rule), [*lhs].into_iter().chain(rhs.unwrap_or_default()), depth)?;
                 self.negate(usize::from(*not));
             }
-            Expr::Like { lhs, not, op: LikeOperator::Like, rhs, escape } => {
-                if escape.is_some_and(
-                    |escape| !matches!(constant(escape), Some(Value::Text(text)) if text.chars().count() == 1),
-                ) {
-                    return Err(unsupported("ESCAPE other than one character"));
-                }
-                self.apply(Operator::Like, [*lhs, *rhs].into_iter().chain(*escape), depth)?;
+            Expr::Like { lhs, not, op, rhs, escape } => {
+                self.apply(pattern(*op, *escape)?, [*lhs, *rhs].into_iter().chain(*escape), depth)?;
                 self.negate(usize::from(*not));
             }
             Expr::Case { base, when_then_pairs, else_expr } => {
@@ -185,16 +181,10 @@ impl Unbound {
                 self.apply(operator, base.iter().copied().chain(arms).chain(*else_expr), depth)?;
             }
             Expr::FunctionCall { name, distinctness: None, args, order_by: None, filter_over: None } => {
-                let (name, arguments) = (unquoted(name.0).to_ascii_lowercase(), args.unwrap_or_default());
-                let known = Function::NAMES.iter().find(|(known, ..)| *known == name);
-                let (_, function, least, most) = known.ok_or_else(|| unsupported(&format!("{name}()")))?;
-                if !(*least..=*most).contains(&arguments.len()) {
-                    return Err(unsupported(&format!("{name}() with these arguments")));
-                }
-                self.apply(Operator::Call(*function), arguments, depth)?;
+                let (operator, operands) = function(name.0, args.unwrap_or_default())?;
+                self.apply(operator, operands, depth)?;
             }
-            Expr::Like { .. } => return Err(unsupported("GLOB, REGEXP and MATCH")),
-            Expr::Cast { .. } => return Err(unsupported("CAST")),
+            Expr::Cast { expr, type_name } => self.apply(cast(type_name.as_ref()), [*expr], depth)?,
             Expr::Collate(..) => return Err(unsupported("COLLATE within an expression")),
             _ => return Err(unsupported("subqueries, parameters, times and this kind of operator")),
         }
@@ -203,8 +193,7 @@ impl Unbound {
 
     /// The expression over the columns of `table`.
     pub(super) fn bind(&self, table: &Table) -> Result<Expression, Failure> {
-        // For each operand: its column's affinity and collation, if it is a column or a choice of timestamps.
-        let (mut nodes, mut operands): (Vec<Node>, Vec<Option<Rule>>) = Default::default();
+        let (mut nodes, mut operands): (Vec<Node>, Vec<Option<OperandRule>>) = Default::default();
         for item in &self.0 {
             let (node, rule) = match item {
                 Item::Name(name, otherwise) => match (column_of(table, name), otherwise) {
@@ -228,16 +217,62 @@ impl Unbound {
                 .is_some_and(|at| matches!(table.columns[at].kind, ColumnType::Timestamp | ColumnType::Date))
         };
         let expression = Expression(nodes);
-        if expression.0.iter().any(is_now) && expression.columns().any(is_time) {
+        let reads_clock = expression.0.windows(2).any(|pair| match pair {
+            [Node::Constant(Value::Text(text)), Node::Apply(Operator::Call(function), _)] => function.reads_clock(text),
+            _ => false,
+        });
+        if reads_clock || expression.0.iter().any(is_now) && expression.columns().any(is_time) {
             return Err(unsupported("times such as 'now' and '-1d'"));
         }
         Ok(expression)
     }
 }
 
-fn binary(operator: ast::Operator) -> Result<Operator, Failure> {
+/// The operator and the operands of a function call.
+fn function<'e, 'b>(name: &str, arguments: &'e [Expr<'b>]) -> Result<(Operator, Vec<&'e Expr<'b>>), Failure> {
+    let (name, mut operands) = (unquoted(name).to_ascii_lowercase(), Vec::from_iter(arguments));
+    let (operator, counts) = match (name.as_str(), Function::NAMES.iter().find(|(known, ..)| *known == name)) {
+        (_, Some(&(_, function, least, most))) => (Operator::Call(function), least..=most),
+        ("iif" | "if", _) => (Operator::Case, 2..=100),
+        ("glob", _) => {
+            operands.reverse();
+            (Operator::Glob, 2..=2)
+        }
+        _ => return Err(unsupported(&format!("{name}()"))),
+    };
+    if !counts.contains(&operands.len()) {
+        return Err(unsupported(&format!("{name}() with these arguments")));
+    }
+    Ok((operator, operands))
+}
+
+fn pattern(operator: LikeOperator, escape: Option<&Expr<'_>>) -> Result<Operator, Failure> {
+    match (operator, escape.map(constant)) {
+        (LikeOperator::Like, None) => Ok(Operator::Like),
+        (LikeOperator::Like, Some(Some(Value::Text(text)))) if text.chars().count() == 1 => Ok(Operator::Like),
+        (LikeOperator::Like, _) => Err(unsupported("ESCAPE other than one character")),
+        (LikeOperator::Glob, None) => Ok(Operator::Glob),
+        (LikeOperator::Glob, _) => Err(unsupported("GLOB with ESCAPE")),
+        _ => Err(unsupported("REGEXP and MATCH")),
+    }
+}
+
+/// The cast to the affinity that SQLite derives from the name of a type.
+fn cast(target: Option<&ast::Type<'_>>) -> Operator {
+    let name = target.map_or("", |target| target.name).to_ascii_uppercase();
+    let rules: [(&[&str], Operator); 4] = [
+        (&["INT"], Operator::CastToInteger),
+        (&["CHAR", "CLOB", "TEXT"], Operator::CastToText),
+        (&["BLOB"], Operator::CastToBlob),
+        (&["REAL", "FLOA", "DOUB"], Operator::CastToReal),
+    ];
+    let rule = rules.into_iter().find(|(parts, _)| parts.iter().any(|part| name.contains(part)));
+    rule.map_or(Operator::CastToNumeric, |(_, operator)| operator)
+}
+
+fn binary(operator: ast::Operator) -> Operator {
     let compare = |comparison| Operator::Compare(comparison, Rule::default());
-    Ok(match operator {
+    match operator {
         ast::Operator::And => Operator::And,
         ast::Operator::Or => Operator::Or,
         ast::Operator::Add => Operator::Add,
@@ -254,12 +289,25 @@ fn binary(operator: ast::Operator) -> Result<Operator, Failure> {
         ast::Operator::GreaterEquals => compare(Comparison::AtLeast),
         ast::Operator::Is => compare(Comparison::Is),
         ast::Operator::IsNot => compare(Comparison::IsNot),
-        _ => return Err(unsupported("operators on bits and JSON")),
-    })
+        ast::Operator::ArrowRight => Operator::ExtractJson,
+        ast::Operator::ArrowRightShift => Operator::ExtractValue,
+        ast::Operator::BitwiseAnd => Operator::BitAnd,
+        ast::Operator::BitwiseOr => Operator::BitOr,
+        ast::Operator::LeftShift => Operator::ShiftLeft,
+        ast::Operator::RightShift => Operator::ShiftRight,
+    }
+}
+
+/// What an operand contributes to a comparison, if it is a column, a cast or a choice of timestamps.
+#[derive(Clone, Copy)]
+struct OperandRule {
+    affinity: Affinity,
+    /// A cast has a collation only if its operand has one.
+    collation: Option<Collation>,
 }
 
 /// The affinity and the collation of a column, as its virtual table has them.
-fn rule_of(table: &Table, place: usize) -> Rule {
+fn rule_of(table: &Table, place: usize) -> OperandRule {
     let column = &table.columns[place];
     let affinity = match column.kind {
         ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Variant | ColumnType::Decimal(_) => {
@@ -274,34 +322,43 @@ fn rule_of(table: &Table, place: usize) -> Rule {
         _ if table.is_nocase(place) => Collation::NoCase,
         _ => Collation::Binary,
     };
-    Rule { affinity, collation }
+    OperandRule { affinity, collation: Some(collation) }
 }
 
-/// The rule of a `coalesce` or `CASE` that may give a timestamp, which compares as an instant as it does in queries.
-fn result_rule(operator: Operator, operands: &[Option<Rule>]) -> Option<Rule> {
+/// The collation for comparing operands: that of a timestamp, or else the first one.
+fn collation_of(operands: impl IntoIterator<Item = Option<OperandRule>>) -> Collation {
+    let collations = operands.into_iter().filter_map(|operand| operand?.collation);
+    collations.reduce(|first, next| if next == Collation::Instant { next } else { first }).unwrap_or_default()
+}
+
+/// The rule of a cast, or of a choice that may give a timestamp, which compares as an instant as it does in queries.
+fn result_rule(operator: Operator, operands: &[Option<OperandRule>]) -> Option<OperandRule> {
+    let cast = |affinity| Some(OperandRule { affinity, collation: operands.first()?.and_then(|rule| rule.collation) });
     let arms = match operator {
-        Operator::Call(Function::Coalesce) => operands.chunks(1),
+        Operator::CastToInteger | Operator::CastToReal | Operator::CastToNumeric => return cast(Affinity::Numeric),
+        Operator::CastToText => return cast(Affinity::Text),
+        Operator::CastToBlob => return cast(Affinity::None),
+        Operator::Call(Function::Coalesce | Function::Min(_) | Function::Max(_)) => operands.chunks(1),
+        Operator::Call(Function::NullIf(_)) => operands.get(..1)?.chunks(1),
         Operator::Case => operands.chunks(2),
         Operator::CaseOf(_) => operands.get(1..)?.chunks(2),
         _ => return None,
     };
-    let rule = arms.filter_map(|arm| *arm.last()?).find(|rule| rule.collation == Collation::Instant)?;
-    Some(Rule { affinity: Affinity::None, ..rule })
+    let rule = arms.filter_map(|arm| *arm.last()?).find(|rule| rule.collation == Some(Collation::Instant))?;
+    Some(OperandRule { affinity: Affinity::None, ..rule })
 }
 
 /// The operator with the rules for these operands.
-fn with_rules(operator: Operator, operands: &[Option<Rule>]) -> Result<Operator, Failure> {
-    let between = |at: usize| match (operands.first().copied().flatten(), operands.get(at).copied().flatten()) {
-        (Some(left), Some(right)) => Rule {
-            affinity: if [left, right].iter().any(|own| own.affinity == Affinity::Numeric) {
-                Affinity::Numeric
-            } else {
-                Affinity::None
-            },
-            collation: if right.collation == Collation::Instant { right.collation } else { left.collation },
-        },
-        (left, right) => left.or(right).unwrap_or_default(),
+fn with_rules(operator: Operator, operands: &[Option<OperandRule>]) -> Result<Operator, Failure> {
+    let between = |at: usize| {
+        let pair = [0, at].map(|at| operands.get(at).copied().flatten());
+        let affinity = match pair.map(|operand| operand.map(|rule| rule.affinity)) {
+            [Some(Affinity::Numeric), _] | [_, Some(Affinity::Numeric)] => Affinity::Numeric,
+            [left, right] => left.xor(right).unwrap_or_default(),
+        };
+        Rule { affinity, collation: collation_of(pair) }
     };
+    let collation = collation_of(operands.iter().copied());
     let has_one_rule = || (1..operands.len() - 1).step_by(2).all(|at| between(at) == between(usize::MAX));
     Ok(match operator {
         Operator::CaseOf(_) if !has_one_rule() => {
@@ -311,6 +368,9 @@ fn with_rules(operator: Operator, operands: &[Option<Rule>]) -> Result<Operator,
         Operator::Between(..) => Operator::Between(between(1), between(2)),
         Operator::In(_) => Operator::In(between(usize::MAX)),
         Operator::CaseOf(_) => Operator::CaseOf(between(usize::MAX)),
+        Operator::Call(Function::NullIf(_)) => Operator::Call(Function::NullIf(collation)),
+        Operator::Call(Function::Min(_)) => Operator::Call(Function::Min(collation)),
+        Operator::Call(Function::Max(_)) => Operator::Call(Function::Max(collation)),
         other => other,
     })
 }

@@ -44,6 +44,10 @@ pub(super) fn convert_constants(Expression(mut nodes): Expression, table: &Table
             }
             (Operator::Case, arms) => (Sources::default(), results(arms)),
             (Operator::Call(Function::Coalesce), all) => (Sources::default(), union(all)),
+            (Operator::Call(Function::Min(_) | Function::Max(_)), all) => (union(all), union(all)),
+            (Operator::Call(Function::NullIf(_)), [value, other]) => {
+                (Sources { kind: value.kind, ..other.clone() }, value.clone())
+            }
             (Operator::Add | Operator::Subtract | Operator::Multiply | Operator::Divide | Operator::Modulo, all) => {
                 if matches!(union(all).kind, Some(ColumnType::Timestamp | ColumnType::Date)) {
                     notes.warn(TIME_AS_NUMBER.into());

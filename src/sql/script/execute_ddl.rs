@@ -1,6 +1,5 @@
 //! Statements that change tables and views.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::convert_value;
@@ -9,8 +8,8 @@ use super::translate_columns::Constraints;
 use super::translate_ddl::{Declared, NewTable};
 use crate::error::{SqlError, bad};
 use ddb_model::{
-    Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, Failure, KeyMode, Need,
-    Precondition, PutMode, RowKey, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write,
+    Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, FOURTH_EDITION, Failure,
+    KeyMode, Need, Precondition, PutMode, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -22,12 +21,24 @@ impl Executor<'_> {
     pub(super) fn declare(&mut self, own: &Declared, key_mode: KeyMode) -> Result<SqlResult, SqlError> {
         let is_view = |run: &Self, name: &str| run.draft.view().view_named(name).is_some();
         let changed = match own {
-            Declared::Table(NewTable { name, if_not_exists: true, .. })
+            Declared::Table(NewTable { name, if_not_exists: true, is_temporary: true, .. })
+                if self.check_temporary(name).is_ok() =>
+            {
+                None
+            }
+            Declared::Table(NewTable { name, if_not_exists: true, is_temporary: false, .. })
             | Declared::View { name, if_not_exists: true, .. }
                 if is_view(self, name) || self.existing(name)?.is_some() =>
             {
                 None
             }
+            Declared::Table(table) if let Some(query) = &table.query => {
+                self.create_table_as(table, query).map(|()| None)?
+            }
+            Declared::Trigger { table, trigger, if_not_exists } => {
+                self.create_trigger(table, trigger, *if_not_exists).map(|()| None)?
+            }
+            Declared::DropTrigger { name, if_exists } => self.drop_trigger(name, *if_exists).map(|()| None)?,
             Declared::Table(table) => self.create_table(table, key_mode).map(|()| Some(&table.name))?,
             Declared::Index { table, name, unique, index, if_not_exists } => {
                 self.create_index(table, name, *unique, index, *if_not_exists).map(|()| Some(table))?
@@ -42,8 +53,8 @@ impl Executor<'_> {
             Declared::Rename { table, to } => self.rename_table(table, to).map(|()| Some(to))?,
             Declared::View { name, view, .. } => {
                 let name = self.free_name(name);
-                self.step(&name, Write::Define(Definition::CreateView { name: name.clone(), view: view.clone() }))
-                    .map(|()| None)?
+                self.step(&name, Write::Define(Definition::CreateView { name: name.clone(), view: view.clone() }))?;
+                self.follow_view(&name).map(|()| None)?
             }
             Declared::DropView { name, if_exists: true } if !is_view(self, name) => None,
             Declared::DropView { name, .. } => {
@@ -51,15 +62,7 @@ impl Executor<'_> {
                 self.step(&name, Write::Define(Definition::DropView { name: name.clone() })).map(|()| None)?
             }
             Declared::DropTable { name, if_exists: true } if self.existing(name)?.is_none() => None,
-            Declared::DropTable { name, .. } => {
-                let Table { name, ttl, .. } = &*self.altered(name)?;
-                if ttl.is_some() && self.statements.rename_a_table() {
-                    self.notes.warn(format!(
-                        "the expiry of table \"{name}\" went with it; set it again with ddb table alter"
-                    ));
-                }
-                self.step(name, Write::DropTable { name: name.clone() }).map(|()| None)?
-            }
+            Declared::DropTable { name, .. } => self.drop_table(name).map(|()| None)?,
             Declared::DropIndex { name, if_exists } => {
                 if let Some((table, index)) = self.find_index(name, *if_exists)? {
                     if self.altered(&table)?.primary_key().is_some_and(|key| key.name == index) {
@@ -79,6 +82,14 @@ impl Executor<'_> {
         Ok(SqlResult { changed: Some(0), ..SqlResult::default() })
     }
 
+    fn drop_table(&mut self, name: &str) -> Result<(), SqlError> {
+        let Table { name, ttl, .. } = &*self.altered(name)?;
+        if ttl.is_some() && self.statements.rename_a_table() {
+            self.notes.warn(format!("the expiry of table \"{name}\" went with it; set it again with ddb table alter"));
+        }
+        self.step(name, Write::DropTable { name: name.clone() })
+    }
+
     /// The name for something new. One that differs only in case from an existing one is that one, which is then refused.
     fn free_name(&self, name: &str) -> String {
         let view = self.draft.view();
@@ -88,10 +99,11 @@ impl Executor<'_> {
         }
     }
 
-    fn create_table(&mut self, table: &NewTable, key_mode: KeyMode) -> Result<(), SqlError> {
+    pub(super) fn create_table(&mut self, table: &NewTable, key_mode: KeyMode) -> Result<(), SqlError> {
         self.answers.grow(table.columns.len() * COLUMN_BYTES)?;
         let name = match self.draft.view().view_named(&table.name) {
             Some(view) => view.name.clone(),
+            None if table.is_temporary => self.free_name(&table.name),
             None => self.existing(&table.name)?.map_or_else(|| self.free_name(&table.name), |table| table.name.clone()),
         };
         let mut columns = table.columns.clone();
@@ -112,11 +124,12 @@ impl Executor<'_> {
             }
         }
         columns.iter().try_for_each(|column| self.check_column_default(column))?;
-        let write = match table.flags {
+        let write = match table.flags.or(table.is_temporary.then(Default::default)) {
             Some(flags) => Write::create_table_with(name.clone(), columns, table.hides_ids, flags),
             None => Write::create_table(name.clone(), columns, None, table.hides_ids),
         };
-        self.step(&name, write)?;
+        if table.is_temporary { self.create_temporary(&name, write) } else { self.step(&name, write) }?;
+        self.add_generated(&name, &table.constraints)?;
         self.add_constraints(&name, &table.constraints, key_mode)?;
         if table.has_implicit_key {
             self.notes.warn(format!(
@@ -145,9 +158,7 @@ impl Executor<'_> {
             (name, to) if self.keys_follow_renames() => Definition::RenameTable { name, to },
             (name, to) => Definition::RenameTableOnly { name, to },
         };
-        self.step(&table.name, Write::Define(rename))?;
-        self.steps.rename(&table.name, &to);
-        self.notes.reads.iter().for_each(|reads| reads.renamed(&table));
+        self.change_names(&table, Write::Define(rename))?;
         // They are those of a table, and not of its name.
         self.ids.reserved.retain(|name, _| *name != table.name && *name != to);
         Ok(())
@@ -187,7 +198,29 @@ impl Executor<'_> {
             Alteration::Drop { column } => self.check_dropped_indexes(&table, column)?,
             _ => {}
         }
-        let Alteration::Add(mut spec) = change else { return self.alter(name, vec![change]) };
+        if matches!(&change, Alteration::Add(ColumnSpec { name, .. }) | Alteration::Rename { to: name, .. } if table.is_id_column(name))
+            && table.id_column().is_none()
+            && self.draft.view().edition() >= FOURTH_EDITION
+        {
+            self.alter(name, vec![Alteration::Constrain(Constraint::AllowOrdinaryId)])?;
+        }
+        match change {
+            Alteration::Add(spec) => self.add_column(name, (spec, key), constraints, key_mode),
+            change => self.alter(name, vec![change]),
+        }
+    }
+
+    /// Adds a column, and perhaps a unique key over these columns.
+    fn add_column(
+        &mut self,
+        name: &str,
+        (mut spec, key): (ColumnSpec, Option<Vec<String>>),
+        constraints: &Constraints,
+        key_mode: KeyMode,
+    ) -> Result<(), SqlError> {
+        // A generated column only has its values afterwards.
+        let not_null = (!constraints.generated.is_empty() && std::mem::take(&mut spec.not_null))
+            .then(|| Constraint::SetNotNull(spec.name.clone(), true));
         // Replicas must give existing rows the time that later statements see.
         spec.default = spec.default.or_else(|| spec.options.default_now?.value(spec.kind, self.notes.now_ms));
         // No row has to be checked for the key of a column without values.
@@ -197,6 +230,8 @@ impl Executor<'_> {
         if !on(Mutant::DefaultNotBackfilled) {
             self.backfill_default(&*self.altered(name)?)?;
         }
+        self.add_generated(name, constraints)?;
+        self.alter(name, not_null.into_iter().map(Alteration::Constrain).collect())?;
         key.map_or(Ok(()), |key| self.add_plain_key(name, key))?;
         let foreign_keys = if has_keys { Vec::new() } else { constraints.foreign_keys.clone() };
         self.add_constraints(
@@ -236,15 +271,8 @@ impl Executor<'_> {
     /// supplies it only for rows that are older than the column, and these have the same revision.
     fn backfill_default(&mut self, table: &Table) -> Result<(), SqlError> {
         let Some(Column { name, default: Some(default), .. }) = table.columns.last() else { return Ok(()) };
-        let written = self.steps.of(&table.name).filter_map(|step| match step {
-            Write::Put { row_id, .. } => RowKey::new(table, row_id).ok(),
-            _ => None,
-        });
-        let view = self.draft.view();
-        for key in written.chain(self.draft.rewritten_rows(table)).collect::<BTreeSet<RowKey>>() {
-            if view.row(table, &key)?.is_none() {
-                continue;
-            }
+        for key in self.draft.rewritten_rows(table) {
+            self.set_triggers_handled(table.has_triggers())?;
             let update = Write::Put {
                 table: table.name.clone(),
                 row_id: key.text(table),

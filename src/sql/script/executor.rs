@@ -65,7 +65,7 @@ impl Workspace {
         Ok(Workspace {
             draft: Draft::new(view)?,
             read_set: Arc::new(ReadSet::new(view)),
-            write_set: WriteSet::new(budget.empty()),
+            write_set: WriteSet::new(budget.empty(), view.edition()),
             last: LastWrite::default(),
             index_owners: None,
             result_memory: budget.empty(),
@@ -83,6 +83,9 @@ pub(super) struct Executor<'a> {
     pub(super) is_single_statement: bool,
     /// Whether its writes will be discarded.
     pub(super) is_dry_run: bool,
+    /// Whether the transaction stays open after these statements.
+    pub(super) is_interactive: bool,
+    pub(super) firing: super::trigger::Firing,
     /// Those of the current statement.
     pub(super) settings: SqlContext,
     pub(super) draft: &'a mut Draft,
@@ -125,6 +128,8 @@ impl<'a> Executor<'a> {
             session: open(&workspace.draft, cancellation, &notes, statements.pool_key.clone())?,
             statements,
             is_single_statement: false,
+            is_interactive: false,
+            firing: Default::default(),
             settings: statements.context,
             is_dry_run: statements.rolls_back,
             draft: &mut workspace.draft,
@@ -141,6 +146,7 @@ impl<'a> Executor<'a> {
 
     /// Ends statements that have succeeded.
     pub(super) fn finish(self) {
+        self.firing.finish();
         Rc::into_inner(self.session).into_iter().for_each(Session::finish);
     }
 
@@ -170,6 +176,7 @@ impl<'a> Executor<'a> {
         if key_mode != self.draft.key_mode() && self.draft.view().edition() >= THIRD_EDITION {
             self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
         }
+        self.begin_statement(statement)?;
         let result = match statement {
             Statement::Read(text) => {
                 let session = self.session.clone();
@@ -207,10 +214,24 @@ impl<'a> Executor<'a> {
 
     /// Applies a write that does not count as a changed row.
     pub(super) fn step(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
+        self.step_with_effect(table, write).map(drop)
+    }
+
+    pub(super) fn step_with_effect(&mut self, table: &str, write: Write) -> Result<Option<Effect>, SqlError> {
         let writes = std::slice::from_ref(&write);
-        self.draft.check(writes)?;
-        self.apply(table, writes)?.pop().transpose().map_err(|refusal| self.refused(&refusal))?;
-        self.steps.push(table, write)
+        self.admit(table, writes)?;
+        let effect = self.apply(table, writes)?.pop().transpose().map_err(|refusal| self.refused(&refusal))?;
+        self.steps.push(table, write).map(|()| effect)
+    }
+
+    /// Checks and records the rights for the next steps. Triggers and temporary tables need none.
+    fn admit(&mut self, table: &str, writes: &[Write]) -> Result<(), SqlError> {
+        self.steps.is_temporary = self.is_for_temporary(table, writes);
+        if !self.steps.is_temporary && !self.draft.is_privileged() {
+            self.draft.check(writes)?;
+            writes.iter().for_each(|write| self.steps.rights.add_write(write));
+        }
+        Ok(())
     }
 
     /// Prepares a SELECT, with the values of the user's parameters.
@@ -226,7 +247,10 @@ impl<'a> Executor<'a> {
         // That of an earlier query, which only read.
         self.notes.take_mismatch();
         query.bind(|_, name| {
-            let (kind, value) = *inputs.get(name.strip_prefix(INPUT)?.parse::<usize>().ok()?)?;
+            let (kind, value) = match name.strip_prefix(INPUT)?.parse::<usize>() {
+                Ok(number) => *inputs.get(number)?,
+                Err(_) => self.firing.input(name)?,
+            };
             Some(self.notes.probe.shown(kind, value.into()))
         })
     }
@@ -270,6 +294,7 @@ impl<'a> Executor<'a> {
                 reads.depend_on_actions();
             }
         }
+        self.check_draft_size()?;
         self.draft_memory.grow_to(self.draft.bytes())?;
         self.session.set_view(self.draft.view());
         Ok(effects)
@@ -284,7 +309,7 @@ impl<'a> Executor<'a> {
         if let Some(keys) = self.notes.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()) {
             writes.iter().for_each(|write| write.each_row(&mut |_, id| keys.note_id(table, id)));
         }
-        self.draft.check(&writes)?;
+        self.admit(&table.name, &writes)?;
         let mut effects = self.apply(&table.name, &writes)?;
         for (write, effect) in writes.into_iter().zip(&mut effects) {
             match effect {
@@ -334,6 +359,7 @@ impl<'a> Executor<'a> {
     /// Reopens SQLite with the current schemas.
     pub(super) fn reopen(&mut self) -> Result<(), SqlError> {
         self.notes.columns.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clear();
+        self.firing.forget_programs();
         self.session = open(self.draft, self.cancellation, &self.notes, None)?;
         Ok(())
     }
@@ -361,6 +387,7 @@ pub(super) fn open(
             })
             .and_then(|()| LastWrite::add(sqlite, shared))
             .and_then(|()| row_value::register(sqlite))
+            .and_then(|()| super::trigger::register_raise(sqlite, shared))
             .map_err(|error| session.map_error(&error))?;
     }
     Ok(Rc::new(session))

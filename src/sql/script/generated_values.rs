@@ -38,9 +38,8 @@ impl Executor<'_> {
                 }
             }
         }
-        let Some(place) = table.auto_column() else { return Ok(()) };
-        let index = targets.add_if_missing(place, rows, &Value::Null);
-        self.number_rows(table, rows.iter_mut().map(|row| &mut row[index]))
+        table.auto_column().into_iter().for_each(|place| _ = targets.add_if_missing(place, rows, &Value::Null));
+        Ok(())
     }
 
     pub(super) fn compute_default(&self, sql: &str) -> Result<Value, SqlError> {
@@ -64,7 +63,11 @@ impl Executor<'_> {
     }
 
     /// Replaces each null by a number: a reserved one, or one after all that the column has had.
-    fn number_rows<'v>(&mut self, table: &Table, values: impl Iterator<Item = &'v mut Value>) -> Result<(), SqlError> {
+    pub(super) fn number_rows<'v>(
+        &mut self,
+        table: &Table,
+        values: impl Iterator<Item = &'v mut Value>,
+    ) -> Result<(), SqlError> {
         let (mut last, mut needed, mut claimed) = (self.draft.view().last_number(table)?, 0, None);
         // With integer row ids, the reserved integers are those.
         let (mut may_be_reserved, is_reservable) = (table.ids() == Ids::Text, table.ids() == Ids::Text);

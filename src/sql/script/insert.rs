@@ -5,7 +5,9 @@ use std::sync::Arc;
 use super::clauses::{Insert, OnClash};
 use super::convert_value;
 use super::executor::{Executor, id_of};
-use super::new_values::{Layout, Rows, Targets, ValueQuery, given_id, places};
+use super::generated_columns::check_settable;
+use super::new_values::{Layout, Rows, Targets, ValueQuery, drain, given_id, places};
+use super::returning::Returning;
 use super::update_delete::{delete, put};
 use super::upsert::Upserts;
 use super::validate::Verdict;
@@ -37,35 +39,73 @@ impl Executor<'_> {
             verdict => !upserts.warn_about_mistakes(self)? && verdict.into_result()?,
         };
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
-        let (mut targets, (mut rows, _memory)) = self.new_rows(&table, own)?;
+        let (mut targets, (mut rows, memory)) = self.new_rows(&table, own)?;
         self.generate_values(&table, &mut targets, &mut rows)?;
-        let ids = self.with_ids(&table, rows.iter().map(|row| given_id(&table, &targets, row)).collect())?;
-        if own.dml.on_clash == OnClash::Refuse && own.upserts.is_empty() {
-            self.write_each(&table, ids.iter().zip(rows), |run, (id, values)| {
-                Ok(put(&table, id.clone(), run.cells(&table, &targets, values), PutMode::Insert))
-            })?;
-            ids.last().into_iter().try_for_each(|id| self.inserted(&table, id))?;
-            ids.iter().try_for_each(|id| returning.add(self, &table, id))?;
+        if !table.has_triggers() {
+            self.insert_rows(&table, &targets, (rows, memory), &mut upserts, &mut returning)?;
             return Ok(returning.take());
         }
-        // A row that is written twice is returned twice, each time in its state at that point.
-        for (id, values) in ids.into_iter().zip(rows) {
-            let cells = self.cells(&table, &targets, values);
-            let written = if own.upserts.is_empty() {
-                let write = put(&table, id.clone(), cells, PutMode::Insert);
-                let written = self.push(&table, write, own.dml.on_clash)?.map(|_| id);
-                written.iter().try_for_each(|id| self.inserted(&table, id)).map(|()| written)?
-            } else {
-                upserts.write(self, id, cells)?
-            };
-            written.iter().try_for_each(|id| returning.add(self, &table, id))?;
+        for row in drain(rows, memory) {
+            if self.before_insert(
+                &table,
+                given_id(&table, &targets, &row),
+                self.cells(&table, &targets, row.clone()),
+            )? {
+                self.insert_rows(
+                    &table,
+                    &targets,
+                    (vec![row], self.notes.budget.empty()),
+                    &mut upserts,
+                    &mut returning,
+                )?;
+            }
         }
         Ok(returning.take())
     }
 
+    /// Numbers and inserts rows. With triggers there is only one.
+    fn insert_rows(
+        &mut self,
+        table: &Arc<Table>,
+        targets: &Targets,
+        (mut rows, memory): Rows,
+        upserts: &mut Upserts<'_>,
+        returning: &mut Returning<'_>,
+    ) -> Result<(), SqlError> {
+        if let Some(index) = table.auto_column().and_then(|place| targets.index_of(place)) {
+            self.number_rows(table, rows.iter_mut().map(|row| &mut row[index]))?;
+        }
+        let ids = self.with_ids(table, rows.iter().map(|row| given_id(table, targets, row)).collect())?;
+        if self.on_clash() == OnClash::Refuse && upserts.is_empty() {
+            self.write_each(table, ids.iter().zip(drain(rows, memory)), |run, (id, values)| {
+                Ok(put(table, id.clone(), run.cells(table, targets, values), PutMode::Insert))
+            })?;
+            ids.last().into_iter().try_for_each(|id| self.inserted(table, id))?;
+            ids.iter().try_for_each(|id| returning.add(self, table, id))?;
+            return self.fire_after();
+        }
+        // A row that is written twice is returned twice, each time in its state at that point.
+        for (id, values) in ids.into_iter().zip(drain(rows, memory)) {
+            let cells = self.cells(table, targets, values);
+            let written = if upserts.is_empty() {
+                let write = put(table, id.clone(), cells, PutMode::Insert);
+                let written = self.push(table, write, self.on_clash())?.map(|_| id);
+                written.iter().try_for_each(|id| self.inserted(table, id)).map(|()| written)?
+            } else {
+                upserts.write(self, id, cells)?
+            };
+            written.iter().try_for_each(|id| returning.add(self, table, id))?;
+            self.fire_after()?;
+        }
+        Ok(())
+    }
+
     /// The rows of an INSERT, and their columns.
     fn new_rows(&self, table: &Table, own: &Insert) -> Result<(Targets, Rows), SqlError> {
-        let mut places = own.columns.as_ref().map_or_else(|| Ok(all_places(table)), |names| places(table, names))?;
+        let mut places = own.columns.as_ref().map_or_else(
+            || Ok(all_places(table)),
+            |names| check_settable(table, "INSERT into", places(table, names)?),
+        )?;
         let without_values = |rows| Ok((Targets::new(std::iter::empty()), (rows, self.notes.budget.empty())));
         let Some(text) = &own.rows else { return without_values(vec![Vec::new()]) };
         let mut query = self.prepare(&self.session, text)?;
@@ -127,7 +167,7 @@ impl Executor<'_> {
                         Write::Put { row_id, mode, .. } if *row_id == other && !is_referenced => {
                             *mode = PutMode::Replace
                         }
-                        _ => self.write_all(table, vec![delete(table, &other)])?,
+                        _ => self.write_all(table, vec![delete(table, &other)]).and_then(|()| self.run_actions())?,
                     }
                     replaced.push(other);
                 }
@@ -155,7 +195,7 @@ impl Executor<'_> {
     }
 
     /// Records an inserted row for `last_insert_rowid()`, which is its number if the table has a numbered column.
-    pub(super) fn inserted(&self, table: &Table, row_id: &str) -> Result<(), SqlError> {
+    pub(super) fn inserted(&mut self, table: &Arc<Table>, row_id: &str) -> Result<(), SqlError> {
         let id = match table.auto_column() {
             Some(place) => {
                 let key = RowKey::new(table, row_id).map_err(Failure::from)?;
@@ -164,7 +204,7 @@ impl Executor<'_> {
             None => table.ids().value(row_id),
         };
         self.last.inserted(&id);
-        Ok(())
+        self.after_insert(table, row_id)
     }
 
     /// Replaces a null for the column at `place` by its default. Returns whether there were both.
@@ -199,11 +239,17 @@ fn differ_in_sql(table: &Table, old: &Value, new: &Value) -> bool {
     }
 }
 
-/// The columns of `SELECT *`, in order; `None` stands for the row id.
+/// The columns of `SELECT *` that are not generated, in order; `None` stands for the row id.
 fn all_places(table: &Table) -> Vec<Option<usize>> {
     let id = table.id_column();
     let own = (id.is_none() && !table.hides_ids()).then_some(None);
-    own.into_iter().chain((0..table.columns.len()).map(|place| Some(place).filter(|_| Some(place) != id))).collect()
+    own.into_iter()
+        .chain(
+            (0..table.columns.len())
+                .filter(|place| table.generated(*place).is_none())
+                .map(|place| Some(place).filter(|_| Some(place) != id)),
+        )
+        .collect()
 }
 
 /// Replaces a null for this column by `default`. Returns whether there was one.

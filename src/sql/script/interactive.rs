@@ -58,7 +58,22 @@ impl InteractiveTransaction {
 
     /// About the memory that it keeps between statements.
     pub fn bytes(&self) -> usize {
-        self.inner.budget.used() + self.inner.workspace.read_set.bytes()
+        (if self.is_large() { 0 } else { self.inner.budget.used() }) + self.inner.workspace.read_set.bytes()
+    }
+
+    /// Makes it large. It then has a limit of its own, and `bytes` leaves its draft out.
+    pub fn make_large(&mut self, limits: super::LargeLimits) {
+        self.inner.make_large(limits);
+    }
+
+    /// Whether it is large.
+    pub fn is_large(&self) -> bool {
+        self.inner.budget.limit().is_some()
+    }
+
+    /// Whether it has neither writes nor temporary tables.
+    pub fn is_empty(&self) -> bool {
+        !self.has_writes() && !self.inner.workspace.write_set.has_temporary_tables()
     }
 
     /// Whether a commit would change anything.
@@ -165,12 +180,12 @@ impl InteractiveTransaction {
     pub fn rebase(&mut self, latest: View) -> Result<(), SqlError> {
         let Transaction { view, workspace, .. } = &self.inner;
         let changed = workspace.read_set.filtered(|name| latest.has_changed_since(view, name));
-        let (seen, reads, _) = changed.seen(view)?;
+        let (seen, reads, _) = changed.seen(&view.privileged())?;
         if !seen.is_empty() && !on(Mutant::LockTrusted) {
             let script =
                 Script { revision: view.revision(), seen, steps: Vec::new(), choices: Vec::new(), answer: None };
             let check = script.into_checked_write(Vec::new(), reads, self.inner.id_guards());
-            latest.dry_run_write(&check, workspace.now_ms)?.map_err(|_| conflict())?;
+            latest.privileged().dry_run_write(&check, workspace.now_ms)?.map_err(|_| conflict())?;
         }
         // The tables that it has created may get other ids.
         workspace.read_set.forget_new_tables(view);
@@ -180,10 +195,11 @@ impl InteractiveTransaction {
     /// Applies the write set to a new draft of `view`.
     fn replay(&mut self, view: View) -> Result<(), SqlError> {
         let (workspace, mut draft) = (&mut self.inner.workspace, Draft::new(&view)?);
+        draft.set_action_limit(self.inner.budget.limit());
         let (mut marks, mut from) = (Vec::new(), WriteSetMark::default());
         for to in self.savepoints.iter().map(|savepoint| savepoint.writes).chain([workspace.write_set.mark()]) {
             for step in workspace.write_set.between(std::mem::replace(&mut from, to), to) {
-                draft.apply_whole(step)?.then_some(()).ok_or_else(conflict)?;
+                draft.apply_whole(&*step?)?.then_some(()).ok_or_else(conflict)?;
             }
             draft.check_keys(false)?.map_err(|_| conflict())?;
             marks.push(draft.mark());
@@ -208,8 +224,9 @@ impl InteractiveTransaction {
     /// Whether `finish` is quick, and finds all that it reads in memory.
     pub fn finishes_quickly(&self) -> bool {
         let Transaction { view, workspace, .. } = &self.inner;
-        self.bytes() <= SMALL_BYTES
-            && try_nonblocking(|| workspace.read_set.filtered(|_| true).seen(view).is_ok()) == Some(true)
+        !self.is_large()
+            && self.bytes() <= SMALL_BYTES
+            && try_nonblocking(|| workspace.read_set.filtered(|_| true).seen(&view.privileged()).is_ok()) == Some(true)
     }
 
     /// Ends it with the script that commits it, after `check_keys`.

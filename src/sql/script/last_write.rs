@@ -31,6 +31,12 @@ impl LastWrite {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).0 = row_id;
     }
 
+    /// Returns a function that forgets what is recorded until then.
+    pub(super) fn checkpoint(&self) -> impl FnOnce() + '_ {
+        let saved = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        move || *self.0.lock().unwrap_or_else(PoisonError::into_inner) = saved
+    }
+
     /// Records how many rows a statement has changed.
     pub(super) fn changed(&self, rows: u64) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).1 = i64::try_from(rows).ok();

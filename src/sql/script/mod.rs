@@ -15,7 +15,8 @@
 //!    write to the draft, which follows the
 //!    rules of the store, and add to the `write_set` for the log. `source_text` keeps what `sqlite_master` shows.
 //!
-//! An `interactive` transaction gets its statements one by one, between those that `control` it.
+//! An `interactive` transaction gets its statements one by one, between those that `control` it. Any can become `large`.
+//! `trigger` declares and fires triggers, also for commands.
 
 mod add_constraints;
 mod check_comparisons;
@@ -25,16 +26,20 @@ mod compile_expression;
 mod control;
 mod convert_constants;
 pub(super) mod convert_value;
+mod create_table_as;
 mod describe;
 mod detect_queue;
 mod driver_errors;
+mod encoded_steps;
 mod execute_ddl;
 mod executor;
 pub(crate) mod first_id;
+mod generated_columns;
 mod generated_values;
 mod indexes;
 mod insert;
 mod interactive;
+mod large;
 mod last_write;
 mod new_ids;
 mod new_values;
@@ -53,8 +58,10 @@ mod split_statements;
 mod stable_key;
 mod statements;
 mod take_next;
+mod temporary;
 mod translate_columns;
 mod translate_ddl;
+mod trigger;
 mod type_names;
 mod unsupported;
 mod update_delete;
@@ -74,6 +81,8 @@ pub mod fuzz;
 #[cfg(test)]
 mod isolation_tests;
 #[cfg(test)]
+mod large_tests;
+#[cfg(test)]
 mod limit_tests;
 #[cfg(test)]
 mod pipeline_tests;
@@ -92,6 +101,7 @@ pub(super) use update_delete::row_id;
 pub use control::{Control, each_statement};
 pub use describe::describe;
 pub use interactive::InteractiveTransaction;
+pub use large::LargeLimits;
 pub(super) use last_write::LastWrite;
 pub(super) use new_ids::ID_SEQUENCE;
 pub use new_ids::{NewIds, ReservedIds};
@@ -99,4 +109,6 @@ pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
 pub(super) use parse_ddl::{NOT_ROW_ID, is_statistics};
 pub use settings::{Overrides, Setting};
 pub use statements::{Statements, Syntax};
+pub use trigger::{CommandOutput, run_with_triggers, stale_views};
+pub(super) use trigger::{RowParameter, TriggerParts};
 pub(super) use type_names::strict_name;

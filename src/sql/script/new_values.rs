@@ -6,7 +6,7 @@ use rusqlite::types::ValueRef;
 
 use super::executor::{Executor, Input, id_of, place};
 use super::update_delete::{row_id, text_of};
-use super::write_set::check_count;
+
 use super::{convert_value, row_value};
 use crate::coercion::WHOLE_DECIMAL;
 use crate::error::SqlError;
@@ -43,6 +43,10 @@ impl Targets {
                 Some(place) => self.columns.entry(place).or_insert(index),
                 None => self.id.get_or_insert(index),
             }
+    }
+
+    pub(super) fn index_of(&self, place: usize) -> Option<usize> {
+        self.columns.get(&place).copied()
     }
 
     /// The index of the value for the column at `place`. If there is none, each row gets `value` for it.
@@ -155,7 +159,7 @@ impl Executor<'_> {
                 Some(earlier) => bytes -= std::mem::replace(earlier, values).iter().map(footprint).sum::<usize>(),
                 None => rows.push(values),
             }
-            check_count(rows.len())
+            self.steps.check_count(rows.len()).and_then(|()| self.check_small(bytes))
         })?;
         Ok((rows, memory))
     }
@@ -221,4 +225,10 @@ impl Executor<'_> {
 /// The row id among the values of a row; `None` if it is left out or null.
 pub(super) fn given_id(table: &Table, targets: &Targets, values: &[Value]) -> Option<String> {
     row_id(table, values[targets.id?].clone())
+}
+
+/// Yields rows, and gives up their memory as it goes.
+pub(super) fn drain<T>(rows: Vec<T>, mut memory: Reservation) -> impl Iterator<Item = T> {
+    let share = memory.bytes() / rows.len().max(1);
+    rows.into_iter().inspect(move |_| memory.shrink_to(memory.bytes() - share))
 }

@@ -38,6 +38,9 @@ pub struct ScriptOutput {
     pub warnings: Vec<String>,
     /// The memory for the script and the results.
     pub memory: Reservation,
+    /// The pieces of a large script, which have to be in the log before it.
+    #[doc(hidden)]
+    pub pieces: Option<ddb_store::PieceWriter>,
 }
 
 /// What statements need besides their transaction.
@@ -129,7 +132,11 @@ impl Transaction {
         statements: &Statements,
         ExecutionContext { cancellation, choices }: ExecutionContext<'_>,
     ) -> Result<(ScriptOutput, NewIds), SqlError> {
-        if statements.takes_next() && !statements.rolls_back && statements.context.key_mode == Default::default() {
+        if statements.takes_next()
+            && self.budget.limit().is_none()
+            && !statements.rolls_back
+            && statements.context.key_mode == Default::default()
+        {
             match self
                 .with_executor(statements, cancellation, |executor| executor.take_next(&statements.all[0], choices))
             {
@@ -150,7 +157,7 @@ impl Transaction {
         }
         let (mut output, ids) = self.into_output(results, Taken::default())?;
         if statements.rolls_back {
-            output.script.steps = Vec::new();
+            (output.script.steps, output.pieces) = (Vec::new(), None);
         }
         Ok((output, ids))
     }
@@ -178,7 +185,14 @@ impl Transaction {
             supervise(statements.longest, cancellation, budget, move || {
                 let mut executor = Executor::new(workspace, ids, statements, cancellation)?;
                 executor.is_dry_run |= *is_dry_run;
+                executor.is_interactive = *is_interactive;
                 let result = work(&mut executor).map_err(|error| match error {
+                    SqlError::Refused(failure)
+                        if let Some(limits) = executor.steps.large
+                            && failure.needs_large_transaction() =>
+                    {
+                        crate::transaction_too_large(limits.bytes).into()
+                    }
                     SqlError::Refused(failure) if statements.context.is_driver => {
                         statements.driver_error(failure, &executor.draft.view()).into()
                     }
@@ -198,7 +212,7 @@ impl Transaction {
     pub(super) fn id_guards(&self) -> Vec<Guard> {
         let (Transaction { view, workspace, ids, .. }, mut guards) = (self, Vec::new());
         // A table that the script has created or replaced has no earlier ids.
-        let table_id = |view: &View, name: &str| view.table_to(TableRight::Insert, name).ok().map(|table| table.id);
+        let table_id = |view: &View, name: &str| view.schema_for_write(name).map(|table| table.id);
         for (table, id) in ids.unreserved.iter().filter(|_| view.edition() >= THIRD_EDITION) {
             if table_id(view, table).is_some_and(|own| Some(own) == table_id(&workspace.draft.view(), table)) {
                 guards.push(Guard::UnusedId { table: table.clone(), id: *id });
@@ -213,18 +227,32 @@ impl Transaction {
             (read_set.has_catalog.load(Relaxed), read_set.has_user_version.load(Relaxed));
         if self.view.edition() >= ddb_model::FOURTH_EDITION {
             // The write lock does not keep others from creating tables, and an open transaction cannot run again.
-            id_guards.extend((has_catalog && !self.is_interactive).then(|| self.view.schema_guard()));
+            let uses_schemas = has_catalog || read_set.has_actions.load(Relaxed) && self.budget.limit().is_none();
+            id_guards.extend((uses_schemas && !self.is_interactive).then(|| self.view.schema_guard()));
             id_guards.extend(has_user_version.then(|| Guard::UserVersion(self.view.user_version())));
         }
-        let Transaction { view, workspace, ids, warnings, .. } = self;
+        let Transaction { view, mut workspace, ids, warnings, .. } = self;
+        drop(workspace.draft);
         let Taken { choices, answers, filters } = taken;
-        let (seen, reads, mut guards) = workspace.read_set.seen(&view)?;
+        let has_header = workspace.write_set.is_privileged || workspace.write_set.large.is_some();
+        let (seen, reads, mut guards) =
+            workspace.read_set.seen(&if has_header { view.privileged() } else { view.clone() })?;
+        let header = has_header.then(|| {
+            let mut rights = std::mem::take(&mut workspace.write_set.rights);
+            seen.iter()
+                .filter(|seen| view.may_see(&seen.table))
+                .for_each(|seen| rights.insert(TableRight::Read, &seen.table));
+            // The draft has counted less for the actions before it was large.
+            let action_bytes = workspace.write_set.large.map(|limits| limits.bytes as u64 + (64 << 20));
+            ddb_model::ScriptHeader { rights, action_bytes, command: None, answer: None }.into_step()
+        });
         let reads_only_by_id = reads.is_empty()
             && !has_catalog
             && seen.iter().all(|seen| seen.parts.is_empty())
             && !workspace.read_set.has_revision.load(Relaxed);
         guards.extend(id_guards);
-        let (mut steps, mut memory) = workspace.write_set.finish();
+        let (mut steps, pieces, mut memory) = workspace.write_set.finish()?;
+        steps.splice(..0, header);
         if !choices.is_empty() {
             steps = Vec::new();
         }
@@ -244,6 +272,7 @@ impl Transaction {
                 reads_only_by_id,
                 warnings,
                 memory,
+                pieces,
             },
             ids,
         ))

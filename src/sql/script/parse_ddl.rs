@@ -108,9 +108,9 @@ pub(super) fn unquoted(name: &str) -> String {
     unquote(name).into_owned()
 }
 
-/// There is only one schema, which has SQLite's and PostgreSQL's names.
+/// Besides `temp` there is only one schema, which has SQLite's and PostgreSQL's names.
 pub(super) fn check_schema(schema: &str) -> Result<(), Failure> {
-    if ["main", "public"].iter().any(|known| known.eq_ignore_ascii_case(schema)) {
+    if ["main", "public", "temp"].iter().any(|known| known.eq_ignore_ascii_case(schema)) {
         return Ok(());
     }
     Err(refused(format!("there is no schema \"{schema}\""), "leave the schema out"))

@@ -39,8 +39,14 @@ pub(super) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
         [TK_SET, ..] if tokens.is_any(1, &["foreign_keys"]) => {
             Ok(Statement::Set(Setting::ForeignKeys, Setting::ForeignKeys.parse(tokens.text(tokens.len().min(4) - 1))?))
         }
-        [TK_CREATE, TK_TRIGGER, _] | [TK_CREATE, TK_TEMP, TK_TRIGGER] => {
-            Err(refused("ddb has no triggers", "put what the trigger does into the same request"))
+        [TK_CREATE, TK_TEMP, TK_TRIGGER] => {
+            Err(refused("ddb has no temporary triggers", "leave TEMP out, and drop it afterwards"))
+        }
+        [TK_CREATE, TK_TRIGGER, _] => {
+            Ok(Statement::declaring(super::trigger::parse_create(tokens)?, tokens.source, false))
+        }
+        [TK_CREATE, ..] if let Some(table) = super::create_table_as::parse(tokens, line)? => {
+            Ok(Statement::declaring(translate_ddl::Declared::Table(table), tokens.source, false))
         }
         [TK_CREATE, TK_VIEW, _] => {
             Ok(Statement::declaring(parse_view::create_view(tokens, line)?, tokens.source, false))
@@ -169,15 +175,17 @@ impl Cutter<'_> {
         let (with, verb) = (self.tokens.span(0..self.at).into(), self.tokens.kind(self.at));
         self.at += if self.tokens.kind(self.at + 1) == TK_OR { 3 } else { 1 };
         let on_clash = match self.tokens.previous(self.at) {
-            TK_IGNORE => OnClash::Ignore,
-            TK_REPLACE => OnClash::Replace,
+            TK_IGNORE => Some(OnClash::Ignore),
+            TK_REPLACE => Some(OnClash::Replace),
+            TK_INSERT | TK_UPDATE | TK_DELETE => None,
             // All statements are one transaction, so an error in one of them undoes all.
-            _ => OnClash::Refuse,
+            _ => Some(OnClash::Refuse),
         };
         if verb != TK_UPDATE {
             self.expect(if verb == TK_DELETE { TK_FROM } else { TK_INTO })?;
         }
         let mut table = self.name()?;
+        let is_temporary = self.tokens.kind(self.at) == TK_DOT && table.eq_ignore_ascii_case("temp");
         if self.accept(TK_DOT) {
             parse_ddl::check_schema(&table)?;
             self.omitted.extend(self.at - 2..self.at);
@@ -192,7 +200,7 @@ impl Cutter<'_> {
             self.name()?;
             self.omitted.extend(hint..self.at);
         }
-        Ok(Dml { with, on_clash, table, alias, ..Dml::default() })
+        Ok(Dml { with, on_clash, is_temporary, table, alias, ..Dml::default() })
     }
 
     fn insert(&mut self, mut dml: Dml) -> Result<Insert, Failure> {

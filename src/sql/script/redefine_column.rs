@@ -10,6 +10,7 @@ use ddb_model::{
 use super::clauses::Original;
 use super::column_text::ColumnText;
 use super::convert_constants::convert_constants;
+use super::convert_value;
 use super::execute_ddl::alike;
 use super::executor::{Executor, column_of};
 use super::source_text::{add_types, current_source};
@@ -17,7 +18,6 @@ use super::translate_columns::Constraints;
 use super::translate_ddl::Declared;
 use super::unsupported::refused;
 use super::update_delete::{put, row_id};
-use super::{convert_value, write_set};
 use crate::catalog::generate::{index_sql, separate_indexes, table_sql};
 use crate::error::{SqlError, bad};
 use crate::lexer::Tokens;
@@ -61,8 +61,11 @@ impl Executor<'_> {
                 "repeat them in the definition",
             )
             .into());
-        } else if (table.columns[place].kind, table.is_nocase(place)) != (new.kind, new.options.nocase) {
-            return self.rebuild(&table, &sql);
+        } else if (table.columns[place].kind, table.is_nocase(place)) != (new.kind, new.options.nocase)
+            || table.generated(place).is_some()
+            || !constraints.generated.is_empty()
+        {
+            return self.rebuild(&table, &sql, &sql);
         } else if is_generated {
             old_constraints.foreign_keys.clone_from(&constraints.foreign_keys);
         }
@@ -122,14 +125,31 @@ impl Executor<'_> {
         self.alter(&table.name, changes.into_iter().map(Alteration::Constrain).chain(added).collect())
     }
 
-    /// Replaces a table by one with this text, and with the same rows and indexes.
-    fn rebuild(&mut self, old: &Arc<Table>, sql: &str) -> Result<(), SqlError> {
-        let (view, name) = (self.draft.view(), &old.name);
-        if view.shard_id() != MAIN
-            || view.distribution(name).is_hashed()
-            || write_set::check_count(view.rows(old)? as usize).is_err()
+    /// Makes the row id an ordinary column if a statement renames it.
+    pub(super) fn demote_row_id(&mut self, declared: &Declared) -> Result<(), SqlError> {
+        let Declared::Alter { table, change: Some(Alteration::Rename { from, .. }), .. } = declared else {
+            return Ok(());
+        };
+        let table = self.altered(table)?;
+        if Some(column_of(&table, from)?) != table.id_column()
+            || self.draft.view().edition() < ddb_model::FOURTH_EDITION
         {
-            let what = format!("table \"{name}\" is too large to change a type by SQL, or lies outside shard 0");
+            return Ok(());
+        }
+        let sql = table_sql(&table);
+        let tokens = Tokens::new(&sql, &self.notes.budget)?;
+        let Some(column) = ColumnText::all(&tokens).into_iter().find(|text| alike(&text.name(), from)) else {
+            return Ok(());
+        };
+        let (head, rest) = sql.split_at(tokens.bytes(column.range.end - 1).end);
+        self.rebuild(&table, &format!("{head} CONSTRAINT \"{}\" NULL{rest}", super::NOT_ROW_ID), &sql)
+    }
+
+    /// Replaces a table by one with this text, and with the same rows, indexes and triggers. The catalog shows `source`.
+    fn rebuild(&mut self, old: &Arc<Table>, sql: &str, source: &str) -> Result<(), SqlError> {
+        let (view, name) = (self.draft.view(), &old.name);
+        if view.shard_id() != MAIN || view.distribution(name).is_hashed() || old.is_temporary() {
+            let what = format!("table \"{name}\" cannot be rebuilt: it is temporary, or lies outside shard 0");
             return Err(refused(what, "use: ddb table alter TABLE type COLUMN:TYPE").into());
         }
         old.check_settled().map_err(Failure::from)?;
@@ -139,7 +159,11 @@ impl Executor<'_> {
         (self.settings.sqlite_types, self.is_single_statement) = (sqlite_types, false);
         let indexes = separate_indexes(old)
             .map(|index| index_sql(old, index, old.declared_index_name(index).unwrap_or(&index.name)));
-        for text in [sql.to_string()].into_iter().chain(indexes) {
+        self.declare_with_source(
+            &*self.parse_declaration(sql, sqlite_types)?,
+            &Original { text: source.into(), sqlite_types },
+        )?;
+        for text in indexes {
             self.declare_with_source(
                 &*self.parse_declaration(&text, sqlite_types)?,
                 &Original { text: text.into(), sqlite_types },
@@ -162,6 +186,7 @@ impl Executor<'_> {
             }
             Ok(put(&new, id.unwrap_or_else(|| key.text(old)), cells, PutMode::Insert))
         })?;
+        old.has_triggers().then(|| self.set_triggers(name, old.triggers().cloned().collect())).transpose()?;
         let (name, last) = (sql_literal(&Value::Text(name.clone())), ClusterCatalog::sequence(&view, old)?);
         self.raise_ids_to(&format!("SELECT {name}, {last}")).map(drop)
     }

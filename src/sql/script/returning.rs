@@ -77,6 +77,16 @@ impl Executor<'_> {
 
     /// All rows of a SELECT, converted for an answer.
     pub(super) fn answer(&mut self, query: &mut Query<'_>, inputs: &[Input<'_>]) -> Result<Vec<Vec<Value>>, SqlError> {
+        self.answer_rows(query, inputs, false)
+    }
+
+    /// As `answer`. With `has_ids`, the first column has the ids of rows to change, which are no part of the answer.
+    pub(super) fn answer_rows(
+        &mut self,
+        query: &mut Query<'_>,
+        inputs: &[Input<'_>],
+        has_ids: bool,
+    ) -> Result<Vec<Vec<Value>>, SqlError> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         self.bind(query, inputs)?;
         query.for_each(|row, columns| {
@@ -91,8 +101,9 @@ impl Executor<'_> {
                     value::told(column.kind, value)
                 });
             }
-            bytes += values.iter().map(Value::size).sum::<usize>();
+            bytes += values.iter().skip(has_ids.into()).map(Value::size).sum::<usize>();
             rows.push(values);
+            self.steps.check_count(if has_ids { rows.len() } else { 0 })?;
             if bytes > MAX_ANSWER_BYTES { Err(answers_too_much()) } else { Ok(()) }
         })?;
         Ok(rows)
@@ -104,7 +115,7 @@ pub(super) fn has_rows(query: &mut Query<'_>) -> Result<bool, SqlError> {
     let mut rows = 0;
     query.for_each(|_, _| {
         rows += 1;
-        super::write_set::check_count(rows)
+        if rows > ddb_model::MAX_SCRIPT_ROWS { Err(misused_aggregate()) } else { Ok(()) }
     })?;
     Ok(rows > 0)
 }

@@ -57,14 +57,20 @@ impl Executor<'_> {
         parsed: &Declared,
         original: &Original,
     ) -> Result<SqlResult, SqlError> {
-        let (text, before) = (&*original.text, self.draft.view());
+        let text = &*original.text;
+        if !self.check_temp_schema(parsed, text)? {
+            return Ok(SqlResult { changed: Some(0), ..SqlResult::default() });
+        }
+        self.demote_row_id(parsed)?;
+        let before = self.draft.view();
         let target = match parsed {
             Declared::Alter { table, .. } | Declared::Index { table, .. } | Declared::Rename { table, .. } => {
                 Some(self.altered(table)?)
             }
             _ => None,
         };
-        let is_new_with_types = matches!(parsed, Declared::Table(_)) && self.settings.sqlite_types;
+        let is_new_with_types =
+            matches!(parsed, Declared::Table(table) if table.query.is_none()) && self.settings.sqlite_types;
         let sqlite_types = target.as_ref().map_or(is_new_with_types, |table| table.has_sqlite_types());
         let again =
             (sqlite_types != original.sqlite_types).then(|| self.parse_declaration(text, sqlite_types)).transpose()?;
@@ -72,7 +78,9 @@ impl Executor<'_> {
         let result = self.declare(declared, self.settings.key_mode)?;
         match (declared, target) {
             _ if before.edition() < FOURTH_EDITION => {}
-            (Declared::Table(table), _) if before.named_ignoring_case(&table.name).is_empty() => {
+            (Declared::Table(table), _)
+                if table.query.is_none() && before.named_ignoring_case(&table.name).is_empty() =>
+            {
                 self.record_creation(&*self.altered(&table.name)?, text)?
             }
             // Other shards would get the view without its text.

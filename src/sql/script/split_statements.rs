@@ -7,7 +7,7 @@ use sqlite3_parser::dialect::TokenType::{TK_COMMA, TK_SEMI, TK_VARIABLE};
 
 use super::unsupported::refused;
 use crate::error::{Location, invalid, located};
-use crate::lexer::{is_word, lex};
+use crate::lexer::{Boundary, is_word, lex};
 use crate::memory::Reservation;
 use ddb_model::SqlErrorKind::Syntax;
 use ddb_model::{Failure, Part};
@@ -64,6 +64,7 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
     }
     memory.grow(TEXT_COPIES * text.len())?;
     let (mut current, mut copied, mut highest, mut previous): (Option<Piece>, usize, usize, _) = (None, 0, 0, TK_SEMI);
+    let mut boundary = Boundary::default();
     for (range, token) in lex(text) {
         let kind = token.map_err(|error| {
             // The message contains a position relative to the rest of the text, which is replaced.
@@ -76,7 +77,7 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
             if before > 0 { Part::Statement(before).says(failure) } else { failure }
         })?;
         let (token, is_item) = (&text[range.clone()], std::mem::replace(&mut previous, kind) == TK_COMMA);
-        if kind == TK_SEMI {
+        if boundary.advance(kind) {
             pieces.extend(current.take());
             continue;
         }

@@ -73,6 +73,8 @@ pub struct Syntax {
     pub(super) ends_transaction: bool,
     /// Whether it ends with ROLLBACK.
     pub(super) rolls_back: bool,
+    /// Whether it has `PRAGMA enforce_keys`: keys are enforced even if they are declared while keys are off.
+    pub(super) enforces_keys: bool,
     /// The length of the longest statement.
     pub(super) longest: usize,
     pub(super) text: Box<str>,
@@ -154,6 +156,10 @@ impl Syntax {
                 return Err(ended(cancellation));
             }
             let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, budget)?);
+            if tokens.len() == 2 && tokens.is_any(0, &["pragma"]) && tokens.is_any(1, &["enforce_keys"]) {
+                (self.enforces_keys, self.is_query) = (true, false);
+                continue;
+            }
             let statement = cut(&tokens, piece.place.0)
                 .map_err(|failure| if several { at_statement(failure, piece.place) } else { failure })
                 .map_err(|failure| if several && !piece.is_frame { place.says(failure) } else { failure })?;
@@ -224,7 +230,7 @@ impl Syntax {
         });
         self.actions()
             .into_iter()
-            .filter(|action| action.action != "drop_index")
+            .filter(|action| !matches!(action.action, "drop_index" | "drop_trigger"))
             .filter_map(|action| action.name)
             .chain(new_names)
     }
@@ -327,6 +333,8 @@ impl Syntax {
                     | Declared::Rename { table, .. } => ("alter_table", table, false),
                     Declared::DropTable { name, .. } => ("drop_table", name, true),
                     Declared::Index { table, .. } => ("create_index", table, false),
+                    Declared::Trigger { table, .. } => ("create_trigger", table, false),
+                    Declared::DropTrigger { name, .. } => ("drop_trigger", name, false),
                     Declared::DropIndex { name, .. } => ("drop_index", name, false),
                 },
                 _ => return SqlAction { action: "select", name: None, all_rows: false },

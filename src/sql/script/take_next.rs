@@ -37,6 +37,9 @@ impl Executor<'_> {
         let (table, session) = (self.table(TableRight::Write, &dml.table)?, self.session.clone());
         let compares_ids = |next: &&Next| next.columns.iter().all(|column| matches!(place(&table, column), Ok(None)));
         let Some(next) = next.as_ref().filter(compares_ids) else { return Ok(None) };
+        if self.draft.view().reaches_triggers(&table.name)? {
+            return Ok(None);
+        }
         let first_rows = format!("{} LIMIT {most}", next.rows);
         let mut query = self.prepare(&session, &first_rows)?;
         let rows = self.answer(&mut query, &[])?;

@@ -338,9 +338,9 @@ fn rows_without_an_id_get_one_that_no_row_had() {
 fn what_ddb_does_not_keep_is_refused_with_what_to_write_instead() {
     let tables = school();
     for (text, code, hint) in [
-        ("CREATE TABLE t (a INT, b INT GENERATED ALWAYS AS (a * 2))", Code::BadSql, "compute"),
-        ("CREATE TABLE t (id INT, v INT, PRIMARY KEY (id, v))", Code::BadSql, "another name"),
-        ("CREATE TRIGGER x AFTER INSERT ON students BEGIN DELETE FROM students; END", Code::BadSql, "same request"),
+        ("CREATE TEMP TRIGGER x INSERT ON students BEGIN SELECT 1; END", Code::BadSql, "TEMP"),
+        ("CREATE TRIGGER x INSTEAD OF INSERT ON students BEGIN SELECT 1; END", Code::BadSql, "view"),
+        ("PRAGMA recursive_triggers = ON", Code::BadSql, "leave it out"),
         ("PRAGMA writable_schema = ON; DELETE FROM students", Code::BadSql, "leave it out"),
         ("COMMIT; DELETE FROM students", Code::BadSql, "BEGIN"),
         ("SAVEPOINT a", Code::BadSql, "ddb txn"),

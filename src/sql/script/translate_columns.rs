@@ -26,6 +26,10 @@ pub(super) struct Constraints {
     pub(super) has_primary_key: bool,
     /// Whether their table has `sqlite_types`.
     pub(super) sqlite_types: bool,
+    /// Whether `id` is generated, or marked as `NOT_ROW_ID`.
+    pub(super) has_ordinary_id: bool,
+    /// The generated columns, each with whether it is `STORED`.
+    pub(super) generated: Vec<(String, Unbound, bool)>,
 }
 
 /// A primary key, or a `UNIQUE`.
@@ -46,6 +50,14 @@ fn check_conflict_clause(clause: Option<ResolveType>) -> Result<(), Failure> {
     match clause {
         None | Some(ResolveType::Abort | ResolveType::Rollback) => Ok(()),
         Some(_) => Err(refused("a constraint has no ON CONFLICT", "write INSERT OR IGNORE, or INSERT … ON CONFLICT")),
+    }
+}
+
+fn is_stored(word: Option<&str>) -> Result<bool, Failure> {
+    match word.map(str::to_ascii_lowercase).as_deref() {
+        None | Some("virtual") => Ok(false),
+        Some("stored") => Ok(true),
+        Some(_) => Err(crate::error::bad("a generated column is STORED or VIRTUAL")),
     }
 }
 
@@ -82,6 +94,8 @@ impl Constraints {
                 is_primary,
             };
             spec.options.auto |= constraint == IDENTITY;
+            self.has_ordinary_id |= name == "id"
+                && (constraint == NOT_ROW_ID || matches!(own.constraint, ColumnConstraint::Generated { .. }));
             match &own.constraint {
                 ColumnConstraint::PrimaryKey { conflict_clause, auto_increment, .. } => {
                     check_conflict_clause(*conflict_clause)?;
@@ -113,13 +127,19 @@ impl Constraints {
                     spec.options.nocase = is_nocase(collation_name.0)?
                         && matches!(spec.kind, ColumnType::Text | ColumnType::Any | ColumnType::Variant);
                 }
-                ColumnConstraint::Generated { .. } => {
-                    return Err(refused(
-                        "ddb computes no columns",
-                        "compute the value where you write or read, or in a view",
-                    ));
-                }
+                ColumnConstraint::Generated { expr, typ } => self.generated.push((
+                    name.clone(),
+                    Unbound::new(expr)?,
+                    is_stored(typ.as_ref().map(|word| word.0))?,
+                )),
             }
+        }
+        // A number column whose default is a text, such as `''`, is meant to hold both.
+        if self.sqlite_types
+            && matches!(spec.kind, ColumnType::Int | ColumnType::Float)
+            && with_default(spec.clone(), default.clone()).is_err()
+        {
+            spec.kind = ColumnType::Variant;
         }
         with_default(spec, default)
     }

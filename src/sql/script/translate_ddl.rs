@@ -38,6 +38,15 @@ pub(super) enum Declared {
         definition: String,
     },
     UserVersion(i32),
+    Trigger {
+        table: String,
+        trigger: ddb_model::Trigger,
+        if_not_exists: bool,
+    },
+    DropTrigger {
+        name: String,
+        if_exists: bool,
+    },
     Rename {
         table: String,
         to: String,
@@ -62,7 +71,7 @@ pub(super) enum Declared {
 }
 
 /// A table to create.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct NewTable {
     pub(super) name: String,
     pub(super) if_not_exists: bool,
@@ -75,17 +84,21 @@ pub(super) struct NewTable {
     /// The position of its `INTEGER PRIMARY KEY`, which is numbered since edition 3.
     pub(super) integer_key: Option<usize>,
     pub(super) flags: Option<TableFlags>,
+    pub(super) is_temporary: bool,
+    /// The query of `CREATE TABLE … AS`, which decides the columns.
+    pub(super) query: Option<String>,
 }
 
 /// Translates a statement that declares tables or indexes; refuses everything that ddb does not support.
 pub(super) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: bool) -> Result<Statement, Failure> {
     let texts = ColumnText::all(tokens);
     let what = match statement {
-        Stmt::CreateTable { temporary: true, .. } => {
-            return Err(refused("ddb has no temporary tables", "write WITH name AS (SELECT …) before the statement"));
-        }
-        Stmt::CreateTable { if_not_exists, tbl_name, body, .. } => {
-            Declared::Table(create_table(own_name(tbl_name)?, *if_not_exists, body, &texts, sqlite_types)?)
+        Stmt::CreateTable { temporary, if_not_exists, tbl_name, body } => {
+            let table = create_table(own_name(tbl_name)?, *if_not_exists, body, &texts, sqlite_types)?;
+            Declared::Table(NewTable {
+                is_temporary: *temporary || super::temporary::names_temp_schema(tokens.source),
+                ..table
+            })
         }
         Stmt::CreateIndex { unique, if_not_exists, idx_name, tbl_name, columns, where_clause } => {
             let (name, index) = (own_name(idx_name)?, UnboundIndex::new(columns, where_clause.as_ref())?);
@@ -102,8 +115,9 @@ pub(super) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: 
         Stmt::DropView { if_exists, view_name } => {
             Declared::DropView { name: own_name(view_name)?, if_exists: *if_exists }
         }
-        // There is none.
-        Stmt::DropTrigger { if_exists: true, .. } => return Ok(Statement::Statistics),
+        Stmt::DropTrigger { if_exists, trigger_name } => {
+            Declared::DropTrigger { name: own_name(trigger_name)?, if_exists: *if_exists }
+        }
         other => return Err(unknown(other)),
     };
     Ok(Statement::declaring(what, tokens.source, sqlite_types))
@@ -112,9 +126,7 @@ pub(super) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: 
 fn unknown(statement: &Stmt<'_>) -> Failure {
     let (what, instead) = match statement {
         Stmt::CreateView { .. } => ("temporary views", "write WITH name AS (SELECT …) before the query"),
-        Stmt::CreateTrigger { .. } | Stmt::DropTrigger { .. } => {
-            ("triggers", "put what the trigger does into the same request")
-        }
+
         Stmt::CreateVirtualTable { .. } => ("virtual tables", "create a table, and look into texts with LIKE"),
         Stmt::Savepoint(_) | Stmt::Release(_) | Stmt::Rollback { .. } => {
             ("savepoints within one request", "send each statement alone, in ddb txn -- COMMAND or through a driver")
@@ -136,7 +148,7 @@ fn create_table(
     sqlite_types: bool,
 ) -> Result<NewTable, Failure> {
     let CreateTableBody::ColumnsAndConstraints { columns: definitions, constraints: declared, flags } = body else {
-        return Err(refused("CREATE TABLE … AS is not known", "create the table, then INSERT INTO … SELECT"));
+        return Err(crate::error::bad("near \"AS\": syntax error"));
     };
     check_name("table", &name)?;
     let mut constraints = Constraints { sqlite_types, ..Constraints::default() };
@@ -146,8 +158,7 @@ fn create_table(
         .copied()
         .flatten()
         .try_fold(false, |counts, own| constraints.add(own).map(|own| counts | own))?;
-    let flags_of_table =
-        sqlite_types.then(|| TableFlags { sqlite_types, ordinary_id: !has_id_key(&columns, &constraints) });
+    let flags_of_table = table_flags(&columns, &constraints);
     let is_id = |column: &ColumnSpec| column.name == "id" && flags_of_table.is_none_or(|flags| !flags.ordinary_id);
     let (mut integer_key, mut row_id) = (None, None);
     for key in &constraints.keys {
@@ -155,10 +166,7 @@ fn create_table(
             let place = positions.get(&name.to_ascii_lowercase());
             let place = *place.ok_or_else(|| refused(format!("there is no column \"{name}\""), "declare it first"))?;
             let (column, is_alone) = (&mut columns[place], key.index.terms.len() == 1);
-            if is_id(column) && key.is_primary && !is_alone {
-                let what = "the column \"id\" is the row id, which is unique by itself";
-                return Err(refused(what, "give the column another name, as in PRIMARY KEY (number, version)"));
-            }
+
             column.not_null |= key.is_primary;
             column.unique |= is_id(column) && is_alone;
             if key.is_primary && is_alone {
@@ -200,6 +208,7 @@ fn create_table(
         hides_ids,
         integer_key,
         flags: flags_of_table,
+        ..NewTable::default()
     })
 }
 
@@ -224,6 +233,29 @@ fn add_columns(
 
 fn has_default(ColumnSpec { default, options, .. }: &ColumnSpec) -> bool {
     default.is_some() || options.default_now.is_some() || options.default_sql.is_some()
+}
+
+/// Without `sqlite_types`, `id` is only ordinary where it cannot be the row id, which release 0.3 refused.
+fn table_flags(columns: &[ColumnSpec], constraints: &Constraints) -> Option<TableFlags> {
+    let is_id = |name: &str| name.eq_ignore_ascii_case("id");
+    let mut composite = constraints
+        .keys
+        .iter()
+        .filter(|key| key.is_primary && key.index.terms.len() > 1)
+        .flat_map(|key| &key.index.terms);
+    let is_unfit = columns.iter().find(|column| column.name == "id").is_some_and(
+        |ColumnSpec { kind, default, options, .. }| {
+            !matches!(kind, ColumnType::Int | ColumnType::Text | ColumnType::Any)
+                || default.is_some()
+                || options.default_now.is_some()
+                || options.nocase
+                || constraints.has_ordinary_id
+                || composite.any(|(term, _)| term.as_name().is_some_and(is_id))
+        },
+    );
+    let sqlite_types = constraints.sqlite_types;
+    (sqlite_types || is_unfit)
+        .then(|| TableFlags { sqlite_types, ordinary_id: is_unfit || !has_id_key(columns, constraints) })
 }
 
 /// Whether `id` is the whole primary key, and keeps its values and its order as the row id.

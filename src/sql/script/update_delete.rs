@@ -3,28 +3,37 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES};
+use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES, TK_WITH};
 
 use super::clauses::{Delete, Dml, Joins, OnClash, Update};
 use super::convert_value;
 use super::executor::{Executor, by_id, id_of, target};
-use super::new_values::{Layout, Targets, ValueQuery, given_id, places};
+use super::generated_columns::check_settable;
+use super::new_values::{Layout, Targets, ValueQuery, drain, given_id, places};
 use super::returning::has_rows;
 use super::row_order::{in_key_order, integer_key, key_column};
 use super::validate::{Verdict, misused_aggregate};
-use super::write_set::check_count;
+
 use crate::error::{SqlError, bad};
-use crate::lexer::lex;
+use crate::lexer::{Tokens, lex};
 use crate::read_sqlite_file::quoted;
 use crate::session::{Query, Session};
 use ddb_model::{
-    Action, Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, Reason, RowKey, ScriptStep, SqlColumn,
-    SqlResult, Table, TableRight, Value, Write,
+    Action, Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, RowKey, ScriptStep, SqlColumn, SqlResult,
+    Table, TableRight, Value, Write,
 };
 use ddb_store::View;
 
 /// The columns of RETURNING, and for each row its id and its values in these columns.
 pub(super) type Deleted = (Vec<SqlColumn>, Vec<(String, Vec<Value>)>);
+
+/// The update of one row.
+pub(super) struct RowUpdate {
+    pub(super) row_id: String,
+    /// `None` if the id is not among the columns that it sets.
+    pub(super) new_id: Option<String>,
+    pub(super) cells: Vec<(String, Cell)>,
+}
 
 impl Executor<'_> {
     pub(super) fn update(&mut self, own: &Update) -> Result<SqlResult, SqlError> {
@@ -32,22 +41,23 @@ impl Executor<'_> {
         let is_valid = self.check_update(&table, own)?;
         let mut source = self.update_query(&session, &table, own, &own.selection.text)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
-        let (rows, _memory) = self.compute(&table, &mut source, &[])?;
+        let (rows, memory) = self.compute(&table, &mut source, &[])?;
         let has_several = rows.len() > 1;
         let mut rows: Vec<_> = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values))).collect();
         // The actions of one row may reach a later one.
         let acts = |action: Action| !matches!(action, Action::NoAction | Action::Restrict);
-        let replaces = own.dml.on_clash == OnClash::Replace;
+        let replaces = self.on_clash() == OnClash::Replace;
         let has_actions = table.foreign_keys().any(|key| acts(key.on_update) || replaces && acts(key.on_delete));
-        let before = (has_actions && has_several && self.draft.is_referenced(&table)?).then(|| self.draft.view());
-        let is_plain = own.dml.on_clash == OnClash::Refuse && before.is_none();
+        let before = (has_actions && has_several && self.draft.is_referenced(&table)? || self.may_fire(&table)?)
+            .then(|| self.draft.view());
+        let is_plain = self.on_clash() == OnClash::Refuse && before.is_none();
         // A plain one may follow an index: if it succeeds, the result is the same in any order.
         if has_several && (!is_plain || key_column(&table).is_some()) {
             rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
         }
         if is_plain {
             let mut ids = Vec::new();
-            self.write_each(&table, rows, |run, (id, values)| {
+            self.write_each(&table, drain(rows, memory), |run, (id, values)| {
                 let (id, write) = run.changing(&table, id, &source.targets, values)?;
                 ids.push(id);
                 Ok(write)
@@ -56,8 +66,9 @@ impl Executor<'_> {
             return Ok(returning.take());
         }
         let original = (replaces && has_several && key_column(&table).is_some()).then(|| self.draft.view());
-        let (mut replaced, mut ids_by_key) = (HashSet::new(), HashMap::new());
-        for (mut id, mut values) in rows {
+        let (mut replaced, mut ids_by_key, mut one_row) = (HashSet::new(), HashMap::new(), None);
+        let sees_triggers = has_several && self.may_fire(&table)? && self.has_only_correlated_subqueries(own)?;
+        for (mut id, mut values) in drain(rows, memory) {
             // An earlier row may have taken its place, and is then changed again.
             let is_replaced = replaced.contains(&id);
             if let Some(original) = original.as_ref().filter(|_| is_replaced)
@@ -72,15 +83,20 @@ impl Executor<'_> {
                 Some(before) => row(before)? != row(&self.draft.view())?,
                 None => false,
             };
-            let values = if is_changed || is_replaced { self.again(&table, own, &id, values)? } else { Some(values) };
+            let values = if is_changed || is_replaced || sees_triggers {
+                self.again((&session, &mut one_row), &table, own, &id, values)?
+            } else {
+                Some(values)
+            };
             let Some(values) = values else { continue };
-            let (id, write) = self.changing(&table, id, &source.targets, values)?;
-            let Some(others) = self.push(&table, write, own.dml.on_clash)? else { continue };
+            let change = self.row_update(&table, id, &source.targets, values)?;
+            let Some((id, others)) = self.update_row(&table, change, self.firing.on_clash)? else { continue };
             replaced.extend(others);
             if original.is_some() {
                 ids_by_key.insert(integer_key(&self.draft.view(), &table, &id)?, id.clone());
             }
             returning.add(self, &table, &id)?;
+            self.fire_after()?;
         }
         Ok(returning.take())
     }
@@ -100,16 +116,40 @@ impl Executor<'_> {
         check_single_row(ids).map(|()| is_valid)
     }
 
+    /// Whether SQLite runs all subqueries of SET for each row, so that they see what the triggers of earlier rows did.
+    fn has_only_correlated_subqueries(&self, own: &Update) -> Result<bool, SqlError> {
+        let tokens = Tokens::new(&own.set.values, &self.notes.budget)?;
+        let (mut at, mut has_any) = (0, false);
+        while at < tokens.len() {
+            let query = tokens.inside(at).filter(|inner| matches!(tokens.kind(inner.start), TK_SELECT | TK_WITH));
+            if query.clone().is_some_and(|query| {
+                self.session.prepare(&format!("{} SELECT EXISTS ({})", own.dml.with, tokens.span(query))).is_ok()
+            }) {
+                return Ok(false);
+            }
+            (has_any, at) = (has_any || query.is_some(), query.map_or(at + 1, |query| query.end));
+        }
+        Ok(has_any)
+    }
+
     /// The new values of a row that the same statement has changed: as in SQLite, from its current ones. `None` if it
     /// is gone.
-    fn again(&self, table: &Table, own: &Update, id: &str, values: Vec<Value>) -> Result<Option<Vec<Value>>, SqlError> {
+    fn again<'s>(
+        &self,
+        (session, query): (&'s Session, &mut Option<ValueQuery<'s>>),
+        table: &Table,
+        own: &Update,
+        id: &str,
+        values: Vec<Value>,
+    ) -> Result<Option<Vec<Value>>, SqlError> {
         let key = RowKey::new(table, id).map_err(Failure::from)?;
         let exists = self.draft.view().row(table, &key)?.is_some();
         if !exists || own.from.is_some() {
             return Ok(exists.then_some(values));
         }
-        let mut source = self.update_query(&self.session, table, own, &by_id(table, &own.dml.alias))?;
-        Ok(self.compute(table, &mut source, &[(ColumnType::Text, &values[0])])?.0.pop())
+        let source =
+            query.take().map_or_else(|| self.update_query(session, table, own, &by_id(table, &own.dml.alias)), Ok)?;
+        Ok(self.compute(table, query.insert(source), &[(ColumnType::Text, &values[0])])?.0.pop())
     }
 
     /// The SELECT for the ids and new values of the rows that `selection` finds.
@@ -121,7 +161,7 @@ impl Executor<'_> {
         selection: &str,
     ) -> Result<ValueQuery<'s>, SqlError> {
         let Update { dml, set, .. } = own;
-        let targets = Targets::new((1..).zip(places(table, &set.columns)?));
+        let targets = Targets::new((1..).zip(check_settable(table, "UPDATE", places(table, &set.columns)?)?));
         let results = format!("{}.{}, {}", dml.alias, id_of(table), set.values);
         let query = self.joined_query(session, table, own, &results, selection)?;
         Ok(ValueQuery { query, layout: Layout::Keyed, widths: [&[1], &set.widths[..]].concat(), targets })
@@ -160,8 +200,25 @@ impl Executor<'_> {
         targets: &Targets,
         values: Vec<Value>,
     ) -> Result<(String, Write), SqlError> {
+        self.update_write(table, self.row_update(table, row_id, targets, values)?)
+    }
+
+    pub(super) fn row_update(
+        &self,
+        table: &Table,
+        row_id: String,
+        targets: &Targets,
+        values: Vec<Value>,
+    ) -> Result<RowUpdate, SqlError> {
         let new_id = targets.id.map(|_| given_id(table, targets, &values).ok_or_else(no_id)).transpose()?;
-        let cells = self.cells(table, targets, values);
+        Ok(RowUpdate { row_id, new_id, cells: self.cells(table, targets, values) })
+    }
+
+    pub(super) fn update_write(
+        &self,
+        table: &Table,
+        RowUpdate { row_id, new_id, cells }: RowUpdate,
+    ) -> Result<(String, Write), SqlError> {
         self.note(table, &row_id, true);
         let Some(new_id) = new_id.filter(|new| *new != row_id) else {
             return Ok((row_id.clone(), put(table, row_id, cells, PutMode::Update)));
@@ -194,9 +251,9 @@ impl Executor<'_> {
         let table = self.table(TableRight::Write, &own.dml.table)?;
         self.check_delete(&table, own)?;
         let (columns, mut rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
-        check_count(rows.len())?;
+
         rows.iter().for_each(|(row_id, _)| self.note(&table, row_id, true));
-        if table.foreign_keys().next().is_some() && self.draft.is_referenced(&table)? {
+        if table.foreign_keys().next().is_some() && self.draft.is_referenced(&table)? || self.may_fire(&table)? {
             rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
             rows = self.delete_remaining(&table, rows)?;
         } else {
@@ -208,13 +265,15 @@ impl Executor<'_> {
     }
 
     /// Deletes rows, except those that the actions of earlier ones have deleted; returns them.
-    fn delete_remaining<T>(&mut self, table: &Table, rows: Vec<(String, T)>) -> Result<Vec<(String, T)>, SqlError> {
+    fn delete_remaining<T>(
+        &mut self,
+        table: &Arc<Table>,
+        rows: Vec<(String, T)>,
+    ) -> Result<Vec<(String, T)>, SqlError> {
         let mut deleted = Vec::with_capacity(rows.len());
         for row in rows {
-            match self.try_write(table, delete(table, &row.0))? {
-                None => deleted.push(row),
-                Some(refusal) if matches!(refusal.reason(), Reason::DeletedNotFound { .. }) => {}
-                Some(refusal) => return Err(self.refused(&refusal)),
+            if self.delete_row(table, &row.0, delete(table, &row.0))? {
+                deleted.push(row);
             }
         }
         Ok(deleted)
@@ -255,7 +314,7 @@ impl Executor<'_> {
                     .and_then(|_| self.prepare(&session, &text))
                     .or(Err(error))
             })?;
-        let rows = self.answer(&mut query, &[])?;
+        let rows = self.answer_rows(&mut query, &[], true)?;
         if !rows.is_empty() {
             self.check_comparisons(&mut query, Layout::Keyed, &[])?;
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::clauses::{Assignments, Insert, OnClash, UpsertClause};
 use super::convert_constants::convert_index;
 use super::executor::{Executor, INPUT, Input, by_id, id_of, target};
+use super::generated_columns::check_settable;
 use super::insert::clash;
 use super::new_values::{Layout, Targets, ValueQuery, places};
 use super::row_value::PACK;
@@ -56,6 +57,10 @@ impl<'s> Upserts<'s> {
         Ok(Upserts { session, table, insert, targets, searches, updates })
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.targets.is_empty()
+    }
+
     /// Warns about each `DO UPDATE` that would fail, and returns whether there is one. SQLite refuses the statement,
     /// but programs written for release 0.2 may rely on it as long as no row conflicts.
     pub(super) fn warn_about_mistakes(&mut self, run: &Executor<'_>) -> Result<bool, SqlError> {
@@ -81,7 +86,7 @@ impl<'s> Upserts<'s> {
         id: String,
         cells: Vec<(String, Cell)>,
     ) -> Result<Option<String>, SqlError> {
-        let (table, on_clash) = (self.table, self.insert.dml.on_clash);
+        let (table, on_clash) = (self.table, run.on_clash());
         let mut write = put(table, id.clone(), cells, PutMode::Insert);
         if on_clash == OnClash::Replace {
             let not_null = (0..table.columns.len()).filter(|place| table.columns[*place].not_null);
@@ -95,6 +100,10 @@ impl<'s> Upserts<'s> {
         if let (Some((columns, other)), Write::Put { cells, .. }) = (clash(table, &refusal), &write) {
             let (new_id, mut values) = (table.ids().value(&id), table.defaults());
             table.fill(&new_id, cells.clone(), &mut values).map_err(Failure::from)?;
+            let values = RowKey::new(table, &id)
+                .and_then(|key| table.with_generated(&key, &values))
+                .map_err(Failure::from)?
+                .into_owned();
             let lacks_value =
                 table.columns.iter().zip(&values).any(|(column, value)| {
                     column.not_null && !table.is_id_column(&column.name) && *value == Value::Null
@@ -163,8 +172,8 @@ impl<'s> Upserts<'s> {
         let (query, id) = (self.updates[slot].insert(query), table.ids().value(&existing));
         let inputs = [&[(ColumnType::Text, &id)], &inputs[NEW_ID..]].concat();
         let Some(values) = run.compute(table, query, &inputs)?.0.pop() else { return Ok(None) };
-        let (id, write) = run.changing(table, existing, &query.targets, values)?;
-        run.write_all(table, vec![write]).map(|()| Some(id))
+        let change = run.row_update(table, existing, &query.targets, values)?;
+        Ok(run.update_row(table, change, Some(OnClash::Refuse))?.map(|(id, _)| id))
     }
 
     /// `excluded` is in an outer query, so a column without a table's name is that of the existing row.
@@ -175,7 +184,8 @@ impl<'s> Upserts<'s> {
         condition: Option<&str>,
     ) -> Result<ValueQuery<'s>, SqlError> {
         let (table, dml, values, condition) = (self.table, &self.insert.dml, &set.values, condition.unwrap_or("1"));
-        let targets = Targets::new(places(table, &set.columns)?.into_iter().enumerate());
+        let targets =
+            Targets::new(check_settable(table, "UPDATE", places(table, &set.columns)?)?.into_iter().enumerate());
         let (from, filter) = (target(table, &dml.alias), by_id(table, &dml.alias));
         let head = format!("{} SELECT (SELECT {PACK}({values}) FROM {from}{filter} AND ({condition}))", dml.with);
         let exact = spelled(&head, &mut run.notes.budget.empty())?;

@@ -1,12 +1,16 @@
 //! The writes of a transaction so far, within its limits.
 
+use super::LargeLimits;
+use super::encoded_steps::EncodedSteps;
+use ddb_store::PieceWriter;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::SqlError;
 use crate::memory::Reservation;
 use ddb_model::{
-    Cell, Code, Definition, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation, Precondition,
-    PutMode, PutRow, ScriptStep, Write,
+    Cell, Definition, FOURTH_EDITION, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation,
+    Precondition, PutMode, PutRow, Reason, Refusal, RightSet, ScriptStep, TableRight, Thresholds, Write,
 };
 
 /// The position of a step. The second number orders steps that were inserted after the same one.
@@ -23,6 +27,20 @@ pub(super) struct WriteSet {
     rows: usize,
     bytes: usize,
     memory: Reservation,
+    /// The most rows while it is small.
+    pub(super) max_rows: usize,
+    /// Once it is set, steps are added to `tail`.
+    pub(super) large: Option<LargeLimits>,
+    tail: EncodedSteps,
+    /// Whether the next steps are for a temporary table, and those in `all` that are. They only serve to rebuild a draft.
+    pub(super) is_temporary: bool,
+    temporary: BTreeSet<Position>,
+    /// The number of steps that change a stored table.
+    effects: usize,
+    /// The rights that the sender's own writes need.
+    pub(super) rights: RightSet,
+    /// Whether anything was read or written that needs no rights.
+    pub(super) is_privileged: bool,
 }
 
 /// The size of a write set between two statements.
@@ -32,22 +50,55 @@ pub(super) struct WriteSetMark {
     rows: usize,
     bytes: usize,
     memory: usize,
+    tail: usize,
+    effects: usize,
 }
 
 impl WriteSet {
-    pub(super) fn new(memory: Reservation) -> WriteSet {
-        WriteSet { all: BTreeMap::new(), by_table: BTreeMap::new(), replaced: Vec::new(), rows: 0, bytes: 0, memory }
+    pub(super) fn new(memory: Reservation, edition: u32) -> WriteSet {
+        let max_rows = if edition < FOURTH_EDITION {
+            MAX_SCRIPT_ROWS
+        } else {
+            MAX_SCRIPT_ROWS.min(Thresholds::current().script_rows)
+        };
+        let (all, by_table, replaced, tail, temporary, rights) = Default::default();
+        WriteSet {
+            all,
+            by_table,
+            replaced,
+            rows: 0,
+            bytes: 0,
+            memory,
+            max_rows,
+            large: None,
+            tail,
+            is_temporary: false,
+            temporary,
+            effects: 0,
+            rights,
+            is_privileged: false,
+        }
+    }
+
+    /// Refuses more rows than it may change, before they are all in memory.
+    pub(super) fn check_count(&self, rows: usize) -> Result<(), SqlError> {
+        if rows > self.max_rows && self.large.is_none() { Err(too_large()) } else { Ok(()) }
     }
 
     /// Adds the write of one more row.
     pub(super) fn push_row(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
         self.rows += 1;
-        check_count(self.rows)?;
+        self.check_count(self.rows)?;
         plain(write).into_iter().try_for_each(|step| self.push(table, step))
     }
 
     /// Adds a step that changes no row, or one that was counted before.
     pub(super) fn push(&mut self, table: &str, step: Write) -> Result<(), SqlError> {
+        self.effects +=
+            usize::from(!self.is_temporary && !matches!(&step, Write::Step(step) if step.table().is_none()));
+        if self.large.is_some() {
+            return Ok(self.memory.grow(self.tail.push(table, &(step, self.is_temporary))?)?);
+        }
         let bytes = weight(&step);
         self.bytes += bytes;
         if self.bytes > MAX_TRANSACTION_BYTES {
@@ -61,6 +112,7 @@ impl WriteSet {
             self.replaced.push((position.0, table.into(), std::mem::take(positions)));
         }
         positions.push(position);
+        self.temporary.extend(self.is_temporary.then_some(position));
         self.all.insert(position, step);
         Ok(())
     }
@@ -75,13 +127,24 @@ impl WriteSet {
 
     /// Counts the steps of a table as those of its new name.
     pub(super) fn rename(&mut self, from: &str, to: &str) {
+        if self.large.is_some() {
+            self.tail.ends.insert(to.into(), self.tail.len());
+            return;
+        }
         let positions = self.by_table.remove(from).unwrap_or_default();
         let (step, earlier) = (self.all.len() - 1, self.by_table.insert(to.into(), positions));
         self.replaced.push((step, to.into(), earlier.unwrap_or_default()));
     }
 
     pub(super) fn mark(&self) -> WriteSetMark {
-        WriteSetMark { steps: self.all.len(), rows: self.rows, bytes: self.bytes, memory: self.memory.bytes() }
+        WriteSetMark {
+            steps: self.all.len(),
+            rows: self.rows,
+            bytes: self.bytes,
+            memory: self.memory.bytes(),
+            tail: self.tail.len(),
+            effects: self.effects,
+        }
     }
 
     /// Removes the steps after a mark. None may have been inserted, as only edition 2 does.
@@ -96,23 +159,35 @@ impl WriteSet {
         for positions in self.by_table.values_mut() {
             positions.truncate(positions.partition_point(|position| position.0 < mark.steps));
         }
-        (self.rows, self.bytes) = (mark.rows, mark.bytes);
+        self.temporary.split_off(&(mark.steps, 0));
+        self.tail.truncate(mark.tail);
+        (self.rows, self.bytes, self.effects) = (mark.rows, mark.bytes, mark.effects);
         self.memory.shrink_to(mark.memory);
     }
 
-    pub(super) fn between(&self, from: WriteSetMark, to: WriteSetMark) -> impl Iterator<Item = &Write> {
-        self.all.range((from.steps, 0)..(to.steps, 0)).map(|(_, step)| step)
+    pub(super) fn between(
+        &self,
+        from: WriteSetMark,
+        to: WriteSetMark,
+    ) -> impl Iterator<Item = Result<Cow<'_, Write>, Failure>> {
+        let tail = self.tail.range(from.tail..to.tail).map(|entry| entry.map(|(step, _)| Cow::Owned(step)));
+        self.all.range((from.steps, 0)..(to.steps, 0)).map(|(_, step)| Ok(Cow::Borrowed(step))).chain(tail)
     }
 
     /// The tables that have steps after a mark.
     pub(super) fn tables_since(&self, mark: WriteSetMark) -> BTreeSet<String> {
         let later =
             self.by_table.iter().filter(|(_, positions)| positions.last().is_some_and(|last| last.0 >= mark.steps));
-        later.map(|(table, _)| table.clone()).collect()
+        let in_tail = self.tail.ends.iter().filter(|(_, end)| **end > mark.tail).map(|(table, _)| table);
+        later.map(|(table, _)| table).chain(in_tail).cloned().collect()
     }
 
     pub(super) fn has_effect(&self) -> bool {
-        self.all.values().any(|step| !matches!(step, Write::Step(ScriptStep::SetKeyMode(_))))
+        self.effects > 0
+    }
+
+    pub(super) fn has_temporary_tables(&self) -> bool {
+        !self.temporary.is_empty() || self.large.is_some()
     }
 
     /// The steps of a table, from its creation on if that is one of them.
@@ -120,16 +195,35 @@ impl WriteSet {
         self.by_table.get(table).into_iter().flatten().map(|position| &self.all[position])
     }
 
-    /// The writes for the log, and their memory.
-    pub(super) fn finish(mut self) -> (Vec<Write>, Reservation) {
+    /// The writes for the log, the pieces that they refer to, and their memory.
+    pub(super) fn finish(mut self) -> Result<(Vec<Write>, Option<PieceWriter>, Reservation), SqlError> {
+        if !self.has_effect() {
+            return Ok((Vec::new(), None, self.memory));
+        }
         // Of the sources of one table, the last replaces all.
         let sets_source =
             |position: &&Position| matches!(self.all.get(position), Some(Write::Define(Definition::SetSource { .. })));
         let outdated: Vec<&Position> =
             self.by_table.values().flat_map(|positions| positions.iter().rev().filter(sets_source).skip(1)).collect();
-        outdated.into_iter().for_each(|position| drop(self.all.remove(position)));
+        outdated.into_iter().chain(&self.temporary).for_each(|position| drop(self.all.remove(position)));
 
-        (if self.has_effect() { together(self.all.into_values()) } else { Vec::new() }, self.memory)
+        let head = together(self.all.into_values());
+        let Some(limits) = self.large else { return Ok((head, None, self.memory)) };
+        let (mut steps, mut pieces) = (Vec::new(), PieceWriter::new(limits.transaction));
+        for chunk in [Ok(head)].into_iter().chain(self.tail.into_chunks()) {
+            for step in together(chunk?.into_iter()) {
+                // Shards and editions have to see the changes of schemas.
+                let mut changes_schema = false;
+                step.each_table(|right, _| changes_schema |= right == TableRight::Schema);
+                if changes_schema {
+                    steps.extend(pieces.seal().into_iter().chain([step]))
+                } else {
+                    pieces.push(&step)?
+                }
+            }
+        }
+        steps.extend(pieces.seal());
+        Ok((steps, Some(pieces), self.memory))
     }
 }
 
@@ -140,16 +234,9 @@ pub(super) fn creates_table(step: &Write) -> bool {
     )
 }
 
-fn too_large() -> SqlError {
-    let most = MAX_TRANSACTION_BYTES >> 20;
-    let message = format!("a transaction changes {MAX_SCRIPT_ROWS} rows and {most} MiB at most; nothing was written");
-    let hint = "for more: ddb import --all FILE for a dump, ddb import, or ddb update and delete with --where";
-    Failure::new(Code::TooLarge, message).hint(hint).into()
-}
-
-/// Refuses more rows than a script may change, before they are all in memory.
-pub(super) fn check_count(rows: usize) -> Result<(), SqlError> {
-    if rows > MAX_SCRIPT_ROWS { Err(too_large()) } else { Ok(()) }
+pub(super) fn too_large() -> SqlError {
+    let reason = Reason::ScriptTooLarge { rows: MAX_SCRIPT_ROWS as u64, mib: MAX_TRANSACTION_BYTES as u64 >> 20 };
+    Failure::from(Refusal::from(reason)).into()
 }
 
 /// The steps for a write: those of a transaction are written one by one, because all steps take effect or none.

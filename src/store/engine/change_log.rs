@@ -121,9 +121,8 @@ impl LogTail {
     }
 
     /// Appends records that begin with the revision `first`.
-    pub(crate) fn push(&self, first: u64, records: &[u8]) {
-        let chunk =
-            Chunk { first, is_continuation: false, offset: self.end(), records: Bytes::copy_from_slice(records) };
+    pub(crate) fn push(&self, first: u64, records: Bytes) {
+        let chunk = Chunk { first, is_continuation: false, offset: self.end(), records: records.clone() };
         // Readers load whole chunks from the file.
         let parts =
             (records.len() > PART_BYTES.min(Thresholds::current().record_bytes)).then(|| chunk.clone().split(""));

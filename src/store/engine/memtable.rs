@@ -11,12 +11,16 @@ use std::collections::VecDeque;
 use std::hash::{BuildHasher as _, RandomState};
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use hashbrown::HashTable;
 
 use super::arena::{Arena, ArenaOffset};
 use super::database::ChangeRef;
+
+mod scan;
+
+pub(crate) use scan::MemTableScan;
 
 /// A key with its value; `None` for a deleted key.
 pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
@@ -46,6 +50,8 @@ const ANEW: usize = 8;
 /// A thread that must not wait sorts at most this many new keys, among at most this many.
 const QUICK_SORT: (usize, usize) = (2 << 10, 64 << 10);
 
+/// More keys come from a large transaction, and say nothing about the next memtable.
+const MAX_RESERVED_KEYS: usize = 1 << 19;
 /// The approximate memory overhead of a version.
 const VERSION_BYTES: usize = 64;
 
@@ -96,6 +102,8 @@ struct Map {
     by_key: HashTable<Slot>,
     /// The entries in key order, except those inserted since the last sort.
     in_order: Vec<Ranked>,
+    /// The first of those, in key order as well. Without it, scans that alternate with inserts would take quadratic time.
+    recent: Vec<Ranked>,
 }
 
 /// The first bytes of a key, padded with zeros.
@@ -158,8 +166,33 @@ impl Map {
 
     /// Whether all keys that existed at sequence number `seq` are sorted.
     fn is_ordered(&self, seq: u64) -> bool {
-        let next = self.in_order.len();
+        let next = self.in_order.len() + self.recent.len();
         next == self.entries.len() || self.at(next as u32, seq).is_none()
+    }
+
+    /// Whether the unsorted keys are so few that `recent` takes them more quickly than `in_order`.
+    fn has_few_new_keys(&self) -> bool {
+        let new = self.entries.len() - self.in_order.len();
+        new - self.recent.len() <= TURN / 4 && new <= 4 * self.in_order.len().isqrt()
+    }
+
+    fn extend_recent(&mut self) {
+        for ranked in self.sorted(self.in_order.len() + self.recent.len()) {
+            self.recent.insert(self.place(&self.recent, self.key(ranked.entry)), ranked);
+        }
+    }
+
+    /// The entries from `from` (inclusive) to `to` (exclusive) in key order, or in the reverse.
+    fn merged(&self, from: &[u8], to: &[u8], backwards: bool) -> impl Iterator<Item = &Ranked> {
+        let (mut old, mut new) = (self.range(&self.in_order, from, to), self.range(&self.recent, from, to));
+        std::iter::from_fn(move || {
+            let key = |list: &[Ranked]| {
+                if backwards { list.last() } else { list.first() }.map(|ranked| self.key(ranked.entry))
+            };
+            let is_new = key(new).is_some_and(|new| key(old).is_none_or(|old| (new < old) != backwards));
+            let list = if is_new { &mut new } else { &mut old };
+            if backwards { list.split_off_last() } else { list.split_off_first() }
+        })
     }
 
     /// All keys in order.
@@ -201,8 +234,8 @@ impl Map {
     }
 
     /// The sorted entries from `from` (inclusive) to `to` (exclusive).
-    fn range(&self, from: &[u8], to: &[u8]) -> &[Ranked] {
-        let rest = &self.in_order[self.place(&self.in_order, from)..];
+    fn range<'o>(&self, order: &'o [Ranked], from: &[u8], to: &[u8]) -> &'o [Ranked] {
+        let rest = &order[self.place(order, from)..];
         // Usually there are few.
         let near = &rest[..rest.len().min(PAGE.0)];
         match self.place(near, to) {
@@ -239,6 +272,8 @@ pub(crate) struct MemTable {
     /// slower ends, which may be a checkpoint of low priority.
     sorting: Mutex<()>,
     bytes: AtomicUsize,
+    /// The size of the largest commit of a large transaction in it, with its change record.
+    pub(super) large_bytes: AtomicUsize,
 }
 
 impl MemTable {
@@ -249,10 +284,10 @@ impl MemTable {
 
     /// The next memtable: it has the same hash function, and capacity for as many keys.
     pub(crate) fn successor(&self) -> MemTable {
-        let keys = self.read().entries.len();
+        let keys = self.read().entries.len().min(MAX_RESERVED_KEYS);
         let (entries, by_key) = (Vec::with_capacity(keys), HashTable::with_capacity(keys));
         let map = RwLock::new(Map { entries, by_key, ..Map::default() });
-        MemTable { hasher: self.hasher.clone(), map, sorting: Mutex::default(), bytes: AtomicUsize::new(0) }
+        MemTable { map, ..self.sibling() }
     }
 
     /// The hash of a key, here and in the memtables before and after this one.
@@ -281,6 +316,7 @@ impl MemTable {
         map.entries.truncate(kept);
         map.by_key.retain(|slot| (slot.entry as usize) < kept);
         map.in_order.retain(|ranked| (ranked.entry as usize) < kept);
+        map.recent.retain(|ranked| (ranked.entry as usize) < kept);
     }
 
     /// Adds the newest version of each key in `newer`, a later memtable that is complete. A snapshot that scans both
@@ -330,7 +366,7 @@ impl MemTable {
         &self,
         mut each: impl FnMut(&mut dyn Iterator<Item = ChangeRef<'_>>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let keys = self.in_order(u64::MAX, |map| map.in_order.len());
+        let keys = self.in_order(None, |map| map.in_order.len());
         for first in (0..keys).step_by(STRETCH) {
             let map = self.read();
             let stretch = map.in_order.iter().skip(first).take(STRETCH);
@@ -345,12 +381,22 @@ impl MemTable {
     pub(crate) fn needs_long_sort(&self, seq: u64) -> bool {
         let map = self.read();
         let keys = map.entries.len();
-        !map.is_ordered(seq) && (keys - map.in_order.len() > QUICK_SORT.0 || keys > QUICK_SORT.1)
+        !map.is_ordered(seq)
+            && !map.has_few_new_keys()
+            && (keys - map.in_order.len() > QUICK_SORT.0 || keys > QUICK_SORT.1)
+    }
+
+    /// Sorts all keys now, so that no scan has to.
+    pub(super) fn sort(&self) {
+        self.in_order(None, |_| ());
     }
 
     /// Frees the sorted order, which only older snapshots still need.
     pub(crate) fn forget_order(&self) {
-        let _order = std::mem::take(&mut self.write().in_order);
+        let _order = {
+            let mut map = self.write();
+            (std::mem::take(&mut map.in_order), std::mem::take(&mut map.recent))
+        };
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Map> {
@@ -361,90 +407,52 @@ impl MemTable {
         self.map.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sorts the keys that existed at `seq` if necessary, and then calls `look`. Others can read during the sort.
-    fn in_order<T>(&self, seq: u64, look: impl FnOnce(&Map) -> T) -> T {
+    /// Sorts the keys that existed at `seq`, or else all into one list, and then calls `look`. Others can read meanwhile.
+    fn in_order<T>(&self, seq: Option<u64>, look: impl FnOnce(&Map) -> T) -> T {
+        let is_ordered = |map: &Map| seq.map_or(map.in_order.len() == map.entries.len(), |seq| map.is_ordered(seq));
         loop {
             let map = self.read();
-            if map.is_ordered(seq) {
+            if is_ordered(&map) {
                 return look(&map);
             }
             drop(map);
             let _sorting = self.sorting.lock().unwrap_or_else(PoisonError::into_inner);
             let map = self.read();
-            if map.is_ordered(seq) {
+            if is_ordered(&map) {
+                continue;
+            } else if seq.is_some() && map.has_few_new_keys() {
+                drop(map);
+                Some(self.write())
+                    .into_iter()
+                    .filter(|map| map.has_few_new_keys())
+                    .for_each(|mut map| map.extend_recent());
                 continue;
             }
             let order = map.order();
             drop(map);
             let mut map = self.write();
             if order.len() > map.in_order.len() {
-                map.in_order = order;
+                (map.in_order, map.recent) = (order, Vec::new());
             }
         }
     }
 
     /// The first changes from `from` (inclusive) to `to` (exclusive) at `seq`, in key order, and whether these are all.
     fn page(&self, from: &[u8], to: &[u8], seq: u64, limit: usize) -> (VecDeque<Change>, bool) {
-        self.in_order(seq, |map| map.page(map.range(from, to).iter(), seq, limit))
+        self.in_order(Some(seq), |map| map.page(map.merged(from, to, false), seq, limit))
     }
 
     /// The last changes from `from` (inclusive) to `to` (exclusive) at `seq`, in reverse key order, and whether these
     /// are all.
     fn page_back(&self, from: &[u8], to: &[u8], seq: u64, limit: usize) -> (VecDeque<Change>, bool) {
-        self.in_order(seq, |map| map.page(map.range(from, to).iter().rev(), seq, limit))
-    }
-}
-
-/// An iterator over a memtable at one sequence number, which copies a page at a time.
-pub(crate) struct MemTableScan {
-    memtable: Arc<MemTable>,
-    from: Vec<u8>,
-    to: Vec<u8>,
-    seq: u64,
-    backwards: bool,
-    page: VecDeque<Change>,
-    page_size: usize,
-    done: bool,
-}
-
-impl MemTableScan {
-    /// The changes from `from` (inclusive) to `to` (exclusive), in reverse key order if `backwards` is set.
-    pub(crate) fn new(memtable: Arc<MemTable>, from: Vec<u8>, to: Vec<u8>, seq: u64, backwards: bool) -> MemTableScan {
-        let done = from >= to;
-        MemTableScan { memtable, from, to, seq, backwards, page: VecDeque::new(), page_size: FIRST_PAGE, done }
-    }
-
-    fn turn_page(&mut self) {
-        let MemTableScan { memtable, from, to, seq, backwards, page, page_size, done } = self;
-        let limit = std::mem::replace(page_size, PAGE.0.min(2 * *page_size));
-        if *backwards {
-            (*page, *done) = memtable.page_back(from, to, *seq, limit);
-            if let Some((first, _)) = page.back() {
-                to.clone_from(first);
-            }
-            return;
-        }
-        (*page, *done) = memtable.page(from, to, *seq, limit);
-        if let Some((last, _)) = page.back() {
-            from.clone_from(last);
-            from.push(0);
-        }
-    }
-}
-
-impl Iterator for MemTableScan {
-    type Item = Change;
-
-    fn next(&mut self) -> Option<Change> {
-        if self.page.is_empty() && !self.done {
-            self.turn_page();
-        }
-        self.page.pop_front()
+        self.in_order(Some(seq), |map| map.page(map.merged(from, to, true), seq, limit))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
 
     fn keys(memtable: &Arc<MemTable>, seq: u64) -> Vec<u8> {

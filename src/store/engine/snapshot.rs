@@ -2,6 +2,7 @@
 
 use std::iter::Peekable;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::base_scan::{BaseScan, Pair};
 use super::change_log::LogTail;
@@ -189,6 +190,11 @@ impl Snapshot {
     /// The approximate memory of changes that are not on disk yet.
     pub(crate) fn pending_bytes(&self) -> usize {
         self.unsealed_bytes() + self.sealed_bytes()
+    }
+
+    /// The part of it that one large transaction has added.
+    pub(crate) fn large_bytes(&self) -> usize {
+        self.sealed.iter().chain([&self.active]).map(|memtable| memtable.large_bytes.load(Relaxed)).max().unwrap_or(0)
     }
 
     /// The part of it that is not the change log.

@@ -81,6 +81,8 @@ pub(crate) struct Engine {
     /// Whether the next checkpoint has work even without new writes.
     untidy: AtomicBool,
     memory_bytes: AtomicUsize,
+    /// Whether the batch in progress commits a large transaction.
+    pub(crate) is_batch_large: AtomicBool,
     writing: Mutex<()>,
     present: RwLock<Arc<Snapshot>>,
 }
@@ -104,8 +106,9 @@ impl Engine {
         let disk = Mutex::new(Writable { disk, health, has_garbage: true, began, dense, tried: None });
         let (waiting, untidy) = (AtomicUsize::new(0), AtomicBool::new(false));
         let (writing, present) = (Mutex::new(()), RwLock::new(Arc::new(present)));
-        let memory_bytes = AtomicUsize::default();
-        let engine = Engine { path, collect_garbage, disk, waiting, untidy, memory_bytes, writing, present };
+        let (memory_bytes, is_batch_large) = Default::default();
+        let engine =
+            Engine { path, collect_garbage, disk, waiting, untidy, memory_bytes, is_batch_large, writing, present };
         engine.set_memory(DEFAULT_BYTES);
         Ok(engine)
     }
@@ -143,9 +146,15 @@ impl Engine {
         disk
     }
 
+    /// The pending bytes that slow writes down. A large transaction has memory of its own.
+    pub(crate) fn backlog(&self) -> usize {
+        let snapshot = self.snapshot();
+        snapshot.pending_bytes().saturating_sub(snapshot.large_bytes())
+    }
+
     /// How long to pause after `written` bytes, so that the current checkpoint keeps up.
     pub(crate) fn write_delay(&self, written: usize) -> Duration {
-        let delay = self.budget().write_delay(self.snapshot().pending_bytes(), written);
+        let delay = self.budget().write_delay(self.backlog(), written);
         if !delay.is_zero() && matches!(self.disk.try_lock(), Err(TryLockError::WouldBlock)) {
             delay
         } else {
@@ -172,17 +181,27 @@ impl Engine {
     pub(crate) fn commit(
         &self,
         changes: impl IntoIterator<Item = Hashed>,
-        records: Option<(u64, &[u8])>,
+        records: Option<(u64, bytes::Bytes)>,
         Finished { tip, schemas, summary }: Finished,
         access: Arc<AccessControl>,
     ) {
         let _writing = lock(&self.writing);
         let seq = {
             let before = self.snapshot();
+            // A sort blocks writers, and they block readers, also on the threads that send heartbeats. So the many keys
+            // of a large transaction are sorted here: neither by an older view meanwhile, nor by a later one.
+            let bytes_before_large = self.is_batch_large.load(Ordering::Relaxed).then(|| {
+                before.active.sort();
+                before.unsealed_bytes()
+            });
             if let Some((first, records)) = records {
                 before.log.push(first, records);
             }
             before.active.insert(before.seq + 1, changes);
+            if let Some(bytes) = bytes_before_large {
+                before.active.large_bytes.fetch_max(before.unsealed_bytes() - bytes, Ordering::Relaxed);
+                before.active.sort();
+            }
             before.seq + 1
         };
         self.change_present(|present| {

@@ -38,6 +38,7 @@ impl WriteExecutor<'_, '_> {
                 self.catalog.set_table(Arc::new(table));
                 Ok(Effect::Built)
             }
+            Definition::SetTriggers { name, triggers } => self.set_triggers(name, triggers),
             Definition::CreateView { name, view } => {
                 let naming = if name == ddb_model::USER_VERSION { Naming::Internal } else { Naming::Wide };
                 let table = self.declare_table(name, &[ColumnSpec::plain("id", ColumnType::Any)], naming, None)?;

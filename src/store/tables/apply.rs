@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ddb_model::{
     Actor, Answer, Applied, Condition, Effect, Failure, Filter, MAX_TRANSACTION_BYTES, Naming, Part, Principal,
-    Proposal, Reason, Refusal, SECOND_EDITION, ScriptStep, THIRD_EDITION, Table, Write, is_hidden,
+    Proposal, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Write, is_hidden,
 };
 
 use super::batch::Batch;
@@ -115,7 +115,7 @@ pub(crate) fn apply_write(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &
     let revision = catalog.next_revision();
     let (command, write) = match write {
         Write::Continue { command, write } => (*command, &**write),
-        write => (revision, write),
+        write => (write.script().and_then(|script| script.header()?.command).unwrap_or(revision), write),
     };
     if catalog.history.is_some() {
         catalog.log.begin(revision, catalog.counters.now_ms, command);
@@ -209,6 +209,7 @@ pub(crate) struct WriteExecutor<'a, 'b> {
 impl WriteExecutor<'_, '_> {
     /// Applies a write on its own, or as a step of a script.
     pub(crate) fn execute(&mut self, write: &Write) -> Result<Effect, ApplyError> {
+        self.check_used_schemas(write)?;
         match write {
             Write::CreateTable { name, columns } => self.create_table(name, columns, None, false),
             Write::CreateKeyless { name, columns } => self.create_table(name, columns, None, true),
@@ -252,13 +253,9 @@ impl WriteExecutor<'_, '_> {
                 self.checked_script(script, filters, reads)
             }
             Write::Define(definition) => self.all_or_nothing(|step| step.define(definition)),
-            Write::Step(ScriptStep::MoveRow { table, row_id, new_id, cells }) => {
-                self.move_row(table, row_id, new_id, cells)
-            }
-            Write::Step(ScriptStep::ClaimNumber { table, number }) => self.claim_number(table, *number),
-            Write::Step(ScriptStep::SetKeyMode(mode)) => {
-                self.catalog.key_work.mode = *mode;
-                Ok(Effect::Built)
+            Write::Step(step) => self.script_step(step),
+            Write::StagePiece { transaction, number, bytes } => {
+                self.all_or_nothing(|step| step.stage_piece(*transaction, *number, bytes))
             }
             // These writes are handled by `execute` above, and cannot be steps of a script.
             Write::RaiseEdition { .. } | Write::Restore(_) | Write::SetMembers { .. } | Write::Shard(_) => {

@@ -1,11 +1,11 @@
 //! What the writer knows about all tables, and a reader would have to search for. It is part of each snapshot, but is not
 //! stored.
 
-use rpds::RedBlackTreeMapSync;
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::engine::snapshot::Schemas;
-use ddb_model::Table;
+use ddb_model::{StagedSteps, Table, is_hidden};
 
 /// Facts about the tables at one batch. Clones are cheap.
 #[derive(Clone)]
@@ -18,6 +18,8 @@ pub(crate) struct CatalogSummary {
     /// The revision of the last batch that changed each table, by table id, since the store was opened at `opened_at`.
     pub(crate) last_changes: RedBlackTreeMapSync<u32, u64>,
     opened_at: u64,
+    /// The names of the tables that have triggers.
+    pub(crate) triggered: RedBlackTreeSetSync<String>,
 }
 
 impl CatalogSummary {
@@ -28,6 +30,7 @@ impl CatalogSummary {
             highest_ids: Default::default(),
             last_changes: Default::default(),
             opened_at: revision,
+            triggered: schemas.values().filter(|table| is_triggered(table)).map(|table| table.name.clone()).collect(),
         }
     }
 
@@ -38,6 +41,10 @@ impl CatalogSummary {
 
     /// Records that a name stands for another schema.
     pub(crate) fn replace(&mut self, old: Option<&Table>, new: Option<&Table>) {
+        old.into_iter().for_each(|table| _ = self.triggered.remove_mut(&table.name));
+        new.into_iter()
+            .filter(|table| is_triggered(table))
+            .for_each(|table| self.triggered.insert_mut(table.name.clone()));
         for table in old.into_iter().chain(new) {
             self.fingerprint ^= fingerprint(table);
             self.highest_ids.remove_mut(&table.id);
@@ -45,6 +52,14 @@ impl CatalogSummary {
     }
 }
 
+fn is_triggered(table: &Table) -> bool {
+    table.has_triggers() && !is_hidden(&table.name)
+}
+
 fn fingerprint(table: &Table) -> u64 {
+    // Otherwise a script would conflict with its own pieces.
+    if StagedSteps::is_table(&table.name) {
+        return 0;
+    }
     xxh3_64(&[&table.id.to_le_bytes()[..], &table.revision.to_le_bytes(), table.name.as_bytes()].concat())
 }

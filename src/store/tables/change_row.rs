@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Reason, RowKey, Table, Value, is_hidden};
+use ddb_model::{Reason, RowKey, Table, TriggerEvent, Value, is_hidden};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_record::LoggedRow;
@@ -20,6 +20,22 @@ pub(crate) enum Wanted {
     Values,
 }
 
+/// About what a change takes in the change log besides its values, and what a tombstone takes.
+const CHANGE_BYTES: usize = 24;
+const TOMBSTONE_BYTES: usize = 96;
+
+/// What a write would make of a row, before any constraint is checked.
+pub struct IntendedRow {
+    /// Its table.
+    pub table: Arc<Table>,
+    /// Its key.
+    pub key: RowKey,
+    /// Whether it exists now.
+    pub exists: bool,
+    /// Its values; `None` if it is deleted.
+    pub values: Option<Vec<Value>>,
+}
+
 /// An existing row.
 #[derive(Default)]
 pub(crate) struct Found {
@@ -28,6 +44,8 @@ pub(crate) struct Found {
     pub(crate) values: Vec<Value>,
     /// The row's record if the change log needs it, otherwise empty.
     record: Vec<u8>,
+    /// The length of its record.
+    bytes: usize,
 }
 
 impl Found {
@@ -41,10 +59,15 @@ impl Found {
     ) -> Result<Found, StoreError> {
         let own = if logs { record.to_vec() } else { Vec::new() };
         if wanted == Wanted::Revision {
-            return Ok(Found { revision: row_revision(file, record)?, values: Vec::new(), record: own });
+            return Ok(Found {
+                revision: row_revision(file, record)?,
+                values: Vec::new(),
+                record: own,
+                bytes: record.len(),
+            });
         }
         let RowRecord { revision, values } = RowRecord::read(file, table, record)?;
-        Ok(Found { revision, values, record: own })
+        Ok(Found { revision, values, record: own, bytes: record.len() })
     }
 }
 
@@ -63,6 +86,18 @@ impl WriteExecutor<'_, '_> {
         before: Option<&Found>,
         after: Option<&[Value]>,
     ) -> Result<(), ApplyError> {
+        if let Some(intended) = &mut self.catalog.key_work.intended {
+            intended.push(IntendedRow {
+                table: table.clone(),
+                key: key.clone(),
+                exists: before.is_some(),
+                values: after.map(<[Value]>::to_vec),
+            });
+            return Ok(());
+        }
+        self.check_triggers(table, TriggerEvent::of(before.is_some(), after.is_some()))?;
+        let after = after.map(|values| table.with_generated(key, values)).transpose()?;
+        let after = after.as_deref();
         let Some(links) = self.links(table)? else { return self.write_row(table, key, before, after) };
         self.all_or_nothing(|step| {
             step.write_row(table, key, before, after)?;
@@ -142,6 +177,10 @@ impl WriteExecutor<'_, '_> {
         before: Option<&Found>,
         after: Option<&[u8]>,
     ) -> Result<(), StoreError> {
+        if self.catalog.key_work.is_draft {
+            self.catalog.key_work.record_bytes +=
+                CHANGE_BYTES + before.map_or(0, |row| row.bytes) + after.map_or(TOMBSTONE_BYTES, <[u8]>::len);
+        }
         if !self.logs(table) {
             return Ok(());
         }

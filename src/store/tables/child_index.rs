@@ -101,7 +101,7 @@ impl ChildIndex {
 
 impl WriteExecutor<'_, '_> {
     /// The first `most` children of a parent with these values.
-    pub(super) fn children(
+    pub(crate) fn children(
         &mut self,
         link: &Arc<Link>,
         parent: &[Value],

@@ -13,9 +13,13 @@ use super::keys;
 use super::links::{Links, check_parent_key};
 use crate::error::StoreError;
 use ddb_model::{
-    Action, Cell, Effect, KeyMode, Link, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Part, Reason, RowKey, Table, Value,
+    Action, Cell, Effect, KeyMode, Link, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Part, Reason, Refusal, RowKey, Table,
+    Value,
 };
 use ddb_mutants::{Mutant, on};
+
+/// About the memory for a row or an index entry that an action changes, besides the values.
+const PAIR_BYTES: usize = 256;
 
 /// A row with its values in column order.
 pub(super) type RowState<'r> = (&'r RowKey, &'r [Value]);
@@ -27,7 +31,7 @@ pub(crate) struct KeyWork {
     /// Whether the writes are those of a draft, which asks for the checks itself.
     pub(crate) is_draft: bool,
     /// The part of the write that is being applied.
-    pub(super) part: Option<Part>,
+    pub(crate) part: Option<Part>,
     pub(crate) checks: Vec<KeyCheck>,
     actions: VecDeque<ParentChange>,
     is_running_actions: bool,
@@ -36,8 +40,16 @@ pub(crate) struct KeyWork {
     pub(super) bytes: usize,
     /// Set while a bulk change is only tried, to find where its batch should end.
     pub(super) trial: Option<Trial>,
-    /// In a draft, the rows that actions and new ids have written, with the ids of their tables.
-    pub(crate) rewritten: Vec<(u32, RowKey)>,
+    /// In a large script, the memory for the actions, which `bytes` then estimates.
+    pub(crate) max_bytes: Option<usize>,
+    /// Whether the script has steps for what triggers and actions do.
+    pub(crate) handles_triggers: bool,
+    /// In a draft, the actions that are left to such a script.
+    pub(crate) delegated: Vec<ParentChange>,
+    /// If set, rows do not change, and are collected here.
+    pub(crate) intended: Option<Vec<super::change_row::IntendedRow>>,
+    /// In a draft, about the size that its change record will have.
+    pub(crate) record_bytes: usize,
     /// In a draft, the tables through which actions may have reached further tables, by id.
     pub(crate) intermediate: BTreeMap<u32, Arc<Table>>,
 }
@@ -64,10 +76,55 @@ enum Scope {
 }
 
 /// A parent that was deleted, or got `new` values.
-struct ParentChange {
-    link: Arc<Link>,
-    old: Vec<Value>,
-    new: Option<Vec<Value>>,
+pub struct ParentChange {
+    /// The key that refers to it.
+    pub link: Arc<Link>,
+    /// The values that its children refer to.
+    pub old: Vec<Value>,
+    /// The same after an update.
+    pub new: Option<Vec<Value>>,
+}
+
+impl ParentChange {
+    /// The action that runs in this mode.
+    pub fn action(&self, mode: KeyMode) -> Action {
+        match self.link.action(self.new.is_none()) {
+            _ if mode.is_off => Action::NoAction,
+            Action::Restrict if mode.is_deferred => Action::NoAction,
+            action => action,
+        }
+    }
+
+    /// The values that the action gives the key of a child; `None` if it deletes that. `child` is for the message.
+    pub fn child_values(&self, child: Option<&RowKey>, now_ms: u64) -> Result<Option<Vec<Value>>, Refusal> {
+        let (link, table) = (&self.link, &self.link.child);
+        let unfit = |place: usize, what: &str| Reason::ColumnUnfit {
+            table: table.name.clone(),
+            column: table.columns[place].name.clone(),
+            what: what.into(),
+        };
+        Ok(match (link.action(self.new.is_none()), &self.new) {
+            (Action::NoAction | Action::Restrict, _) => return Err(link.violation(child, true)),
+            (Action::Cascade, None) => None,
+            _ if let Some(place) = link.child_places().flatten().find(|place| table.generated(*place).is_some()) => {
+                return Err(unfit(place, "be set by a foreign key, as it is generated").into());
+            }
+            (Action::Cascade, Some(new)) => Some(link.in_child(new).ok_or_else(|| link.violation(child, true))?),
+            (Action::SetNull, _) => Some(vec![Value::Null; self.old.len()]),
+            (Action::SetDefault, _) => {
+                let is_in_key = |(place, _): &(usize, &str)| link.child_places().any(|key| key == Some(*place));
+                if let Some((place, _)) = table.computed_defaults().find(is_in_key) {
+                    return Err(unfit(place, "compute its default for the action SET DEFAULT").into());
+                }
+                let defaults = table.defaults_at(now_ms);
+                Some(
+                    link.child_places()
+                        .map(|place| place.map_or(Value::Null, |place| defaults[place].clone()))
+                        .collect(),
+                )
+            }
+        })
+    }
 }
 
 /// The extent of a draft's `KeyWork` between two statements, when all its checks are deferred.
@@ -75,32 +132,33 @@ struct ParentChange {
 pub(crate) struct KeyWorkMark {
     mode: KeyMode,
     checks: usize,
-    rewritten: usize,
+    handles_triggers: bool,
+    record_bytes: usize,
     rows: usize,
     bytes: usize,
 }
 
 impl KeyWork {
     pub(crate) fn mark(&self) -> KeyWorkMark {
-        let KeyWork { mode, rows, bytes, .. } = *self;
-        KeyWorkMark { mode, checks: self.checks.len(), rewritten: self.rewritten.len(), rows, bytes }
+        let KeyWork { mode, rows, bytes, handles_triggers, record_bytes, .. } = *self;
+        KeyWorkMark { mode, checks: self.checks.len(), rows, bytes, handles_triggers, record_bytes }
     }
 
     /// The work as it was at the mark.
     pub(crate) fn rolled_back(self, mark: KeyWorkMark) -> KeyWork {
-        let (KeyWork { mut checks, mut rewritten, is_draft, .. }, KeyWorkMark { mode, rows, bytes, .. }) = (self, mark);
+        let KeyWork { mut checks, is_draft, max_bytes, .. } = self;
+        let KeyWorkMark { mode, rows, bytes, handles_triggers, record_bytes, .. } = mark;
         checks.truncate(mark.checks);
-        rewritten.truncate(mark.rewritten);
-        KeyWork { mode, is_draft, checks, rewritten, rows, bytes, ..KeyWork::default() }
+        KeyWork { mode, is_draft, checks, rows, bytes, max_bytes, handles_triggers, record_bytes, ..KeyWork::default() }
     }
 
     /// Forgets the previous write.
     pub(super) fn begin_write(&mut self) {
         if !self.is_draft {
             (self.mode, self.rows, self.bytes) = (KeyMode::default(), 0, 0);
-            self.checks.clear();
+            (self.max_bytes, self.handles_triggers, self.checks) = (None, false, Vec::new());
+            self.part = None;
         }
-        self.part = None;
     }
 
     fn check_later(&mut self, link: &Link, scope: Scope) {
@@ -156,6 +214,8 @@ impl WriteExecutor<'_, '_> {
         let (expires, written, mut result) = (self.catalog.log.set_expiring(false), self.batch.written(), Ok(()));
         while let Some(change) = self.catalog.key_work.actions.pop_front() {
             result = result.and_then(|()| self.run_action(&change));
+            let work = &mut self.catalog.key_work;
+            work.delegated.extend((work.is_draft && work.handles_triggers).then_some(change));
         }
         self.catalog.log.set_expiring(expires);
         self.batch.set_written(written);
@@ -163,15 +223,12 @@ impl WriteExecutor<'_, '_> {
         result
     }
 
-    fn run_action(&mut self, ParentChange { link, old, new }: &ParentChange) -> Result<(), ApplyError> {
-        let work = &self.catalog.key_work;
-        let action = match link.action(new.is_none()) {
-            _ if work.mode.is_off => Action::NoAction,
-            Action::Restrict if work.mode.is_deferred => Action::NoAction,
-            action => action,
-        };
+    fn run_action(&mut self, change: &ParentChange) -> Result<(), ApplyError> {
+        let (work, ParentChange { link, old, .. }) = (&self.catalog.key_work, change);
+        let action = if work.handles_triggers { Action::NoAction } else { change.action(work.mode) };
+        let max_rows = work.max_bytes.map_or(MAX_SCRIPT_ROWS, |bytes| bytes / PAIR_BYTES + MAX_SCRIPT_ROWS);
         let changes_rows = !matches!(action, Action::NoAction | Action::Restrict);
-        let most = if changes_rows { MAX_SCRIPT_ROWS.saturating_sub(work.rows) + 1 } else { 1 };
+        let most = if changes_rows { max_rows.saturating_sub(work.rows) + 1 } else { 1 };
         if work.is_draft && changes_rows && self.links(&link.child)?.is_some_and(|links| !links.children.is_empty()) {
             self.catalog.key_work.intermediate.insert(link.child.id, link.child.clone());
         }
@@ -185,31 +242,18 @@ impl WriteExecutor<'_, '_> {
             let parent = link.parent.as_ref().map_or(0, |parent| parent.id);
             self.catalog.key_work.check_later(link, Scope::Parent(parent, old.clone()));
         }
-        let cells = match (action, new) {
-            (Action::NoAction | Action::Restrict, _) => return Ok(()),
-            (Action::Cascade, None) => None,
-            (Action::Cascade, Some(new)) => Some(link.in_child(new).ok_or_else(|| self.violation(link, first, true))?),
-            (Action::SetNull, _) => Some(vec![Value::Null; old.len()]),
-            (Action::SetDefault, _) => {
-                let is_in_key = |(place, _): &(usize, &str)| link.child_places().any(|key| key == Some(*place));
-                if let Some((place, _)) = link.child.computed_defaults().find(is_in_key) {
-                    let (table, column) = (link.child.name.clone(), link.child.columns[place].name.clone());
-                    let what = "compute its default for the action SET DEFAULT".into();
-                    return Err(Reason::ColumnUnfit { table, column, what }.into());
-                }
-                let defaults = link.child.defaults_at(self.catalog.counters.now_ms);
-                Some(
-                    link.child_places()
-                        .map(|place| place.map_or(Value::Null, |place| defaults[place].clone()))
-                        .collect(),
-                )
-            }
-        };
+        if !changes_rows {
+            return Ok(());
+        }
+        let cells = change.child_values(
+            Some(first).filter(|_| self.catalog.may_see(&link.child.name)),
+            self.catalog.counters.now_ms,
+        )?;
         children.iter().try_for_each(|key| match self.change_child(link, key, cells.as_deref()) {
             // Other refusals name rows.
             Err(ApplyError::Rejected(refusal))
                 if !self.catalog.may_see(&link.child.name)
-                    && !matches!(refusal.reason(), Reason::ActionsTooLarge { .. }) =>
+                    && !matches!(refusal.reason(), Reason::ActionsTooLarge { .. } | Reason::TriggersNotRun {}) =>
             {
                 Err(link.violation(None, true).into())
             }
@@ -222,8 +266,13 @@ impl WriteExecutor<'_, '_> {
         let table = &link.child;
         let Some(before) = self.find(table, key)? else { return Ok(()) };
         let work = &mut self.catalog.key_work;
-        (work.rows, work.bytes) = (work.rows + 1, work.bytes + before.values.iter().map(Value::size).sum::<usize>());
-        if work.rows > MAX_SCRIPT_ROWS || work.bytes > MAX_TRANSACTION_BYTES {
+        let bytes: usize = before.values.iter().map(Value::size).sum();
+        let memory = (2 * bytes + PAIR_BYTES * (1 + table.indexes.len())) * if cells.is_some() { 3 } else { 2 } / 2;
+        (work.rows, work.bytes) = (work.rows + 1, work.bytes + if work.max_bytes.is_some() { memory } else { bytes });
+        if work
+            .max_bytes
+            .map_or(work.rows > MAX_SCRIPT_ROWS || work.bytes > MAX_TRANSACTION_BYTES, |limit| work.bytes > limit)
+        {
             return Err(
                 Reason::ActionsTooLarge { rows: MAX_SCRIPT_ROWS as u64, bytes: MAX_TRANSACTION_BYTES as u64 }.into()
             );
@@ -267,12 +316,11 @@ impl WriteExecutor<'_, '_> {
         (key, before): (&RowKey, &Found),
         (new_key, values): RowState<'_>,
     ) -> Result<(), ApplyError> {
-        if self.catalog.key_work.is_draft {
-            self.catalog.key_work.rewritten.push((table.id, new_key.clone()));
-        }
         if key == new_key {
             return self.change_row(table, key, Some(before), Some(values));
         }
+        self.check_triggers(table, ddb_model::TriggerEvent::Update)?;
+        let values = &*table.with_generated(new_key, values)?;
         if self.batch.has(&keys::row(table.id, new_key))? {
             return Err(Reason::RowExists { table: table.name.clone(), row_id: new_key.text(table) }.into());
         }

@@ -137,6 +137,7 @@ fn generated_as(table: &Table, row: &Found) -> Vec<Value> {
     let mut values = table.defaults();
     for (place, value) in values.iter_mut().enumerate().filter(|_| table.has_rules()) {
         if table.auto_column() == Some(place)
+            || table.generated(place).is_some()
             || matches!(table.default_of(place), Some(ColumnDefault::Now(_) | ColumnDefault::Computed(_)))
         {
             value.clone_from(&row.values[place]);

@@ -74,7 +74,7 @@ impl WriteExecutor<'_, '_> {
                 parent = parent.or(self.load(&name)?);
             }
         }
-        Ok(parent.filter(|parent| parent.view().is_none()))
+        Ok(parent.filter(|parent| parent.view().is_none() && !parent.is_temporary()))
     }
 
     fn referrers(&self, parent: &str) -> Result<BTreeSet<String>, StoreError> {

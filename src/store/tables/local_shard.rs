@@ -153,10 +153,29 @@ impl Catalog {
         local.check_rows(write, names)
     }
 
-    /// Refuses a schema with a foreign key to a name that is elsewhere, or moves without it.
+    /// Refuses a new trigger whose tables are elsewhere; with `must_rest`, also if they are moving or being restored.
+    pub(super) fn check_trigger_tables(&self, table: &Table, must_rest: bool) -> Result<(), Reason> {
+        let Some(local) = &self.shard else { return Ok(()) };
+        let is_old = |trigger| {
+            self.tables.get(&table.name).is_some_and(|entry| entry.table.triggers().any(|old| old == trigger))
+        };
+        for trigger in table.triggers().filter(|trigger| !is_old(*trigger)) {
+            for name in trigger.tables.iter().filter(|name| **name != table.name) {
+                if !local.owns(name) || local.map.distribution(name).is_hashed() {
+                    return Err(Reason::TriggerAcrossShards { trigger: trigger.name.clone(), table: name.clone() });
+                } else if must_rest && local.map.move_of(name).is_some() {
+                    return Err(Reason::TableMoving { table: name.clone() });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a schema with a foreign key or a trigger whose table is elsewhere, or moves without it.
     pub(super) fn check_parents(&self, table: &Table) -> Result<(), Reason> {
         let Some(local) = &self.shard else { return Ok(()) };
         let job = |name: &str| local.map.move_of(name).map(|(job, _)| job);
+        self.check_trigger_tables(table, true)?;
         for key in table.foreign_keys() {
             if !local.owns(&key.table) || local.map.distribution(&key.table).is_hashed() {
                 return Err(Reason::KeyAcrossShards { table: table.name.clone(), parent: key.table.clone() });

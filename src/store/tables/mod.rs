@@ -42,6 +42,8 @@ pub(super) mod script;
 mod shard_catalog;
 mod shard_lineage;
 mod shard_recovery;
+pub(crate) mod staged_steps;
 pub(super) mod transaction;
+mod trigger_guard;
 pub(super) mod users;
 mod validate_rows;

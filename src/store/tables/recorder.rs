@@ -1,5 +1,6 @@
 //! Writes the change log: the changes of a write become one record, unless the write is refused.
 
+use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -194,10 +195,15 @@ impl Recorder {
         self.first.map(|first| (first, self.records.as_slice()))
     }
 
-    pub(crate) fn clear(&mut self) {
+    /// As `records`, and empties it. Large records are not copied.
+    pub(crate) fn take(&mut self) -> Option<(u64, Bytes)> {
+        let records = match self.records.len() {
+            ..=PART_BYTES => Bytes::copy_from_slice(&self.records),
+            _ => std::mem::take(&mut self.records).into_boxed_slice().into(),
+        };
         self.records.clear();
         self.records.shrink_to(2 * PART_BYTES);
-        self.first = None;
+        self.first.take().map(|first| (first, records))
     }
 }
 

@@ -149,6 +149,7 @@ impl WriteExecutor<'_, '_> {
         let copy = self.catalog.tables.get(&hidden_name(restore, name)).map(|entry| entry.table.clone());
         let copy = copy.ok_or(Reason::RestoreEnded {})?;
         old.check_settled()?;
+        old.has_triggers().then(|| self.check_all_schemas()).transpose()?;
         if old.revision > copy.revision {
             return Err(Reason::SchemaChanged { table: name.into() }.into());
         }
@@ -196,6 +197,9 @@ impl WriteExecutor<'_, '_> {
                 self.remove_table(&old)?
             }
         }
+        let mut named = table.clone();
+        named.name = name.into();
+        self.catalog.check_trigger_tables(&named, false)?;
         let new = self.rename_hidden(table, name)?;
         self.catalog.check_parents(&new)?;
         Ok(self.log_table(None, &new, TableChange::Replaced)?)

@@ -129,6 +129,7 @@ impl WriteExecutor<'_, '_> {
             self.continue_ids(&replacement, &table)?;
             self.remove_table(&replacement)?;
         }
+        table.has_triggers().then(|| self.check_all_schemas()).transpose()?;
         self.catalog.check_parents(&table)?;
         table.revision = self.revision;
         let file = self.batch.file();

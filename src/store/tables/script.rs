@@ -1,7 +1,10 @@
 //! Applies scripts: checks that what their statements read is unchanged, then does their writes. Also takes the next
 //! rows of a queue.
 
-use ddb_model::{Change, Choice, Condition, Effect, Filter, Precondition, PutMode, RangeRead, ReadRow, Reason, Script};
+use ddb_model::{
+    Change, Choice, Condition, Effect, Filter, OperationEffect, Precondition, PutMode, RangeRead, ReadRow, Reason,
+    Script, ScriptStep,
+};
 
 use super::apply::{ApplyError, WriteExecutor};
 use ddb_mutants::{Mutant, on};
@@ -45,10 +48,54 @@ impl WriteExecutor<'_, '_> {
             Err(ApplyError::Rejected(_)) => return Err(Reason::ReadChanged {}.into()),
             done => done?,
         }
+        if let Some(answer) = script.header().and_then(|header| header.answer.clone()) {
+            return Ok(self.at_revision(answer?, script.revision));
+        }
         Ok(match choice {
             Some((number, choice)) => Effect::Scripted { answer: choice.answer.clone().map(Ok), choice: number },
             None => Effect::Scripted { answer: script.answer.clone(), choice: 0 },
         })
+    }
+
+    /// The effect that a command had on a draft of revision `read`, with the revision that its changes get.
+    fn at_revision(&self, mut effect: Effect, read: u64) -> Effect {
+        let adjust = |revision: &mut u64| *revision = if *revision > read { self.revision } else { *revision };
+        match &mut effect {
+            Effect::Taken(rows) => rows.iter_mut().for_each(|row| adjust(&mut row.revision)),
+            Effect::Transacted(results) => {
+                for result in results {
+                    if let OperationEffect::Read(Some(row)) = &mut result.done {
+                        adjust(&mut row.revision);
+                    }
+                }
+            }
+            Effect::Altered(table) | Effect::Defined(table, _) => adjust(&mut table.revision),
+            _ => {}
+        }
+        effect
+    }
+
+    pub(super) fn script_step(&mut self, step: &ScriptStep) -> Result<Effect, ApplyError> {
+        match step {
+            ScriptStep::MoveRow { table, row_id, new_id, cells } => return self.move_row(table, row_id, new_id, cells),
+            ScriptStep::ClaimNumber { table, number } => return self.claim_number(table, *number),
+            ScriptStep::Staged(staged) => return self.all_or_nothing(|step| step.run_staged(staged)),
+            ScriptStep::ExpireRow { table, row_id } => {
+                self.catalog.log.set_expiring(true);
+                let deleted = self.delete(table, row_id, Precondition::Always);
+                self.catalog.log.set_expiring(false);
+                return deleted;
+            }
+            ScriptStep::ValidateRows { table, steps } => {
+                self.all_or_nothing(|step| step.validate_in_steps(table, *steps as usize, &[]))?
+            }
+            ScriptStep::SetKeyMode(mode) => self.catalog.key_work.mode = *mode,
+            ScriptStep::SetTriggersHandled(is_handled) => self.catalog.key_work.handles_triggers = *is_handled,
+            ScriptStep::Header(header) => {
+                self.catalog.key_work.max_bytes = header.action_bytes.map(|bytes| bytes as usize)
+            }
+        }
+        Ok(Effect::Built)
     }
 
     /// The first choice whose row is unchanged, with its position; `None` for a script without choices. With filters, a

@@ -56,6 +56,7 @@ impl WriteExecutor<'_, '_> {
         let tables = || self.catalog.tables.values().map(|entry| &entry.table);
         let own = tables().map(|table| hidden_parts(&table.name).map_or(table.name.as_str(), |(_, name)| name));
         own.chain(tables().flat_map(|table| table.foreign_keys()).map(|key| key.table.as_str()))
+            .chain(tables().flat_map(|table| table.triggers()).flat_map(|trigger| &trigger.tables).map(String::as_str))
             .map(placement_key)
             .collect()
     }

@@ -55,7 +55,7 @@ impl WriteExecutor<'_, '_> {
             return Err(Reason::ReadChanged {}.into());
         }
         self.catalog.log.mark_as_undo();
-        self.catalog.key_work.mode.is_off = true;
+        (self.catalog.key_work.mode.is_off, self.catalog.key_work.handles_triggers) = (true, true);
         // The plan has divided the rows as far as foreign keys allow.
         self.transaction(checks, operations, usize::MAX)?;
         Ok(Effect::Changed { rows: checks.len() as u64, through: None, last: true })

@@ -23,9 +23,13 @@ impl WriteExecutor<'_, '_> {
         if self.row_count(name) > MAX_ROWS_AT_ONCE.min(Thresholds::current().batch_rows as u64) {
             return Ok(());
         }
-        let is_new =
-            |index: &&Index| index.state == IndexState::Building && before.indexes.iter().all(|old| old.id != index.id);
-        for _ in 0..MAX_STEPS_AT_ONCE {
+        self.validate_in_steps(name, MAX_STEPS_AT_ONCE, &before.indexes)
+    }
+
+    /// Builds the indexes of a table other than the `old` ones, and checks its rows, as far as this many steps get.
+    pub(super) fn validate_in_steps(&mut self, name: &str, steps: usize, old: &[Index]) -> Result<(), ApplyError> {
+        let is_new = |index: &&Index| index.state == IndexState::Building && old.iter().all(|old| old.id != index.id);
+        for _ in 0..steps {
             let table = self.table(name)?;
             if let Some(index) = table.indexes.iter().find(is_new) {
                 self.build_index(name, &index.name, MAX_ROWS_AT_ONCE as u32)?;

@@ -252,6 +252,7 @@ impl Judge {
         };
         Ok(Some(
             match revert.target.as_ref().map(|values| {
+                let values = &revert.table.with_generated(&revert.key, values)?;
                 revert.table.check_nulls(values).and_then(|()| revert.table.check_row(&revert.key, values))
             }) {
                 Some(Err(refusal)) => Verdict::Conflict(Failure::from(refusal).hint(SKIP)),

@@ -1,6 +1,7 @@
 //! Checks all rows of an undo before any is written.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::invert_changes::{Judge, Revert, SKIP, Verdict};
 use super::key_conflicts::{KeyConflict, find_key_conflicts};
@@ -8,7 +9,7 @@ use super::select_changes::Survey;
 use super::transactions::Reverts;
 use super::unique_order::{Claim, Ordered, UniqueValues, taken};
 use crate::{StoreError, View};
-use ddb_model::{Code, Failure, MAX_TRANSACTION_BYTES, ShardId};
+use ddb_model::{Code, Failure, MAX_TRANSACTION_BYTES, Need, ShardId, Table};
 
 /// What to revert.
 #[derive(Clone, Debug)]
@@ -64,6 +65,8 @@ pub struct UndoPlan {
     pub refusal: Option<Failure>,
     /// The shards of its tables.
     pub shards: BTreeSet<ShardId>,
+    /// The names of the triggers of its tables, which do not fire.
+    pub triggers: BTreeSet<String>,
     /// The transactions.
     pub reverts: Reverts,
 }
@@ -99,6 +102,7 @@ impl View {
         let survey = Survey::new(self, scope)?;
         let cut = survey.cut_warning(self);
         let shards = survey.tables.values().flat_map(|table| self.distribution(&table.name).shards()).collect();
+        let tables: Vec<Arc<Table>> = survey.tables.values().cloned().collect();
         let is_empty = !survey.has_changes && scope.to.is_none() && scope.by.is_none();
         let (mut judge, mut left_out) = (Judge::new(self.clone(), survey)?, 0);
         let mut conflict = |failure: Failure| {
@@ -156,8 +160,23 @@ impl View {
             cut,
             refusal,
             shards,
+            triggers: self.unfired_triggers(&tables, scope.table.is_some(), left_out > 0)?,
             reverts: Reverts::new(judge, skipped, groups)?,
         })
+    }
+
+    /// The triggers of the tables of an undo. Only who could drop a trigger may separate its effects from their cause.
+    fn unfired_triggers(
+        &self,
+        tables: &[Arc<Table>],
+        is_one_table: bool,
+        skips_rows: bool,
+    ) -> Result<BTreeSet<String>, Failure> {
+        let mut involved = self.triggers().filter(|(_, trigger)| tables.iter().any(|table| trigger.uses(&table.name)));
+        if involved.any(|(_, trigger)| skips_rows || is_one_table && trigger.tables.len() > 1) {
+            self.check(Need::ALL_SCHEMAS)?;
+        }
+        Ok(tables.iter().flat_map(|table| table.triggers()).map(|trigger| trigger.name.clone()).collect())
     }
 }
 

@@ -23,15 +23,31 @@ pub struct Reverts {
     /// Whether the tables have foreign keys. Those hold between revisions, so transactions are large, and end with a
     /// segment.
     has_keys: bool,
+    /// The rows, and their old and new bytes, in the earlier parts of the current transaction.
+    earlier: (usize, usize, usize),
+    /// The segments that were left at the last row.
+    segment: usize,
 }
 
 /// With foreign keys: the rows after which a transaction ends with its segment, and the most bytes in any case.
 const KEYED_ROWS: usize = 20_000;
 const KEYED_BYTES: usize = 4 * MAX_TRANSACTION_BYTES;
 
+/// About the memory to apply a row, besides its values.
+const ROW_BYTES: usize = 512;
+
 impl Reverts {
     pub(super) fn new(judge: Judge, skipped: BTreeSet<RowHash>, last: Vec<Vec<Revert>>) -> Result<Reverts, StoreError> {
-        Ok(Reverts { walk: judge.walk(), has_keys: judge.has_keys()?, judge, skipped, ready: VecDeque::new(), last })
+        Ok(Reverts {
+            walk: judge.walk(),
+            has_keys: judge.has_keys()?,
+            judge,
+            skipped,
+            ready: VecDeque::new(),
+            last,
+            earlier: (0, 0, 0),
+            segment: 0,
+        })
     }
 
     fn peek(&mut self) -> Result<Option<&[Revert]>, StoreError> {
@@ -52,23 +68,46 @@ impl Reverts {
     /// # Errors
     /// The store's file cannot be read, or is damaged.
     pub fn next_write(&mut self) -> Result<Option<(Write, u64)>, StoreError> {
+        self.read(false)
+    }
+
+    /// As `next_write`, but a transaction of any size comes in parts, if the edition has large ones.
+    #[doc(hidden)]
+    pub fn next_part(&mut self) -> Result<Option<(Write, u64)>, StoreError> {
+        self.read(self.has_keys && self.judge.view.edition() >= ddb_model::FOURTH_EDITION)
+    }
+
+    /// If another part of the same transaction follows: about the memory to apply those so far.
+    #[doc(hidden)]
+    pub fn unfinished_bytes(&self) -> Option<usize> {
+        let (rows, old, new) = self.earlier;
+        (rows > 0).then_some(2 * (old + new) + rows * ROW_BYTES)
+    }
+
+    fn read(&mut self, in_parts: bool) -> Result<Option<(Write, u64)>, StoreError> {
         let (mut schemas, mut checks, mut operations) = (BTreeMap::new(), Vec::new(), Vec::new());
-        let (mut old_bytes, mut new_bytes) = (0, 0);
-        let mut segment = self.walk.segments_left();
+        let (earlier_rows, mut old_bytes, mut new_bytes) = std::mem::take(&mut self.earlier);
+        let (part_rows, part_end) =
+            (KEYED_ROWS.min(Thresholds::current().script_rows), new_bytes + MAX_TRANSACTION_BYTES);
         while let Some(group) = self.peek()? {
-            let rows = checks.len() + group.len();
+            let (rows, so_far) =
+                (earlier_rows + checks.len() + group.len(), (earlier_rows + checks.len(), old_bytes, new_bytes));
             for (old, new) in group.iter().map(Revert::sizes) {
                 (old_bytes, new_bytes) = (old_bytes + old, new_bytes + new);
             }
-            let begins_segment = std::mem::replace(&mut segment, self.walk.segments_left()) != segment;
+            let begins_segment = std::mem::replace(&mut self.segment, self.walk.segments_left()) != self.segment;
             let is_full = if self.has_keys {
                 begins_segment && (rows > KEYED_ROWS || old_bytes + new_bytes > KEYED_BYTES / 2)
-                    || new_bytes > KEYED_BYTES
+                    || !in_parts && new_bytes > KEYED_BYTES
             } else {
                 rows > MAX_OPERATIONS.min(Thresholds::current().batch_rows)
                     || new_bytes > MAX_TRANSACTION_BYTES / 2
                     || old_bytes + new_bytes > MAX_TRANSACTION_BYTES
             };
+            if in_parts && !is_full && !checks.is_empty() && (checks.len() >= part_rows || new_bytes > part_end) {
+                self.earlier = so_far;
+                break;
+            }
             let Some(group) = self.ready.pop_front_if(|_| checks.is_empty() || !is_full) else { break };
             if group.len() > 1 {
                 // All rows of a cycle give up their unique values first. The history shows one change for each.

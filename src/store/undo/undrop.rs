@@ -20,6 +20,8 @@ const BACKUP_HINT: &str = "a backup may have it: ddb restore --table";
 pub struct UndropPlan {
     /// The write.
     pub undrop: Undrop,
+    /// Their schemas.
+    pub schemas: Vec<Table>,
     /// The number of their rows.
     pub rows: u64,
     /// What its user should know.
@@ -138,6 +140,7 @@ impl View {
             return Err(refused(Code::TableExists, why, "ddb table list shows the tables"));
         }
         Ok(Some(UndropPlan {
+            schemas: selected.into_iter().filter(|table| !live.contains(&table.id)).cloned().collect(),
             undrop: Undrop { dropped_at: revision, planned_at: self.revision(), tables },
             rows,
             warnings,
@@ -154,6 +157,7 @@ impl View {
                 format!("revision {revision} dropped a table that this login may not read, or could not read then");
             return Err(refused(Code::Forbidden, why, "an admin can bring it back"));
         }
+        table.has_triggers().then(|| self.check(Need::ALL_SCHEMAS)).transpose()?;
         Ok(self.check(Need::Table(TableRight::Schema, &table.name))?)
     }
 

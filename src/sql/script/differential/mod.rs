@@ -2,7 +2,8 @@
 //! answers and refusals must agree, apart from the differences that `docs/sqlite.md` lists.
 //!
 //! `schema` has the tables, `expressions` and `statements` are the grammar, and `harness` compares.
-//! `foreign_keys` and `checks` do the same for random constraints, and `savepoints` for open transactions.
+//! `foreign_keys` and `checks` do the same for random constraints, `triggers` for triggers and generated columns,
+//! and `savepoints` for open transactions.
 
 mod checks;
 mod expressions;
@@ -11,3 +12,4 @@ mod harness;
 mod savepoints;
 mod schema;
 mod statements;
+mod triggers;

@@ -9,7 +9,7 @@ use rusqlite::Connection;
 use super::expressions::Generator;
 use super::harness::{run_on_sqlite, seeds};
 use crate::script::tests::Tables;
-use crate::script::{InteractiveTransaction, ScriptOutput, Statements};
+use crate::script::{InteractiveTransaction, Statements};
 use crate::tests::{NOW_MS, ask, oracle};
 use crate::{QueryCancellation, SqlError};
 use ddb_model::{SqlParams, SqlQuery};
@@ -20,7 +20,7 @@ const SCHEMA: &str = "CREATE TABLE p (id INTEGER PRIMARY KEY AUTOINCREMENT, u IN
     CREATE TABLE d (id INTEGER PRIMARY KEY AUTOINCREMENT, p INT REFERENCES p (u) DEFERRABLE INITIALLY DEFERRED)";
 
 /// `#` is a small number, `@` the table `x` or `y`.
-const STATEMENTS: [&str; 16] = [
+const STATEMENTS: [&str; 20] = [
     "INSERT INTO p (u) VALUES (#)",
     "INSERT INTO p (u) VALUES (#), (#), (#)",
     "UPDATE p SET u = # WHERE u = #",
@@ -37,12 +37,16 @@ const STATEMENTS: [&str; 16] = [
     "ALTER TABLE x RENAME TO y",
     "ALTER TABLE y RENAME TO x",
     "DROP TABLE y",
+    "CREATE TRIGGER g AFTER DELETE ON c BEGIN INSERT INTO d (p) SELECT min(u) FROM p; END",
+    "DROP TRIGGER g",
+    "CREATE TEMP TABLE z AS SELECT id, u FROM p",
+    "DELETE FROM z WHERE u < #",
 ];
 
 fn execute(transaction: &mut InteractiveTransaction, text: &str) -> Result<(), SqlError> {
     let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?;
     let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
-    let result = transaction.execute(&statements, (NOW_MS, String::new), &cancellation);
+    let result = transaction.execute(&statements, (NOW_MS, || rand::random::<u64>().to_string()), &cancellation);
     if result.is_ok() {
         transaction.keep_statement()
     } else {
@@ -52,7 +56,7 @@ fn execute(transaction: &mut InteractiveTransaction, text: &str) -> Result<(), S
 }
 
 fn assert_same(view: &View, sqlite: &Connection, log: &[String]) {
-    for table in ["p", "c", "d", "x", "y", "p WHERE u > 2", "c WHERE p = 3"] {
+    for table in ["p", "c", "d", "x", "y", "z", "p WHERE u > 2", "c WHERE p = 3"] {
         let query = format!("SELECT * FROM {table} ORDER BY id");
         let expected = run_on_sqlite(sqlite, &query, &[]).ok().map(|result| result.rows);
         assert_eq!(ask(view, &query).ok().map(|answer| answer.rows), expected, "{query} after\n{}", log.join(";\n"));
@@ -88,18 +92,20 @@ fn random_savepoints_and_rebases_match_sqlite() {
                     result = transaction.rebase(tables.store.view());
                     "-- rebase".into()
                 }
+                9 if !transaction.is_large() => {
+                    transaction.make_large(crate::LargeLimits { bytes: 1 << 30, transaction: step });
+                    "-- large".into()
+                }
                 8 => {
                     result = transaction.check_keys();
                     if result.is_ok() {
-                        let ScriptOutput { script, reads, guards, .. } =
-                            transaction.finish(&tables.store.view()).unwrap();
                         result = tables
-                            .apply(script.into_checked_write(Vec::new(), reads, guards), None)
+                            .commit(transaction.finish(&tables.store.view()).unwrap())
                             .map(drop)
                             .map_err(Into::into);
                         (transaction, depth) = (InteractiveTransaction::begin(tables.store.view()).unwrap(), 0);
                     }
-                    "COMMIT; BEGIN".into()
+                    "COMMIT; DROP TABLE IF EXISTS z; BEGIN".into()
                 }
                 _ => {
                     let template = random.pick(&STATEMENTS).replace('@', random.pick(&["x", "y"]));
