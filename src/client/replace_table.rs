@@ -14,8 +14,15 @@ impl Client {
     /// # Errors
     /// As every call; `needs_upgrade` if nodes of release 0.1 may be in the cluster.
     pub async fn begin_replacement(&self, table: &str) -> Result<String, ClientError> {
+        self.begin_replacement_with(table, false).await
+    }
+
+    /// As `begin_replacement`. A table with triggers needs `no_triggers`, because they do not fire.
+    #[doc(hidden)]
+    pub async fn begin_replacement_with(&self, table: &str, no_triggers: bool) -> Result<String, ClientError> {
         let name = format!("import{}", uuid::Uuid::new_v4().simple());
         let request = Request::write(Method::PUT, replacement_path(table, &name)?, Vec::new());
+        let request = if no_triggers { request.param("no_triggers", "true") } else { request };
         self.ask::<Replaced>(&request).await.map(|_| name)
     }
 

@@ -61,6 +61,8 @@ impl SqliteFile {
             ("foreign keys", "pragma_foreign_key_list(t.name) WHERE 1"),
             ("indexes", "pragma_index_list(t.name) AS i WHERE NOT i.\"unique\""),
             ("views", "sqlite_schema AS v WHERE v.type = 'view'"),
+            ("triggers", "sqlite_schema AS v WHERE v.type = 'trigger'"),
+            ("expressions of generated columns", "pragma_table_xinfo(t.name) AS c WHERE c.hidden > 1"),
         ];
         let mut found = Vec::new();
         for (kind, source) in kinds {

@@ -9,6 +9,7 @@ use rusqlite::types::ToSqlOutput;
 use rusqlite::{Connection, params_from_iter};
 
 use super::read_sqlite_file::quoted;
+use super::script::NOT_ROW_ID;
 use ddb_model::{Code, ColumnType, Failure, Value, decode_base64};
 
 /// How long to wait for a lock that another program holds on the file.
@@ -35,7 +36,11 @@ impl SqliteTable {
         super::allocator::install();
         let connection = Connection::open(path).map_err(failed)?;
         let declared = |(name, kind): &(String, ColumnType)| {
-            let key = if name == id { " PRIMARY KEY" } else { "" };
+            let key = match name.as_str() {
+                name if name == id => " PRIMARY KEY".into(),
+                "id" if !id.is_empty() => format!(" CONSTRAINT \"{NOT_ROW_ID}\" NULL"),
+                _ => String::new(),
+            };
             format!("{} {}{key}", quoted(name), declared(*kind)).trim_end().to_string()
         };
         let all: Vec<String> = columns.iter().map(declared).collect();

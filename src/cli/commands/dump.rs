@@ -11,10 +11,10 @@ use crate::print::escape;
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 const EXAMPLES: &str = "\
-A dump has the tables of one revision with their rows, constraints, indexes and
-views, but neither users nor expiry. Both sqlite3 and ddb import --all load it.
-Only a complete one ends with COMMIT. --timeout limits how long the transfer
-may make no progress; here it is 30s unless you set it.
+A dump has the tables of one revision with their rows, constraints, indexes,
+triggers and views, but neither users nor expiry. Both sqlite3 and
+ddb import --all load it. Only a complete one ends with COMMIT. --timeout limits
+how long the transfer may make no progress; here it is 30s unless you set it.
 
 Examples:
   ddb dump > school.sql

@@ -26,7 +26,7 @@ pub(super) const WORDS: [(&str, &str); 11] = [
     ("\\set", "show the options that hold for all statements; NAME VALUE sets one: \\set output json"),
     ("\\?", "this list; so does help"),
     (".tables", "list the names of tables and views"),
-    (".schema", "show the SQL that creates all tables and views; .schema NAME that of one"),
+    (".schema", "show the SQL that creates all tables, triggers and views; .schema NAME that of one"),
     (".read", "FILE: as \\i"),
 ];
 

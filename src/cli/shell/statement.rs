@@ -414,6 +414,8 @@ mod tests {
             "DELETE\nFROM t WHERE id = 1;",
             "update t as s set a = 1 where s.id = 1;",
             "update t s set a=1;",
+            "CREATE\nTRIGGER x AFTER INSERT ON t\nBEGIN\nSELECT CASE 1 WHEN 1 THEN 'a\n;'\nEND;\ndelete from t;\nEND;",
+            "BEGIN;\nCREATE TRIGGER x AFTER INSERT ON t BEGIN\nDELETE FROM t;\nEND;\nCOMMIT;",
             "update or ignore t set a=1;",
             "START TRANSACTION;\nDELETE FROM t;\n/* it's all; */ COMMIT;",
             "BEGIN;\nDELETE FROM t;\n-- it's all;\nCOMMIT;",

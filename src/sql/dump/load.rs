@@ -7,7 +7,7 @@ use sqlite3_parser::dialect::TokenType::TK_ON;
 
 use super::column_types::NO_AFFINITY;
 use super::conversions::Conversions;
-use super::stage::{StagedDump, TRIGGER, VIRTUAL_TABLE, bad};
+use super::stage::{StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
 use crate::lexer::lex;
 use crate::read_sqlite_file::quoted;
 use crate::script::{ID_SEQUENCE, column_of, convert_value, row_id};
@@ -26,8 +26,10 @@ const MAX_PENDING_BYTES: usize = 16 << 20;
 
 /// A table, index, view or trigger of the dump.
 struct Object {
-    kind: String,
+    kind: &'static str,
     name: String,
+    /// The table of an index or trigger; else its own name.
+    table: String,
     sql: String,
 }
 
@@ -46,32 +48,39 @@ impl StagedDump {
     /// # Errors
     /// `bad_line`: it cannot be read, or has something that ddb does not support.
     pub fn names(&mut self) -> Result<Vec<String>, Failure> {
-        Ok(self.objects()?.into_iter().filter(|object| object.kind != "index").map(|object| object.name).collect())
+        Ok(self
+            .objects()?
+            .into_iter()
+            .filter(|object| matches!(object.kind, "table" | VIEW))
+            .map(|object| object.name)
+            .collect())
     }
 
     /// What is to be loaded, in the order of its creation.
     fn objects(&mut self) -> Result<Vec<Object>, Failure> {
         let query = "SELECT type, name, sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY rowid";
         let read = |row: &rusqlite::Row<'_>| {
-            Ok((Object { kind: row.get(0)?, name: row.get(1)?, sql: row.get(2)? }, row.get(3)?))
+            let (kind, sql): (String, String) = (row.get(0)?, row.get(2)?);
+            let table = if sql.starts_with("CREATE VIRTUAL") { VIRTUAL_TABLE } else { "table" };
+            let kind = ["index", VIEW, TRIGGER].into_iter().find(|known| *known == kind).unwrap_or(table);
+            Ok(Object { kind, name: row.get(1)?, table: row.get(3)?, sql })
         };
         let all = self.connection.prepare(query).and_then(|mut query| query.query_map([], read)?.collect());
-        let all: Vec<(Object, String)> = all.map_err(|error| bad(&error))?;
-        for (Object { kind, name, sql }, _) in &all {
-            let unsupported = if kind == TRIGGER {
-                Some(TRIGGER)
-            } else {
-                sql.starts_with("CREATE VIRTUAL").then_some(VIRTUAL_TABLE)
-            };
-            if let Some(kind) = unsupported.filter(|kind| !self.skipped.contains(&(kind, name.clone()))) {
-                self.skip(kind, name.clone())?;
+        let mut all: Vec<Object> = all.map_err(|error| bad(&error))?;
+        // An object may use a later one, so each omission needs another pass.
+        loop {
+            let count = all.len();
+            for object in std::mem::take(&mut all) {
+                if !self.skip_if_unsupported(object.kind, &object.name, &object.sql)?
+                    && !self.is_skipped_table(&object.table)
+                {
+                    all.push(object);
+                }
+            }
+            if all.len() == count {
+                return Ok(all);
             }
         }
-        Ok(all
-            .into_iter()
-            .filter(|(object, table)| object.kind != TRIGGER && !self.is_skipped_table(table))
-            .map(|(object, _)| object)
-            .collect())
     }
 
     /// Fills an empty store. `progress` is told what is being done. Returns warnings about values that have changed.
@@ -103,8 +112,8 @@ impl StagedDump {
         }
         loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
         loader.apply(Write::LimitHistory(HistoryLimits { max_bytes: 0, ..HistoryLimits::default() }))?;
-        for object in &objects {
-            loader.create(object).map_err(|error| refused(error, &object.kind, &object.name))?;
+        for object in objects.iter().filter(|object| object.kind != TRIGGER) {
+            loader.create(object).map_err(|error| refused(error, object.kind, &object.name))?;
         }
         let mut rows = 0;
         for Object { name, .. } in objects.iter().filter(|object| object.kind == "table") {
@@ -130,6 +139,7 @@ impl StagedDump {
             .filter(|table| table.foreign_keys().next().is_some())
             .try_for_each(|table| loader.enforce(&table.name))?;
         let mut warnings = loader.conversions.warnings();
+        warnings.extend(self.create_triggers(&objects, &loader)?);
         match self
             .connection
             .query_row("PRAGMA user_version", [], |row| row.get::<_, i32>(0))
@@ -140,6 +150,29 @@ impl StagedDump {
                 warnings.push(format!("left out user_version {version}, which needs: ddb upgrade finish"))
             }
             version => loader.execute(&format!("PRAGMA user_version = {version}"))?,
+        }
+        Ok(warnings)
+    }
+
+    /// Creates the triggers, once all rows are there. Returns warnings about those that cannot run.
+    fn create_triggers(&mut self, objects: &[Object], loader: &Loader<'_>) -> Result<Vec<String>, SqlError> {
+        let mut warnings = Vec::new();
+        for Object { name, sql, .. } in objects.iter().filter(|object| object.kind == TRIGGER) {
+            match loader.prepare(sql) {
+                Ok((write, problems)) if problems.is_empty() || !self.skips_unsupported => {
+                    loader.apply(write)?;
+                    warnings.extend(problems);
+                }
+                Ok(_) | Err(SqlError::Refused(_)) if self.skips_unsupported => self.skip(TRIGGER, name, sql),
+                other => other.map(drop).map_err(|error| refused(error, TRIGGER, name))?,
+            }
+        }
+        let view = loader.store.view();
+        for (_, trigger) in view.triggers() {
+            let missing = trigger.tables.iter().filter(|name| view.named_ignoring_case(name).is_empty());
+            warnings.extend(missing.map(|table| {
+                format!("trigger \"{}\" uses table \"{}\", which is not in the file", trigger.name, excerpt(table, 80))
+            }));
         }
         Ok(warnings)
     }
@@ -155,7 +188,8 @@ impl StagedDump {
             self.connection.prepare(&format!("SELECT * FROM {}", quoted(name))).map_err(|error| bad(&error))?;
         let place =
             |name: &str| column_of(table, &normalize_name(name)).ok().filter(|place| Some(*place) != table.id_column());
-        let places: Vec<Option<usize>> = query.column_names().map(place).collect();
+        let mut places: Vec<(usize, Option<usize>)> = query.column_names().map(place).enumerate().collect();
+        places.retain(|(_, place)| place.is_none_or(|place| table.generated(place).is_none()));
         let columns: Vec<String> = table.columns.iter().map(|column| column.name.clone()).collect();
         let (mut source, mut rows, mut bytes) = (query.raw_query(), Vec::new(), 0);
         for line in 1.. {
@@ -163,9 +197,9 @@ impl StagedDump {
             if let Some(row) = row {
                 // The ids of a table that declares none keep the order of its rows.
                 let mut put = PutRow { line, row_id: format!("{line:010}"), cells: Vec::with_capacity(places.len()) };
-                for (at, place) in places.iter().enumerate() {
+                for (at, place) in &places {
                     let kind = place.map_or(ColumnType::Text, |place| table.columns[place].kind);
-                    let value = convert_value::own(row.get_ref(at).map_err(|error| bad(&error))?)
+                    let value = convert_value::own(row.get_ref(*at).map_err(|error| bad(&error))?)
                         .map_err(|failure| failure.at_line(line))?;
                     convert_value::check_blob(kind, &value).map_err(|failure| failure.at_line(line))?;
                     bytes += value.size();
@@ -207,6 +241,11 @@ impl Loader<'_> {
     }
 
     fn execute(&self, text: &str) -> Result<(), SqlError> {
+        self.apply(self.prepare(text)?.0)
+    }
+
+    /// The write that statements make, and their warnings.
+    fn prepare(&self, text: &str) -> Result<(Write, Vec<String>), SqlError> {
         let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?;
         let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(600)));
         let transaction = Transaction::begin(self.store.view(), NewIds::new(String::new), self.now_ms)?;
@@ -217,14 +256,14 @@ impl Loader<'_> {
             .steps
             .retain(|step| self.keeps_texts || !matches!(step, Write::Define(Definition::SetSource { .. })));
         output.script.steps.iter_mut().for_each(postpone_keys);
-        self.apply(output.script.into_write(Vec::new()))
+        Ok((output.script.into_write(Vec::new()), output.warnings))
     }
 
     /// Creates an object, whose keys are enforced once all rows are there.
-    fn create(&self, Object { kind, name, sql }: &Object) -> Result<(), SqlError> {
+    fn create(&self, Object { kind, name, sql, .. }: &Object) -> Result<(), SqlError> {
         match self.execute(&format!("PRAGMA foreign_keys = OFF; {sql}")) {
             // The index of a UNIQUE has the name of its column, which SQLite does not know.
-            Err(SqlError::Refused(failure)) if kind == "index" && failure.code == Code::IndexExists => {
+            Err(SqlError::Refused(failure)) if *kind == "index" && failure.code == Code::IndexExists => {
                 let on = lex(sql).find(|(_, kind)| matches!(kind, Ok(TK_ON))).ok_or(failure)?.0.start;
                 let unique = if sql.starts_with("CREATE UNIQUE") { "UNIQUE" } else { "" };
                 self.execute(&format!("CREATE {unique} INDEX {} {}", quoted(&format!("{name}_index")), &sql[on..]))

@@ -1,8 +1,10 @@
-//! Dumps: tables, rows, constraints and views as SQL, which both ddb and SQLite load.
+//! Dumps: tables, rows, constraints, views and triggers as SQL, which both ddb and SQLite load.
 //!
 //! `write` makes one from a view. To import one, the client first runs it in a temporary SQLite database (`stage`, with
 //! `split`). Then `load` puts that, or any SQLite file, into a temporary store, where the rules of the cluster check
 //! every row and key. A backup of that store is what the cluster restores, at one revision.
+//!
+//! `unsupported` finds the statements that `--skip-unsupported` leaves out of migrations.
 
 mod column_types;
 mod conversions;
@@ -13,6 +15,7 @@ mod split;
 mod stage;
 #[cfg(test)]
 mod tests;
+mod unsupported;
 mod write;
 
 pub use stage::StagedDump;

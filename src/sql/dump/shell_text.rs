@@ -3,7 +3,7 @@
 //! That program reads lines. It ends a line at a NUL, drops a carriage return before a line feed, and ends a statement at
 //! a line with only `/` or `go`. After that, it would run a line that begins with `.` as a command.
 
-use sqlite3_parser::dialect::TokenType::{TK_CAST, TK_FLOAT, TK_INTEGER, TK_STRING};
+use sqlite3_parser::dialect::TokenType::{TK_AS, TK_BLOB, TK_CAST, TK_FLOAT, TK_INTEGER, TK_STRING};
 use sqlite3_parser::lexer::sql::Parser;
 use sqlite3_parser::{Bump, FallibleIterator as _};
 
@@ -56,12 +56,17 @@ fn rewrite(statement: &str, replace: impl Fn(&str) -> String) -> String {
     out
 }
 
-/// The SQL of a check or an index, in which each `CAST` spells a constant. A `+` removes the affinity that it adds.
+/// The SQL of a check or an index, in which `CAST(X'..' AS TEXT)` spells a constant. A `+` removes the affinity that it
+/// adds. Other casts keep theirs.
 pub(crate) fn without_affinity(expression: &str) -> String {
     let (mut out, mut copied) = (String::new(), 0);
-    for (range, _) in lex(expression).filter(|(_, kind)| matches!(kind, Ok(TK_CAST))) {
-        out.extend([&expression[copied..range.start], "+"]);
-        copied = range.start;
+    for tokens in lex(expression).collect::<Vec<_>>().windows(5) {
+        if let [(cast, Ok(TK_CAST)), _, (_, Ok(TK_BLOB)), (_, Ok(TK_AS)), (name, _)] = tokens
+            && &expression[name.clone()] == "TEXT"
+        {
+            out.extend([&expression[copied..cast.start], "+"]);
+            copied = cast.start;
+        }
     }
     out + &expression[copied..]
 }

@@ -2,9 +2,7 @@
 
 use std::io::Read;
 
-use sqlite3_parser::dialect::TokenType::{self, TK_CREATE, TK_END, TK_SEMI, TK_TEMP, TK_TRIGGER};
-
-use crate::lexer::lex;
+use crate::lexer::{Boundary, lex};
 use ddb_model::{Code, Failure};
 
 /// The least that is read at a time.
@@ -80,17 +78,13 @@ impl<'r> Splitter<'r> {
 
 /// Where the first statement begins and ends, as far as the text tells. The body of a trigger has semicolons of its own.
 fn find_statement(text: &str) -> (Option<usize>, Option<usize>) {
-    let (mut start, mut first, mut last): (_, Vec<TokenType>, [Option<TokenType>; 2]) = (None, Vec::new(), [None; 2]);
+    let (mut start, mut boundary) = (None, Boundary::default());
     for (range, kind) in lex(text) {
-        let kind = kind.ok();
-        let is_trigger = matches!(first[..], [TK_CREATE, TK_TRIGGER, ..] | [TK_CREATE, TK_TEMP, TK_TRIGGER]);
-        match kind {
-            Some(TK_SEMI) if start.is_none() => continue,
-            Some(TK_SEMI) if !is_trigger || last == [Some(TK_SEMI), Some(TK_END)] => return (start, Some(range.end)),
-            _ => start = start.or(Some(range.start)),
+        match kind.is_ok_and(|kind| boundary.advance(kind)) {
+            true if start.is_some() => return (start, Some(range.end)),
+            true => {}
+            false => start = start.or(Some(range.start)),
         }
-        first.extend(kind.filter(|_| first.len() < 3));
-        last = [last[1], kind];
     }
     (start, None)
 }

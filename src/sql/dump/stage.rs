@@ -11,8 +11,11 @@ use sqlite3_parser::dialect::TokenType::*;
 
 use super::column_types::for_staging;
 use super::split::Splitter;
+use super::unsupported::{find_used, lost_writes, shadowed_table, unsupported_trigger};
 use crate::error::said;
-use crate::lexer::{lex, unquote};
+use crate::lexer::{Tokens, lex, unquote};
+use crate::memory::Budget;
+use crate::read_sqlite_file::quoted;
 use crate::script::is_statistics;
 use crate::{Control, Dump, SqliteFile};
 use ddb_model::{Code, Failure, excerpt};
@@ -20,9 +23,10 @@ use ddb_model::{Code, Failure, excerpt};
 /// A dump that is ready to be loaded.
 pub struct StagedDump {
     pub(super) connection: Connection,
-    skips_unsupported: bool,
-    /// The kinds and names of what is left out.
-    pub(super) skipped: Vec<(&'static str, String)>,
+    pub(super) skips_unsupported: bool,
+    /// Whether all triggers are left out, as in release 0.3.
+    skips_triggers: bool,
+    skipped: Vec<Skipped>,
     /// `PRAGMA sqlite_types`; `None` until the caller or the dump sets it.
     sqlite_types: Option<bool>,
     /// That setting when each table was created, by its name in lower case.
@@ -35,6 +39,14 @@ pub struct StagedDump {
     pub is_for_edition_3: bool,
 }
 
+/// An object or statement that is left out.
+struct Skipped {
+    kind: &'static str,
+    name: String,
+    sql: String,
+}
+
+pub(super) const VIEW: &str = "view";
 pub(super) const TRIGGER: &str = "trigger";
 pub(super) const VIRTUAL_TABLE: &str = "virtual table";
 
@@ -49,13 +61,14 @@ pub(super) fn bad(error: &rusqlite::Error) -> Failure {
 }
 
 impl StagedDump {
-    fn new(connection: Connection, skips_unsupported: bool, sqlite_types: Option<bool>) -> StagedDump {
+    fn new(connection: Connection, skips_unsupported: bool, sqlite_types: bool) -> StagedDump {
         let (skipped, table_types, variant_column, is_for_edition_3) = Default::default();
         StagedDump {
             connection,
             skips_unsupported,
+            skips_triggers: skips_unsupported && !sqlite_types,
             skipped,
-            sqlite_types,
+            sqlite_types: sqlite_types.then_some(true),
             table_types,
             variant_column,
             is_for_edition_3,
@@ -75,10 +88,7 @@ impl StagedDump {
     pub fn open_with(path: &Path, skips_unsupported: bool, sqlite_types: bool) -> Result<StagedDump, Failure> {
         let file = SqliteFile::open(path)?;
         let variant_column = file.first_variant_column().filter(|_| !sqlite_types);
-        Ok(StagedDump {
-            variant_column,
-            ..StagedDump::new(file.into_connection(), skips_unsupported, Some(sqlite_types))
-        })
+        Ok(StagedDump { variant_column, ..StagedDump::new(file.into_connection(), skips_unsupported, sqlite_types) })
     }
 
     /// Runs SQL in a temporary database, which is removed with this. `progress` is called after each statement.
@@ -102,9 +112,10 @@ impl StagedDump {
         progress: &mut dyn FnMut(),
     ) -> Result<StagedDump, Failure> {
         let (connection, mut statements) = (open_temporary().map_err(|error| bad(&error))?, Splitter::new(source));
-        let sqlite_types =
-            if statements.starts_with(Dump::START)? { Some(false) } else { sqlite_types.then_some(true) };
         let mut staged = StagedDump::new(connection, skips_unsupported, sqlite_types);
+        if statements.starts_with(Dump::START)? {
+            staged.sqlite_types = Some(false);
+        }
         while let Some((line, text)) = statements.next()? {
             staged
                 .execute(text)
@@ -136,17 +147,18 @@ impl StagedDump {
             head.get(at).map(|(_, name)| name.to_string()).unwrap_or_default()
         };
         let is_internal = |name: String| name.eq_ignore_ascii_case("sqlite_sequence") || is_statistics(&name);
-        let run = |text: &str| self.connection.execute_batch(text).map_err(|error| bad(&error));
         match kinds[..] {
-            [TK_CREATE, TK_TRIGGER, ..] => self.skip(TRIGGER, name(2)),
-            [TK_CREATE, TK_TEMP, TK_TRIGGER, ..] => self.skip(TRIGGER, name(3)),
-            [TK_CREATE, TK_VIRTUAL, ..] => self.skip(VIRTUAL_TABLE, name(3)),
+            [TK_CREATE, TK_TRIGGER, ..] => self.create(TRIGGER, &name(2), text),
+            [TK_CREATE, TK_TEMP, TK_TRIGGER, ..] => self.create(TRIGGER, &name(3), text),
+            [TK_CREATE, TK_VIEW, ..] => self.create(VIEW, &name(2), text),
+            [TK_CREATE, TK_VIRTUAL, ..] => self.create(VIRTUAL_TABLE, &name(3), text),
             // So the shell of SQLite dumps a virtual table.
             [TK_INSERT, TK_INTO, ..] if ["sqlite_master", "sqlite_schema"].contains(&name(2).as_str()) => {
                 let texts = lex(text).filter(|(_, kind)| matches!(kind, Ok(TK_STRING)));
-                self.skip(
+                self.create(
                     VIRTUAL_TABLE,
-                    texts.map(|(range, _)| unquote(&text[range]).into_owned()).nth(1).unwrap_or_default(),
+                    &texts.map(|(range, _)| unquote(&text[range])).nth(1).unwrap_or_default(),
+                    "",
                 )
             }
             [TK_INSERT, TK_INTO, ..] | [TK_DELETE, TK_FROM, ..] | [TK_DROP, TK_TABLE, ..]
@@ -159,23 +171,39 @@ impl StagedDump {
             [TK_ALTER, TK_TABLE, ..] if let Some(at) = kinds.windows(2).position(|pair| pair == [TK_RENAME, TK_TO]) => {
                 let sqlite_types = self.table_types.remove(&name(2).to_ascii_lowercase());
                 self.table_types.extend(sqlite_types.map(|is_on| (name(at + 2).to_ascii_lowercase(), is_on)));
-                run(text)
+                self.run_statement(text)
             }
             [TK_DROP, TK_TABLE, ..] => {
                 self.table_types.remove(&name(2).to_ascii_lowercase());
-                run(text)
+                self.run_statement(text)
             }
             [TK_CREATE | TK_ALTER, TK_TABLE, ..] => self.declare(&name(2), text),
             [TK_PRAGMA, ..] => self.pragma(&name(1), text),
-            [TK_DROP, TK_TRIGGER, ..] => {
-                let dropped = head.iter().rev().find(|(kind, _)| *kind != TK_SEMI).map(|(_, name)| name);
-                self.skipped.retain(|(kind, name)| *kind != TRIGGER || dropped.is_none_or(|dropped| dropped != name));
-                Ok(())
-            }
+            [TK_DROP, TK_TRIGGER, ..] => self.drop_object(TRIGGER, &name(2)),
+            [TK_DROP, TK_VIEW, ..] => self.drop_object(VIEW, &name(2)),
             [TK_SELECT | TK_ANALYZE | TK_VACUUM | TK_REINDEX, ..] => Ok(()),
             [TK_ROLLBACK, ..] => Err(Failure::new(Code::BadLine, "the dump is rolled back; nothing was imported")),
-            _ => run(text),
+            _ => self.run_statement(text),
         }
+    }
+
+    /// Runs a statement, or leaves it out if it needs a table that is left out.
+    fn run_statement(&mut self, text: &str) -> Result<(), Failure> {
+        if let Err(error) = self.connection.execute_batch(text) {
+            self.used_skipped_table(text).ok_or_else(|| bad(&error))?;
+            self.skip("statement", text.lines().next().unwrap_or_default(), text);
+        }
+        Ok(())
+    }
+
+    fn create(&mut self, kind: &'static str, name: &str, text: &str) -> Result<(), Failure> {
+        if self.skip_if_unsupported(kind, name, text)? { Ok(()) } else { self.run_statement(text) }
+    }
+
+    /// Drops a trigger or view, which may have been left out.
+    fn drop_object(&mut self, kind: &str, name: &str) -> Result<(), Failure> {
+        self.skipped.retain(|skipped| skipped.kind != kind || !skipped.name.eq_ignore_ascii_case(name));
+        self.run_statement(&format!("DROP {kind} IF EXISTS {}", quoted(name)))
     }
 
     /// Runs a `CREATE TABLE` or `ALTER TABLE`.
@@ -209,41 +237,56 @@ impl StagedDump {
         self.table_types.get(&table.to_ascii_lowercase()).copied().or(self.sqlite_types).unwrap_or(false)
     }
 
-    /// Leaves out something that ddb does not have, if that is allowed.
-    pub(super) fn skip(&mut self, kind: &'static str, name: String) -> Result<(), Failure> {
-        if !self.skips_unsupported {
-            let message = format!("ddb has no {kind}s, such as \"{}\"; nothing was imported", excerpt(&name, 80));
-            return Err(
-                Failure::new(Code::BadLine, message).hint("--skip-unsupported leaves out triggers and virtual tables")
-            );
+    /// Leaves out an object that ddb cannot have, if that is allowed. Returns whether it is left out.
+    pub(super) fn skip_if_unsupported(&mut self, kind: &'static str, name: &str, sql: &str) -> Result<bool, Failure> {
+        let feature = match kind {
+            VIRTUAL_TABLE => Some("virtual tables".into()),
+            TRIGGER => {
+                unsupported_trigger(&Tokens::new(sql, &Budget::default())?).map(|kind| format!("{kind} triggers"))
+            }
+            VIEW => None,
+            _ => return Ok(false),
+        };
+        if let Some(feature) = feature.as_ref().filter(|_| !self.skips_unsupported) {
+            let message = format!("ddb has no {feature}, such as \"{}\"; nothing was imported", excerpt(name, 80));
+            let hint = "--skip-unsupported leaves out triggers and virtual tables; with --sqlite-types it keeps supported triggers";
+            return Err(Failure::new(Code::BadLine, message).hint(hint));
         }
-        self.skipped.push((kind, name));
-        Ok(())
+        let is_skipped =
+            feature.is_some() || kind == TRIGGER && self.skips_triggers || self.used_skipped_table(sql).is_some();
+        if is_skipped {
+            self.skip(kind, name, sql);
+        }
+        Ok(is_skipped)
     }
 
-    /// Whether a table is a virtual one that is left out, or has the data of one.
+    pub(super) fn skip(&mut self, kind: &'static str, name: &str, sql: &str) {
+        if !self.skipped.iter().any(|skipped| skipped.name == name && skipped.sql == sql) {
+            self.skipped.push(Skipped { kind, name: name.into(), sql: sql.into() });
+        }
+    }
+
+    fn used_skipped_table(&self, sql: &str) -> Option<String> {
+        find_used(sql, |name| self.is_skipped_table(name))
+    }
+
+    /// Whether a table or view is left out, or has the data of a virtual table.
     pub(super) fn is_skipped_table(&self, name: &str) -> bool {
-        const SHADOWS: [&str; 12] = [
-            "",
-            "_data",
-            "_idx",
-            "_content",
-            "_docsize",
-            "_config",
-            "_segments",
-            "_segdir",
-            "_stat",
-            "_node",
-            "_parent",
-            "_rowid",
-        ];
-        let is_part = |table: &str| SHADOWS.iter().any(|suffix| name.eq_ignore_ascii_case(&format!("{table}{suffix}")));
-        self.skipped.iter().any(|(kind, table)| *kind == VIRTUAL_TABLE && is_part(table))
+        let has = |kind: &str, name: &str| {
+            self.skipped.iter().any(|skipped| skipped.kind == kind && skipped.name.eq_ignore_ascii_case(name))
+        };
+        has(VIEW, name)
+            || has(VIRTUAL_TABLE, name)
+            || shadowed_table(name).is_some_and(|table| has(VIRTUAL_TABLE, table))
     }
 
-    /// What is left out, each as `trigger "name"`.
+    /// What is left out, each as `trigger "name"`, perhaps with the tables that it would have written.
     pub fn skipped(&self) -> impl Iterator<Item = String> {
-        self.skipped.iter().map(|(kind, name)| format!("{kind} \"{}\"", excerpt(name, 80)))
+        self.skipped.iter().map(|Skipped { kind, name, sql }| {
+            let tokens = Tokens::new(sql, &Budget::default()).ok().filter(|_| *kind != TRIGGER || !self.skips_triggers);
+            let lost = tokens.map(|tokens| lost_writes(&tokens, |name| self.is_skipped_table(name)));
+            format!("{kind} \"{}\"{}", excerpt(name, 80), lost.unwrap_or_default())
+        })
     }
 }
 
@@ -257,5 +300,7 @@ fn open_temporary() -> rusqlite::Result<Connection> {
     )?;
     connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
+    // Triggers follow renames and drops, but do not fire.
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)?;
     Ok(connection)
 }

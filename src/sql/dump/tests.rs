@@ -58,7 +58,7 @@ fn what_ddb_cannot_keep_is_refused_or_skipped() {
     let trigger =
         "CREATE TABLE t (a); CREATE TRIGGER x AFTER INSERT ON t BEGIN DELETE FROM t; END; INSERT INTO t VALUES (1);";
     for (text, code) in [
-        (trigger, Code::BadLine),
+        ("CREATE VIRTUAL TABLE f USING fts5(a);", Code::BadLine),
         ("ATTACH ':memory:' AS other;", Code::BadLine),
         ("CREATE TABLE t (a INT); INSERT INTO t VALUES ('x');", Code::BadLine),
         (
@@ -68,7 +68,10 @@ fn what_ddb_cannot_keep_is_refused_or_skipped() {
     ] {
         assert_eq!(load(text, false).err().map(|failure| failure.code), Some(code), "{text}");
     }
-    assert!(dump(&load(trigger, true).unwrap()).contains("VALUES(1)"));
+    for skips in [false, true] {
+        let text = dump(&load(trigger, skips).unwrap());
+        assert_eq!((text.contains("VALUES(1)"), text.contains("CREATE TRIGGER")), (true, !skips), "{text}");
+    }
 }
 
 #[test]

@@ -21,6 +21,7 @@ use ddb_store::{StoreError, View};
 /// The size of a piece.
 const PIECE_BYTES: usize = 64 << 10;
 
+const MANGLED_NAME: &str = "has a name with a Windows line end, which sqlite3 cannot read";
 const SAME_IN_SQL: &str = "differs from another only in case, which SQL ignores";
 
 /// The text of a dump, in pieces.
@@ -48,6 +49,9 @@ impl Dump {
     pub fn check_names(all: &[Arc<Table>]) -> Result<(), Failure> {
         let repeated = first_repeated(all.iter().map(|table| table.name.as_str()))
             .map(|name| format!("table \"{name}\" {SAME_IN_SQL}"));
+        let triggers = all.iter().flat_map(|table| table.triggers()).map(|trigger| trigger.name.as_str());
+        let repeated =
+            repeated.or_else(|| first_repeated(triggers).map(|name| format!("two tables have a trigger \"{name}\"")));
         let references = References::new(all);
         let Some(message) = repeated.or_else(|| all.iter().find_map(|table| bad_name(table, &references))) else {
             return Ok(());
@@ -117,6 +121,8 @@ impl Dump {
             }
             tail.extend(table.view().map(|view| escape(&create_view(&table.name, view, &view.select)) + ";\n"));
         }
+        // Triggers come last, so that no row fires them. Their order decides which fires first.
+        tail.extend(settled.iter().flat_map(Table::triggers).map(|trigger| escape(&trigger.sql) + ";\n"));
         if settled.iter().any(has_exact_check) {
             head += "PRAGMA ignore_check_constraints = ON;\n";
             tail += "PRAGMA ignore_check_constraints = OFF;\n";
@@ -157,8 +163,11 @@ fn bad_name(table: &Table, references: &References) -> Option<String> {
                 excerpt(&schema, 80)
             ));
         }
-        let reason = "has a name with a Windows line end, which sqlite3 cannot read";
-        return (!can_escape(&create_view(name, view, &view.select))).then(|| format!("view \"{name}\" {reason}"));
+        return (!can_escape(&create_view(name, view, &view.select)))
+            .then(|| format!("view \"{name}\" {MANGLED_NAME}"));
+    }
+    if let Some(trigger) = table.triggers().find(|trigger| !can_escape(&trigger.sql)) {
+        return Some(format!("trigger \"{}\" of table \"{name}\" {MANGLED_NAME}", trigger.name));
     }
     let columns = table.columns.iter().map(|column| column.name.as_str());
     let column = first_repeated(references.shows_row_id(table).then_some("row_id").into_iter().chain(columns))?;
@@ -235,7 +244,8 @@ fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
 
 /// The statement for a row of `table`, with the columns of `settled`.
 fn insert(table: &Table, settled: &Table, shows_row_id: bool, row: &Row) -> String {
-    let cells = table.columns.iter().zip(&row.values).filter(|(column, _)| settled.place_of(column.id).is_some());
+    let is_written = |id| settled.place_of(id).is_some_and(|place| settled.generated(place).is_none());
+    let cells = table.columns.iter().zip(&row.values).filter(|(column, _)| is_written(column.id));
     let values = shows_row_id
         .then(|| sql_literal(&row.id))
         .into_iter()

@@ -41,5 +41,5 @@ pub(super) async fn run(
     if let Some(altered) = alter_if_not_exists(&client, &table, changes.collect(), context).await? {
         context.note(&format!("added to table {table}: {added} (revision {})", altered.revision));
     }
-    Ok(client.linearizable().schema(&table).await?.columns)
+    Ok(client.linearizable().schema(&table).await?.input_columns())
 }

@@ -22,7 +22,8 @@ refused instead of guessed. --dry-run checks everything and shows the first
 rows.
 
 With --replace-table the table keeps its schema, and at one revision gets
-exactly the rows of the file; until then everybody sees the old rows.
+exactly the rows of the file; until then everybody sees the old rows. That fires no
+triggers, so a table that has some needs --no-triggers.
 
 The row id is the column id, or row_id if the table declares no id; --id names
 another column. Rows without an id get a new one with --append, and their line
@@ -39,7 +40,7 @@ equal to the file, and stop the import if they differ.
 A dump, and an SQLite file with --keep-schema, are checked in temporary files
 first. Then all tables appear at one revision with their keys enforced, or none
 does. This needs the right admin. With --all, --sqlite-types implies
---keep-schema.
+--keep-schema. Triggers come with their tables, and do not fire.
 
 Examples:
   ddb import people people.xlsx --create
@@ -76,10 +77,14 @@ pub(crate) struct Args {
     /// Replace all rows of the table by those of the file, at once
     #[arg(long, conflicts_with_all = ["resume", "all"])]
     pub(super) replace_table: bool,
-    /// With --all: keep the names, types, constraints, indexes and views of an SQLite file
+    /// With --replace-table: accept that the table's triggers do not fire
+    #[arg(long, requires = "replace_table")]
+    pub(super) no_triggers: bool,
+    /// With --all: keep the names, types, constraints, indexes, views and triggers of an SQLite file
     #[arg(long, requires = "all")]
     pub(super) keep_schema: bool,
-    /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each
+    /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each; with --sqlite-types, supported
+    /// triggers are kept
     #[arg(long, requires = "all")]
     pub(super) skip_unsupported: bool,
     #[command(flatten)]

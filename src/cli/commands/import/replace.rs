@@ -3,7 +3,7 @@
 use super::args::Args;
 use super::send::PIECE_TIME;
 use crate::context::Context;
-use crate::error::CliError;
+use crate::error::{CliError, usage};
 use crate::print::plural;
 use ddb_client::{Client, ClientError};
 use ddb_model::{Code, WriteOutcome};
@@ -12,8 +12,13 @@ use ddb_protocol::{Imported, TableInfo};
 /// Asks before the rows of a table are replaced.
 ///
 /// # Errors
-/// It was not confirmed.
+/// It was not confirmed, or would skip triggers without `--no-triggers`.
 pub(super) fn confirm(args: &Args, table: &TableInfo, files: &[String], context: &Context) -> Result<(), CliError> {
+    if let Some(trigger) = table.triggers.first().filter(|_| args.replace_table && !args.no_triggers) {
+        let message =
+            format!("--replace-table would not fire trigger \"{}\" of table \"{}\"", trigger.name, table.name);
+        return Err(usage(message, "add --no-triggers, or fire them with --on-conflict replace instead"));
+    }
     if args.replace_table && table.rows > 0 && !args.dry_run {
         let rows = plural(table.rows, "row");
         context.confirm(

@@ -91,17 +91,18 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
             sender.import.id = args.id.as_deref().map(|name| id_column(name, &info.columns));
             has_key = args.id.is_none() && !args.replace_table && info.has_separate_key();
             ordinary_id = info.ordinary_id;
+            let mut columns = info.input_columns();
             if has_key && sender.import.on_conflict != OnConflict::Error {
                 sender.key = info.primary_key;
             }
-            let mut columns = info.columns;
             if args.add_columns {
                 let target = target(table, Some(columns.clone()), sender.import.id.as_deref(), ordinary_id);
                 columns = add_columns::run(&mut inputs, (&target, columns), &mut sender, args, context).await?;
             }
             if args.replace_table {
                 old_rows = info.rows;
-                sender.import.replacement = Some(sender.next_client().begin_replacement(table).await?);
+                sender.import.replacement =
+                    Some(sender.next_client().begin_replacement_with(table, args.no_triggers).await?);
             }
             Some(columns)
         }

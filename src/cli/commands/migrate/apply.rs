@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tokio::time::{Instant, timeout_at};
 
 use super::files::Migration;
+use super::unsupported;
 use crate::commands::own_tables::create_if_missing;
 use crate::commands::watch::wait_for_change;
 use crate::complete::escape;
@@ -28,6 +29,9 @@ const SQL_COLUMNS: &str =
 /// The index that marks a history as ordered by version; those that release 0.3 began lack it. Unlike a column, it
 /// leaves the rows as scripts know them.
 pub(super) const ORDER_INDEX: &str = "version_order";
+
+/// Makes a script enforce the keys that it declares after `PRAGMA foreign_keys = OFF`, as `sqlite_types` does.
+const ENFORCE_KEYS: &str = "PRAGMA enforce_keys; ";
 
 /// The state of a file that a job has claimed, and may have sent.
 const STARTED: &str = "started";
@@ -79,12 +83,18 @@ pub(super) struct Migrator<'a> {
     pub(super) client: Client,
     pub(super) context: &'a Context,
     pub(super) sqlite_types: bool,
+    pub(super) enforce_keys: bool,
+    pub(super) skip_unsupported: bool,
 }
 
 impl Migrator<'_> {
     /// A client for one request.
-    fn client(&self) -> Client {
+    pub(super) fn client(&self) -> Client {
         self.client.until(self.client.timeout())
+    }
+
+    pub(super) fn enforces_keys(&self) -> bool {
+        self.enforce_keys || self.sqlite_types
     }
 
     /// The rows that pass the filters, by name; `None` if there is no table yet.
@@ -167,6 +177,9 @@ impl Migrator<'_> {
 
     /// Applies a file together with its row; `None` if the row exists.
     async fn try_apply(&self, file: &Migration) -> Result<Option<u64>, CliError> {
+        if !self.skip_unsupported {
+            unsupported::check(file)?;
+        }
         let statements = Statements::parse(&query(file.text.clone()))
             .map_err(|failure| in_file(failure.clone().into(), file, failure.position().line))?;
         if statements.roll_back() {
@@ -185,11 +198,11 @@ impl Migrator<'_> {
         if index == 0 && error.has_code(Code::RowExists) {
             return Ok(None);
         }
-        // Many rows are only checked for a statement that is sent alone.
+        // Sent alone, such a statement checks its rows in steps. That needs neither edition 4 nor much memory.
         let checks_rows = statements.created_index().is_some() || statements.checked_table().is_some();
         // The tables of the file may be in another shard than its row.
         let crosses_shards = error.has_code(Code::CrossShard) && error.exit() != exit::UNKNOWN;
-        if crosses_shards || checks_rows && error.has_code(Code::BadSql) {
+        if crosses_shards || checks_rows && (error.has_code(Code::BadSql) || error.has_code(Code::TooLarge)) {
             return self.apply_alone(file, &statements).await;
         }
         let line = index.checked_sub(1).and_then(|index| statements.start_of(index)).map(|(line, _)| line);
@@ -234,14 +247,17 @@ impl Migrator<'_> {
     async fn send(&self, mut text: String) -> Result<u64, CliError> {
         let preamble =
             Preamble::insert(&mut text, SqlContext { sqlite_types: self.sqlite_types, ..SqlContext::default() });
+        let prefix = if self.enforce_keys { ENFORCE_KEYS } else { "" };
+        text.insert_str(0, prefix);
+        let relocate = |error| preamble.relocate(error).map_failure(|failure| failure.shift_column_left(prefix.len()));
         let (results, _) =
-            self.client().sql_write(&query(text), false).await.map_err(|error| preamble.relocate(error.into()))?;
+            self.client().sql_write(&query(text), false).await.map_err(|error| relocate(error.into()))?;
         results.warnings.iter().for_each(|warning| self.context.warn(warning));
         Ok(results.revision)
     }
 }
 
-fn query(text: String) -> SqlQuery {
+pub(super) fn query(text: String) -> SqlQuery {
     SqlQuery { text, params: SqlParams::Listed(Vec::new()) }
 }
 

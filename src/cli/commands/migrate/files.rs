@@ -6,6 +6,7 @@ use super::flyway::{self, Callback};
 use super::remarks::{Remarks, with_names};
 use super::rollback::FileName;
 use super::sections::forward_part;
+use super::unsupported;
 use super::version::{Version, split_version};
 use crate::error::{CliError, unreadable};
 use crate::text_file;
@@ -32,6 +33,8 @@ pub(super) struct Migration {
     pub(super) is_skipped: bool,
     /// The warning while it is pending.
     pub(super) warning: Option<String>,
+    /// The lines and descriptions of the unsupported statements, which `text` lacks.
+    pub(super) omissions: Vec<(usize, String)>,
     callback: Option<Callback>,
 }
 
@@ -47,7 +50,7 @@ impl Migration {
             .map(|line| format!("{path}, line {line}: \"-- Down\" follows no \"-- Up\", so the lines below it run too"))
             .or_else(|| callback.map(|_| format!("{path} is a Flyway callback, which ddb runs only once")));
         let sha256 = digest_text(&sha256(&[whole.as_bytes()]));
-        Ok(Migration { name, path, text, sha256, is_skipped: false, warning, callback })
+        Ok(Migration { name, path, text, sha256, is_skipped: false, warning, omissions: Vec::new(), callback })
     }
 
     fn sort_key(&self) -> (bool, bool, Version<'_>, &str) {
@@ -62,13 +65,18 @@ impl Migration {
 ///
 /// # Errors
 /// The directory or a file cannot be read.
-pub(super) fn read_all(directory: &Path, remarks: &mut Remarks) -> Result<Vec<Migration>, CliError> {
-    let names = find_names(directory, remarks)?;
+pub(super) fn read_all(
+    directory: &Path,
+    is_recorded: &dyn Fn(&String) -> bool,
+    remarks: &mut Remarks,
+) -> Result<Vec<Migration>, CliError> {
+    let names = find_names(directory, is_recorded, remarks)?;
     let is_flyway = names.iter().any(|name| flyway::is_versioned(name));
     let mut files =
         names.into_iter().map(|name| Migration::read(directory, name, is_flyway)).collect::<Result<Vec<_>, _>>()?;
     files.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
     mark_skipped(&mut files, remarks);
+    unsupported::remove(&mut files);
     Ok(files)
 }
 
@@ -77,8 +85,12 @@ pub(crate) fn nested_migration(directory: &Path) -> Option<&'static str> {
     ["up.sql", "migration.sql"].into_iter().find(|name| directory.join(name).is_file())
 }
 
-/// The SQL files at the top of a directory; if there are none, the forward files of its subdirectories.
-fn find_names(directory: &Path, remarks: &mut Remarks) -> Result<Vec<String>, CliError> {
+/// The SQL files at the top of a directory, or the forward files of its subdirectories.
+fn find_names(
+    directory: &Path,
+    is_recorded: &dyn Fn(&String) -> bool,
+    remarks: &mut Remarks,
+) -> Result<Vec<String>, CliError> {
     let failed = |error| unreadable(&directory.display().to_string(), &error);
     let mut entries = Vec::new();
     for entry in std::fs::read_dir(directory).map_err(failed)? {
@@ -101,7 +113,13 @@ fn find_names(directory: &Path, remarks: &mut Remarks) -> Result<Vec<String>, Cl
     }
     let message = "ignoring programs, and directories without up.sql or migration.sql";
     remarks.warnings.extend(with_names(message, unsupported));
-    if let Some(first) = top.first() {
+    // A tool that has changed to subdirectories may have left a numbered file behind.
+    let is_leftover =
+        |name: &String| !split_version(name).0.is_empty() && !directory.join(name).with_extension("").is_dir();
+    let prefers_nested = nested.iter().any(is_recorded) || nested.len() > top.len() && top.iter().all(is_leftover);
+    if prefers_nested && !top.iter().any(is_recorded) {
+        remarks.warnings.extend(with_names("ignoring files, as the migrations are in subdirectories", &top));
+    } else if let Some(first) = top.first() {
         remarks.warnings.extend(with_names(&format!("ignoring subdirectories, as {first} is beside them"), &nested));
         return Ok(top);
     }

@@ -9,8 +9,9 @@ use super::apply::{Migrator, TABLE};
 use super::files::{Migration, read_all};
 use super::plan::Plan;
 use super::remarks::{Remarks, with_names};
+use super::unsupported;
 use crate::context::Context;
-use crate::error::{CliError, exit};
+use crate::error::{CliError, exit, unreadable};
 use crate::print::{Format, Layout, View, escape, plural, text};
 use crate::sql_settings::{SqliteTypes, sqlite_types_hint};
 
@@ -26,7 +27,11 @@ It stops at the first failure. If an applied file has changed, nothing runs, and
 the exit code is 5. It asks no questions; --timeout applies to each request.
 
 For an application that uses a driver, add --sqlite-types to the first run.
-Later runs remember it.
+Later runs remember it. It implies --enforce-keys, without which foreign keys
+that are declared after PRAGMA foreign_keys = OFF are not enforced.
+
+--skip-unsupported learns from the applied files what earlier runs left out, so
+keep those in the directory.
 
 Rollbacks never run: *.down.sql, a file such as 1_a_undo.sql or U1__a.sql beside
 its forward file, and a section such as -- +goose Down, -- migrate:down, or
@@ -57,25 +62,39 @@ pub(crate) struct Args {
     /// Do not warn of applied files that are not in the directory
     #[arg(long)]
     ignore_missing: bool,
+    /// Leave out virtual tables, INSTEAD OF and temporary triggers, and what uses them, and name each
+    #[arg(long)]
+    skip_unsupported: bool,
+    /// Enforce the foreign keys that files declare after PRAGMA foreign_keys = OFF, also those of earlier runs
+    #[arg(long)]
+    enforce_keys: bool,
     #[command(flatten)]
     types: SqliteTypes,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut remarks = Remarks::default();
-    let result = migrate(&args, &mut remarks, context).await;
-    if result.is_ok() {
+    std::fs::read_dir(&args.directory).map_err(|error| unreadable(&args.directory.display().to_string(), &error))?;
+    let mut migrator = Migrator {
+        client: context.client_for(DEFAULT_TIMEOUT)?,
+        context,
+        sqlite_types: args.types.is_on(context),
+        enforce_keys: args.enforce_keys,
+        skip_unsupported: args.skip_unsupported,
+    };
+    let result = migrate(&args, &mut migrator, &mut remarks).await;
+    let has_pending = matches!(result, Err(CliError::Result { exit: exit::CONFLICT, .. }));
+    if result.is_ok() || has_pending && !context.format.is_json() {
+        remarks.warnings.extend(migrator.key_warning().await);
         remarks.print(context);
     }
     result
 }
 
-async fn migrate(args: &Args, remarks: &mut Remarks, context: &Context) -> Result<(), CliError> {
-    let files = read_all(&args.directory, remarks)?;
-    let mut migrator =
-        Migrator { client: context.client_for(DEFAULT_TIMEOUT)?, context, sqlite_types: args.types.is_on(context) };
-    let records = migrator.records(&[]).await?;
+async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks) -> Result<(), CliError> {
+    let (context, records) = (migrator.context, migrator.records(&[]).await?);
     let (has_table, records) = (records.is_some(), records.unwrap_or_default());
+    let files = read_all(&args.directory, &|name| records.contains_key(name), remarks)?;
     let plan = Plan { files: &files, records: &records };
     if !args.ignore_missing {
         let message = format!("applied migrations are missing from \"{}\"", args.directory.display());
@@ -87,11 +106,17 @@ async fn migrate(args: &Args, remarks: &mut Remarks, context: &Context) -> Resul
             let pending = plan.pending()?;
             remarks.warnings.extend(pending.iter().filter_map(|file| file.warning.clone()));
             remarks.warnings.extend(with_names("pending migrations are older than an applied one", plan.late()));
-            plan.ordered(pending, &migrator, remarks).await?
+            if args.skip_unsupported {
+                remarks.warnings.extend(pending.iter().flat_map(|file| unsupported::warnings(file)));
+            }
+            plan.ordered(pending, migrator, remarks).await?
         }
     };
     if !pending.is_empty() {
-        remarks.notes.extend(choose_types(&mut migrator, has_table, &pending).await?);
+        remarks.notes.extend(choose_types(migrator, has_table, &pending).await?);
+    }
+    if migrator.enforces_keys() && !(args.dry_run || args.check) && args.baseline.is_none() {
+        migrator.enforce_old_keys(&files, remarks).await?;
     }
     if !context.format.is_json() {
         remarks.print(context);
@@ -118,7 +143,7 @@ async fn migrate(args: &Args, remarks: &mut Remarks, context: &Context) -> Resul
         migrator.set_version_order().await?;
     }
     if args.baseline.is_none() {
-        return apply_all(pending, &migrator, context).await;
+        return apply_all(pending, migrator, context).await;
     }
     let sentence = format!("recorded {count} as applied, and ran none (revision {})", migrator.record(&pending).await?);
     context.done(&list(&pending, "recorded").layout(Layout::Sentence(sentence)))

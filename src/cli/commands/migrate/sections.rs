@@ -7,6 +7,9 @@ const UP_MARKERS: [&str; 4] = ["+gooseup", "+migrateup", "migrate:up", "!ups"];
 const DOWN_MARKERS: [&str; 6] =
     ["+goosedown", "+migratedown", "migrate:down", "!downs", "//@undo", "createabove/dropbelow"];
 
+/// The comments that end a statement for Drizzle, goose and sql-migrate, even without a semicolon.
+const SEPARATORS: [&str; 3] = ["--> statement-breakpoint", "-- +goose StatementEnd", "-- +migrate StatementEnd"];
+
 /// A line that begins a section.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Marker {
@@ -52,9 +55,23 @@ pub(crate) fn forward_part(text: &str) -> (String, Option<usize>) {
             (None, Some(PlainDown)) => stray_down = Some(number),
             _ => {}
         }
-        forward += if found.is_some() || matches!(section, Some(Down | PlainDown)) { "\n" } else { line };
+        if found.is_some() || matches!(section, Some(Down | PlainDown)) {
+            forward.push('\n');
+        } else {
+            push_line(&mut forward, line);
+        }
     }
     (forward, stray_down)
+}
+
+/// Appends a line, with a semicolon before a separator that follows none.
+fn push_line(forward: &mut String, line: &str) {
+    let before = SEPARATORS.iter().find_map(|separator| line.trim_end().strip_suffix(separator));
+    *forward += before.unwrap_or_default();
+    if before.is_some() && !forward.trim_end().ends_with(';') && !ends_in_quote_or_comment(forward) {
+        forward.push(';');
+    }
+    *forward += &line[before.map_or(0, str::len)..];
 }
 
 fn ends_in_quote_or_comment(mut text: &str) -> bool {

@@ -11,7 +11,7 @@ fn read(names: &str, text: &str) -> Vec<Migration> {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, text).unwrap();
     }
-    read_all(directory.path(), &mut Remarks::default()).unwrap()
+    read_all(directory.path(), &|_| false, &mut Remarks::default()).unwrap()
 }
 
 fn running(names: &str, text: &str) -> String {

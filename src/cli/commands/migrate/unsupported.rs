@@ -1,0 +1,30 @@
+//! `--skip-unsupported`. What earlier runs have left out follows from the applied files, so the cluster does not store it.
+
+use super::files::{EMPTY, Migration};
+use crate::error::{CliError, usage};
+use ddb_sql::Dump;
+
+/// Removes the unsupported statements from the texts of all files, and notes them in `omissions`.
+pub(super) fn remove(files: &mut [Migration]) {
+    let mut files: Vec<_> = files.iter_mut().filter(|file| !file.is_skipped).collect();
+    let found = Dump::skip_unsupported(files.iter_mut().map(|file| &mut file.text));
+    for (file, omissions) in files.into_iter().zip(found).filter(|(_, omissions)| !omissions.is_empty()) {
+        // Nothing else may be left.
+        file.text.extend(["\n", EMPTY]);
+        file.omissions = omissions;
+    }
+}
+
+/// A warning for each statement that is left out of a file.
+pub(super) fn warnings(file: &Migration) -> impl Iterator<Item = String> {
+    file.omissions.iter().map(|(line, what)| format!("{}, line {line}: left out {what}", file.path))
+}
+
+/// Refuses a file from which statements would be left out.
+pub(super) fn check(file: &Migration) -> Result<(), CliError> {
+    let Some((line, what)) = file.omissions.first() else { return Ok(()) };
+    Err(usage(
+        format!("{}, line {line}: ddb does not support {what}", file.path),
+        "--skip-unsupported leaves out virtual tables, INSTEAD OF and temporary triggers, and what uses them",
+    ))
+}
