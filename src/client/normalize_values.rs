@@ -27,7 +27,7 @@ impl Client {
             }
             // A missing table is reported by the write.
             let Ok(known) = self.table(table).await else { return Ok(()) };
-            let is_float = known.columns.iter().any(|own| own.name == *name && own.kind == ColumnType::Float);
+            let is_float = known.input_columns().iter().any(|own| own.name == *name && own.kind == ColumnType::Float);
             if let (true, Err(why)) = (is_float, plain_word(word, ColumnType::Float)) {
                 let message = format!("\"{}\" has more digits than column \"{name}\" keeps", excerpt(word, 60));
                 let failure = Failure::new(Code::TypeMismatch, message);
@@ -65,10 +65,10 @@ impl Client {
             return Err(refusal);
         }
         let Ok(known) = self.table(table).await else { return Err(refusal) };
-        let mut changed = false;
+        let (columns, mut changed) = (known.input_columns(), false);
         let mut cells = cells.to_vec();
         for (name, cell) in &mut cells {
-            let kind = known.columns.iter().find(|column| column.name == *name).map(|column| column.kind);
+            let kind = columns.iter().find(|column| column.name == *name).map(|column| column.kind);
             let (Cell::Text(word), Some(kind)) = (&*cell, kind) else { continue };
             match plain_word(word, kind) {
                 Ok(plain) => {

@@ -7,11 +7,11 @@ use serde::de::{DeserializeOwned, Deserializer};
 use serde::{Deserialize, Serialize};
 
 use super::column_json;
-use super::constraints::{ForeignKeyInfo, NamedSql, checks, primary_key};
+use super::constraints::{ForeignKeyInfo, NamedSql, checks, generated_columns, primary_key, triggers};
 use super::json::{write_number, write_text, write_value};
 use super::row_json::Exact;
 use super::schema::{IndexInfo, TypeChange};
-use ddb_model::{Code, ColumnSpec, Counts, Failure, ShardId, Table, Value};
+use ddb_model::{Code, ColumnSpec, ColumnType, Counts, Failure, ShardId, Table, Value};
 
 /// The answer to a write of a row or the drop of a table: `{"table","row_id","revision"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -190,6 +190,12 @@ pub struct TableInfo {
     /// Its foreign keys, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub foreign_keys: Vec<ForeignKeyInfo>,
+    /// Its generated columns, in declared order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub generated: Vec<NamedSql>,
+    /// Its triggers, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub triggers: Vec<NamedSql>,
     /// The last change of column types or constraints that had to check rows, unless it has completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub type_change: Option<TypeChange>,
@@ -242,6 +248,8 @@ impl TableInfo {
             ordinary_id: false,
             checks,
             foreign_keys,
+            generated: Vec::new(),
+            triggers: Vec::new(),
             type_change,
             ttl,
             shards,
@@ -267,6 +275,8 @@ impl TableInfo {
             ordinary_id: !table.is_id_column("id") && table.columns.iter().any(|column| column.name == "id"),
             checks: checks(table),
             foreign_keys,
+            generated: generated_columns(table),
+            triggers: triggers(table),
             type_change,
             ttl,
             shards: Vec::new(),
@@ -275,6 +285,22 @@ impl TableInfo {
             bytes: None,
             revision: table.revision,
         }
+    }
+
+    /// The expression of a column, if it is generated.
+    #[doc(hidden)]
+    pub fn generated_as(&self, column: &str) -> Option<&str> {
+        self.generated.iter().find(|generated| generated.name == column).map(|generated| generated.sql.as_str())
+    }
+
+    /// Its columns as writes see them: a generated one takes any value, and ignores it.
+    #[doc(hidden)]
+    pub fn input_columns(&self) -> Vec<ColumnSpec> {
+        let input = |column: &ColumnSpec| match self.generated_as(&column.name) {
+            Some(_) => ColumnSpec::plain(&column.name, ColumnType::Any),
+            None => column.clone(),
+        };
+        self.columns.iter().map(input).collect()
     }
 
     /// The column that is the row id.

@@ -4,12 +4,12 @@ use serde::{Deserialize, Serialize};
 
 use ddb_model::{ForeignKey, Table};
 
-/// A check or a view: `{"name","sql"}`.
+/// A check, a view, a trigger or a generated column: `{"name","sql"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamedSql {
     /// Its name.
     pub name: String,
-    /// The expression of a check, or the query of a view.
+    /// Its expression; for a view its query, and for a trigger its `CREATE TRIGGER`.
     pub sql: String,
 }
 
@@ -62,4 +62,18 @@ pub(super) fn primary_key(table: &Table) -> Vec<String> {
 
 pub(super) fn checks(table: &Table) -> Vec<NamedSql> {
     table.checks().map(|check| NamedSql { name: check.name.clone(), sql: check.expression.to_sql(table) }).collect()
+}
+
+pub(super) fn generated_columns(table: &Table) -> Vec<NamedSql> {
+    let generated = (0..table.columns.len()).filter_map(|place| table.generated(place));
+    generated
+        .map(|generated| NamedSql {
+            name: table.column_name(generated.column).into(),
+            sql: generated.expression.to_sql(table),
+        })
+        .collect()
+}
+
+pub(super) fn triggers(table: &Table) -> Vec<NamedSql> {
+    table.triggers().map(|trigger| NamedSql { name: trigger.name.clone(), sql: trigger.sql.clone() }).collect()
 }

@@ -204,7 +204,10 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
         ..write(Access::Named, Endpoint::Transaction, "POST", "/v1/transactions", BodyKind::Json)
     },
     Route { params: IMPORT_PARAMS, ..write(INSERT, Endpoint::Import, "POST", IMPORT, BodyKind::Lines) },
-    write(WRITE, Endpoint::BeginReplacement, "PUT", REPLACEMENT, BodyKind::Nothing),
+    Route {
+        params: &["no_triggers"],
+        ..write(WRITE, Endpoint::BeginReplacement, "PUT", REPLACEMENT, BodyKind::Nothing)
+    },
     Route { params: &["yes"], ..write(WRITE, Endpoint::EndReplacement, "POST", REPLACEMENT, BodyKind::Nothing) },
     write(WRITE, Endpoint::DropReplacement, "DELETE", REPLACEMENT, BodyKind::Nothing),
     get(READ, Endpoint::Export, "/v1/tables/{table}/export", &["format", "filter", "at", "shard"]),

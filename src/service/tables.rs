@@ -72,22 +72,26 @@ impl Session {
         Ok(self.group().local().table(name).map_or(true, |table| table.is_id_column("id")))
     }
 
-    /// Creates or alters a table, or creates or drops an index. Returns the new schema, and a warning. If types change,
+    /// Creates or alters a table, or creates or drops an index. Returns the new schema, and warnings. If types change,
     /// the old schema stays until all rows are checked.
     #[doc(hidden)]
     pub async fn change_schema(
         &self,
         write: Write,
         options: &RequestOptions<'_>,
-    ) -> Result<(CreatedTable, Option<String>), Failure> {
-        let mut warning = None;
+    ) -> Result<(CreatedTable, Vec<String>), Failure> {
+        let mut warnings = Vec::new();
+        if write.changed_names().is_some() {
+            let (view, write) = (self.read_latest(options.deadline).await?, write.clone());
+            warnings.extend(blocking(move || Ok(ddb_sql::stale_views(&view, &write))).await?);
+        }
         if let Write::AlterTable { name, changes } | Write::Define(Definition::AlterTable { name, changes }) = &write
             && changes.iter().any(|change| matches!(change, Alteration::Ttl { .. }))
         {
             if self.group().local().edition() < THIRD_EDITION {
                 self.refuse_lost_ttl(name, changes, options.deadline).await?;
             }
-            warning = expires_at_once(self, name, changes, options.deadline).await?;
+            warnings.extend(expires_at_once(self, name, changes, options.deadline).await?);
         }
         let Applied { revision, effect } = self.write(write, options).await?;
         let (table, type_change) = match effect {
@@ -102,7 +106,7 @@ impl Session {
         };
         let shards =
             self.service.shards.local().iter().flat_map(|local| local.map.distribution(&table.name).shards()).collect();
-        Ok((CreatedTable { type_change, shards, ..CreatedTable::new(&table, revision) }, warning))
+        Ok((CreatedTable { type_change, shards, ..CreatedTable::new(&table, revision) }, warnings))
     }
 
     /// Creates a hashed table, in main.

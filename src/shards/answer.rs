@@ -134,7 +134,7 @@ impl Shards {
     ) -> Result<Report, Failure> {
         *lock(&self.last_contact) = Instant::now();
         self.outages.record(MAIN, None);
-        if self.local().is_some() && self.group.local().revision() < highest {
+        if self.local().is_some() && self.group.local().revision() < highest && !self.group.is_applying_large() {
             self.propose(ShardStep::Raise { to: highest, if_at: None }, deadline).await?;
         }
         let view = self.group.local();
@@ -205,13 +205,14 @@ impl Shards {
     }
 }
 
-/// Those of these names that no table has, and no foreign key refers to.
+/// Those of these names that no table has, and no foreign key or trigger refers to.
 fn vacant(view: &View, mut names: Vec<String>) -> Vec<String> {
     names.retain(|name| view.named_ignoring_case(name).is_empty() && !view.is_being_restored(name));
     if !names.is_empty() {
         let parents: Vec<String> =
             view.shown().flat_map(|table| table.foreign_keys()).map(|key| placement_key(&key.table)).collect();
         names.retain(|name| !parents.contains(&placement_key(name)));
+        names.retain(|name| !view.triggers().any(|(_, trigger)| trigger.uses(name)));
     }
     names
 }

@@ -55,3 +55,32 @@ test('a blob in a variant never becomes text', async () => {
   assert.equal(await stored(), '1');
   await page.context().close();
 });
+
+test('generated columns are read-only, triggers are shown, and Undo reverts their writes', async () => {
+  await write(`CREATE TABLE items (id INTEGER PRIMARY KEY, n INT, twice INT NOT NULL AS (n * 2));
+    CREATE TABLE audit (n INT);
+    CREATE TRIGGER log AFTER UPDATE ON items BEGIN INSERT INTO audit VALUES (NEW.twice); END;
+    INSERT INTO items VALUES (1, 21)`);
+  const logged = async () => (await cluster.get('/v1/tables/audit')).rows;
+  const page = await open(browser, `${cluster.address(1)}/#/tables/items`);
+  await page.getByRole('gridcell', { name: '42' }).dblclick();
+  assert.equal(await page.locator('.editor').count(), 0);
+  await page.getByRole('button', { name: 'New row' }).click();
+  await page.locator('#field-n').waitFor();
+  assert.equal(await page.locator('#field-twice').count(), 0);
+  await page.getByRole('button', { name: 'Cancel' }).click();
+  await page.goto(`${cluster.address(1)}/#/tables/items/1`);
+  assert.equal(await page.locator('#field-twice').isEditable(), false);
+  await page.locator('#field-n').fill('4');
+  await page.getByRole('button', { name: 'Save' }).click();
+  await until('the value is computed', async () => await page.locator('#field-twice').inputValue() === '8');
+  assert.equal(await logged(), 1);
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await page.getByText('does not fire triggers').waitFor();
+  assert.equal(await logged(), 0);
+  await page.goto(`${cluster.address(1)}/#/tables/items?schema=1`);
+  await page.getByText('generated as (n * 2)').waitFor();
+  await page.getByText('CREATE TRIGGER log').waitFor();
+  assert.deepEqual(page.faults, []);
+  await page.context().close();
+});

@@ -43,7 +43,7 @@ pub(crate) struct Args {
     /// Restore only these tables, separated by commas
     #[arg(long, value_name = "TABLE")]
     table: Option<String>,
-    /// Restore it under this name, beside the existing one
+    /// Restore it under this name, beside the existing one and without its triggers
     #[arg(long = "as", value_name = "NEW", requires = "table")]
     name: Option<String>,
     /// Replace existing tables by those of the backup

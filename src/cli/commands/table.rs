@@ -276,7 +276,9 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         constraints.replace_range(..(column.name.len() + 1).min(constraints.len()), "");
         // The default stands last, and may have colons of its own.
         let default = constraints.split_off(constraints.find("default=").unwrap_or(constraints.len()));
-        vec![text(&column.name), text(kind), text(constraints.replace(':', " ") + &default)]
+        let mut constraints = constraints.replace(':', " ") + &default;
+        constraints.extend(table.generated_as(&column.name).map(|sql| format!(" generated as ({sql})")));
+        vec![text(&column.name), text(kind), text(constraints.trim_start())]
     });
     let bytes = table.bytes.map_or(String::new(), |bytes| format!(", about {bytes} bytes"));
     let mut title = format!(
@@ -302,6 +304,11 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
     title.extend(table.foreign_keys.iter().map(|key| format!("\nforeign key {}", key_text(key))));
     for index in &table.indexes {
         title += &format!("\nindex {}", index::index_text(index, table.rows));
+    }
+    for trigger in &table.triggers {
+        let lines: Vec<_> =
+            trigger.sql.trim_start_matches("CREATE TRIGGER ").lines().map(|line| escape(line.trim())).collect();
+        title += &format!("\ntrigger {}", lines.join("\n  "));
     }
     if let Some(change) = &table.type_change {
         title += &match (&change.error, change.rows_checked) {

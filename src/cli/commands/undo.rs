@@ -76,7 +76,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 /// Says how to bring back the tables that a revision has dropped, if a dry run finds that possible.
 pub(super) async fn suggest(revision: u64, context: &Context) {
     let undo = Undo { revision: Some(revision), dry_run: true, ..Undo::default() };
-    if let Ok(client) = context.client()
+    if let Ok(client) = context.client().map(|client| client.warning(|_| {}))
         && let Ok(Ok(answer)) = tokio::time::timeout(SUGGESTION_TIMEOUT, client.undo_with_tables(&undo, drop)).await
         && !answer.tables.is_empty()
     {

@@ -29,14 +29,14 @@ export async function rowNow(table, id, signal) {
 }
 
 /**
- * Undoes a write by its inverse, unless foreign keys have actions on the table: only the node knows the rows that
+ * Undoes a write by its inverse, unless the table has triggers or foreign key actions: only the node knows the rows that
  * these changed, and its undo runs no new ones. Only the node can bring back a blob in a variant, too.
  * @param {string} table @param {number | string} revision @param {() => Promise<unknown>} inverse
  */
 async function revert(table, revision, inverse) {
   const hasActions = (await dependentTables(table)).length > 0;
-  const hasVariants = variants(JSON.parse((await read(tablePath(table), { headers: { prefer: 'return=minimal' } })).text)).length > 0;
-  return (((hasActions || hasVariants) && undoOf(revision)) || inverse)();
+  const schema = JSON.parse((await read(tablePath(table), { headers: { prefer: 'return=minimal' } })).text);
+  return (((hasActions || schema.triggers || variants(schema).length > 0) && undoOf(revision)) || inverse)();
 }
 
 /** The commands of an update. @param {string} table @param {Row} row @param {Map<string, Cell>} cells */

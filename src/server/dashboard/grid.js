@@ -237,7 +237,7 @@ function Line({ table, columns, row, isInt, edited, begin, replace }) {
   };
   /** @param {Column} column */
   const open = (column) => {
-    if (!edited) begin({ row, column });
+    if (!edited && !column.generated) begin({ row, column });
   };
   const name = plain(row.id);
   return html`<tr ref=${line} class=${edited ? 'edited' : ''}>
@@ -251,7 +251,7 @@ function Line({ table, columns, row, isInt, edited, begin, replace }) {
       }
       const [parent] = parentLinks(table, row, column.name);
       const value = html`<${Value} raw=${raw} type=${column.type} />`;
-      return html`<td key=${column.name} tabindex="-1" class=${isNumber(column.type) ? 'number' : ''} onDblClick=${() => open(column)}>
+      return html`<td key=${column.name} tabindex="-1" class=${isNumber(column.type) ? 'number' : ''} aria-readonly=${column.generated && 'true'} onDblClick=${() => open(column)}>
         ${parent ? html`<a class="parent" tabindex="-1" href=${parent.href} title=${parent.label}>${value}</a>` : value}</td>`;
     })}
     <td tabindex="-1" class="act"><button type="button" class="plain" tabindex="-1" aria-label=${`Delete row ${name}`} title="Delete this row"

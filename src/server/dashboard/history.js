@@ -24,12 +24,13 @@ export function undoOf(revision) {
   return async () => {
     const told = await write('POST', '/v1/undo', { body, within: 600_000 });
     const commands = both(['undo', String(revision), '--yes'], 'POST', '/v1/undo', { body });
+    const warnings = ['', ...told.warnings ?? []].join('; ');
     if (told.tables) {
-      tell({ text: `Brought back ${told.tables.join(', ')} with ${counted(told.rows, 'row')}`, commands });
+      tell({ text: `Brought back ${told.tables.join(', ')} with ${counted(told.rows, 'row')}${warnings}`, commands });
       changes.set(changes.value + 1);
       return;
     }
-    tell({ text: `Took back the change of ${counted(told.rows, 'row')}`, commands, undo: told.rows ? undoOf(told.revision) : undefined });
+    tell({ text: `Took back the change of ${counted(told.rows, 'row')}${warnings}`, commands, undo: told.rows ? undoOf(told.revision) : undefined });
   };
 }
 
@@ -65,7 +66,7 @@ export function History({ table, id, row, restore }) {
       if (!cursor || versions.length >= most) return { versions, older: Boolean(cursor), complete: told.get('complete') === 'true' };
     }
   }, [path, revision, most]);
-  const names = valueColumns(table).map((column) => column.name);
+  const names = valueColumns(table).filter((column) => !column.generated).map((column) => column.name);
   /** The cells in which a version differs from the row as it is shown. @param {Version} version */
   const cellsOf = (version) => new Map(names.flatMap((name) => {
     const raw = version.data?.get(name);

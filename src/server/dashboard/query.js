@@ -40,10 +40,10 @@ export async function run(query, signal, { write = false, dry = false, key } = {
   const stop = new AbortController();
   signal.addEventListener('abort', () => stop.abort());
   const stale = cluster.value?.quorum === false && !write;
-  const words = /** @type {Array<[string, string | undefined]>} */ ([['format', 'jsonl'], ['timeout', '60s'], ['dry_run', dry ? 'true' : undefined], ['level', stale ? 'stale' : undefined]]);
+  const words = /** @type {Array<[string, string | undefined]>} */ ([['format', 'jsonl'], ['timeout', write ? '5m' : '60s'], ['dry_run', dry ? 'true' : undefined], ['level', stale ? 'stale' : undefined]]);
   const body = JSON.stringify(write ? { query, write } : { query });
   const headers = write && !dry ? { 'idempotency-key': key ?? writeKey() } : undefined;
-  const answer = await send('POST', '/v1/sql', { query: words, body, headers, signal: stop.signal, within: 90_000 });
+  const answer = await send('POST', '/v1/sql', { query: words, body, headers, signal: stop.signal, within: write ? 330_000 : 90_000 });
   const reader = /** @type {ReadableStream<Uint8Array>} */ (answer.body).getReader();
   const decoder = new TextDecoder();
   /** @type {Answer} */

@@ -35,13 +35,13 @@ function Field({ column, word, was, set, children }) {
   const fallback = column.auto ? 'the next number' : preset !== undefined ? `default: ${preset}` : column.not_null ? 'needs a value' : 'null';
   const shown = word === undefined ? fallback : word === null ? 'null' : LIKE[column.type.split('(')[0]] ?? 'empty text';
   const lines = none ? 1 : Math.min(12, word.split('\n').length + Math.floor(word.length / 90));
-  const about = [column.type, column.not_null && 'not null', column.unique && 'unique'].filter(Boolean).join(', ');
+  const about = [column.type, column.not_null && 'not null', column.unique && 'unique', column.generated && 'generated'].filter(Boolean).join(', ');
   const id = `field-${encodeURIComponent(column.name)}`;
   return html`<div class=${`field ${was !== undefined && was !== word ? 'changed' : ''}`}>
     <label for=${id}>${column.name} <small>${about}</small></label>
-    <textarea id=${id} rows=${lines} class=${{ json: 'code', bytes: 'code bytes' }[column.type]} placeholder=${shown} spellcheck=${false}
+    <textarea id=${id} rows=${lines} class=${{ json: 'code', bytes: 'code bytes' }[column.type]} placeholder=${shown} spellcheck=${false} readOnly=${Boolean(column.generated)}
       value=${inField(word)} onInput=${(/** @type {any} */ e) => set(withEnds(e.target.value, was))}></textarea>
-    ${!column.not_null && html`<button type="button" class="plain" aria-pressed=${word === null} aria-label=${`${column.name} is null`}
+    ${!column.not_null && !column.generated && html`<button type="button" class="plain" aria-pressed=${word === null} aria-label=${`${column.name} is null`}
       onClick=${() => set(word === null ? '' : null)}>null</button>`}
     ${column.type === 'timestamp' && !none && html`<small><${Local} time=${word} /></small>`}
     ${children}
@@ -93,7 +93,7 @@ export function NewRow({ table, close, done }) {
   const [words, set] = useState(/** @type {Map<string, Word>} */ (new Map()));
   const [failure, fail] = useState(/** @type {unknown} */ (null));
   const [key, renew] = useState(writeKey);
-  const columns = valueColumns(table);
+  const columns = valueColumns(table).filter((column) => !column.generated);
   const cells = () => new Map(columns.flatMap((column) => {
     const word = words.get(column.name);
     return word === undefined ? [] : [/** @type {[string, Cell]} */ ([column.name, typed(column, word)])];

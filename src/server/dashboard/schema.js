@@ -51,7 +51,8 @@ export function declared({ name, type, more }) {
 /** A column as it was declared. @param {Column} column */
 function facts(column) {
   const preset = column.default_sql ?? column.default;
-  return [column.not_null && 'not null', column.unique && 'unique', column.auto && 'auto', column.nocase && 'nocase', preset && `default ${preset}`].filter(Boolean).join(', ');
+  return [column.not_null && 'not null', column.unique && 'unique', column.auto && 'auto', column.nocase && 'nocase', preset && `default ${preset}`,
+    column.generated && `generated as (${column.generated})`].filter(Boolean).join(', ');
 }
 
 /** @param {{drafts: Draft[], set: (drafts: Draft[]) => void}} props */
@@ -202,6 +203,7 @@ export function Schema({ table }) {
       <${Drafts} drafts=${drafts} set=${set} /><footer><button type="button" onClick=${() => set(null)}>Cancel</button><button class="primary">Add to the table</button></footer>
     </form>` : html`<button type="button" onClick=${() => set([{ name: '', type: 'text', more: '' }])}>Add a column</button>`}
     <${Constraints} table=${table} />
+    <${Triggers} table=${table} />
     <${Expiry} table=${table} set=${expire} />
     <${Indexes} table=${table} />
     ${asked && html`<${Confirm} title=${asked.title} action=${asked.action} commands=${asked.commands} act=${asked.act} close=${() => ask(null)}><p>${asked.text}</p>${asked.input}</${Confirm}>`}
@@ -220,6 +222,15 @@ function Constraints({ table }) {
       <tbody>${row('', `primary key (${table.primary_key?.join(', ') ?? idName(table)})`)}
         ${table.foreign_keys?.map((key) => row(key.name, html`foreign key (${key.columns.join(', ')}) references <a class="parent" href=${link(['tables', key.table], [['schema', '1']])}>${key.table}</a>${key.references.length > 0 && ` (${key.references.join(', ')})`}, ${options(key)}`))}
         ${table.checks?.map(({ name, sql }) => row(name, `check (${sql})`))}</tbody>
+    </table></div>`;
+}
+
+/** @param {{table: Table}} props */
+function Triggers({ table }) {
+  return table.triggers && html`<h2>Triggers</h2>
+    <div class="scroll" tabindex="0" role="region" aria-label="Table triggers"><table class="data">
+      <thead><tr><th scope="col">name</th><th scope="col">definition</th></tr></thead>
+      <tbody>${table.triggers.map(({ name, sql }) => html`<tr key=${name}><td>${name}</td><td class="whole"><code>${sql}</code></td></tr>`)}</tbody>
     </table></div>`;
 }
 

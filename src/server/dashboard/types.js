@@ -54,6 +54,7 @@
  * @property {boolean} [nocase]
  * @property {Raw} [default] as `tableOf` reads it
  * @property {string} [default_sql]
+ * @property {string} [generated] its expression
  *
  * @typedef {object} ForeignKey
  * @property {string} name
@@ -83,6 +84,8 @@
  * @property {boolean} [sqlite_types]
  * @property {boolean} [ordinary_id] its column id is not the row id
  * @property {{name: string, sql: string}[]} [checks]
+ * @property {{name: string, sql: string}[]} [generated]
+ * @property {{name: string, sql: string}[]} [triggers]
  * @property {ForeignKey[]} [foreign_keys]
  * @property {string} [ttl] the column with the time at which a row expires
  * @property {{state: string, rows_checked?: number, error?: string}} [type_change]

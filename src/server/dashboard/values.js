@@ -26,7 +26,10 @@ import { link } from './route.js';
 /** Parses a table's description, and keeps the digits of its defaults. @param {string} text @returns {Table} */
 export function tableOf(text) {
   const columns = items(members(text).get('columns') ?? '[]').map((raw) => ({ ...JSON.parse(raw), default: members(raw).get('default') }));
-  return { ...JSON.parse(text), columns };
+  /** @type {Table} */
+  const table = JSON.parse(text);
+  for (const column of columns) column.generated = table.generated?.find(({ name }) => name === column.name)?.sql;
+  return { ...table, columns };
 }
 
 /** Links to the parent rows that a column of a row refers to. @param {Table} table @param {Row} row @param {string} column */

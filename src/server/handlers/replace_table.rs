@@ -8,9 +8,10 @@ use ddb_model::Failure;
 use ddb_protocol::Replaced;
 use ddb_service::Session;
 
-/// `PUT /v1/tables/{table}/replacements/{replacement}`.
+/// `PUT /v1/tables/{table}/replacements/{replacement}?no_triggers=`.
 pub(crate) async fn begin(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    answer(&session.begin_replacement(&request.table, &request.row_id, &request.write_options()?).await?)
+    let (no_triggers, options) = (request.params.flag("no_triggers")?, request.write_options()?);
+    answer(&session.begin_replacement(&request.table, &request.row_id, no_triggers, &options).await?)
 }
 
 /// `POST /v1/tables/{table}/replacements/{replacement}?yes=`.

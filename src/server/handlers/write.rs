@@ -198,9 +198,9 @@ pub(crate) async fn truncate(session: &Session, request: RequestContext) -> Resu
 
 /// Changes a table's schema, and answers with the new one.
 async fn schema(session: &Session, request: &RequestContext, write: Write, status: u16) -> Result<Response, Failure> {
-    let (table, warning) = session.change_schema(write, &request.write_options()?).await?;
+    let (table, warnings) = session.change_schema(write, &request.write_options()?).await?;
     let status = if table.type_change.is_some() { 202 } else { status };
-    Ok(at_revision(encoded_with(status, &table, warning.as_slice())?, table.revision))
+    Ok(at_revision(encoded_with(status, &table, &warnings)?, table.revision))
 }
 
 /// `DELETE /v1/tables/{table}?purge=`.

@@ -24,7 +24,7 @@ use ddb_model::{
     Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, Table, Write,
     WriteOutcome,
 };
-use ddb_protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, idempotency_key};
+use ddb_protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, TableInfo, idempotency_key};
 use ddb_shards::DryRun;
 use ddb_world::time_uuid;
 
@@ -166,7 +166,8 @@ impl Import<'_> {
 
     /// The reader that detects the format.
     fn reader(&self, table: &Table, reading: &Options) -> Reader {
-        let columns = table.columns.iter().map(|column| (column.name.clone(), column.kind)).collect();
+        let columns =
+            TableInfo::new(table, 0).input_columns().into_iter().map(|column| (column.name, column.kind)).collect();
         let (numbered, longest) =
             (self.generate_ids.is_some() || self.append || self.matches_by_key(table), self.limits.row_bytes);
         let options = Options { numbered, longest, ..reading.clone() };
@@ -250,7 +251,8 @@ impl Importer<'_> {
         }
     }
 
-    /// Applies a batch, without its bad lines if some may be left out. It takes several writes if it replaces large rows.
+    /// Applies a batch, without its bad lines if some may be left out. It takes several writes if it replaces large rows, or
+    /// its triggers write much.
     async fn apply(&mut self, write: Write) -> Result<(), Failure> {
         self.batches += 1;
         let (split_id, table, columns, rows, on_conflict) = match (self.writer.part, write) {
@@ -283,7 +285,9 @@ impl Importer<'_> {
     /// Writes the rows of a batch that are in one shard.
     async fn apply_part(&mut self, mut write: Write) -> Result<(), Failure> {
         for attempt in 0.. {
+            let sent = if let Write::PutRows { rows, .. } = &write { rows.len() } else { 0 };
             let retry = (self.import.on_conflict.overwrites()
+                || self.writer.session.group().local().has_triggers()
                 || self.matches_by_key
                 || self.rejected.len() < self.import.max_errors)
                 .then(|| write.clone());
@@ -300,6 +304,13 @@ impl Importer<'_> {
                 }
                 Err(failure) => (0, Some(self.reject_line(failure.with_table_name(&self.target, self.import.table))?)),
             };
+            if retry.is_none() && written < sent {
+                self.continued_at = None;
+                return Err(Failure::new(
+                    Code::RevisionMismatch,
+                    "the triggers of the table have changed during the import",
+                ));
+            }
             let Some(Write::PutRows { table, columns, mut rows, on_conflict }) = retry else { break };
             rows.drain(..written.min(rows.len()));
             rows.retain(|row| Some(row.line) != bad_line);

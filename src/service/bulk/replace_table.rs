@@ -13,17 +13,32 @@ use ddb_protocol::Replaced;
 use ddb_store::View;
 
 impl Session {
-    /// Creates an empty replacement with the table's current schema.
+    /// Creates an empty replacement with the table's current schema. Its rows fire no triggers, which has to be
+    /// allowed by `no_triggers`.
     #[doc(hidden)]
     pub async fn begin_replacement(
         &self,
         table: &str,
         name: &str,
+        no_triggers: bool,
         options: &RequestOptions<'_>,
     ) -> Result<Replaced, Failure> {
-        let step = RestoreStep::CopyWhole { restore: restore_name(table, name)?, table: table.into() };
+        let (restore, view) = (restore_name(table, name)?, self.read_latest(options.deadline).await?);
+        if no_triggers {
+            view.check(Need::ALL_SCHEMAS)?;
+        } else if view.table(table).is_ok_and(|table| table.has_triggers()) {
+            return Err(has_triggers(table));
+        }
+        let step = RestoreStep::CopyWhole { restore: restore.clone(), table: table.into() };
         self.write(Write::Restore(step), options).await?;
-        Ok(Replaced { table: table.into(), rows: 0, revision: self.read_latest(options.deadline).await?.revision() })
+        // A trigger may have been created just before the copy. One after it makes apply refuse the last step.
+        let view = self.read_latest(options.deadline).await?;
+        let copy = view.filled(&restore, table).map_err(read_error(self.group()))?;
+        if !no_triggers && copy.is_some_and(|(copy, _)| copy.has_triggers()) {
+            self.propose(Write::Restore(RestoreStep::Abandon { restore }), None, options.deadline).await?;
+            return Err(has_triggers(table));
+        }
+        Ok(Replaced { table: table.into(), rows: 0, revision: view.revision() })
     }
 
     /// Replaces the table's rows; if it has any, this must be confirmed.
@@ -80,6 +95,12 @@ impl Session {
             revision: self.write(Write::Restore(step), options).await?.revision,
         })
     }
+}
+
+fn has_triggers(table: &str) -> Failure {
+    let message = format!("table \"{table}\" has triggers, which a replacement does not fire; nothing was changed");
+    Failure::new(Code::BadRequest, message)
+        .hint("--no-triggers (no_triggers=true) replaces its rows without firing them")
 }
 
 /// The name of a replacement among the restores.

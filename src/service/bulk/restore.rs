@@ -46,10 +46,10 @@ impl Session {
         let (file, header) = receive(group, upload, idle_timeout).await?;
         let tables = options.tables(&header)?;
         let key = key.map(|key| commit_key(key, options, &tables)).transpose()?;
-        let Loaded { revision, with_users, expired } =
+        let (Loaded { revision, with_users, expired }, mut warnings) =
             self.restore_file(file, (&header, &tables), options, key, request).await?;
         let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
-        let mut warnings = Vec::from_iter((expired > 0).then(|| already_expired(expired, remedy)));
+        warnings.extend((expired > 0).then(|| already_expired(expired, remedy)));
         let BackupHeader { cluster, revision: at, time, users, .. } = header;
         let (users, users_left_out) = match &options.table {
             None if with_users => (users, 0),
@@ -65,7 +65,7 @@ impl Session {
         Ok((restored, warnings))
     }
 
-    /// Restores `tables` from a file that was received and checked.
+    /// Restores `tables` from a file that was received and checked. Also returns the warnings about triggers.
     async fn restore_file(
         &self,
         file: BackupFile,
@@ -73,28 +73,31 @@ impl Session {
         options: &RestoreOptions,
         key: Option<IdempotencyKey>,
         request: &RequestOptions<'_>,
-    ) -> Result<Loaded, Failure> {
+    ) -> Result<(Loaded, Vec<String>), Failure> {
         let latest = || self.read_latest(request.step_deadline());
-        let (file, plan) = match options.shards.and_then(|shards| shards.shards().last()) {
+        let (file, schemas) = file.schemas().await?;
+        let plan = match options.shards.and_then(|shards| shards.shards().last()) {
             _ if self.is_sharded() => {
-                let (file, schemas) = file.schemas().await?;
                 let plan = Box::pin(self.plan_restore(&schemas, header, options, request.step_deadline())).await;
                 // After the plan: an attempt that commits later does so where this one would, or a move outdates the plan.
                 if let Some(key) = key.as_ref().filter(|_| !request.dry_run)
                     && let Some(answer) = Box::pin(self.stored_restore(key, tables, request.step_deadline())).await?
                 {
-                    return Box::pin(self.resume_restore(answer, file, (options, header), key)).await;
+                    let loaded = Box::pin(self.resume_restore(answer, file, (options, header), key)).await?;
+                    return Ok((loaded, options.trigger_warnings(&schemas, &[])));
                 }
-                (file, plan?)
+                plan?
             }
             Some(shard) if shard != MAIN => return Err(no_shard(shard)),
-            _ => (file, Plan::default()),
+            _ => Plan::default(),
         };
+        let existing = Box::pin(self.tables_with_triggers(plan.shards(), request.step_deadline())).await?;
+        let warnings = options.trigger_warnings(&schemas, &existing);
         if request.dry_run {
             let view = latest().await?;
             options.check(&view)?;
             let with_users = options.users || options.table.is_none() && view.access().users.is_empty();
-            return Ok(Loaded { revision: view.revision(), with_users, expired: 0 });
+            return Ok((Loaded { revision: view.revision(), with_users, expired: 0 }, warnings));
         }
         if let Some(key) = key.as_ref().filter(|_| header.partial) {
             // Apply only requires an empty cluster for a backup of all tables.
@@ -107,7 +110,7 @@ impl Session {
         if !plan.targets.is_empty() {
             Box::pin(self.claim_names(&plan)).await?;
         }
-        self.load(file, (&plan, options, header), count, key).await
+        Ok((self.load(file, (&plan, options, header), count, key).await?, warnings))
     }
 
     /// Writes this many tables and views into their shards, and makes them visible.

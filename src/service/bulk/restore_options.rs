@@ -1,7 +1,9 @@
 //! Which tables of a backup are restored, and how.
 
+use std::sync::Arc;
+
 use ddb_backup::Held;
-use ddb_model::{BackupHeader, Distribution, Failure, Reason, Refusal, RestoreStep, TableRows};
+use ddb_model::{BackupHeader, Distribution, Failure, Reason, Refusal, RestoreStep, Table, TableRows};
 use ddb_store::View;
 
 /// The options of a restore.
@@ -59,6 +61,11 @@ impl RestoreOptions {
         }
     }
 
+    /// The schema with which a table is restored. A copy has no triggers, as they name the original.
+    pub(super) fn schema(&self, table: &Arc<Table>) -> Arc<Table> {
+        if self.name(&table.name) == Some(&table.name) { table.clone() } else { Arc::new(table.with_triggers(&[])) }
+    }
+
     /// The tables that will be restored.
     pub(super) fn tables(&self, header: &BackupHeader) -> Result<Vec<TableRows>, Failure> {
         self.table
@@ -81,6 +88,7 @@ impl RestoreOptions {
 
     /// The step that writes a part to the hidden table for `name`, which was created at `revision`.
     pub(super) fn step(&self, part: Held, (restore, name): (&str, &str), revision: u64) -> Option<RestoreStep> {
+        let part = if let Held::Table(table) = &part { Held::Table(self.schema(table)) } else { part };
         let mut step = part.step(restore, name, revision)?;
         if let (RestoreStep::Finish { ttl, .. }, true) = (&mut step, self.no_ttl) {
             *ttl = None;

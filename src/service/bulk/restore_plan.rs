@@ -31,6 +31,40 @@ impl Plan {
         self.targets.values().flat_map(|own| own.shards()).chain(self.targets.is_empty().then_some(MAIN)).collect()
     }
 
+    /// Places the missing tables of foreign keys and triggers, and refuses those in other shards.
+    fn add_links(
+        &mut self,
+        restored: &[(&Arc<Table>, &str)],
+        owner: impl Fn(&str) -> Option<Distribution>,
+    ) -> Result<(), Failure> {
+        let by_key: BTreeMap<String, Distribution> =
+            self.targets.iter().map(|(name, own)| (placement_key(name), *own)).collect();
+        let target = |name: &str| by_key.get(&placement_key(name)).copied();
+        for (table, name) in restored {
+            let shard = self.targets[*name];
+            let mut place = |linked: &String| {
+                target(linked)
+                    .or_else(|| owner(linked))
+                    .unwrap_or_else(|| *self.vacant.entry(linked.clone()).or_insert(shard))
+            };
+            for key in table.foreign_keys() {
+                if place(&key.table) != shard {
+                    return Err(across(name, &key.table));
+                } else if key.is_enforced && target(&key.table).is_none() && owner(&key.table).is_some() {
+                    self.outside_key = Some((name.to_string(), key.table.clone()));
+                }
+            }
+            for trigger in table.triggers() {
+                if let Some(table) = trigger.tables.iter().find(|used| place(used) != shard).cloned() {
+                    return Err(
+                        Refusal::from(Reason::TriggerAcrossShards { trigger: trigger.name.clone(), table }).into()
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Whether all of it goes to main.
     pub(super) fn is_local(&self) -> bool {
         self.targets.values().all(|shards| *shards == Distribution::default())
@@ -41,6 +75,11 @@ pub(super) fn across(table: &str, parent: &str) -> Failure {
     Refusal::from(Reason::KeyAcrossShards { table: table.into(), parent: parent.into() }).into()
 }
 
+/// The names that have to be in the shard of a table: its parents, and what its triggers use.
+fn linked_names(table: &Table) -> impl Iterator<Item = &String> {
+    table.foreign_keys().map(|key| &key.table).chain(table.triggers().flat_map(|trigger| &trigger.tables))
+}
+
 /// The shards of the restored tables that have an existing ancestor, by `placement_key`.
 fn inherited_placements(
     restored: &[(&Arc<Table>, &str)],
@@ -48,8 +87,8 @@ fn inherited_placements(
 ) -> BTreeMap<String, Distribution> {
     let mut children: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (table, name) in restored {
-        for key in table.foreign_keys() {
-            children.entry(placement_key(&key.table)).or_default().push(placement_key(name));
+        for linked in linked_names(table) {
+            children.entry(placement_key(linked)).or_default().push(placement_key(name));
         }
     }
     let mut pending: Vec<_> = children.keys().filter_map(|parent| Some((parent.clone(), owner(parent)?))).collect();
@@ -72,9 +111,10 @@ impl Session {
     ) -> Result<Plan, Failure> {
         let (shards, view) = (&self.service.shards, self.read_latest(deadline).await?);
         let map: &ShardMap = &shards.required()?.map;
+        let schemas: Vec<_> = schemas.iter().map(|table| options.schema(table)).collect();
         let restored: Vec<(&Arc<Table>, &str)> =
             schemas.iter().filter_map(|own| Some((own, options.name(&own.name)?))).collect();
-        let parents = restored.iter().flat_map(|(table, _)| table.foreign_keys().map(|key| key.table.clone()));
+        let parents = restored.iter().flat_map(|(table, _)| linked_names(table).cloned());
         let mut names: Vec<String> = restored.iter().map(|(_, name)| name.to_string()).chain(parents).collect();
         let needs_empty = options.table.is_none() && !options.beside && !options.replace;
         names.extend(map.placements.values().filter(|_| needs_empty).map(|own| own.name.clone()));
@@ -111,21 +151,7 @@ impl Session {
             plan.targets.insert(name.to_string(), shard);
             plan.vacant.extend(owner(name).is_none().then(|| (name.to_string(), shard)));
         }
-        let by_key: BTreeMap<String, Distribution> =
-            plan.targets.iter().map(|(name, own)| (placement_key(name), *own)).collect();
-        for (table, name) in &restored {
-            let shard = plan.targets[*name];
-            for key in table.foreign_keys() {
-                let (inside, outside) = (by_key.get(&placement_key(&key.table)).copied(), owner(&key.table));
-                let parent =
-                    inside.or(outside).unwrap_or_else(|| *plan.vacant.entry(key.table.clone()).or_insert(shard));
-                if parent != shard {
-                    return Err(across(name, &key.table));
-                } else if key.is_enforced && inside.is_none() && outside.is_some() {
-                    plan.outside_key = Some((name.to_string(), key.table.clone()));
-                }
-            }
-        }
+        plan.add_links(&restored, owner)?;
         Ok(plan)
     }
 

@@ -10,13 +10,14 @@ use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::batch_writer::BatchWriter;
+use super::large_revert::next_revert;
 use crate::blocking::{blocking, store_failure};
 use crate::request_options::RequestOptions;
 use crate::session::Session;
 use crate::warnings::already_expired;
 use ddb_model::{Applied, Code, Effect, Failure, Reason, Refusal, SECOND_EDITION, ShardId, Write};
 use ddb_protocol::{Undo, UndoProgress, Undone, idempotency_key};
-use ddb_store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, View};
+use ddb_store::{SelectedCommand, UndoError, UndoPlan, UndoScope, View};
 
 /// How often a request plans at most.
 const MAX_PLANS: u32 = 5;
@@ -148,13 +149,19 @@ impl UndoTask {
         let (now_ms, mut done) =
             (self.writer.session.group().leaders_time_ms(), Undone { revision: view.revision(), ..self.done });
         let plan = blocking(move || Ok(view.plan_undo(&scope, now_ms))).await?;
-        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts } = plan?;
+        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts, triggers } = plan?;
+        // `Findings` is a part of a frozen call, and has room for one such warning.
+        let unfired = (!triggers.is_empty())
+            .then(|| format!("undo does not fire triggers: {}", Vec::from_iter(triggers).join(", ")));
+        let cut = cut.into_iter().chain(unfired).reduce(|cut, unfired| format!("{cut}; {unfired}"));
         let findings = Findings { expired, conflicts, cut, refusal, shards, rows };
         if self.only_plans {
             return Ok(findings);
         }
         let total = done.rows + rows;
         self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
+        let session = self.writer.session.clone();
+        let next_write = |reverts| next_revert(&session, reverts);
         let mut next = next_write(reverts).await?;
         while let Some((write, rows, reverts)) = next {
             (done.rows, done.transactions) = (done.rows + rows, done.transactions + 1);
@@ -163,7 +170,8 @@ impl UndoTask {
                 continue;
             }
             // The next transaction is read while this one is written.
-            let (written, read) = futures::join!(self.propose(write, done.rows == total), next_write(reverts));
+            let (written, read) =
+                futures::join!(self.propose_revert(write, rows, done.rows == total), next_write(reverts));
             done.revision = written?;
             self.done = done;
             self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
@@ -239,9 +247,4 @@ impl From<UndoError> for Stop {
             UndoError::Store(error) => Stop::Failed(store_failure(error)),
         }
     }
-}
-
-/// The next transaction, the number of its rows, and the rest.
-async fn next_write(mut reverts: Reverts) -> Result<Option<(Write, u64, Reverts)>, Failure> {
-    blocking(move || Ok(reverts.next_write().map_err(store_failure)?.map(|(write, rows)| (write, rows, reverts)))).await
 }

@@ -1,5 +1,6 @@
 //! The undo of a drop or a replacement: one write, in the shard that has retained the tables.
 
+use super::restored_triggers::{local_tables_with_triggers, trigger_warnings};
 use super::undo::{Stop, UndoTask};
 use crate::blocking::blocking;
 use ddb_model::{Code, Detail, Distribution, Failure, Reason, Write, WriteOutcome};
@@ -10,14 +11,19 @@ impl UndoTask {
     /// Brings back the tables that the selected revision has dropped; returns false if it has dropped none.
     pub(super) async fn undrop(&mut self, view: &View, scope: &UndoScope) -> Result<bool, Stop> {
         let (planned, selected) = (view.clone(), scope.clone());
-        let Some(UndropPlan { undrop, rows, warnings }) =
+        let Some(UndropPlan { undrop, rows, warnings, schemas }) =
             blocking(move || Ok(planned.plan_undrop(&selected))).await??
         else {
             return Ok(check_shard(view, scope).map(|()| false)?);
         };
         // Each warning is about a table that was changed before its drop.
         let earlier_rows = |warning| format!("{warning}, but ddb export --at {} has its earlier rows", scope.from - 1);
-        let warnings = warnings.into_iter().map(earlier_rows).collect();
+        let restored = schemas.iter().map(|table| (table.name.as_str(), table.clone().into())).collect();
+        let warnings = warnings
+            .into_iter()
+            .map(earlier_rows)
+            .chain(trigger_warnings(&restored, &local_tables_with_triggers(view)))
+            .collect();
         let names: Vec<String> = undrop.tables.iter().map(|table| table.name.clone()).collect();
         let (service, here) = (self.writer.session.service.clone(), Distribution::whole(view.shard_id()));
         // A drop gives the name back to main.
@@ -25,7 +31,7 @@ impl UndoTask {
         let write = Write::Undrop(undrop);
         // Apply holds up all writes while it checks foreign keys, so a refusal is better found here.
         if let Err(failure) = service.dry_run(view.clone(), write.clone()).await
-            && !matches!(reason(&failure), Some(Reason::KeyAcrossShards { parent, .. })
+            && !matches!(reason(&failure), Some(Reason::KeyAcrossShards { parent, .. } | Reason::TriggerAcrossShards { table: parent, .. })
                 if elsewhere.iter().any(|name| name.eq_ignore_ascii_case(parent)))
         {
             return Err(explain(failure).into());
@@ -78,6 +84,9 @@ fn explain(failure: Failure) -> Failure {
         Some(Reason::NoParent { parent, .. }) => format!("bring back table {parent} or its rows first"),
         Some(Reason::NoParentKey { parent, .. }) => format!("give table {parent} these unique columns again"),
         Some(Reason::KeyAcrossShards { parent, .. }) => format!("bring table {parent} back to that shard first"),
+        Some(Reason::TriggerAcrossShards { table, .. }) => {
+            return failure.clone().hint(format!("bring table {table} back to that shard first"));
+        }
         _ => return Failure { fate: WriteOutcome::NotApplied, ..failure },
     };
     Failure { code: Code::ForeignKeyViolation, ..failure.hint(hint) }

@@ -6,5 +6,6 @@
 pub(super) mod dispatch;
 mod forwarding;
 mod hashed;
+mod owners;
 pub(super) mod resolve;
 pub(super) mod target;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::owners::needs_owners;
 use super::target::Target;
 use crate::route::{Destination, Route};
 use crate::session::Session;
@@ -294,15 +295,10 @@ impl Session {
                 let mut seen = BTreeSet::new();
                 rows.iter().map(|(table, _)| table).filter(|table| seen.insert(*table)).cloned().collect()
             }
-            Target::Sql(references, ..) if references.dropped_indexes.is_empty() => expand_views(view, references)?,
-            Target::Sql(references, ..) => {
-                let is_dropped =
-                    |index: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(index));
-                let route = Route { catalog_version: self.service.shards.version(), ..Route::default() };
-                let all = Box::pin(self.with_route(route).list_all_tables(false, deadline)).await?.tables.into_iter();
-                let owners = all.filter(|table| table.indexes.iter().any(|index| is_dropped(&index.name)));
-                owners.map(|table| table.name).chain(expand_views(view, references)?).collect()
+            Target::Sql(references, ..) if needs_owners(references) => {
+                Box::pin(self.with_owners(expand_views(view, references)?, references, deadline)).await?
             }
+            Target::Sql(references, ..) => expand_views(view, references)?,
             _ => Vec::new(),
         })
     }

@@ -15,8 +15,8 @@ use ddb_protocol::{MoveRequest, ShardsChanged, TableInfo};
 
 pub(super) const EXAMPLES: &str = "\
 The tables stay in use while they are copied, and are switched together. Those
-that foreign keys link have to move together. If the command is interrupted, the
-move goes on. See also ddb help scaling.
+that foreign keys or triggers link have to move together. If the command is
+interrupted, the move goes on. See also ddb help scaling.
 
 Examples:
   ddb table move orders customers --shards 1 --dry-run

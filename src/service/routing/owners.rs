@@ -1,0 +1,59 @@
+//! Finds the tables of the indexes and triggers that SQL names, by asking all shards.
+
+use tokio::time::Instant;
+
+use crate::route::Route;
+use crate::session::Session;
+use ddb_model::{Code, Failure};
+use ddb_protocol::TableInfo;
+use ddb_sql::TableReferences;
+
+pub(super) fn needs_owners(references: &TableReferences) -> bool {
+    !references.dropped_indexes.is_empty()
+        || !references.dropped_triggers.is_empty()
+        || !references.created_triggers.is_empty()
+}
+
+fn has_trigger(table: &TableInfo, name: &str) -> bool {
+    table.triggers.iter().any(|trigger| trigger.name.eq_ignore_ascii_case(name))
+}
+
+impl Session {
+    /// Adds the tables whose indexes and triggers are dropped to the others of some statements. Refuses a new trigger whose
+    /// name is taken in another shard.
+    pub(super) async fn with_owners(
+        &self,
+        tables: Vec<String>,
+        references: &TableReferences,
+        deadline: Instant,
+    ) -> Result<Vec<String>, Failure> {
+        let route = Route { catalog_version: self.service.shards.version(), ..Route::default() };
+        let all = self.with_route(route).list_all_tables(false, deadline).await?.tables;
+        let map = &self.service.shards.required()?.map;
+        let is_near =
+            |table: &&TableInfo| tables.iter().any(|name| map.distribution(name) == map.distribution(&table.name));
+        let is_dropped = |index: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(index));
+        let mut owners: Vec<_> =
+            all.iter().filter(|table| table.indexes.iter().any(|index| is_dropped(&index.name))).collect();
+        let unavailable = all.iter().find(|table| table.rows == TableInfo::UNKNOWN_ROWS && !map.is_lost(&table.name));
+        for name in &references.dropped_triggers {
+            // After a restore, two tables may have a trigger of this name.
+            let owner = all.iter().filter(|table| has_trigger(table, name)).max_by_key(is_near);
+            if let (None, Some(table)) = (owner, unavailable) {
+                let message =
+                    format!("trigger \"{name}\" may be in {}, which does not answer", map.distribution(&table.name));
+                return Err(Failure::new(Code::NoLeader, message).hint("ddb status says why"));
+            }
+            owners.extend(owner);
+        }
+        for name in references.created_triggers.difference(&references.dropped_triggers) {
+            if let Some(table) = all.iter().find(|table| has_trigger(table, name) && !is_near(table)) {
+                return Err(Failure::new(
+                    Code::BadSql,
+                    format!("trigger {name} already exists on table \"{}\"", table.name),
+                ));
+            }
+        }
+        Ok(owners.into_iter().map(|table| table.name.clone()).chain(tables).collect())
+    }
+}
