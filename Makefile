@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard drivers flights install deb static dist image containers lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
+.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard drivers flights install deb static dist image containers lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
 
 verify: quick test-slow lint-minimal doc
 
@@ -19,6 +19,7 @@ verify-long:
 	$(MAKE) upgrade upgrade-old upgrade-next
 	$(MAKE) sql-limits memory-limit
 	$(MAKE) drivers
+	$(MAKE) large-transaction-faults bench-large-transactions
 	$(MAKE) flights
 	$(MAKE) workload SEEDS=200
 	$(MAKE) shards SEEDS=100
@@ -79,7 +80,7 @@ sim:
 # The mixed workload with its laws on a simulated cluster: SEED=7 repeats one run, SEEDS=200 runs many.
 workload:
 	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) \
-		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact mixed::seeds transactions::random::seeds --nocapture
+		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact mixed::seeds transactions::random::seeds transactions::triggers::seeds --nocapture
 
 # Tables that move between simulated shards under faults: SEED=7 repeats one run, SEEDS=200 runs many.
 shards:
@@ -189,6 +190,10 @@ generate:
 # The real program ends, or its disk fails, at every durable step.
 crash:
 	$(CARGO) test --locked --test crash -- --include-ignored
+
+# Large transactions with long waits, and with a kill at each stage.
+large-transaction-faults:
+	$(CARGO) test --locked --test cluster -- --ignored --test-threads=1 large_transaction_faults::
 
 # Fuzzes every parser with more inputs than `make test`.
 FUZZ_ROUNDS ?= 1000000
@@ -344,6 +349,12 @@ bench-postgres:
 bench-large-table:
 	$(CARGO) build --release --locked
 	contrib/bench/large-table "$(BINARY)"
+
+# Rebuilds and updates 50,000 and 500,000 rows in one transaction; needs curl and jq, and `make drivers` for Alembic and
+# drizzle-kit. KILLS=1 also kills the client, its node and the leader at each stage.
+bench-large-transactions:
+	$(CARGO) build --release --locked
+	contrib/bench/large-transactions "$(BINARY)"
 
 # Measures the move of a table between two shards under load, beside its import; needs wrk.
 bench-move:

@@ -125,7 +125,10 @@ impl Context {
     /// # Errors
     /// As `client`.
     pub(crate) fn client_for(&self, default: Duration) -> Result<Client, CliError> {
-        let timeout = self.timeout.unwrap_or(default);
+        Ok(self.pooled_client(self.timeout.unwrap_or(default))?.with_default_timeout(self.timeout.is_none()))
+    }
+
+    fn pooled_client(&self, timeout: Duration) -> Result<Client, CliError> {
         let endpoints = self.endpoints()?;
         let new = || self.reach(&endpoints, timeout, self.level).map(|client| self.telling(client));
         let Some(pool) = &self.pool else { return new() };

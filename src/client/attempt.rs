@@ -89,7 +89,8 @@ pub(super) async fn send(
         Ok(verified) => verified,
         Err(reason) => return AttemptResult::NotSent(reason),
     };
-    let timeout = timeout.saturating_sub(began.elapsed()).min(MAX_NODE_TIMEOUT);
+    let timeout = timeout.saturating_sub(began.elapsed());
+    let timeout = if request.is_large { timeout } else { timeout.min(MAX_NODE_TIMEOUT) };
     let url = request.url(endpoint.base(), &format_duration(timeout));
     let mut builder = http.request(request.method.clone(), url, &verified);
     for (name, value) in &request.headers {

@@ -134,7 +134,9 @@ impl Client {
         undo: &Undo,
         mut report: impl FnMut(UndoProgress),
     ) -> Result<UndoAnswer, ClientError> {
-        let request = undo_request(undo).header("accept", "application/x-ndjson".into());
+        let mut request = undo_request(undo).header("accept", "application/x-ndjson".into());
+        // Any of its steps may be a large transaction.
+        (request.is_large, request.omits_timeout) = (true, self.is_timeout_default);
         // The most rows that were reverted, and how many attempts have not come further.
         let (mut reverted, mut fruitless) = (0, 0);
         // An error of a later attempt says nothing about this one.

@@ -17,6 +17,7 @@ mod history;
 mod http;
 mod identity;
 mod import;
+mod large_transaction;
 mod members;
 mod methods;
 mod normalize_values;

@@ -41,6 +41,8 @@ pub struct Client {
     /// The index of the endpoint to try first: the one that answered last.
     pub(super) first: Arc<AtomicUsize>,
     pub(super) timeout: Duration,
+    /// Whether the user has not chosen the timeout.
+    pub(super) is_timeout_default: bool,
     pub(super) deadline: Instant,
     pub(super) patience: Duration,
     level: Level,
@@ -102,6 +104,7 @@ impl Client {
             endpoints: Endpoints::new(endpoints),
             first,
             timeout,
+            is_timeout_default: false,
             deadline,
             patience,
             level,

@@ -8,6 +8,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::attempt::{AttemptResult, attempt};
 use super::error::{ClientError, FailedAttempt};
+use super::large_transaction::{ANSWER_GRACE, is_deferred, only_if_small};
 use super::methods::read;
 use super::request::Request;
 use super::{Client, Endpoint};
@@ -15,9 +16,6 @@ use ddb_model::{Code, Failure, SqlQuery, TransactionMode, WriteOutcome};
 use ddb_protocol::{SqlResults, decode_sql_results, encode_segment, encode_sql};
 
 const TRANSACTIONS: &str = "/v1/sql/transactions";
-
-/// How long after the deadline a statement waits for its answer, because the transaction is lost without one.
-const ANSWER_GRACE: Duration = Duration::from_secs(2);
 
 /// With less time left, a client does not queue for the write lock again.
 const MIN_LOCK_WAIT: Duration = Duration::from_secs(1);
@@ -80,9 +78,14 @@ impl Client {
             .header("content-type", "application/json".into());
         request.body = encode_sql(query, write).into();
         let endpoint = self.live_endpoint().await?;
-        let sent = attempt(&self.http, &request, &endpoint, self.deadline.saturating_duration_since(Instant::now()));
+        let small = only_if_small(&request);
+        let sent = attempt(&self.http, &small, &endpoint, self.deadline.saturating_duration_since(Instant::now()));
         let unanswered = |why| Failure::new(Code::Timeout, format!("{endpoint} did not answer: {why}")).unknown();
-        let failure = match timeout_at(self.deadline + ANSWER_GRACE, sent).await {
+        let mut result = timeout_at(self.deadline + ANSWER_GRACE, sent).await;
+        if matches!(&result, Ok(AttemptResult::Refused(failure)) if is_deferred(failure)) {
+            result = Ok(Box::pin(self.for_large().attempt_large(&request, &endpoint)).await);
+        }
+        let failure = match result {
             Ok(AttemptResult::Done(answer)) => match decode_sql_results(&answer.body) {
                 Ok(results) => return Ok((results, String::from_utf8_lossy(&answer.body).into_owned())),
                 Err(failure) => unanswered(failure.message),
@@ -113,7 +116,7 @@ impl Client {
         // The id serves as its idempotency key.
         let mut request = request_to(Method::POST, id);
         request.write = self.read_only.is_none();
-        let answer = self.patient(self.timeout).call(&request).await?;
+        let answer = self.call_transaction(&request).await?;
         self.report_warnings(&answer.body);
         read(&request, &answer).map(|Committed { revision }| revision)
     }

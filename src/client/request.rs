@@ -20,6 +20,10 @@ pub(super) struct Request {
     pub(super) write: bool,
     /// Whether it only asks what a write would do.
     pub(super) is_dry_run: bool,
+    /// Whether it is a large transaction, whose timeout may exceed the usual maximum.
+    pub(super) is_large: bool,
+    /// Whether it is sent without a timeout, so that the node's defaults apply.
+    pub(super) omits_timeout: bool,
 }
 
 /// The answer of a node.
@@ -42,6 +46,8 @@ impl Request {
             body: Bytes::new(),
             write: false,
             is_dry_run: false,
+            is_large: false,
+            omits_timeout: false,
         }
     }
 
@@ -77,6 +83,9 @@ impl Request {
 
     /// The URL of the request at an endpoint, with the timeout for the node.
     pub(super) fn url(&self, endpoint: &str, timeout: &str) -> String {
+        if self.omits_timeout {
+            return format!("{endpoint}{}", self.path);
+        }
         let sign = if self.asks { '&' } else { '?' };
         format!("{endpoint}{}{sign}timeout={timeout}", self.path)
     }

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::attempt::{AttemptResult, attempt, open};
 use super::error::{ClientError, FailedAttempt, read_only_failure};
+use super::large_transaction::is_deferred;
 use super::request::{Answer, Request};
 use super::{Client, Endpoint};
 use ddb_model::{Code, Failure, WriteOutcome};
@@ -30,7 +31,7 @@ const MIN_REPORTED_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What is known about a request without a final answer.
 #[derive(Default)]
-struct AttemptHistory {
+pub(super) struct AttemptHistory {
     /// The last result of each endpoint.
     tried: Vec<FailedAttempt>,
     /// Whether anything was sent to any endpoint.
@@ -47,8 +48,7 @@ impl Client {
     /// Sends `request` until there is a final answer or the deadline passes.
     pub(super) async fn call(&self, request: &Request) -> Result<Answer, ClientError> {
         self.check_allowed(request)?;
-        let continued = self.command.filter(|_| request.write);
-        let continued = continued.map(|command| request.clone().header("ddb-command", command.to_string()));
+        let continued = self.in_command(request);
         let request = continued.as_ref().unwrap_or(request);
         let answer =
             self.each(request, async |endpoint, left| attempt(&self.http, request, endpoint, left).await).await?;
@@ -57,6 +57,11 @@ impl Client {
             self.report_warnings(&answer.body);
         }
         Ok(answer)
+    }
+
+    /// The same request as a part of the client's command, if it is one.
+    pub(super) fn in_command(&self, request: &Request) -> Option<Request> {
+        self.command.filter(|_| request.write).map(|command| request.clone().header("ddb-command", command.to_string()))
     }
 
     /// As `call`, for an answer that is read as it arrives; it has to begin before the deadline.
@@ -190,15 +195,27 @@ impl Turns {
 }
 
 impl AttemptHistory {
+    /// The history after earlier attempts, with the reason if their outcome is unknown.
+    pub(super) fn after(unknown: Option<Failure>) -> AttemptHistory {
+        AttemptHistory { sent: unknown.is_some(), unknown, ..AttemptHistory::default() }
+    }
+
     /// Records the result of an attempt, and returns it if it is final.
-    fn take<T>(&mut self, endpoint: &Endpoint, end: AttemptResult<T>, write: bool) -> Option<Result<T, Failure>> {
+    pub(super) fn take<T>(
+        &mut self,
+        endpoint: &Endpoint,
+        end: AttemptResult<T>,
+        write: bool,
+    ) -> Option<Result<T, Failure>> {
         match end {
             AttemptResult::Done(answer) => return Some(Ok(answer)),
             AttemptResult::Refused(failure) if failure.is_unknown_path() => {
                 self.note(endpoint, "its release does not know this request".into());
                 self.unknown_path = Some(failure);
             }
-            AttemptResult::Refused(failure) if !failure.retryable => return Some(Err(failure)),
+            AttemptResult::Refused(failure) if !failure.retryable || is_deferred(&failure) => {
+                return Some(Err(failure));
+            }
             AttemptResult::Refused(failure) => {
                 self.note(endpoint, failure.message.clone());
                 if write && failure.fate == WriteOutcome::Unknown {
@@ -215,7 +232,7 @@ impl AttemptHistory {
 
     /// The result of a write after a final refusal. Unless that is settled, it says nothing about the other attempts:
     /// pending ones are awaited, and an unknown outcome stays unknown.
-    async fn settle<T>(
+    pub(super) async fn settle<T>(
         mut self,
         mut refusal: Failure,
         mut pending: impl Stream<Item = (&Endpoint, AttemptResult<T>)> + Unpin,
@@ -253,7 +270,7 @@ impl AttemptHistory {
     }
 
     /// Whether the last error from a node has this code.
-    fn ended_with(&self, code: Code) -> bool {
+    pub(super) fn ended_with(&self, code: Code) -> bool {
         self.last.as_ref().is_some_and(|failure| failure.code == code)
     }
 
@@ -285,8 +302,14 @@ impl AttemptHistory {
         }
     }
 
+    /// The error when no attempts are left, before the deadline.
+    pub(super) fn give_up(mut self, write: bool, timeout: Duration) -> ClientError {
+        self.last = self.unknown.clone().filter(|unknown| !is_deferred(unknown)).or(self.last);
+        self.verdict(write, timeout)
+    }
+
     /// The error at the deadline.
-    fn verdict(self, write: bool, timeout: Duration) -> ClientError {
+    pub(super) fn verdict(self, write: bool, timeout: Duration) -> ClientError {
         if !self.sent {
             return self.nothing_sent(write);
         }

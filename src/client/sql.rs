@@ -65,8 +65,7 @@ impl Client {
     pub async fn sql_write(&self, query: &SqlQuery, dry_run: bool) -> Result<(SqlResults, String), ClientError> {
         let request = Request::write(Method::POST, "/v1/sql", encode_sql(query, true));
         let request = if dry_run { request.param("dry_run", "true") } else { request };
-        // They may take as long as a query.
-        let answer = self.patient(self.timeout).call(&request).await?;
+        let answer = self.call_transaction(&request).await?;
         let results = decode_sql_results(&answer.body).map_err(ClientError::from)?;
         Ok((results, String::from_utf8_lossy(&answer.body).into_owned()))
     }

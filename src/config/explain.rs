@@ -88,6 +88,7 @@ mod tests {
             ("max_connections", "4096", "default".into()),
             ("threads", "0", "default".into()),
             ("memory_mb", "0", "default".into()),
+            ("transaction_mb", "0", "default".into()),
             ("drain_ms", "0", "default".into()),
             ("slow_ms", "1000", "default".into()),
             ("origins", "", "default".into()),

@@ -20,6 +20,15 @@ impl Config {
         usize::try_from(bytes.max(MIN_BYTES)).unwrap_or(usize::MAX)
     }
 
+    /// The memory for a large transaction, in bytes.
+    #[doc(hidden)]
+    pub fn transaction_bytes(&self) -> u64 {
+        match self.transaction_mb {
+            0 => default_bytes(&read_file),
+            mib => mib << 20,
+        }
+    }
+
     /// The lowest memory limit of this process's cgroups in bytes, and the directory of the cgroup that has it.
     #[doc(hidden)]
     pub fn cgroup_limit() -> Option<(u64, PathBuf)> {

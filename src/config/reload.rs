@@ -19,8 +19,12 @@ impl Config {
                 list.push(ConfigChange { key: key.into(), from, to });
             }
         }
-        let Config { max_connections, drain_ms, slow_ms, origins, audit, log, .. } = new;
-        (Config { max_connections, drain_ms, slow_ms, origins, audit, log, ..self.clone() }, changed, restart)
+        let Config { max_connections, transaction_mb, drain_ms, slow_ms, origins, audit, log, .. } = new;
+        (
+            Config { max_connections, transaction_mb, drain_ms, slow_ms, origins, audit, log, ..self.clone() },
+            changed,
+            restart,
+        )
     }
 
     /// The value of a setting, as text.
@@ -34,6 +38,7 @@ impl Config {
             "max_connections" => self.max_connections.to_string(),
             "threads" => self.threads.to_string(),
             "memory_mb" => self.memory_mb.to_string(),
+            "transaction_mb" => self.transaction_mb.to_string(),
             "drain_ms" => self.drain_ms.to_string(),
             "slow_ms" => self.slow_ms.to_string(),
             "origins" => self.origins.join(","),
@@ -77,6 +82,7 @@ mod tests {
             ("max_connections", "7"),
             ("threads", "7"),
             ("memory_mb", "77"),
+            ("transaction_mb", "77"),
             ("drain_ms", "7"),
             ("slow_ms", "7"),
             ("origins", "http://x"),
@@ -90,11 +96,11 @@ mod tests {
         let new = load(&others);
         let (now, changed, restart) = old.reloaded(new.clone());
         let keys = |list: &[ConfigChange]| list.iter().map(|changed| changed.key.clone()).collect::<Vec<_>>();
-        let live = ["max_connections", "drain_ms", "slow_ms", "origins", "audit", "log"];
+        let live = ["max_connections", "transaction_mb", "drain_ms", "slow_ms", "origins", "audit", "log"];
         assert_eq!(keys(&changed), live);
         assert_eq!(changed.len() + restart.len(), SETTINGS.len());
         let help = include_str!("../cli/help/topics/config.txt");
-        assert!(help.replace('\n', " ").contains(&format!("{} and log", live[..5].join(", "))), "it names them");
+        assert!(help.replace('\n', " ").contains(&format!("{} and log", live[..6].join(", "))), "it names them");
         // A second reload reports only the changes that still require a restart.
         let (_, changed, again) = now.reloaded(new);
         assert_eq!((changed, again), (vec![], restart));

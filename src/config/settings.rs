@@ -29,6 +29,8 @@ pub struct Config {
     pub threads: usize,
     /// The memory for the store, in MiB; 0 chooses it by the machine and the cgroup (`memory_mb`, 0).
     pub memory_mb: u64,
+    /// The memory for a large transaction, in MiB; 0 chooses it in the same way (`transaction_mb`, 0).
+    pub transaction_mb: u64,
     /// How long a node continues to serve after it was told to stop (`drain_ms`, 0).
     pub drain_ms: u64,
     /// The duration in milliseconds from which a request is reported as slow; 0 turns this off (`slow_ms`, 1,000).
@@ -86,7 +88,10 @@ const TILDE: &str = "~";
 /// The longest time a timing may have: an hour.
 const HOUR_MS: u64 = 3_600_000;
 
-pub(super) const SETTINGS: [Setting; 16] = [
+/// Up to half of this enters one memtable, whose arena of 4 GiB may be only half used, and holds other writes too.
+const MAX_TRANSACTION_MB: u64 = 2_048;
+
+pub(super) const SETTINGS: [Setting; 17] = [
     fixed("cluster", "DDB_CLUSTER", "ddb", Rule::Name),
     fixed("data_dir", "DDB_DATA_DIR", "data", Rule::Path),
     fixed("heartbeat_ms", "DDB_HEARTBEAT_MS", "100", Rule::Number(1, HOUR_MS)),
@@ -95,6 +100,7 @@ pub(super) const SETTINGS: [Setting; 16] = [
     live("max_connections", "DDB_MAX_CONNECTIONS", "4096", Rule::Number(1, 1_000_000)),
     fixed("threads", "DDB_THREADS", "0", Rule::Number(0, 1_024)),
     fixed("memory_mb", "DDB_MEMORY_MB", "0", Rule::Number(0, 1 << 20)),
+    live("transaction_mb", "DDB_TRANSACTION_MB", "0", Rule::Number(0, MAX_TRANSACTION_MB)),
     live("drain_ms", "DDB_DRAIN_MS", "0", Rule::Number(0, HOUR_MS)),
     live("slow_ms", "DDB_SLOW_MS", "1000", Rule::Number(0, HOUR_MS)),
     live("origins", "DDB_ORIGINS", "", Rule::Sites),
@@ -220,6 +226,7 @@ impl Config {
             connections,
             threads,
             memory,
+            transaction,
             drain,
             slow,
             origins,
@@ -256,6 +263,7 @@ impl Config {
             max_connections: usize::try_from(connections.number()).unwrap_or(usize::MAX),
             threads: usize::try_from(threads.number()).unwrap_or(usize::MAX),
             memory_mb: memory?.number(),
+            transaction_mb: transaction?.number(),
             drain_ms: drain.number(),
             slow_ms: slow.number(),
             // They were checked before.

@@ -17,6 +17,7 @@ pub fn test_config(data_dir: &Path, nodes: Vec<NodeConfig>) -> Config {
         max_connections: 4_096,
         threads: 0,
         memory_mb: 0,
+        transaction_mb: 0,
         drain_ms: 0,
         slow_ms: 1_000,
         join: None,

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::consistency::hashes::ReplicaHashes;
 use super::encoding::Encoded;
+use super::large_commit::{enter_large_stage, is_large_commit};
 use super::log::io_error;
 use super::snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, snapshot_of};
 use super::types::{Answers, Item, LogId, Membership, SnapshotMeta, TypeConfig, is_newer};
@@ -175,9 +176,12 @@ impl Applier {
 
     /// Applies a batch on this thread, which may also send heartbeats, unless it is long or has to wait for the disk.
     async fn apply_to_store(&mut self, proposals: Vec<(Actor, Proposal)>, marks: RaftMetadata) -> io::Result<Outcomes> {
+        let is_large = proposals.iter().any(|(_, proposal)| is_large_commit(&proposal.write));
         let store = self.store.clone();
         let apply = move || store.apply_checksummed(proposals.iter().map(|(actor, own)| (actor, own)), marks.clone());
-        if self.blocking_batches > 0 {
+        if is_large {
+            return Box::pin(self.apply_large(apply)).await;
+        } else if self.blocking_batches > 0 {
             self.blocking_batches -= 1;
         } else if let Some(outcomes) = try_nonblocking(&apply) {
             return outcomes.map_err(io_error);
@@ -187,14 +191,35 @@ impl Applier {
         spawn_blocking(apply).await.map_err(io_error)?.map_err(io_error)
     }
 
+    /// Applies a batch with the commit of a large transaction.
+    async fn apply_large(
+        &self,
+        apply: impl FnOnce() -> Result<Outcomes, StoreError> + Send + 'static,
+    ) -> io::Result<Outcomes> {
+        let (store, began) = (self.store.clone(), Instant::now());
+        store.set_applying_large(true);
+        enter_large_stage("applying").await;
+        let work = spawn_blocking(move || {
+            // There is memory for only one of them. With a full disk, the second one stops further writes.
+            match store.has_large_backlog().then(|| store.checkpoint()) {
+                None | Some(Ok(_) | Err(StoreError::NoSpace { .. })) => apply(),
+                Some(Err(error)) => Err(error),
+            }
+        });
+        let outcomes = work.await;
+        self.store.set_applying_large(false);
+        tracing::info!("large transaction: requests waited for {} ms", began.elapsed().as_millis());
+        outcomes.map_err(io_error)?.map_err(io_error)
+    }
+
     async fn apply_pending(&mut self, mut pending: Pending) -> io::Result<()> {
         let Some(last) = pending.last else { return Ok(()) };
         self.keep_pace().await;
         pending.marks.applied = Some(postcard::to_allocvec(&Encoded(&last)).map_err(io_error)?);
         fail_point("apply")?;
-        let bytes_before = self.store.pending_bytes();
+        let bytes_before = self.store.backlog();
         let (answers, checksums) = self.apply_to_store(pending.proposals, pending.marks).await?;
-        self.unpaced_bytes += self.store.pending_bytes().saturating_sub(bytes_before);
+        self.unpaced_bytes += self.store.backlog().saturating_sub(bytes_before);
         fail_point("applied")?;
         metrics::counter!("ddb_proposals_applied_total").increment(answers.len() as u64);
         let mut writes = 0;

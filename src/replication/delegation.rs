@@ -38,7 +38,7 @@ impl Group {
         let (link, request) = (core.network.service(leader), Request::Delegate(request));
         tokio::select! {
             biased;
-            response = link.call(&request, deadline) => match response {
+            response = link.call_watched(&request, deadline) => match response {
                 Ok(Response::Delegated(reply)) => reply,
                 Ok(other) => Err(Refusal::Unknown(format!("an unexpected answer: {other:?}"))),
                 Err(CallError::NotSent(_)) => Err(Refusal::NotLeader(None)),

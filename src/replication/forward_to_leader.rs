@@ -12,6 +12,8 @@ use super::types::{Answers, Batch};
 
 /// How long to wait for an answer from a node that no longer leads.
 const LATE_ANSWER: Duration = Duration::from_millis(400);
+/// How long to wait for a leader that still answers other requests. It may be applying a large transaction.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl GroupState {
     /// Sends a batch to the leader, if that is another node.
@@ -28,7 +30,7 @@ impl GroupState {
         let (link, request) = (self.network.service(leader), Request::Forward(count as u32, batch));
         let answer = tokio::select! {
             biased;
-            answer = link.call(&request, Instant::now() + Duration::from_secs(60)) => answer,
+            answer = link.call_watched(&request, Instant::now() + ANSWER_TIMEOUT) => answer,
             () = self.replaced(leader, place) => return Err(Refusal::Unknown("another node leads meanwhile".into())),
         };
         match answer {

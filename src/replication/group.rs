@@ -158,7 +158,7 @@ impl Group {
         if want.level == Level::Linearizable && !on(Mutant::LocalRead) {
             self.core.check_fence("nothing was read")?;
             let until = self.leader_until(deadline);
-            match self.read_barrier(until).await {
+            match self.read_barrier(until, deadline).await {
                 Ok(()) => {}
                 Err(ReadIndexError::Failed(failure)) => return Err(failure),
                 Err(ReadIndexError::Late) => return Err(self.not_in_time(until == deadline).await),
@@ -245,8 +245,8 @@ impl Group {
         self.no_leader("nothing was read").await
     }
 
-    /// Waits, at most until `until`, for everything that was committed when this began.
-    async fn read_barrier(&self, until: Instant) -> Result<(), ReadIndexError> {
+    /// Waits for everything that was committed when this began. Only a large transaction extends `until`.
+    async fn read_barrier(&self, until: Instant, deadline: Instant) -> Result<(), ReadIndexError> {
         let index = loop {
             match self.barrier.index(until).await {
                 Err(ReadIndexError::Failed(failure)) if failure.code == Code::NoLeader => {
@@ -261,7 +261,7 @@ impl Group {
         if *self.core.applied.borrow() >= index {
             return Ok(());
         }
-        Box::pin(self.await_applied(index, until)).await
+        Box::pin(self.await_read_index(index, until, deadline)).await
     }
 
     pub(super) async fn await_applied(&self, index: u64, until: Instant) -> Result<(), ReadIndexError> {

@@ -118,6 +118,8 @@ pub(crate) struct GroupState {
     pub(crate) forwarded: Semaphore,
     pub(crate) write_gate: WriteGate,
     pub(crate) lock_client: LockClient,
+    /// The last known `transaction_mb` of each node, in bytes.
+    pub(crate) transaction_limits: Mutex<BTreeMap<u64, u64>>,
     pub(crate) started: Instant,
     /// Answers other nodes' questions to the layers above.
     pub(crate) responder: OnceLock<Responder>,

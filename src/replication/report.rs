@@ -30,6 +30,7 @@ pub(crate) struct Description {
     #[serde(flatten)]
     status: NodeStatus,
     disk_size: Option<u64>,
+    transaction_bytes: Option<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     external_alarms: AlarmReports,
 }
@@ -37,7 +38,8 @@ pub(crate) struct Description {
 impl GroupState {
     pub(crate) fn own_description(&self) -> Description {
         let (disk_size, external_alarms) = (Some(self.disk_space.size_of(self.id)), self.alarms.external.get(self.id));
-        Description { status: self.own_status(), disk_size, external_alarms }
+        let transaction_bytes = self.transaction_limit_of(self.id);
+        Description { status: self.own_status(), disk_size, transaction_bytes, external_alarms }
     }
 
     /// The status of a peer, as reported by itself; the error is a sentence.
@@ -54,14 +56,19 @@ impl GroupState {
             }
             protocol = now;
         };
-        let Description { status, disk_size, external_alarms } = match answer {
-            Ok(Response::Status(status)) => Description { status, disk_size: None, external_alarms: Vec::new() },
+        let Description { status, disk_size, transaction_bytes, external_alarms } = match answer {
+            Ok(Response::Status(status)) => {
+                Description { status, disk_size: None, transaction_bytes: None, external_alarms: Vec::new() }
+            }
             Ok(Response::Described(json)) => serde_json::from_str(&json)
                 .map_err(|e| format!("node {} sent an invalid report: {e}", node_of(peer)))?,
             Ok(other) => return Err(format!("node {} gave an unexpected answer: {other:?}", node_of(peer))),
             Err(e) => return Err(e.to_string()),
         };
         self.disk_space.set_peer_size(node_of(peer), disk_size);
+        if let Some(bytes) = transaction_bytes {
+            self.record_transaction_limit(node_of(peer), bytes);
+        }
         self.alarms.external.set(node_of(peer), external_alarms);
         let known = || self.network.known_by(peer).map(|knows| editions_up_to(knows.edition));
         Ok(NodeStatus { editions: status.editions.or_else(known), ..status })

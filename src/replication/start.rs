@@ -138,6 +138,7 @@ impl Group {
         let upgrading = outdated.then(|| directory.outdated_since(store.view().edition(), world.clock.now_ms()));
         let core = Arc::new(GroupState {
             shared_settings: Mutex::new(config.shared()),
+            transaction_limits: Mutex::new([(id, config.transaction_bytes())].into()),
             config,
             world,
             id,

@@ -27,7 +27,7 @@ use super::handlers::{
     replace_table, restore, search, shards, sql, transactions, undo, users, write,
 };
 use super::params::Params;
-use super::request::{RequestContext, check_headers, host, is_encoded};
+use super::request::{PREFER, RequestContext, check_headers, host, is_encoded};
 use super::routes::{BodyKind, Endpoint, Route};
 use super::shard_dispatch::route_upload;
 use super::{Limits, assets, openapi, reply};
@@ -144,7 +144,7 @@ impl App {
         let [table, row_id] = names?;
         let params = Params::parse(&request.query, route.params)?;
         check_headers(route, &request.headers)?;
-        session.consistency = params.want;
+        configure(session, &params, &request.headers);
         let received = match route.body {
             BodyKind::Nothing | BodyKind::Lines | BodyKind::Backup => Received::default(),
             BodyKind::Json | BodyKind::JsonOrForm => {
@@ -332,6 +332,15 @@ impl App {
             #[cfg(feature = "next-edition")]
             Endpoint::Truncate => Box::pin(write::truncate(session, request)),
         }
+    }
+}
+
+/// Tells a session how fresh its reads must be, and how long a large transaction may take.
+fn configure(session: &mut Session, params: &Params, headers: &HeaderMap) {
+    session.consistency = params.want;
+    match headers.get(PREFER) {
+        Some(value) if value == "small-transaction" => session.large_timeout = None,
+        _ => session.allow_large(params.large_timeout),
     }
 }
 

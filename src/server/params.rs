@@ -14,6 +14,9 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum timeout; longer ones are reduced to it.
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The same for a large transaction.
+const MAX_LARGE_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+
 /// The parameters that every route accepts.
 const COMMON: [&str; 3] = ["level", "min_revision", "timeout"];
 
@@ -24,6 +27,8 @@ pub(super) struct Params {
     pub(super) want: ReadWant,
     /// How long the request may take.
     pub(super) timeout: Duration,
+    /// How long it may take as a large transaction, if a timeout was given.
+    pub(super) large_timeout: Option<Duration>,
     /// The route's own parameters, in the order given.
     own: Vec<(&'static str, String)>,
 }
@@ -34,7 +39,8 @@ impl Params {
     /// # Errors
     /// `bad_request` for an unknown, repeated or malformed parameter.
     pub(super) fn parse(query: &str, own: &'static [&'static str]) -> Result<Params, Failure> {
-        let mut params = Params { want: ReadWant::default(), timeout: DEFAULT_TIMEOUT, own: Vec::new() };
+        let mut params =
+            Params { want: ReadWant::default(), timeout: DEFAULT_TIMEOUT, large_timeout: None, own: Vec::new() };
         let mut seen: Vec<&'static str> = Vec::new();
         for piece in query.split('&').filter(|piece| !piece.is_empty()) {
             let (name, value) = piece.split_once('=').unwrap_or((piece, ""));
@@ -48,7 +54,11 @@ impl Params {
                 name if own.contains(&name) => params.own.push((name, value)),
                 "level" => params.want.level = parse_level(&value)?,
                 "min_revision" => params.want.min_revision = Some(number(name, &value)?),
-                "timeout" => params.timeout = parse_duration(&value)?.min(MAX_TIMEOUT),
+                "timeout" => {
+                    let timeout = parse_duration(&value)?;
+                    (params.timeout, params.large_timeout) =
+                        (timeout.min(MAX_TIMEOUT), Some(timeout.min(MAX_LARGE_TIMEOUT)));
+                }
                 _ => params.own.push((name, value)),
             }
         }

@@ -29,6 +29,7 @@ fn calls_for_sql_keep_their_bytes() {
         dry_run: false,
         timeout: Duration::from_secs(5),
         route: Route::default(),
+        large_timeout: None,
     };
     let column = SqlColumn { declared_type: Some("DATE".into()), ..SqlColumn::new("a", ColumnType::Variant) };
     let result = SqlResult { columns: vec![column], rows: vec![vec![Value::Int(7)]], changed: Some(1) };

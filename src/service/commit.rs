@@ -27,6 +27,7 @@ pub struct Committed {
 pub(super) struct Prepared {
     /// `None` if there is nothing to propose.
     write: Option<Write>,
+    pieces: Option<Box<ddb_store::PieceWriter>>,
     /// The error of its statements, if that has to be stored under the idempotency key.
     failure: Option<Failure>,
     /// The results for each choice of a queue.
@@ -43,6 +44,7 @@ impl Prepared {
         let committed = Committed { revision, ..Committed::default() };
         Prepared {
             write: None,
+            pieces: None,
             failure: None,
             choices: Vec::new(),
             committed,
@@ -53,7 +55,8 @@ impl Prepared {
 
     /// With an idempotency key the write carries its answer, and is proposed even if it changes nothing.
     pub(super) fn new(output: ScriptOutput, has_key: bool, may_write: bool) -> Result<Prepared, Failure> {
-        let ScriptOutput { results, mut script, choices, filters, reads, guards, warnings, memory, .. } = output;
+        let ScriptOutput { results, mut script, choices, filters, reads, guards, warnings, memory, pieces, .. } =
+            output;
         if has_key && may_write {
             store_answer(&mut script, &results, &choices)?;
         }
@@ -61,7 +64,7 @@ impl Prepared {
         let tables = script.seen.iter().map(|seen| seen.table.to_lowercase()).collect();
         let write = Some(script.into_checked_write(filters, reads, guards))
             .filter(|write| may_write && (has_key || !write.changes_nothing()));
-        Ok(Prepared { write, choices, committed, tables, ..Prepared::empty(0) })
+        Ok(Prepared { write, choices, pieces: pieces.map(Box::new), committed, tables, ..Prepared::empty(0) })
     }
 
     /// A transaction that was applied before, under the same idempotency key.
@@ -86,12 +89,29 @@ impl Prepared {
         self.write.as_ref()
     }
 
+    /// Sends the pieces of a large script ahead.
+    async fn stage(
+        &mut self,
+        session: &Session,
+        deadline: Instant,
+    ) -> Result<Option<crate::large_transaction::Staging>, Failure> {
+        let (Some(pieces), Some(Write::Script(script) | Write::CheckedScript { script, .. })) =
+            (self.pieces.take(), &mut self.write)
+        else {
+            return Ok(None);
+        };
+        let staging = Box::pin(session.stage(*pieces, deadline)).await?;
+        session.group().local().advance_script(script);
+        Ok(Some(staging))
+    }
+
     pub(super) async fn commit(
         mut self,
         session: &Session,
         key: Option<IdempotencyKey>,
         deadline: Instant,
     ) -> Result<Committed, Failure> {
+        let _staging = self.stage(session, deadline).await?;
         match self.write.take() {
             Some(write) => self.with_answer(session.propose(write, key, deadline).await?),
             None => Ok(self.committed),
@@ -106,6 +126,9 @@ impl Prepared {
         busy_deadline: Instant,
         deadline: Instant,
     ) -> Result<Committed, Failure> {
+        let began = Instant::now();
+        let _staging = self.stage(session, deadline).await?;
+        let busy_deadline = busy_deadline + began.elapsed();
         match self.write.take() {
             Some(write) => self.with_answer(session.propose_fenced(write, key, busy_deadline, deadline).await?),
             None => Ok(self.committed),

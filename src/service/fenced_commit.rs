@@ -94,7 +94,7 @@ impl Session {
         if on(Mutant::CommitNotFenced) {
             return Ok(None);
         }
-        let (answer, deadline) = (Some(Err(lost("its node did not answer"))), Instant::now() + FENCE_TIMEOUT);
+        let (answer, mut deadline) = (Some(Err(lost("its node did not answer"))), Instant::now() + FENCE_TIMEOUT);
         let fence = Script { revision: 0, seen: Vec::new(), steps: Vec::new(), choices: Vec::new(), answer };
         loop {
             return match self.propose_in(shard, fence.clone().into_write(Vec::new()), key.clone(), deadline).await {
@@ -102,6 +102,10 @@ impl Session {
                 Ok(applied) => Ok(Some(applied)),
                 Err(failure) if failure.settled => Ok(None),
                 Err(failure) if wait_for_leader(&failure, deadline).await => continue,
+                Err(failure) if failure.code == Code::Timeout && self.group().is_applying_large() => {
+                    deadline = Instant::now() + FENCE_TIMEOUT;
+                    continue;
+                }
                 Err(failure) => Err(may_be_committed(failure)),
             };
         }

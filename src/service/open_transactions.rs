@@ -134,6 +134,8 @@ pub(crate) type Ending = Result<u64, Failure>;
 pub(crate) struct OpenTransactions {
     open: Mutex<BTreeMap<u128, Arc<Entry>>>,
     endings: Mutex<VecDeque<(u128, Ending)>>,
+    /// The one that was the last to become large.
+    large: Mutex<Option<u128>>,
     bytes: Arc<AtomicUsize>,
 }
 
@@ -178,6 +180,15 @@ impl OpenTransactions {
         }
     }
 
+    /// Rolls back the large transaction, if one is open, as only one may have that memory.
+    pub(crate) fn replace_large(&self, secret: Option<u128>) {
+        let earlier = std::mem::replace(&mut *lock(&self.large), secret);
+        earlier
+            .into_iter()
+            .filter(|earlier| Some(*earlier) != secret)
+            .for_each(|earlier| self.abort(earlier, lost("it was idle, and another large one needed its memory")));
+    }
+
     pub(crate) fn record(&self, secret: u128, ending: Ending) {
         let mut endings = lock(&self.endings);
         endings.truncate(MAX_ENDINGS - 1);
@@ -202,12 +213,14 @@ impl OpenTransactions {
         }
         snapshots.sort_by_key(|(_, view)| std::cmp::Reverse(view.revision()));
         let max_changed = if group.is_short_of_space() { MAX_CHANGED_BYTES_ON_FULL_DISK } else { MAX_CHANGED_BYTES };
+        // A transaction that begins right after a large one keeps that in memory, however young it is.
+        let large_bytes = snapshots.iter().map(|(_, view)| view.large_bytes()).max().unwrap_or(0);
         let (latest, mut retained) = (group.local(), 0);
         for ((secret, view), bytes) in
             snapshots.iter().zip(latest.retained_bytes(snapshots.iter().map(|(_, view)| view)))
         {
             retained += bytes;
-            if retained > scaled(MAX_RETAINED_BYTES) || latest.changed_bytes_since(view) > max_changed {
+            if retained > scaled(MAX_RETAINED_BYTES) + large_bytes || latest.changed_bytes_since(view) > max_changed {
                 self.abort(*secret, lost("its snapshot is too old, and kept too much memory or disk space"));
             }
         }

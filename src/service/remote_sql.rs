@@ -1,6 +1,7 @@
 //! Runs an SQL transaction on another node: in the shard of its tables, or on this shard's leader if nodes contend for
 //! them. There one pipeline orders the transactions of all nodes, so that they do not conflict.
 
+use crate::large_transaction::is_deferred;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,7 +30,8 @@ calls! {
     /// Runs statements as one transaction. Without a key it must not be repeated. Since protocol 6.
     pub(crate) ExecuteSql = "execute-sql" {
         actor: Actor, query: SqlQuery, context: SqlContext, key: Option<String>, dry_run: bool, timeout: Duration,
-        route: Route
+        route: Route,
+        large_timeout: Option<Duration>
     } -> SqlReply;
 }
 
@@ -56,6 +58,7 @@ impl Session {
             dry_run: options.dry_run,
             timeout: options.deadline.saturating_duration_since(Instant::now()),
             route: self.route.clone(),
+            large_timeout: None,
         }
     }
 
@@ -71,8 +74,17 @@ impl Session {
         let call = async |callee, retry_shard| {
             let mut call = self.sql_call(query, context, options);
             call.route.retry_shard = retry_shard;
-            let reply = self.service.shards.call_once(callee, &call, options.deadline + GRACE);
-            self.trace.measure(Wait::Write, reply).await.map(Committed::from_parts)
+            let mut deadline = options.deadline;
+            loop {
+                let reply = self.service.shards.call_once(callee, &call, deadline + GRACE);
+                match self.trace.measure(Wait::Write, reply).await {
+                    Err(failure) if is_deferred(&failure) && call.large_timeout.is_none() => {
+                        deadline = self.large_deadline(deadline)?;
+                        call.large_timeout = Some(deadline.saturating_duration_since(Instant::now()));
+                    }
+                    reply => return reply.map(Committed::from_parts),
+                }
+            }
         };
         if let Some(likely) = self.route.likely_shard.filter(|likely| *likely != shard) {
             match call(likely, Some(shard)).await {
@@ -85,10 +97,11 @@ impl Session {
 
     /// Answers `execute_in`. This node routes the statements again, by a catalog that is at least as new as the sender's.
     pub(super) async fn execute_for_shard(&self, call: ExecuteSql) -> Result<SqlReply, Failure> {
-        let ExecuteSql { actor, query, context, key, dry_run, timeout, route } = call;
+        let ExecuteSql { actor, query, context, key, dry_run, timeout, route, large_timeout } = call;
         let (query, options) =
             (Arc::new(query), RequestOptions { key: key.as_deref(), dry_run, ..RequestOptions::new(timeout) });
         let mut session = self.on_behalf_of(actor);
+        session.large_timeout = large_timeout;
         session.caller = self.caller.map(|caller| Caller { version: route.catalog_version, ..caller });
         session.await_catalog().await?;
         session =
@@ -113,7 +126,10 @@ impl Session {
         let request = postcard::to_stdvec(&self.sql_call(query, context, options)).ok()?;
         let reply = self.group().delegate(request.into(), permit, options.deadline + GRACE);
         match self.trace.measure(Wait::Write, reply).await {
-            Ok(reply) => Some(decode_reply(&reply).map(Committed::from_parts)),
+            Ok(reply) => match decode_reply(&reply) {
+                Err(failure) if is_deferred(&failure) => None,
+                reply => Some(reply.map(Committed::from_parts)),
+            },
             Err(BatchRefusal::NotLeader(_) | BatchRefusal::Refused(_)) => None,
             Err(BatchRefusal::Unknown(why)) => {
                 let code = if Instant::now() >= options.deadline { Code::Timeout } else { Code::NoLeader };
@@ -143,11 +159,11 @@ impl Service {
     }
 
     async fn execute_for_follower(self: Arc<Self>, call: ExecuteSql) -> Result<SqlReply, Failure> {
-        let ExecuteSql { actor, query, context, key, dry_run, timeout, route } = call;
+        let ExecuteSql { actor, query, context, key, dry_run, timeout, route, large_timeout } = call;
         let (query, options) =
             (Arc::new(query), RequestOptions { key: key.as_deref(), dry_run, ..RequestOptions::new(timeout) });
         let mut session = Session::new(self, Origin::Unknown, Operation::SQL, Instant::now());
-        (session.requester.actor, session.route) = (actor, route);
+        (session.requester.actor, session.route, session.large_timeout) = (actor, route, large_timeout);
         let statements = session.parse_in(&query, context, options.deadline).await?;
         session.execute_here(&query, &statements, &options).await.map(Committed::into_parts)
     }

@@ -1,6 +1,7 @@
 //! A client of the database: who it is, where it is, how fresh its reads must be, and what it is doing now.
 
 use std::sync::{Arc, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -33,6 +34,10 @@ pub struct Session {
     token: Option<Arc<Token>>,
     /// How fresh its reads must be.
     pub consistency: ReadWant,
+    /// The time for an operation that becomes a large transaction, if its deadline gives less. With `None` it is deferred:
+    /// its sender does not expect a long wait, and is told to ask again.
+    #[doc(hidden)]
+    pub large_timeout: Option<Duration>,
     pub(super) trace: Arc<Trace>,
     /// The node of another shard that has sent the operation.
     pub(super) caller: Option<Caller>,
@@ -74,6 +79,7 @@ impl Session {
             requester: Requester::default(),
             token: None,
             consistency: ReadWant::default(),
+            large_timeout: Some(Duration::ZERO),
             caller: None,
             shard_filter: None,
             route: Route::default(),

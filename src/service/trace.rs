@@ -42,7 +42,7 @@ pub(super) struct Trace {
     log: Arc<SlowLog>,
     pub(super) operation: Operation,
     pub(super) audit: AuditNotes,
-    began: Instant,
+    pub(super) began: Instant,
     /// In microseconds, by `Wait`.
     waited: [AtomicU64; 3],
     /// How long work was paused because the client had not read the answer, in microseconds.

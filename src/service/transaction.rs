@@ -25,6 +25,9 @@ use ddb_world::time_uuids;
 const CHOICES_PER_WORKER: usize = 4;
 const MAX_CHOICES: usize = 64;
 
+/// How long a large transaction, which has the write lock, waits for memory that others use.
+const LARGE_MEMORY_WAIT: Duration = Duration::from_secs(5);
+
 /// The most actions of an open transaction that are kept for the audit log, which shows no more.
 pub(super) const MAX_ACTIONS: usize = 1_000;
 
@@ -39,6 +42,7 @@ pub struct Transaction {
     actions: Vec<SqlAction>,
     changes_schema: bool,
     changed_rows: u64,
+    pub(super) large: Option<sql::LargeLimits>,
 }
 
 enum State {
@@ -70,7 +74,15 @@ impl Session {
         }
         let view = self.read_latest(deadline).await?;
         let owner = self.requester.actor.clone();
-        Ok(Transaction { owner, view, state: State::New, actions: Vec::new(), changes_schema: false, changed_rows: 0 })
+        Ok(Transaction {
+            owner,
+            view,
+            state: State::New,
+            actions: Vec::new(),
+            changes_schema: false,
+            changed_rows: 0,
+            large: None,
+        })
     }
 
     /// Tells the audit log what the statements of the operation were, and whether they took effect.
@@ -165,6 +177,7 @@ impl Transaction {
         let is_stored = move |failure: &Failure| stores_errors && !failure.retryable && failure.code != Code::Forbidden;
         let may_be_elsewhere = may_write && session.route.hashed_over.is_some() && !statements.declare();
         let redirect = session.route.retry_shard.map_or(Ok(()), |shard| Err(redirect_to(shard)));
+        let memory_deadline = self.large.map_or(deadline, |_| deadline.min(Instant::now() + LARGE_MEMORY_WAIT));
         let execution = loop {
             self.state = State::New;
             let (open, statements, key) = (self.take_open(session)?, statements.clone(), replayable.cloned());
@@ -184,7 +197,9 @@ impl Transaction {
                 let result = open.execute_all(&statements, ExecutionContext { cancellation, choices });
                 let is_unrouted = may_be_elsewhere && lacks_shard_key();
                 let (output, _) = match result {
-                    Err(SqlError::Refused(failure)) if is_unrouted && is_stored(&failure) => {
+                    Err(SqlError::Refused(failure))
+                        if is_unrouted && is_stored(&failure) && !failure.needs_large_transaction() =>
+                    {
                         return Ok(redirect.map(|()| Execution::Unrouted(failure))?);
                     }
                     Ok(_) if is_unrouted && let Err(failure) = redirect => return Err(failure.into()),
@@ -193,7 +208,7 @@ impl Transaction {
                 Ok(Execution::Finished(Box::new(output), sql::thread_cpu_time().saturating_sub(began)))
             };
             match run_blocking(session, text_bytes, deadline, work).await? {
-                Err(SqlError::Refused(failure)) if wait_for_memory(&failure, deadline).await => {}
+                Err(SqlError::Refused(failure)) if wait_for_memory(&failure, memory_deadline).await => {}
                 execution => break execution,
             }
         };
@@ -211,7 +226,7 @@ impl Transaction {
                 }
                 Ok(refusal)
             }
-            Err(SqlError::Refused(failure)) if is_stored(&failure) => {
+            Err(SqlError::Refused(failure)) if is_stored(&failure) && !session.may_become_large(&failure) => {
                 Ok(Prepared::refused(failure, self.view.revision()))
             }
             Err(error) => Err(sql_failure(error, session.group())),
@@ -238,10 +253,14 @@ impl Transaction {
                 return Err(failure.with_detail(Detail::Sql(SqlErrorKind::TransactionState)));
             }
         };
-        let (view, now_ms) = (self.view.clone(), session.group().now_ms());
+        let (view, now_ms, large) = (self.view.clone(), session.group().now_ms(), self.large);
         Ok(move || match open {
             Some(open) => Ok(*open),
-            None => Ok(sql::Transaction::begin(view, NewIds::new(time_uuids(now_ms)), now_ms)?),
+            None => {
+                let mut open = sql::Transaction::begin(view, NewIds::new(time_uuids(now_ms)), now_ms)?;
+                large.into_iter().for_each(|limits| open.make_large(limits));
+                Ok(open)
+            }
         })
     }
 }

@@ -29,7 +29,7 @@ use ddb_replication::{Group, HoldScope};
 use ddb_sql::Statements;
 
 /// After a conflict, nothing is proposed any more this long before the deadline.
-const COMMIT_MARGIN: Duration = Duration::from_millis(100);
+pub(crate) const COMMIT_MARGIN: Duration = Duration::from_millis(100);
 
 /// How often a run with locked tables looks for an open transaction.
 const UNLOCK_INTERVAL: Duration = Duration::from_millis(20);
@@ -38,7 +38,7 @@ const UNLOCK_INTERVAL: Duration = Duration::from_millis(20);
 const PIPELINED_RUNS: u32 = 3;
 
 /// After this many conflicts, other writes are held back during an ordinary run.
-const OPTIMISTIC_RUNS: u32 = 2;
+pub(crate) const OPTIMISTIC_RUNS: u32 = 2;
 
 /// What a request knows from its runs so far.
 #[derive(Default)]
@@ -140,7 +140,7 @@ impl Session {
         statements: &Arc<Statements>,
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
-        let deadline = options.deadline;
+        let mut deadline = options.deadline;
         if statements.declare() {
             Box::pin(self.await_initial_edition(deadline)).await?;
         }
@@ -150,7 +150,18 @@ impl Session {
         let busy_deadline = statements.context.is_driver.then(|| Instant::now() + statements.context.busy_timeout());
         let runs = Runs { text: self.pipelined_text(query, statements, options), busy_deadline, ..Runs::default() };
         let run = self.run_until_committed(statements, key.as_ref(), runs, options);
-        let mut committed = Group::with_busy_deadline(busy_deadline.unwrap_or(deadline), run).await?;
+        let mut committed = match Group::with_busy_deadline(busy_deadline.unwrap_or(deadline), run).await {
+            Err(failure) if self.may_become_large(&failure) => {
+                deadline = self.large_deadline(deadline)?;
+                Box::pin(self.execute_large(
+                    (query, statements),
+                    key.as_ref(),
+                    &RequestOptions { deadline, ..*options },
+                ))
+                .await?
+            }
+            result => result?,
+        };
         let created_index = statements.created_index().filter(|_| !statements.roll_back());
         if options.dry_run {
             let unchecked =
@@ -320,7 +331,7 @@ impl Session {
     }
 }
 
-fn retries_exhausted() -> Failure {
+pub(crate) fn retries_exhausted() -> Failure {
     let message = "others kept changing what the statements read, until the time was up; nothing was written";
     Failure::new(Code::Conflict, message).hint("send it again, or give it more time: --timeout 30s")
 }

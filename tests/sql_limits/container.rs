@@ -25,6 +25,9 @@ const ROWS: usize = 400_000;
 
 const MAX_READERS: usize = 600;
 
+/// So many rows of 1 KB take most of the default `transaction_mb`.
+const NEAR_LIMIT_ROWS: usize = 17_000;
+
 /// A new cgroup below the one of this process.
 struct Cgroup(PathBuf);
 
@@ -180,4 +183,28 @@ async fn many_readers_of_the_largest_rows_fit() {
     let values = join_all((0..100).map(|_| sql(&cluster, "SELECT hex(zeroblob(7000000))", json!([]), "5s"))).await;
     assert!(values.iter().all(|answer| [200, 413, 429, 504].contains(&answer.status)));
     eventually("the memory has gone back to the system", async || (cluster.memory(1) < 128).then_some(())).await;
+}
+
+#[tokio::test]
+#[ignore = "make memory-limit"]
+async fn a_large_transaction_fits_or_is_refused_in_time() {
+    let Some((_cgroup, mut cluster)) = limited_node().await else { return };
+    let run = async |query: &str| sql(&cluster, query, json!([]), "19s").await;
+    let insert = |rows: usize| {
+        let numbers = format!("WITH c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT {rows})");
+        format!("{numbers} INSERT INTO big (v) SELECT hex(randomblob(500)) FROM c")
+    };
+    let is_refused = async |query: &str| {
+        let refused = run(query).await.expect(413).text;
+        assert!(refused.contains("more than 64 MiB") && refused.contains("transaction_mb"), "{refused}");
+    };
+    is_refused(&insert(10_000_000)).await;
+    is_refused(&insert(NEAR_LIMIT_ROWS * 4 / 3)).await;
+    for _ in 0..5 {
+        run(&insert(NEAR_LIMIT_ROWS)).await.expect(200);
+    }
+    is_refused("UPDATE big SET v = lower(v)").await;
+    is_refused("DELETE FROM big WHERE id > 1").await;
+    assert_eq!(run("SELECT count(*) FROM big").await.expect(200).json["rows"], json!([[5 * NEAR_LIMIT_ROWS]]));
+    assert_eq!(cluster.ended(1), None);
 }

@@ -48,6 +48,8 @@ impl Group {
         if checks.iter().all(|check| check.result.is_ok())
             && let Some(committed) = self.current_commit_index().await
             && self.await_applied(committed, Instant::now() + CATCH_UP_TIMEOUT).await.is_err()
+// All nodes are behind then, and a load balancer would have none left.
+&& !self.is_busy_with_large()
             && let Some(check) = checks.iter_mut().find(|check| check.name == APPLIED)
         {
             check.result = Err(not_applied(self.lag_behind(committed)));

@@ -13,6 +13,7 @@ use super::messages::{
 use crate::audit_log::AuditLevel;
 use crate::commit::Committed;
 use crate::fenced_commit::{may_be_committed, new_secret, with_leader};
+use crate::large_transaction::is_deferred;
 use crate::open_transactions::lost;
 use crate::session::Session;
 use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults};
@@ -199,15 +200,32 @@ impl Session {
         deadline: Instant,
     ) -> CallTransaction {
         let (actor, timeout) = (self.requester.actor.clone(), deadline.saturating_duration_since(Instant::now()));
-        CallTransaction { actor, id, request, context, timeout, catalog_version: self.service.shards.version() }
+        CallTransaction {
+            actor,
+            id,
+            request,
+            context,
+            timeout,
+            catalog_version: self.service.shards.version(),
+            large_timeout: None,
+        }
     }
 
-    pub(super) async fn send_to(&self, node: NodeId, call: CallTransaction) -> Result<Reply, Failure> {
-        let reply = match self.service.shards.call_member(node, &call, Instant::now() + call.timeout + GRACE).await {
-            Ok(reply) => reply?,
-            // The call was refused before it was read.
-            Err(failure) if failure.code == Code::Overloaded => return Err(failure),
-            Err(_) => Reply::Missing,
+    pub(super) async fn send_to(&self, node: NodeId, mut call: CallTransaction) -> Result<Reply, Failure> {
+        let mut deadline = Instant::now() + call.timeout;
+        let reply = loop {
+            match self.service.shards.call_member(node, &call, deadline + GRACE).await {
+                Ok(reply) => match reply.map_err(Failure::from) {
+                    Err(failure) if is_deferred(&failure) && call.large_timeout.is_none() => {
+                        deadline = self.large_deadline(deadline)?;
+                        call.large_timeout = Some(deadline.saturating_duration_since(Instant::now()));
+                    }
+                    reply => break reply?,
+                },
+                // The call was refused before it was read.
+                Err(failure) if failure.code == Code::Overloaded => return Err(failure),
+                Err(_) => break Reply::Missing,
+            }
         };
         if let Reply::Done(executed) = &reply {
             self.trace.add_rows(executed.rows_read, 0);

@@ -30,6 +30,7 @@ impl Session {
     ) -> Result<Result<Reply, DetailedFailure>, Failure> {
         self.trace.pause();
         let mut session = self.on_behalf_of(call.actor).with_route(Route::default());
+        session.large_timeout = call.large_timeout;
         let is_relayed = call.id.host != self.service.shards.node_id();
         session.caller =
             self.caller.filter(|_| is_relayed).map(|caller| Caller { version: call.catalog_version, ..caller });
@@ -83,6 +84,9 @@ impl Session {
             Err(failure) if begins || failure.code == Code::TransactionLost => {
                 transactions.abort(id.secret, failure.clone())
             }
+            Err(failure) if matches!(failure.reason(), Some(Reason::TriggerRolledBack { .. })) => {
+                transactions.abort(id.secret, lost("a trigger has rolled it back"))
+            }
             Ok(Reply::Missing | Reply::Committed(_)) => drop(transactions.remove(id.secret)),
             _ if transactions.get(id.secret).is_none() => {}
             _ => {
@@ -104,6 +108,10 @@ impl Session {
 
 impl Turn<'_> {
     async fn serve(&mut self, request: Request) -> Result<Reply, Failure> {
+        let may_take_long = matches!(request, Request::Execute(_) | Request::RollbackTo(_) | Request::Commit);
+        if may_take_long && self.open.draft.as_ref().is_some_and(|draft| draft.is_large()) {
+            self.deadline = self.session.large_deadline(self.deadline)?;
+        }
         match request {
             Request::Begin { mode, savepoints, began_with_savepoint } => {
                 *self.open = OpenTransaction { mode, savepoints, began_with_savepoint, ..OpenTransaction::default() };
@@ -157,7 +165,7 @@ impl Turn<'_> {
     async fn begin(&mut self) -> Result<Reply, Failure> {
         let shards = &self.session.service.shards;
         self.account()?;
-        if self.open.mode == TransactionMode::Immediate && !self.may_write() {
+        if self.open.mode == TransactionMode::Immediate && !self.session.may_write_any() {
             self.open.mode = TransactionMode::Deferred;
         }
         // With several shards, the first table decides whose lock it needs.

@@ -111,7 +111,8 @@ pub(crate) struct CommitReport {
 calls! {
     /// A request to a transaction, which must not be repeated. The inner error is that of the request.
     pub(crate) CallTransaction = "transaction" {
-        actor: Actor, id: TransactionId, request: Request, context: SqlContext, timeout: Duration, catalog_version: u64
+        actor: Actor, id: TransactionId, request: Request, context: SqlContext, timeout: Duration, catalog_version: u64,
+        large_timeout: Option<Duration>
     } -> Result<Reply, DetailedFailure>;
 }
 

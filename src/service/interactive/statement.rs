@@ -56,7 +56,12 @@ impl Turn<'_> {
         let parse = move || {
             if is_sharded { TableReferences::in_transaction(&shared.text) } else { TableReferences::of(&shared.text) }
         };
-        let references = self.session.analyze(query.text.len(), self.deadline, parse).await?;
+        let mut references = self.session.analyze(query.text.len(), self.deadline, parse).await?;
+        // Temporary tables are in no shard.
+        if is_sharded && let (Some(draft), Some(references)) = (&self.open.draft, Arc::get_mut(&mut references)) {
+            let view = draft.view();
+            references.tables.retain(|name| !view.named_ignoring_case(name).iter().any(|table| table.is_temporary()));
+        }
         let is_first = self.open.draft.is_none();
         loop {
             self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
@@ -79,7 +84,7 @@ impl Turn<'_> {
             // With shards, reading the catalog must not decide one. Without, it begins the snapshot.
             self.open.has_read_catalog |= references.reads_catalog && !is_sharded;
             if self.open.tables.is_empty() && !self.open.has_read_catalog {
-                self.open.draft.take_if(|draft| !draft.has_writes());
+                self.open.draft.take_if(|draft| draft.is_empty());
             }
             let Err(failure) = &result else { return result.map(Placed::Here) };
             match failure.detail() {
@@ -123,7 +128,7 @@ impl Turn<'_> {
     async fn run(&mut self, query: &SqlQuery, statements: &Arc<Statements>) -> Result<Executed, Failure> {
         let (results, warnings) = match self.run_inline(query, statements) {
             Some(output) => output,
-            None => Box::pin(self.run_on_thread(query, statements.clone())).await?,
+            None => Box::pin(self.run_at_any_size(query, statements)).await?,
         };
         // The draft does not shrink when a statement is undone.
         self.account().map_err(|failure| lost(&failure.message))?;
@@ -155,6 +160,21 @@ impl Turn<'_> {
             self.session.trace.record_scans(&cancellation.scans());
             Some(output)
         })
+    }
+
+    async fn run_at_any_size(
+        &mut self,
+        query: &SqlQuery,
+        statements: &Arc<Statements>,
+    ) -> Result<(Vec<SqlResult>, Vec<String>), Failure> {
+        let result = self.run_on_thread(query, statements.clone()).await;
+        if !result.as_ref().is_err_and(|failure| self.session.may_become_large(failure)) {
+            return result;
+        }
+        self.deadline = self.session.large_deadline(self.deadline)?;
+        let limits = self.session.large_limits(Some(self.id.secret), self.deadline).await;
+        self.open.draft.iter_mut().for_each(|draft| draft.make_large(limits));
+        self.run_on_thread(query, statements.clone()).await
     }
 
     async fn run_on_thread(
@@ -189,7 +209,8 @@ impl Turn<'_> {
         work: impl FnOnce(&mut InteractiveTransaction, &Arc<QueryCancellation>) -> T + Send + 'static,
     ) -> Result<T, Failure> {
         let mut draft = self.open.draft.take().ok_or_else(|| lost("its draft is missing"))?;
-        let deadline = self.deadline.min(Instant::now() + STATEMENT_TIMEOUT);
+        let deadline =
+            if draft.is_large() { self.deadline } else { self.deadline.min(Instant::now() + STATEMENT_TIMEOUT) };
         let run = crate::transaction::run_blocking(self.session, text_bytes, deadline, move |cancellation| {
             (work(&mut draft, cancellation), draft)
         });

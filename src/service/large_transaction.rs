@@ -1,0 +1,148 @@
+//! Large transactions. They run under the write lock, and their rows enter the log in pieces before their script does.
+//!
+//! A sender cannot tell a large transaction from a node that hangs. So clients and nodes first send a request with its
+//! usual timeout, and ask that a large one be *deferred*. Only then do they send it again, and wait for minutes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use tokio::time::Instant;
+
+use crate::commit::Committed;
+use crate::fenced_commit::{new_secret, wait_for_leader, with_leader};
+use crate::interactive::busy;
+use crate::sql::wait_for_memory;
+use crate::{RequestOptions, Session};
+use ddb_model::{
+    Actor, Code, FOURTH_EDITION, Failure, IdempotencyKey, RestoreStep, SqlQuery, StagedSteps, Write, WriteOutcome,
+};
+use ddb_replication::{Group, enter_large_stage};
+use ddb_sql::{LargeLimits, Statements, TableReferences};
+use ddb_store::PieceWriter;
+
+/// The time for a large transaction whose user has set none.
+pub(crate) const LARGE_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long a piece waits for a leader. The leader removes pieces after twice that time without another one.
+const PIECE_TIMEOUT: Duration = Duration::from_secs(10);
+const PIECES_IN_FLIGHT: usize = 2;
+
+/// Whether a request was not run because it is large, and has to be sent again with time for that.
+pub(crate) fn is_deferred(failure: &Failure) -> bool {
+    failure.code == Code::TooLarge && failure.retryable
+}
+
+/// Staged pieces, which are removed when this is dropped. A script that comes later has a conflict.
+pub(crate) struct Staging {
+    group: Group,
+    transaction: u64,
+}
+
+impl Drop for Staging {
+    fn drop(&mut self) {
+        let (group, restore) = (self.group.clone(), StagedSteps::restore(self.transaction));
+        // If this fails, `abandoned_restores` removes them.
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            let write = Write::Restore(RestoreStep::Abandon { restore });
+            runtime.spawn(
+                async move { group.propose(&Actor::Trusted, write, None, Instant::now() + PIECE_TIMEOUT).await },
+            );
+        }
+    }
+}
+
+impl Session {
+    /// Whether statements that have failed so can run again as a large transaction.
+    pub(crate) fn may_become_large(&self, failure: &Failure) -> bool {
+        failure.needs_large_transaction()
+            && !failure.settled
+            && self.group().local().edition() >= FOURTH_EDITION
+            && self.may_write_any()
+    }
+
+    /// The limits of a transaction that has the write lock; `secret` is that of an open one. An earlier large one has
+    /// lost the lock, and now loses its memory.
+    pub(crate) async fn large_limits(&self, secret: Option<u128>, deadline: Instant) -> LargeLimits {
+        self.service.transactions.replace_large(secret);
+        self.group().await_large_checkpoint(deadline).await;
+        enter_large_stage("running").await;
+        LargeLimits { bytes: self.group().transaction_limit().await, transaction: ddb_world::random_u64() }
+    }
+
+    /// The deadline of a request that has become large.
+    pub(crate) fn large_deadline(&self, deadline: Instant) -> Result<Instant, Failure> {
+        let Some(timeout) = self.large_timeout else {
+            let failure = Failure::new(Code::TooLarge, "the transaction is large; nothing was written");
+            return Err(Failure { retryable: true, ..failure.hint("send it again without Prefer: small-transaction") });
+        };
+        Ok(deadline.max(self.trace.began + timeout))
+    }
+
+    /// Sets `large_timeout` to the user's timeout, or else to the default.
+    #[doc(hidden)]
+    pub fn allow_large(&mut self, timeout: Option<Duration>) {
+        self.large_timeout = Some(timeout.unwrap_or(LARGE_TIMEOUT));
+    }
+
+    /// Puts pieces into the log.
+    pub(crate) async fn stage(&self, pieces: PieceWriter, deadline: Instant) -> Result<Staging, Failure> {
+        let staging = Staging { group: self.group().clone(), transaction: pieces.transaction() };
+        let send = |write: Write| async move {
+            if matches!(write, Write::StagePiece { number: 1, .. }) {
+                enter_large_stage("staging").await;
+            }
+            let until = deadline.min(Instant::now() + PIECE_TIMEOUT);
+            loop {
+                match self.group().propose_borrowed(&Actor::Trusted, &write, None, deadline).await {
+                    Err(failure)
+                        if wait_for_leader(&failure, until).await || wait_for_memory(&failure, until).await => {}
+                    Err(failure) if failure.fate == WriteOutcome::Unknown => {
+                        return Err(Failure::new(
+                            failure.code,
+                            "the transaction was not replicated in time; nothing was written",
+                        ));
+                    }
+                    answer => return answer.map(drop).map_err(|failure| Failure { settled: false, ..failure }),
+                }
+            }
+        };
+        stream::iter(pieces.into_writes()).map(send).buffered(PIECES_IN_FLIGHT).try_collect::<()>().await?;
+        enter_large_stage("committing").await;
+        Ok(staging)
+    }
+
+    /// Runs the statements of a request as a large transaction. They only have a conflict if the lock was lost.
+    pub(crate) async fn execute_large(
+        &self,
+        (query, statements): (&SqlQuery, &Arc<Statements>),
+        key: Option<&IdempotencyKey>,
+        &RequestOptions { deadline, dry_run, .. }: &RequestOptions<'_>,
+    ) -> Result<Committed, Failure> {
+        let (text, context) = (query.text.clone(), statements.context);
+        let references = self.analyze(text.len(), deadline, move || TableReferences::of(&text)).await?;
+        let busy_deadline =
+            || if context.is_driver { deadline.min(Instant::now() + context.busy_timeout()) } else { deadline };
+        loop {
+            let lock = self.acquire_write_lock(busy_deadline()).await?;
+            let tables = self.tables_to_lock(&self.read_latest(deadline).await?, &references, statements)?;
+            lock.extend(tables.iter(), deadline).await.then_some(()).ok_or_else(busy)?;
+            // The snapshot comes second, so that it does not keep the previous large transaction in memory.
+            let limits = self.large_limits(None, deadline).await;
+            let mut transaction =
+                with_leader(deadline.min(Instant::now() + PIECE_TIMEOUT), || self.begin(deadline)).await?;
+            transaction.large = Some(limits);
+            let prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
+            let result = if context.is_driver && key.is_none() {
+                let key = IdempotencyKey::for_fence(self.group().now_ms(), new_secret());
+                lock.pass(prepared.commit_fenced(self, key, busy_deadline(), deadline)).await
+            } else {
+                lock.pass(prepared.commit(self, key.cloned(), deadline)).await
+            };
+            if !matches!(result, Err(Failure { code: Code::Conflict, fate: WriteOutcome::NotApplied, .. }))
+                || Instant::now() >= deadline
+            {
+                return result;
+            }
+        }
+    }
+}
