@@ -153,6 +153,12 @@ impl Catalog {
         local.check_rows(write, names)
     }
 
+    /// Whether a name is in this shard. The new name of a table in a draft is claimed when that is proposed.
+    fn has_name(&self, local: &LocalShard, name: &str) -> bool {
+        local.owns(name)
+            || self.key_work.is_draft && self.tables.get(name).is_some_and(|entry| entry.table.view().is_none())
+    }
+
     /// Refuses a new trigger whose tables are elsewhere; with `must_rest`, also if they are moving or being restored.
     pub(super) fn check_trigger_tables(&self, table: &Table, must_rest: bool) -> Result<(), Reason> {
         let Some(local) = &self.shard else { return Ok(()) };
@@ -161,7 +167,7 @@ impl Catalog {
         };
         for trigger in table.triggers().filter(|trigger| !is_old(*trigger)) {
             for name in trigger.tables.iter().filter(|name| **name != table.name) {
-                if !local.owns(name) || local.map.distribution(name).is_hashed() {
+                if !self.has_name(local, name) || local.map.distribution(name).is_hashed() {
                     return Err(Reason::TriggerAcrossShards { trigger: trigger.name.clone(), table: name.clone() });
                 } else if must_rest && local.map.move_of(name).is_some() {
                     return Err(Reason::TableMoving { table: name.clone() });
@@ -177,7 +183,7 @@ impl Catalog {
         let job = |name: &str| local.map.move_of(name).map(|(job, _)| job);
         self.check_trigger_tables(table, true)?;
         for key in table.foreign_keys() {
-            if !local.owns(&key.table) || local.map.distribution(&key.table).is_hashed() {
+            if !self.has_name(local, &key.table) || local.map.distribution(&key.table).is_hashed() {
                 return Err(Reason::KeyAcrossShards { table: table.name.clone(), parent: key.table.clone() });
             }
             let is_new = || {

@@ -67,7 +67,7 @@ pub fn run_with_triggers(
     let (answer, overdue) = transaction.with_executor(&statements, cancellation, |executor| {
         executor.draft.check(std::slice::from_ref(write))?;
         executor.set_triggers_handled(true)?;
-        let mut runner = Runner { executor, command, done: 0, overdue: Vec::new() };
+        let mut runner = Runner { executor, command, done: 0, overdue: Vec::new(), has_generated_id: false };
         match runner.run(write).and_then(|effect| runner.check_keys().map(|()| effect)) {
             Err(Stop::Failed(error)) => Err(error),
             Err(Stop::Refused(refusal)) if refusal.is_conflict() => Err(Failure::from(refusal).into()),
@@ -92,6 +92,8 @@ struct Runner<'r, 'e> {
     command: Option<u64>,
     /// The number of rows that `if_room` has done.
     done: usize,
+    /// Whether the next row has an integer id that was generated.
+    has_generated_id: bool,
     overdue: Vec<String>,
 }
 
@@ -216,7 +218,7 @@ impl<'e> Runner<'_, 'e> {
                     .map_err(|refusal| refusal.of(part))?
                     .max(least_id);
                 self.executor.ids.unreserved.entry(name.clone()).or_insert(id);
-                row.row_id = id.to_string();
+                (row.row_id, self.has_generated_id) = (id.to_string(), true);
             }
             let (table, columns, rows) = (name.clone(), columns.to_vec(), vec![row]);
             let one = match text_ids {
@@ -307,8 +309,11 @@ impl<'e> Runner<'_, 'e> {
                 (&effect, row.table.computed_defaults().all(|(place, _)| Some(place) != row.table.id_column()))
             {
                 self.executor.ids.unreserved.entry(row.table.name.clone()).or_insert(*id);
+                self.has_generated_id = true;
             }
-            let is_written = self.with(|executor| executor.write_intended(row, set_columns(write), &mut effect))?;
+            let has_generated_id = std::mem::take(&mut self.has_generated_id);
+            let is_written =
+                self.with(|executor| executor.write_intended(row, has_generated_id, set_columns(write), &mut effect))?;
             if is_written { Ok(effect) } else { Err(Refusal::from(Reason::TriggerIgnored {}).into()) }
         });
         result.map_err(|stop| match (stop, part) {
@@ -323,10 +328,11 @@ impl Executor<'_> {
     fn write_intended(
         &mut self,
         row: IntendedRow,
+        has_generated_id: bool,
         columns: Columns<'_>,
         effect: &mut Effect,
     ) -> Result<bool, SqlError> {
-        let (row_id, IntendedRow { table, exists, values, .. }) = (row.key.text(&row.table), row);
+        let (mut row_id, IntendedRow { table, exists, values, .. }) = (row.key.text(&row.table), row);
         self.note(&table, &row_id, true);
         let Some(values) = values else { return self.delete_row(&table, &row_id, delete(&table, &row_id)) };
         if let Some(&Value::Int(number)) = table.auto_column().map(|place| &values[place])
@@ -344,7 +350,15 @@ impl Executor<'_> {
             if self.update_row(&table, update, None)?.is_none() {
                 return Ok(false);
             }
-        } else if self.before_insert(&table, Some(row_id.clone()), cells.clone())? {
+        } else if self.before_insert(&table, (!has_generated_id).then(|| row_id.clone()), cells.clone())? {
+            if has_generated_id {
+                // The triggers may have taken it.
+                let id = self.draft.next_id(&table)?.map_err(Failure::from)?.max(row_id.parse().unwrap_or(0));
+                row_id = id.to_string();
+                if let Effect::InsertedNew(answered) = effect {
+                    *answered = Value::Int(id);
+                }
+            }
             self.write_all(&table, vec![put(&table, row_id.clone(), cells, PutMode::Insert)])?;
             self.inserted(&table, &row_id)?;
         } else {

@@ -184,6 +184,13 @@ impl Executor<'_> {
         stale_views(&view, &write).into_iter().for_each(|warning| self.notes.warn(warning));
         self.set_triggers_handled(!owners.is_empty())?;
         let effect = self.step_with_effect(&table.name, write)?;
+        if !owners.is_empty() && matches!(effect, Some(Effect::Altering(_))) {
+            return Err(refused(
+                "triggers cannot follow a rename that waits for a change of types",
+                "make the changes one by one",
+            )
+            .into());
+        }
         if let Some(to) = &new_name {
             self.steps.rename(&table.name, to);
             self.notes.reads.iter().for_each(|reads| reads.renamed(table));

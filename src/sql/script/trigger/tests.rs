@@ -259,3 +259,13 @@ fn temporary_table_neither_replaces_nor_hides_a_stored_one() {
         .unwrap();
     assert!(output.script.steps.is_empty() && output.results[2].rows.len() == 1);
 }
+
+#[test]
+fn command_gets_its_id_after_before_triggers() {
+    let tables =
+        Tables::with(&format!("{TABLES} CREATE TRIGGER g INSERT ON t BEGIN INSERT INTO t (n) VALUES (NEW.id); END"));
+    let applied =
+        tables.command(Write::InsertNew { table: "t".into(), row_id: "x".into(), cells: Vec::new() }).unwrap();
+    assert_eq!(applied.effect, Effect::InsertedNew(ddb_model::Value::Int(3)));
+    assert_eq!(tables.line("SELECT id, n FROM t"), "1,1 2,-1 3,null");
+}
