@@ -169,3 +169,61 @@ test('an idle transaction is lost when a waiting write changes its rows', async 
   await assert.rejects(transaction.commit(), { code: 'TRANSACTION_LOST' });
   assert.equal(await read(ddb), 10);
 });
+
+test('triggers are created by a statement, a batch and a script', async () => {
+  const trigger = (/** @type {string} */ name) => `CREATE TRIGGER ${name} AFTER INSERT ON posts BEGIN
+    INSERT INTO post_log (entry) VALUES ('${name}; END;');
+    UPDATE posts SET n = CASE WHEN n IS NULL THEN 1 ELSE n + 1 END WHERE id = NEW.id;
+  END`;
+  const insert = 'INSERT INTO posts DEFAULT VALUES';
+  await runOnBoth('CREATE TABLE posts (id INTEGER PRIMARY KEY, n INTEGER); CREATE TABLE post_log (id INTEGER PRIMARY KEY, entry TEXT)');
+  for (const client of [ddb, sqlite]) {
+    await client.execute(`${trigger('by_statement')};`);
+    await client.batch([trigger('by_batch'), insert], 'write');
+    await client.executeMultiple(`${trigger('by_script')}; BEGIN; ${trigger('by_transaction')}; ${insert}; END; DROP TRIGGER by_batch; ${insert}`);
+  }
+  await compareEach([
+    'SELECT * FROM posts ORDER BY id', 'SELECT * FROM post_log ORDER BY id', trigger('by_script'), 'DROP TRIGGER by_batch',
+    "SELECT * FROM sqlite_master WHERE type = 'trigger' AND tbl_name = 'posts' ORDER BY name",
+  ]);
+});
+
+test('the row count and row id leave out the writes of triggers', async () => {
+  await runOnBoth(`CREATE TABLE votes (id INTEGER PRIMARY KEY); CREATE TABLE vote_log (id INTEGER PRIMARY KEY, seen INTEGER);
+    CREATE TRIGGER skip_vote BEFORE INSERT ON votes WHEN NEW.id = 13 BEGIN SELECT RAISE(IGNORE); END;
+    CREATE TRIGGER log_vote AFTER INSERT ON votes BEGIN INSERT INTO vote_log (seen) VALUES (last_insert_rowid()); END;
+    CREATE TRIGGER clear_log AFTER DELETE ON votes BEGIN DELETE FROM vote_log; END`);
+  for (const sql of ['INSERT INTO votes VALUES (11), (12), (13)', 'INSERT INTO votes VALUES (20); DELETE FROM votes WHERE id = 11']) {
+    await compare((client) => client.batch([...sql.split(';'), 'SELECT last_insert_rowid(), changes()', 'SELECT seen FROM vote_log ORDER BY id'], 'write'));
+  }
+  const { rowsAffected, lastInsertRowid } = await ddb.execute('INSERT INTO votes VALUES (40)');
+  assert.deepEqual([rowsAffected, lastInsertRowid], [1, 40n]);
+});
+
+test('RAISE(ABORT) undoes its statement, and RAISE(ROLLBACK) loses the transaction', async () => {
+  const { read, increment } = await createCounter('guarded');
+  await ddb.execute(`CREATE TRIGGER guard AFTER UPDATE ON guarded BEGIN
+    SELECT CASE WHEN NEW.n < 0 THEN RAISE(ABORT, 'too low') WHEN NEW.n > 9 THEN RAISE(ROLLBACK, 'too high') END; END`);
+  const transaction = await ddb.transaction('write');
+  await transaction.execute(increment);
+  await assert.rejects(transaction.execute('UPDATE guarded SET n = -1'), { code: 'SQLITE_CONSTRAINT', message: /^(SQLITE_\w+: )+too low$/ });
+  assert.equal(await read(transaction), 1);
+  await assert.rejects(transaction.execute('UPDATE guarded SET n = 10'), { code: 'SQLITE_CONSTRAINT', message: /^(SQLITE_\w+: )+too high$/ });
+  await assert.rejects(transaction.execute(increment), { code: 'TRANSACTION_LOST' });
+  await assert.rejects(transaction.commit(), { code: 'TRANSACTION_LOST' });
+  assert.equal(await read(ddb), 0);
+});
+
+test('a large transaction has savepoints, and commits at one revision', async () => {
+  const both = [await ddb.transaction('write'), await sqlite.transaction('write')];
+  const summary = 'SELECT count(*), sum(n) FROM large';
+  await runOnBoth(`CREATE TABLE large (id INTEGER PRIMARY KEY, n INTEGER CHECK (n <= 10100)); INSERT INTO large VALUES (0, 0); SAVEPOINT small;
+    WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 10100) INSERT INTO large SELECT n, n FROM s; SAVEPOINT filled`, both);
+  await compareEach(['DELETE FROM large WHERE id % 10 = 0', summary], both);
+  await runOnBoth('ROLLBACK TO filled; RELEASE small', both);
+  await compareEach(['UPDATE large SET n = n + 1 WHERE id > 10000', 'DELETE FROM large WHERE id = 5', summary], both);
+  await assert.rejects(otherNode.execute(summary), /no such table: large/);
+  await Promise.all(both.map((transaction) => transaction.commit()));
+  await compareEach([summary]);
+  assert.equal((await otherNode.execute('SELECT DISTINCT _revision FROM large')).rows.length, 1);
+});

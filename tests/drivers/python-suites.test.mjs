@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { dialectUrl, install, PYTEST, SQLALCHEMY, startProject } from './python.mjs';
+import { dialectUrl, installSuites, startProject } from './python.mjs';
 
-const python = install('python-suites', [...SQLALCHEMY, PYTEST, 'optuna==5.1.0']);
+const python = installSuites();
 const options = { skip: !python };
 const pytest = ['-m', 'pytest', '-q', '--tb=short', '--disable-warnings'];
 
@@ -17,14 +17,12 @@ const DESELECTED = [
   'indexes_quoted_name',
   'long_convention_name[ix',
   'test_fk_ref and not plain-',
-  // Generated columns and CREATE TABLE AS: 16 of the remaining 1,120 tests.
-  'ComputedColumnTest or ComputedReflectionTest or create_table_as or select_into or test_without_metadata[plain',
 ];
 
 test("SQLAlchemy's dialect suite", options, async (t) => {
   const { cluster, run } = await startProject(t, python, 'dialect_suite');
   const output = await run([...pytest, '--dburi', dialectUrl(cluster.urls[1]), '-k', `not (${DESELECTED.join(' or ')})`]);
-  assert.match(output, /^1104 passed/m);
+  assert.match(output, /^1120 passed/m);
 });
 
 test("Optuna's storage tests", options, async (t) => {

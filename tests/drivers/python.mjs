@@ -30,6 +30,11 @@ export function install(name, packages) {
   return python;
 }
 
+/** The environment with SQLAlchemy, Alembic and Optuna. */
+export function installSuites() {
+  return install('python-suites', [...SQLALCHEMY, PYTEST, 'optuna==5.1.0']);
+}
+
 /** @param {string} url */
 export function dialectUrl(url, driver = 'ddb') {
   return `sqlite+${driver}://${new URL(url).host}`;

@@ -81,3 +81,20 @@ test('a second writer gives up after its busy_timeout', async () => {
   assert.equal(waiter.inTransaction, false);
   await db.exec('COMMIT');
 });
+
+test('a temporary table is private, and ends with its transaction', async () => {
+  const create = 'CREATE TEMP TABLE scratch (id INTEGER PRIMARY KEY)';
+  await assert.rejects(db.run(create), /a temporary table needs an open transaction/);
+  await db.exec('BEGIN');
+  await db.exec(`${create}; INSERT INTO scratch VALUES (1), (2); SAVEPOINT a; DROP TABLE scratch; ROLLBACK TO a`);
+  assert.deepEqual(await ids('temp.scratch'), [1, 2]);
+  await assert.rejects(connect({ url: cluster.urls[1] }).all('SELECT * FROM scratch'), /no such table: scratch/);
+  await db.exec('CREATE TABLE copied AS SELECT id FROM scratch UNION ALL SELECT 2; COMMIT');
+  assert.deepEqual(await ids('copied'), [1, 2, 2]);
+  await assert.rejects(ids('scratch'), /no such table: scratch/);
+});
+
+test('RAISE is a constraint error with its own message', async () => {
+  await db.exec("CREATE TABLE closed (id INTEGER PRIMARY KEY); CREATE TRIGGER refuse BEFORE INSERT ON closed BEGIN SELECT RAISE(FAIL, 'we''re closed'); END");
+  await assert.rejects(db.run('INSERT INTO closed VALUES (1)'), { code: 'SQLITE_CONSTRAINT', message: "we're closed" });
+});

@@ -103,6 +103,16 @@ class DriverTest(unittest.TestCase):
         self.compare("COMMIT")
         self.compare("SELECT * FROM staff")
 
+    def test_rollback_recovers_from_a_trigger_that_has_rolled_back(self) -> None:
+        self.compare("CREATE TABLE bids (id INTEGER PRIMARY KEY)")
+        self.compare("CREATE TRIGGER cap AFTER INSERT ON bids WHEN NEW.id > 9 BEGIN SELECT RAISE(ROLLBACK, 'cap'); END")
+        self.compare("INSERT INTO bids VALUES (1)")
+        self.compare_error("INSERT INTO bids VALUES (10)")
+        for connection in self.both:
+            connection.rollback()
+        self.compare("INSERT INTO bids VALUES (2)")
+        self.compare("SELECT * FROM bids")
+
     @unittest.skipUnless(IS_LIBSQL, "only libsql closes its stream with every COMMIT")
     def test_rollback_recovers_from_a_refused_commit(self) -> None:
         self.compare("CREATE TABLE list (id INTEGER PRIMARY KEY, up INT REFERENCES list DEFERRABLE INITIALLY DEFERRED)")

@@ -61,6 +61,7 @@ def write():
 def query():
     for rows in (
         books.values(),
+        books.filter(initials="1% b").values("half"),
         Loan.objects.values(),
         Copy.objects.filter(pk=(2, 1)).values(),
         books.filter(published__year=2023, title__icontains="% b"),

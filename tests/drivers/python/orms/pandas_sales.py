@@ -46,6 +46,9 @@ show(pd.read_sql(report, engine, params={"since": "2000-01-01"}, parse_dates=["l
 with engine.connect() as connection:
     print([len(chunk) for chunk in pd.read_sql("SELECT * FROM sales", connection, chunksize=500)])
 
+pd.DataFrame({"n": range(12_000)}).to_sql("numbers", engine, method="multi", chunksize=2000)
+show(pd.read_sql("SELECT count(*), sum(n) FROM numbers", engine))
+
 for if_exists in "delete_rows", "replace":
     sales[["id", "at"]].to_sql("sales", engine, if_exists=if_exists)
     show(pd.read_sql("sales", engine, index_col="index").sort_index())

@@ -58,6 +58,18 @@ def test_errors_have_codes(engine):
         assert error.value.orig.sqlite_errorname == "SQLITE_BUSY"
 
 
+@pytest.mark.parametrize("action", ["ABORT", "FAIL", "ROLLBACK"])
+def test_raise_has_its_code_and_message(engine, action):
+    with engine.connect() as connection:
+        connection.exec_driver_sql(f"CREATE TRIGGER keep AFTER DELETE ON items BEGIN SELECT RAISE({action}, 'no'); END")
+        connection.execute(items.insert().values(name="a"))
+        with pytest.raises(sa.exc.IntegrityError) as error:
+            connection.execute(items.delete())
+        assert (error.value.orig.sqlite_errorname, str(error.value.orig)) == ("SQLITE_CONSTRAINT_TRIGGER", "no")
+        connection.rollback()
+        assert connection.execute(items.select()).all() == []
+
+
 def test_commit_fails_after_a_lost_connection(engine):
     with sa.create_engine(URL).connect() as connection:
         connection.execute(items.insert().values(name="a"))

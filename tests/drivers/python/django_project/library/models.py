@@ -1,5 +1,5 @@
 from django.db import models
-from django.db.models.functions import Lower, Now
+from django.db.models.functions import Left, Lower, Now
 
 
 class Author(models.Model):
@@ -23,6 +23,10 @@ class Book(models.Model):
     details = models.JSONField(default=dict)
     in_print = models.BooleanField(default=True)
     cover = models.BinaryField(null=True)
+    half = models.GeneratedField(expression=models.F("pages") / 2, output_field=models.IntegerField(), db_persist=True)
+    initials = models.GeneratedField(
+        expression=Lower(Left("title", 4)), output_field=models.TextField(), db_persist=False, db_index=True, null=True
+    )
 
     class Meta:
         constraints = [

@@ -92,6 +92,21 @@ class LongNameTest(TransactionTestCase):
         self.assertEqual(model.objects.count(), 1)
 
 
+class RenamedKeyTest(TransactionTestCase):
+    @isolate_apps("library")
+    def test_rows_keep_their_numbers(self):
+        model = type("Ticket", (models.Model,), {"__module__": __name__})
+        field = model._meta.pk.clone()
+        field.set_attributes_from_name("number")
+        with connection.schema_editor() as editor:
+            editor.create_model(model)
+            model.objects.create(id=7)
+            editor.alter_field(model, model._meta.pk, field)
+        with connection.cursor() as cursor:
+            cursor.execute("INSERT INTO library_ticket DEFAULT VALUES")
+            self.assertEqual(cursor.execute("SELECT number FROM library_ticket ORDER BY 1").fetchall(), [(7,), (8,)])
+
+
 class LostConnectionTest(TransactionTestCase):
     def test_no_part_of_an_atomic_block_is_committed(self):
         with self.assertRaises(DatabaseError), transaction.atomic():
