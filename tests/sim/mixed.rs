@@ -53,11 +53,16 @@ pub(crate) async fn send_within(time: Duration, node: u64, request: &Request) ->
     }
 }
 
-/// The thresholds of a seed: odd ones have tiny batches and read sets.
+/// The thresholds of a seed: odd ones have tiny batches and read sets. In half of those, a few rows make a
+/// transaction large.
 pub(crate) fn thresholds(seed: u64) -> Thresholds {
     let mut rng = StdRng::seed_from_u64(seed);
     let low = Thresholds { seen_rows: rng.random_range(2..12), batch_rows: rng.random_range(2..5), ..Thresholds::NONE };
-    if seed % 2 == 1 { low } else { Thresholds::NONE }
+    match seed % 4 {
+        1 => Thresholds { script_rows: rng.random_range(2..5), ..low },
+        3 => low,
+        _ => Thresholds::NONE,
+    }
 }
 
 /// L8: stops as many nodes as the status says may fail, and requires a write. In half of the seeds one is down before.
@@ -174,7 +179,8 @@ pub(crate) fn chosen_seeds() -> Vec<u64> {
 fn run_all(seeds: &[u64]) {
     let kinds: BTreeSet<&str> = in_parallel(seeds, run).into_iter().flatten().collect();
     // `shards` replays the steps of shards, and `dropped_tables` those of a full disk.
-    let elsewhere = ["Shard", "PurgeRetained"];
+    let mut elsewhere = vec!["Shard", "PurgeRetained"];
+    elsewhere.extend(seeds.iter().all(|seed| thresholds(*seed).script_rows == usize::MAX).then_some("StagePiece"));
     let missing: Vec<_> =
         replay::KINDS.iter().filter(|kind| !kinds.contains(*kind) && !elsewhere.contains(kind)).collect();
     assert!(seeds.len() < 3 || missing.is_empty(), "these kinds of writes never took effect: {missing:?}");

@@ -137,6 +137,8 @@ fn hunt() {
                         crate::shard_rollbacks::run(seed);
                     } else if is_of_transactions(mutant) {
                         crate::transactions::random::run(seed);
+                    } else if matches!(mutant, Mutant::TriggerSkipped) {
+                        crate::transactions::triggers::run(seed);
                     } else if is_of_shards(mutant) {
                         crate::shards::run(seed);
                     } else if let Some(problem) = run(seed, length).problems.first() {

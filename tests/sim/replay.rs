@@ -32,7 +32,7 @@ kinds!(
     CreateTable DropTable Put Delete PutRows Transaction ChangeRows AlterTable CreateIndex DropIndex BuildIndex
     RaiseEdition FitRows Restore SetMembers TrimHistory LimitHistory Continue Access CreateExpiring Expire Script
     CreateKeyless InsertNew TakeRows ReserveIds TakeNext Revert AppendRows CheckedScript Define Step Shard
-    Undrop PurgeTable PurgeRetained
+    Undrop PurgeTable PurgeRetained StagePiece
 );
 
 /// A log, with the answers and the state after each entry when it is applied alone.
@@ -64,6 +64,13 @@ pub(crate) async fn check(seed: u64, disk: &SimDisk) -> Checked<BTreeSet<&'stati
         }
     }
     Ok(kinds)
+}
+
+/// The number of large transactions that still have pieces after the log on this disk.
+pub(crate) async fn staged_transactions(disk: &SimDisk) -> usize {
+    let (log, store) = (Replay::open(disk).await.unwrap(), Store::in_memory().unwrap());
+    log.apply(&store, 0..log.writes().len()).await.unwrap();
+    store.view().restores().unwrap().iter().filter(|hidden| hidden.restore.starts_with("transaction-")).count()
 }
 
 fn open(disk: &SimDisk) -> Store {

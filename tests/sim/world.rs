@@ -199,6 +199,7 @@ impl Shared {
             max_connections: 1_000,
             threads: 1,
             memory_mb: 128,
+            transaction_mb: 1_024,
             drain_ms: 0,
             slow_ms: 1_000,
             join: None,

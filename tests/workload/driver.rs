@@ -23,7 +23,7 @@ const SHOWN_REQUESTS: usize = 8;
 const MAX_STEPS: u64 = 3_000;
 
 /// The kinds that a hashed table refuses, as they need several shard keys or the rows of all shards.
-const NOT_FOR_HASHED: [&str; 18] = [
+const NOT_FOR_HASHED: [&str; 22] = [
     "transaction",
     "take rows",
     "replace table",
@@ -42,6 +42,10 @@ const NOT_FOR_HASHED: [&str; 18] = [
     "SQL with shell arguments",
     "import by key",
     "raise last id",
+    "triggers",
+    "generated column",
+    "temporary table",
+    "CREATE TABLE AS",
 ];
 /// Those of which it refuses unique indexes, and limits.
 const PARTLY_FOR_HASHED: [&str; 2] = ["create index", "increment"];

@@ -1,6 +1,7 @@
 //! Random operations on small tables with few distinct values, each with the SQL that means the same.
 //!
-//! Every table has the columns `k` (unique), `g`, `n` (not null) and `s`; those that come and go begin with `x`.
+//! Every table has the columns `k` (unique), `g`, `n` (not null) and `s`; those that come and go begin with `x`, or
+//! with `y` if they are generated.
 
 use ddb::protocol::digest_text;
 use ddb::secrets::{digest_of, new_token};
@@ -12,6 +13,7 @@ use serde_json::{Value, json};
 use super::Request;
 use super::oracle::{into_values, literal, replace_row};
 use super::table::{Cells, EXPIRED, TableState, identity, text};
+use super::triggers::is_generated;
 
 /// The oldest release that a node may run meanwhile. Only what it does correctly is generated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,7 +53,7 @@ pub(super) const GENERATED_IDS: Kind =
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
-pub(super) const KINDS: [Kind; 42] = [
+pub(super) const KINDS: [Kind; 46] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -93,6 +95,10 @@ pub(super) const KINDS: [Kind; 42] = [
     ("raise last id", Release::V0_3, Scope::Rows, |g| g.raise_last_id()),
     ("variant column", Release::Current, Scope::Schema, |g| g.add_variant_column()),
     ("computed default", Release::Current, Scope::Schema, |g| g.change_computed_default()),
+    ("triggers", Release::Current, Scope::Schema, |g| g.change_triggers()),
+    ("generated column", Release::Current, Scope::Schema, |g| g.add_or_drop_generated_column()),
+    ("temporary table", Release::Current, Scope::Rows, |g| sql(g.update_from_copy(true).join("; "))),
+    ("CREATE TABLE AS", Release::Current, Scope::Schema, |g| sql(g.update_from_copy(false).join("; "))),
     ("user version", Release::Current, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
 ];
 
@@ -154,7 +160,7 @@ impl Generator<'_> {
         for column in self.table.columns() {
             let value = match (column["name"].as_str().unwrap(), column["type"].as_str().unwrap()) {
                 ("k", _) if is_whole => json!(self.below(80)),
-                (name, _) if name == "k" || name == self.table.id_column() => continue,
+                (name, _) if name == "k" || name == self.table.id_column() || is_generated(name) => continue,
                 ("g", _) => json!(self.below(3)),
                 _ if self.below(2) == 0 => continue,
                 _ if self.below(if column["not_null"] == true { 40 } else { 6 }) == 0 => Value::Null,

@@ -6,13 +6,15 @@
 //! to L7 of docs/reliability.md (`driver`, `history`). While a node of release 0.2 may
 //! answer, the cases of its faults are left out.
 //!
-//! `ledger` and `serializability` check L9 with clients of their own. Open transactions use a driver's protocol (`hrana`).
+//! `ledger` and `serializability` check L9 with clients of their own, and `audit` L12. Open transactions use a driver's
+//! protocol (`hrana`).
 //!
 //! Not here: L1 and L8, which need the log and the power to stop nodes (`sim/replay.rs`, `sim/mixed.rs`).
 
 #![allow(dead_code, unused_imports, reason = "every test program uses a part of it")]
 #![allow(clippy::unwrap_used, reason = "a test that cannot continue has failed")]
 
+pub(crate) mod audit;
 mod background;
 mod constraints;
 mod create_table;
@@ -28,6 +30,7 @@ mod spellings;
 mod sqlite_types;
 mod table;
 mod transport;
+mod triggers;
 mod undrop;
 
 pub(crate) use background::{Background, Http};

@@ -31,6 +31,9 @@ impl Generator<'_> {
                 None => statements.push(statement),
             }
         }
+        if self.below(4) == 0 {
+            statements.extend(self.update_from_copy(true));
+        }
         statements
     }
 }

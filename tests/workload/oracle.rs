@@ -58,6 +58,7 @@ fn execute(before: &TableState, sql: &str) -> rusqlite::Result<(Vec<String>, Row
     for (id, cells) in &before.rows {
         sqlite.execute_batch(&format!("INSERT {}", into_values(before, Some(id), cells)))?;
     }
+    sqlite.execute_batch(&before.triggers().join("; "))?;
     sqlite.execute_batch(&format!("{sql}; COMMIT"))?;
     let mut select = sqlite.prepare(&format!("SELECT * FROM {name}"))?;
     let names: Vec<String> = select.column_names().skip(1).map(String::from).collect();

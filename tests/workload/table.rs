@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::transport::{PATIENCE, RETRY_PAUSE};
+use super::triggers::is_generated;
 use super::{Checked, Transport};
 
 /// The expiry time of rows that the leader may delete at any moment.
@@ -80,6 +81,7 @@ impl TableState {
         let (rows, row_revisions) = (rows_of(&page.json), list(&page.json["rows"]).iter().map(revision).collect());
         let state = TableState { name: name.into(), revision: page.revision(), schema, rows, row_revisions };
         state.check_constraints()?;
+        state.check_generated()?;
         Ok(Some(state))
     }
 
@@ -123,7 +125,8 @@ impl TableState {
             all.iter().map(|one| keys.iter().map(|key| one[key].clone()).collect()).collect()
         };
         let columns = pick(self.columns(), &["name", "type", "not_null", "default", "default_sql"]);
-        let rules = ["ttl", "checks", "foreign_keys", "sqlite_types"].map(|rule| &self.schema[rule]);
+        let rules =
+            ["ttl", "checks", "foreign_keys", "sqlite_types", "triggers", "generated"].map(|rule| &self.schema[rule]);
         // The index of a key goes once another one that suits it is ready.
         let indexes: Vec<Value> =
             self.indexes().iter().filter(|index| !text(&index["name"]).ends_with("_auto")).cloned().collect();
@@ -140,7 +143,8 @@ impl TableState {
         }
     }
 
-    /// Rows of any earlier schema in these columns and their types, without the id; a new column has its default.
+    /// Rows of any earlier schema in these columns and their types, without the id and generated columns. A new column
+    /// has its default.
     pub(super) fn project(&self, rows: &Rows) -> Rows {
         let cell = |cells: &Cells, column: &Value| {
             let name = text(&column["name"]);
@@ -151,7 +155,8 @@ impl TableState {
             // 7, 7.0 and "7" are one value before and after a change of type; `check_constraints` checks the type.
             (name, text(value).parse::<f64>().map_or_else(|_| value.clone(), |number| json!(number)))
         };
-        let columns = || self.columns().iter().filter(|column| column["name"] != self.id_column());
+        let is_compared = |name: &str| name != self.id_column() && !is_generated(name);
+        let columns = || self.columns().iter().filter(|column| is_compared(&text(&column["name"])));
         rows.iter().map(|(id, cells)| (id.clone(), columns().map(|column| cell(cells, column)).collect())).collect()
     }
 

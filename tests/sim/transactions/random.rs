@@ -29,18 +29,19 @@ async fn run_clients(mut rng: StdRng, is_sharded: bool) -> Checked {
     let history = History::default();
     let is_over = || history.commits() >= COMMITS;
     let clients = try_join_all((0..CLIENTS).map(|_| history.run_client(&CLUSTER, StdRng::from_rng(&mut rng), is_over)));
-    let moves = async {
-        for shard in (0..3).cycle().skip(1).take_while(|_| is_sharded && !is_over()) {
-            let body = json!({"tables": TABLES, "shards": [shard]});
-            let response =
-                CLUSTER.retry(1, &Request::new("POST", "/v1/move?yes=true&timeout=700ms").json(body)).await?;
-            assert!(response.is_ok() || response.code() == "change_in_progress", "{response}");
-            pass(rng.random_range(1_000..4_000)).await;
-        }
-        Ok(())
-    };
-    try_join(clients, moves).await?;
+    try_join(clients, move_tables(&TABLES, rng, || !is_sharded || is_over())).await?;
     history.check(&CLUSTER).await
+}
+
+/// Moves tables from shard to shard.
+pub(super) async fn move_tables(tables: &[&str], mut rng: StdRng, is_over: impl Fn() -> bool) -> Checked {
+    for shard in (0..3).cycle().skip(1).take_while(|_| !is_over()) {
+        let body = json!({"tables": tables, "shards": [shard]});
+        let response = CLUSTER.retry(1, &Request::new("POST", "/v1/move?yes=true&timeout=700ms").json(body)).await?;
+        assert!(response.is_ok() || response.code() == "change_in_progress", "{response}");
+        pass(rng.random_range(1_000..4_000)).await;
+    }
+    Ok(())
 }
 
 fn disturb(scene: &mut Scene, rng: &mut StdRng) {
@@ -57,28 +58,39 @@ fn disturb(scene: &mut Scene, rng: &mut StdRng) {
 }
 
 /// In every third seed, each node is a shard.
+pub(super) fn is_sharded(seed: u64) -> bool {
+    seed.is_multiple_of(3)
+}
+
+/// Causes faults until the clients have ended. They are told whether there are shards.
+pub(super) fn run_under_faults<F: Future<Output = Checked> + 'static>(
+    scene: &mut Scene,
+    seed: u64,
+    run_clients: fn(StdRng, bool) -> F,
+) {
+    let (mut rng, is_sharded) = (StdRng::seed_from_u64(seed), is_sharded(seed));
+    scene.sim.set_max_message_latency(TICK * 2);
+    scene.shared.shard_size.set(is_sharded.then_some(1));
+    for shard in (1..3).filter(|_| is_sharded) {
+        succeed(scene, 1, "POST", "/v1/shards", json!({"id": shard, "address": address(shard + 1)}));
+    }
+    let (clients, running) = (run_clients(StdRng::from_rng(&mut rng), is_sharded), Rc::new(()));
+    let alive = Rc::downgrade(&running);
+    scene.sim.client("clients", async move {
+        let _running = running;
+        clients.await.unwrap_or_else(|problem| panic!("{problem}\nreplay it: make workload SEED={seed}"));
+        Ok(())
+    });
+    while alive.strong_count() > 0 {
+        assert!(scene.sim.elapsed() < MAX_TIME, "the transactions make no progress");
+        scene.pass(Duration::from_millis(rng.random_range(1_000..4_000)));
+        disturb(scene, &mut rng);
+    }
+}
+
 pub(crate) fn run(seed: u64) {
     thresholds(seed).install();
-    play_seed(seed, 3, |scene| {
-        let (mut rng, is_sharded) = (StdRng::seed_from_u64(seed), seed.is_multiple_of(3));
-        scene.sim.set_max_message_latency(TICK * 2);
-        scene.shared.shard_size.set(is_sharded.then_some(1));
-        for shard in (1..3).filter(|_| is_sharded) {
-            succeed(scene, 1, "POST", "/v1/shards", json!({"id": shard, "address": address(shard + 1)}));
-        }
-        let (clients, running) = (run_clients(StdRng::from_rng(&mut rng), is_sharded), Rc::new(()));
-        let alive = Rc::downgrade(&running);
-        scene.sim.client("clients", async move {
-            let _running = running;
-            clients.await.unwrap_or_else(|problem| panic!("{problem}\nreplay it: make workload SEED={seed}"));
-            Ok(())
-        });
-        while alive.strong_count() > 0 {
-            assert!(scene.sim.elapsed() < MAX_TIME, "the transactions make no progress");
-            scene.pass(Duration::from_millis(rng.random_range(1_000..4_000)));
-            disturb(scene, &mut rng);
-        }
-    });
+    play_seed(seed, 3, |scene| run_under_faults(scene, seed, run_clients));
 }
 
 #[test]
