@@ -88,7 +88,8 @@ impl Session {
     pub(crate) async fn stage(&self, pieces: PieceWriter, deadline: Instant) -> Result<Staging, Failure> {
         let staging = Staging { group: self.group().clone(), transaction: pieces.transaction() };
         let send = |write: Write| async move {
-            if matches!(write, Write::StagePiece { number: 1, .. }) {
+            // By then the first piece is stored.
+            if matches!(write, Write::StagePiece { number, .. } if number as usize == PIECES_IN_FLIGHT) {
                 enter_large_stage("staging").await;
             }
             let until = deadline.min(Instant::now() + PIECE_TIMEOUT);
