@@ -8,6 +8,7 @@
 //!
 //! A release adds its own directory: `make format RELEASE=0.2`.
 
+mod triggers;
 mod writes;
 
 use std::fmt::Write as _;
@@ -137,6 +138,8 @@ async fn writes_the_log_of_this_release() {
         ("counters and checks", checked_writes()),
         ("keys and expressions", constraint_writes()),
         ("SQLite's types", writes::sqlite_writes()),
+        ("large transactions", triggers::large_writes()),
+        ("triggers and generated columns", triggers::trigger_writes()),
         ("shards", writes::shard_writes()),
     ];
     let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();

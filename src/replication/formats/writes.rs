@@ -11,7 +11,7 @@ use ddb_model::{
     SchemaUpdate, SchemaVersion, Script, ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, SyncPoint,
     USER_VERSION, Undrop, UndropTable, Value, Write,
 };
-use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
+use ddb_sql::{ExecutionContext, LargeLimits, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
 use ddb_store::{RaftMetadata, Store, View};
 
 /// Writes that leave marks in the history: an undo, a clock that goes back, and a later part of a command.
@@ -96,13 +96,15 @@ pub(super) fn undrop_writes() -> Vec<Vec<Proposal>> {
 }
 
 /// Runs statements without applying their writes.
-fn execute(view: View, text: &str) -> ScriptOutput {
+pub(super) fn execute(view: View, text: &str, large: Option<LargeLimits>) -> ScriptOutput {
     let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }).unwrap();
     let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
     let count = AtomicU64::new(1);
     let ids = NewIds::new(move || format!("new{}", count.fetch_add(1, Ordering::Relaxed)));
     let context = ExecutionContext { cancellation: &cancellation, choices: 4 };
-    Transaction::begin(view, ids, 1_000_000_000_000).unwrap().execute_all(&statements, context).unwrap().0
+    let mut transaction = Transaction::begin(view, ids, 1_000_000_000_000).unwrap();
+    large.into_iter().for_each(|limits| transaction.make_large(limits));
+    transaction.execute_all(&statements, context).unwrap().0
 }
 
 /// The writes of SQL scripts that are separated by empty lines.
@@ -111,7 +113,7 @@ fn script_writes(scripts: &str) -> Vec<Write> {
     let apply = |write| store.apply(&[Proposal { write, key: None, at_ms: 0 }], RaftMetadata::default()).unwrap();
     apply(Write::RaiseEdition { to: NEWEST_EDITION }).remove(0).unwrap();
     let sql = |text: &str| {
-        let ScriptOutput { script, filters, reads, guards, .. } = execute(store.view(), text);
+        let ScriptOutput { script, filters, reads, guards, .. } = execute(store.view(), text, None);
         apply(script.clone().into_checked_write(filters, reads, guards)).remove(0).unwrap();
         // The log has other tables and revisions, so the script claims to have read nothing.
         Script { seen: Vec::new(), revision: u64::MAX, ..script }.into_write(Vec::new())
