@@ -214,7 +214,11 @@ impl<T: Transport> Workload<T> {
                 let missing =
                     || self.kinds().filter(|(name, ..)| !self.counts.contains_key(name) && !is_refused(*name));
                 let kinds: Vec<Kind> = self.kinds().chain((0..weight).flat_map(|_| missing())).collect();
-                let kind = *kinds.choose(&mut self.rng).unwrap();
+                let mut kind = *kinds.choose(&mut self.rng).unwrap();
+                // A run would otherwise wait long for an index to drop.
+                if self.steps > 100 && kind.0 == "drop index" && before.droppable_indexes().next().is_none() {
+                    kind = self.kinds().find(|(name, ..)| *name == "create index").unwrap();
+                }
                 let operation = self.generate(kind, &before);
                 self.write(kind.0, kind.2, operation).await
             }

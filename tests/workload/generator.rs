@@ -371,8 +371,7 @@ impl Generator<'_> {
     }
 
     fn drop_index(&mut self) -> Operation {
-        let names = self.table.indexes().iter().map(|index| text(&index["name"]));
-        let name = names.filter(|name| name.starts_with("by_")).choose(self.rng).unwrap_or_else(|| "missing".into());
+        let name = self.table.droppable_indexes().choose(self.rng).unwrap_or_else(|| "missing".into());
         operation(self.request("DELETE", &format!("/indexes/{name}")), String::new())
     }
 

@@ -93,6 +93,11 @@ impl TableState {
         list(&self.schema["indexes"])
     }
 
+    /// The names of the indexes that no constraint needs.
+    pub(super) fn droppable_indexes(&self) -> impl Iterator<Item = String> {
+        self.indexes().iter().map(|index| text(&index["name"])).filter(|name| name.starts_with("by_"))
+    }
+
     /// The name of the row id in SQL and in files.
     pub(super) fn id_column(&self) -> &'static str {
         if self.columns()[0]["name"] == "id" { "id" } else { "row_id" }
