@@ -60,7 +60,7 @@ fn write_frees(write: &Write) -> bool {
         Write::Truncate { .. } => true,
         // A shard with a full disk still follows the catalog, so that its tables can move away.
         Write::Shard(step) => !matches!(step, ShardStep::Copy(_)),
-        Write::Step(step) => step.table().is_none(),
+        Write::Step(step) => step.table().is_none() || matches!(step, ddb_model::ScriptStep::ExpireRow { .. }),
         Write::Restore(step) => matches!(step, RestoreStep::Abandon { .. }),
         Write::ChangeRows { change, .. } | Write::TakeRows { change, .. } => *change == Change::Delete,
         Write::Continue { write, .. } => write_frees(write),
@@ -79,6 +79,7 @@ fn write_frees(write: &Write) -> bool {
         | Write::CreateIndex { .. }
         | Write::Define(_)
         | Write::Undrop(_)
+        | Write::StagePiece { .. }
         | Write::BuildIndex { .. }
         | Write::RaiseEdition { .. }
         | Write::FitRows { .. }

@@ -175,6 +175,7 @@ fn codes(failure: &Failure) -> (&'static str, Option<&'static str>) {
         (Code::UniqueViolation, _) => return constraint("SQLITE_CONSTRAINT_UNIQUE"),
         (Code::NotNullViolation, _) => return constraint("SQLITE_CONSTRAINT_NOTNULL"),
         (Code::ForeignKeyViolation, _) => return constraint("SQLITE_CONSTRAINT_FOREIGNKEY"),
+        (Code::TriggerViolation, _) => return constraint("SQLITE_CONSTRAINT_TRIGGER"),
         (Code::CheckViolation, _) => return constraint("SQLITE_CONSTRAINT_CHECK"),
         (Code::TypeMismatch, _) => return constraint("SQLITE_CONSTRAINT_DATATYPE"),
         (Code::TransactionLost, _) => "TRANSACTION_LOST",

@@ -101,9 +101,11 @@ impl GroupState {
         }));
         if self.findings.overdue_rows.lock().unwrap_or_else(PoisonError::into_inner).is_some() {
             // Every user can read alarms, also through nodes of older releases, so this one has no row ids.
-            let message =
-                format!("expired rows have too many children to be deleted; the log of node {} names them", self.id);
-            let hint = "delete the rows that refer to them first: ddb delete CHILD --where COLUMN=VALUE";
+            let message = format!(
+                "expired rows have too many children to be deleted, or a trigger refuses them; the log of node {} names them",
+                self.id
+            );
+            let hint = "change the trigger, or delete the rows that refer to them first: ddb delete CHILD --where COLUMN=VALUE";
             causes.push(Cause::new(EXPIRY_OVERDUE, self.id, message, hint));
         }
         causes

@@ -9,6 +9,7 @@ use futures::future::join;
 use tokio::time::Instant;
 
 use super::statement::Turn;
+use crate::Session;
 use crate::blocking::read_error;
 use crate::fenced_commit::with_leader;
 use crate::open_transactions::lost;
@@ -22,23 +23,69 @@ use ddb_store::{LocalShard, View};
 /// Each renewal of the lock carries the names of its tables.
 const MAX_TABLES: usize = 20_000;
 
-pub(super) fn busy() -> Failure {
+pub(crate) fn busy() -> Failure {
     Failure::new(Code::Timeout, "database is locked")
         .hint("another transaction has the write lock; ddb status names it")
 }
 
-impl Turn<'_> {
+impl Session {
     /// Whether the client has any right to write.
-    pub(super) fn may_write(&self) -> bool {
-        let access = self.session.group().access();
-        !access.is_on() || access.principal(&self.session.requester.actor).is_some_and(|who| access.may_write_any(&who))
+    pub(crate) fn may_write_any(&self) -> bool {
+        let access = self.group().access();
+        !access.is_on() || access.principal(&self.requester.actor).is_some_and(|who| access.may_write_any(&who))
     }
 
-    pub(super) async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
-        let group = self.session.group();
-        let principal = group.access().principal(&self.session.requester.actor);
+    pub(crate) async fn acquire_write_lock(&self, deadline: Instant) -> Result<WriteLock, Failure> {
+        let principal = self.group().access().principal(&self.requester.actor);
         let user = principal.as_ref().and_then(Principal::user).map(String::from);
-        group.write_lock(user, self.busy_deadline).await.ok_or_else(busy)
+        self.group().write_lock(user, deadline).await.ok_or_else(busy)
+    }
+
+    /// The tables that statements use, or can reach through foreign keys and triggers.
+    pub(crate) fn tables_to_lock(
+        &self,
+        view: &View,
+        references: &TableReferences,
+        statements: &Statements,
+    ) -> Result<BTreeSet<String>, Failure> {
+        let (group, requester) = (self.group(), &self.requester);
+        // Nobody can block the writers of a table on which they have no right.
+        let is_permitted = |name: &String, right| {
+            !view.permitted_ignoring_case(right, name).is_empty()
+                || check_name("table", name).is_ok()
+                    && (requester.trial.is_some() || view.check(Need::Table(right, name)).is_ok())
+        };
+        let mut tables: BTreeSet<String> =
+            statements.written_tables().filter(|name| is_permitted(name, TableRight::Insert)).collect();
+        view.add_descendants(&mut tables).map_err(read_error(group))?;
+        let read = expand_views(view, references)?.into_iter().chain(references.tables.iter().cloned());
+        tables.extend(read.filter(|name| is_permitted(name, TableRight::Read)));
+        if references.checks_all_keys || !references.dropped_indexes.is_empty() {
+            let is_dropped = |name: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(name));
+            let used = view.shown().filter(|table| {
+                references.checks_all_keys && table.foreign_keys().any(|key| !key.is_enforced)
+                    || table
+                        .indexes
+                        .iter()
+                        .any(|index| is_dropped(table.declared_index_name(index).unwrap_or(&index.name)))
+            });
+            tables.extend(used.map(|table| table.name.clone()));
+        }
+        let dropped = view.triggers().filter(|(_, trigger)| {
+            references.dropped_triggers.iter().any(|name| name.eq_ignore_ascii_case(&trigger.name))
+        });
+        tables
+            .extend(dropped.map(|(table, _)| table.name.clone()).filter(|name| is_permitted(name, TableRight::Schema)));
+        view.add_ancestors(&mut tables);
+        tables.extend(references.defined_views.get(ddb_model::USER_VERSION).cloned());
+        tables.retain(|name| !view.is_temporary(name));
+        Ok(tables)
+    }
+}
+
+impl Turn<'_> {
+    pub(super) async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
+        self.session.acquire_write_lock(self.busy_deadline).await
     }
 
     /// Leaves the transaction with a draft on which the statements can run.
@@ -48,7 +95,7 @@ impl Turn<'_> {
         statements: &Statements,
         route: &Route,
     ) -> Result<(), Failure> {
-        let writes = !statements.writes_nothing() && self.may_write();
+        let writes = !statements.writes_nothing() && self.session.may_write_any();
         let locks = writes || self.open.mode == TransactionMode::Immediate;
         let uses_tables =
             writes || references.reads_catalog || !references.tables.is_empty() || !references.defined_views.is_empty();
@@ -64,35 +111,12 @@ impl Turn<'_> {
         }
     }
 
-    /// The tables that statements use, or can reach through foreign keys, and the transaction does not have yet.
+    /// Those of `tables_to_lock` that the transaction does not have yet.
     fn new_tables(&self, references: &TableReferences, statements: &Statements) -> Result<BTreeSet<String>, Failure> {
         let (group, requester) = (self.session.group(), &self.session.requester);
         let view =
             self.open.draft.as_ref().map_or_else(|| group.local().seen_by(requester), |draft| Ok(draft.view()))?;
-        // Nobody can block the writers of a table on which they have no right.
-        let is_permitted = |name: &String, right| {
-            !view.permitted_ignoring_case(right, name).is_empty()
-                || check_name("table", name).is_ok()
-                    && (requester.trial.is_some() || view.check(Need::Table(right, name)).is_ok())
-        };
-        let mut tables: BTreeSet<String> =
-            statements.written_tables().filter(|name| is_permitted(name, TableRight::Insert)).collect();
-        view.add_descendants(&mut tables).map_err(read_error(group))?;
-        let read = expand_views(&view, references)?.into_iter().chain(references.tables.iter().cloned());
-        tables.extend(read.filter(|name| is_permitted(name, TableRight::Read)));
-        if references.checks_all_keys || !references.dropped_indexes.is_empty() {
-            let is_dropped = |name: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(name));
-            let used = view.shown().filter(|table| {
-                references.checks_all_keys && table.foreign_keys().any(|key| !key.is_enforced)
-                    || table
-                        .indexes
-                        .iter()
-                        .any(|index| is_dropped(table.declared_index_name(index).unwrap_or(&index.name)))
-            });
-            tables.extend(used.map(|table| table.name.clone()));
-        }
-        view.add_ancestors(&mut tables);
-        tables.extend(references.defined_views.get(ddb_model::USER_VERSION).cloned());
+        let mut tables = self.session.tables_to_lock(&view, references, statements)?;
         tables.retain(|name| !self.open.tables.contains(name));
         if tables.len() + self.open.tables.len() > MAX_TABLES {
             return Err(Failure::new(Code::TooLarge, format!("a transaction can name at most {MAX_TABLES} tables")));

@@ -12,3 +12,5 @@ mod host;
 mod locking;
 pub(crate) mod messages;
 mod statement;
+
+pub(crate) use locking::busy;
