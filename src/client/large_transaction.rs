@@ -75,7 +75,7 @@ impl Client {
                     Ok(answer) => Ok(answer),
                     Err(refusal) => history.settle(refusal, futures::stream::empty(), self.deadline).await,
                 };
-            } else if history.ended_with(Code::Timeout) || Instant::now() + RETRY_PAUSE >= self.deadline {
+            } else if Instant::now() + RETRY_PAUSE >= self.deadline {
                 return Err(history.verdict(request.write, self.timeout));
             }
             sleep(RETRY_PAUSE).await;

@@ -270,7 +270,7 @@ impl AttemptHistory {
     }
 
     /// Whether the last error from a node has this code.
-    pub(super) fn ended_with(&self, code: Code) -> bool {
+    fn ended_with(&self, code: Code) -> bool {
         self.last.as_ref().is_some_and(|failure| failure.code == code)
     }
 

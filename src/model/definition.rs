@@ -61,6 +61,9 @@ pub enum Definition {
     /// Replaces the triggers of a table. Since edition 4.
     #[doc(hidden)]
     SetTriggers { name: String, triggers: Vec<std::sync::Arc<crate::Trigger>> },
+    /// Creates a temporary view. Only drafts get it.
+    #[doc(hidden)]
+    CreateTemporaryView { name: String, view: ViewDefinition },
 }
 
 impl Definition {
@@ -78,6 +81,7 @@ impl Definition {
             Definition::CreateView { name, .. }
             | Definition::SetSource { name, .. }
             | Definition::SetTriggers { name, .. }
+            | Definition::CreateTemporaryView { name, .. }
             | Definition::DropView { name } => vec![name],
         }
     }

@@ -147,9 +147,10 @@ impl Definition {
                 newest(changes.iter().map(Alteration::needs)).max(of_columns(columns))
             }
             Definition::AlterTable { changes, .. } => newest(changes.iter().map(Alteration::needs)),
-            Definition::SetSource { .. } | Definition::SetTriggers { .. } | Definition::RenameTableOnly { .. } => {
-                FOURTH_EDITION
-            }
+            Definition::SetSource { .. }
+            | Definition::SetTriggers { .. }
+            | Definition::CreateTemporaryView { .. }
+            | Definition::RenameTableOnly { .. } => FOURTH_EDITION,
             Definition::CreateView { name, .. } if name == crate::USER_VERSION => FOURTH_EDITION,
             Definition::RenameTable { .. } | Definition::CreateView { .. } | Definition::DropView { .. } => {
                 THIRD_EDITION

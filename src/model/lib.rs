@@ -115,8 +115,8 @@ pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
     ColumnType, Constraint, Entry, ForeignKey, GeneratedColumn, Index, IndexExpression, IndexSource, IndexSpec,
     IndexState, IndexTerm, Link, Lookup, MAX_COLUMNS, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, NowForm,
-    Retype, Table, TableFlags, TableOption, TableSource, Trigger, TriggerEvent, Unchecked, Unfit, ViewDefinition,
-    covered_columns, decode_indexed,
+    Resolution, Retype, Table, TableFlags, TableOption, TableSource, Trigger, TriggerEvent, Unchecked, Unfit,
+    ViewDefinition, covered_columns, decode_indexed,
 };
 pub use script::{
     Choice, Guard, KeyMode, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer,

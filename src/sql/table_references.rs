@@ -160,6 +160,7 @@ impl TableReferences {
         };
         match (tokens.kind(start), tokens.kind(start + 1)) {
             (TK_SEMI | TK_EOF | TK_BEGIN | TK_COMMIT | TK_END | TK_ROLLBACK, _) => return,
+            (TK_DROP, TK_TABLE | TK_VIEW) if self.temporary.contains(&placement_key(&object(start + 2))) => {}
             (TK_CREATE | TK_DROP, TK_VIEW) => _ = self.defined_views.insert(object(start + 2)),
             (TK_CREATE, TK_TRIGGER) => {
                 self.created_triggers.insert(object(start + 2));
@@ -170,7 +171,7 @@ impl TableReferences {
                 self.temporary.insert(placement_key(&object(start + 3)));
                 self.add_reads(tokens, start, end);
             }
-            (TK_DROP, TK_TABLE) if self.temporary.contains(&placement_key(&object(start + 2))) => {}
+
             (TK_DROP, TK_INDEX) => _ = self.dropped_indexes.insert(object(start + 2)),
             (TK_PRAGMA, _)
                 if let Some(pragma) = Pragma::parse(tokens.span(start..end))

@@ -5,7 +5,7 @@ use crate::engine::memtable::MemTableScan;
 use crate::{IntendedRow, ParentChange};
 use std::sync::Arc;
 
-use ddb_model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange,  Refusal, RowKey, Table, Write};
+use ddb_model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Refusal, RowKey, Table, Write};
 
 use super::StoreError;
 use super::engine::snapshot::Snapshot;

@@ -72,6 +72,7 @@ impl Alteration {
                 | Constraint::Generate(_)
                 | Constraint::AllowOrdinaryId
                 | Constraint::Temporary
+                | Constraint::OnConflict(..)
                 | Constraint::SetDefault(_, super::ColumnDefault::Computed(_)),
             ) => crate::FOURTH_EDITION,
             Alteration::Constrain(Constraint::AddStamped(spec, _)) => spec.kind.edition().max(THIRD_EDITION),

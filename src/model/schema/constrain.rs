@@ -57,6 +57,9 @@ pub enum Constraint {
     /// Makes a new table temporary. Only drafts get it.
     #[doc(hidden)]
     Temporary,
+    /// Sets the `ON CONFLICT` of the unique index with this name, or else of the row id.
+    #[doc(hidden)]
+    OnConflict(Option<String>, super::Resolution),
 }
 
 impl Table {
@@ -113,6 +116,9 @@ impl Table {
             Constraint::SetFlags(_) => {}
             Constraint::Generate(generated) => self.set_generated(generated)?,
             Constraint::AllowOrdinaryId => self.allow_ordinary_id(),
+            Constraint::OnConflict(index, resolution) => {
+                self.options.push(TableOption::OnConflict(index.clone(), *resolution))
+            }
             Constraint::Temporary => self.options.push(TableOption::Temporary),
             Constraint::Drop(name) => self.drop_constraint(name)?,
             Constraint::Enforce => {

@@ -140,7 +140,7 @@ impl Table {
         });
         self.options.retain(|option| match option {
             TableOption::IndexExpression(own, _) => *own != id,
-            TableOption::PrimaryKey(own) => *own != name,
+            TableOption::PrimaryKey(own) | TableOption::OnConflict(Some(own), _) => *own != name,
             _ => true,
         });
     }

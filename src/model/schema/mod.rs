@@ -31,7 +31,7 @@ pub use index_decode::{covered_columns, decode_indexed};
 pub use index_expression::{IndexExpression, IndexTerm};
 pub use link::{Link, Lookup};
 pub use not_null_and_defaults::{ColumnDefault, NowForm};
-pub use options::{CheckConstraint, TableOption, Unchecked, ViewDefinition};
+pub use options::{CheckConstraint, Resolution, TableOption, Unchecked, ViewDefinition};
 pub use retype::{Awaited, Retype, Unfit};
 pub use source::{IndexSource, TableSource};
 pub use table::{MAX_COLUMNS, Table};

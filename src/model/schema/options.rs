@@ -41,6 +41,18 @@ pub enum TableOption {
     /// It exists only in the draft of a transaction. This is never stored.
     #[doc(hidden)]
     Temporary,
+    /// What SQL does about a conflict in the unique index with this name, or else in the row id. Since edition 4.
+    #[doc(hidden)]
+    OnConflict(Option<String>, Resolution),
+}
+
+/// The `ON CONFLICT` of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Resolution {
+    /// The new row is skipped.
+    Ignore,
+    /// The other row is deleted.
+    Replace,
 }
 
 /// A `CHECK`.
@@ -143,7 +155,23 @@ impl Table {
         if let Some(TableOption::View(view)) = self.options.first() { Some(view) } else { None }
     }
 
-    /// Whether it is a temporary table.
+    /// The `ON CONFLICT` of a unique index, or else of the row id.
+    #[doc(hidden)]
+    pub fn resolution(&self, index: Option<&Index>) -> Option<Resolution> {
+        self.options.iter().find_map(|option| match option {
+            TableOption::OnConflict(name, resolution) if name.as_ref() == index.map(|index| &index.name) => {
+                Some(*resolution)
+            }
+            _ => None,
+        })
+    }
+
+    #[doc(hidden)]
+    pub fn has_resolutions(&self) -> bool {
+        self.options.iter().any(|option| matches!(option, TableOption::OnConflict(..)))
+    }
+
+    /// Whether it is a temporary table or view.
     #[doc(hidden)]
     pub fn is_temporary(&self) -> bool {
         self.options.iter().any(|option| matches!(option, TableOption::Temporary))
@@ -222,6 +250,7 @@ impl Table {
             TableOption::Generated(generated) => is_known(generated.column) && is_sound(&generated.expression),
             TableOption::Temporary
             | TableOption::Trigger(_)
+            | TableOption::OnConflict(..)
             | TableOption::PrimaryKey(_)
             | TableOption::Source(_)
             | TableOption::Unchecked(_) => true,

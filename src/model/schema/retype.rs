@@ -235,6 +235,7 @@ impl Table {
         let is_of_edition_4 = self.flags().is_some()
             || self.source().is_some()
             || self.has_triggers()
+            || self.has_resolutions()
             || self.expressions().any(|expression| expression.needs() > THIRD_EDITION)
             || self.generated_columns().next().is_some()
             || self.computed_defaults().next().is_some()

@@ -4,7 +4,8 @@ use std::collections::HashSet;
 use std::iter::once;
 
 use ddb_model::{
-    Action, ColumnDefault, ColumnType, ForeignKey, Ids, Index, IndexState, Table, Value, quote_if_needed, sql_literal,
+    Action, ColumnDefault, ColumnType, ForeignKey, Ids, Index, IndexState, Resolution, Table, Value, quote_if_needed,
+    sql_literal,
 };
 
 use crate::dump::shell_text::{is_mangled, without_affinity};
@@ -80,13 +81,14 @@ pub(crate) fn is_constraint(table: &Table, index: &Index) -> bool {
 
 pub(crate) fn create_table(table: &Table, layout: Layout, is_kept: impl Fn(&ForeignKey) -> bool) -> String {
     let row_id = if table.primary_key().is_some() { "row_id TEXT NOT NULL UNIQUE" } else { "row_id TEXT PRIMARY KEY" };
-    let mut parts: Vec<String> = layout.shows_row_id.then(|| row_id.into()).into_iter().collect();
+    let mut parts: Vec<String> =
+        layout.shows_row_id.then(|| row_id.to_string() + on_conflict(table, None)).into_iter().collect();
     parts.extend((0..table.columns.len()).map(|place| column(table, place, layout)));
     let key = table.primary_key();
     let constraint = |kind: &str, index: &Index| match is_inline(table, index) {
         true => format!("{kind} ({})", terms(table, index)),
         false => format!("CONSTRAINT {} {kind} ({})", quote_if_needed(&index.name), terms(table, index)),
-    };
+    } + on_conflict(table, Some(index));
     parts.extend(key.filter(|_| integer_key(table).is_none()).map(|index| constraint("PRIMARY KEY", index)));
     let unique =
         table.indexes.iter().filter(|index| Some(*index) != key && !index.is_failed() && is_constraint(table, index));
@@ -102,18 +104,29 @@ pub(crate) fn create_table(table: &Table, layout: Layout, is_kept: impl Fn(&Fore
     format!("CREATE TABLE {} (\n  {}\n)", quote_if_needed(&table.name), parts.join(",\n  "))
 }
 
+fn on_conflict(table: &Table, index: Option<&Index>) -> &'static str {
+    match table.resolution(index) {
+        None => "",
+        Some(Resolution::Ignore) => " ON CONFLICT IGNORE",
+        Some(Resolution::Replace) => " ON CONFLICT REPLACE",
+    }
+}
+
 /// The type of a column, and the key that it is by itself.
 fn column_type(table: &Table, place: usize, layout: Layout) -> String {
     let (column, is_id) = (&table.columns[place], table.id_column() == Some(place));
     let source = table.declared_type(place).filter(|_| layout.is_as_declared);
+    let clause = on_conflict(table, table.primary_key().filter(|_| !is_id));
     match column.kind {
         _ if is_integer_key(table, place) && (!layout.is_as_declared || has_autoincrement(table)) => {
-            "INTEGER PRIMARY KEY AUTOINCREMENT".into()
+            format!("INTEGER PRIMARY KEY{clause} AUTOINCREMENT")
         }
-        _ if is_integer_key(table, place) => format!("{} PRIMARY KEY", source.filter(|_| is_id).unwrap_or("INTEGER")),
-        ColumnType::Int if is_id => "INTEGER UNIQUE".into(),
+        _ if is_integer_key(table, place) => {
+            format!("{} PRIMARY KEY{clause}", source.filter(|_| is_id).unwrap_or("INTEGER"))
+        }
+        ColumnType::Int if is_id => format!("INTEGER UNIQUE{clause}"),
         _ if is_id => format!(
-            "{} {}",
+            "{} {}{clause}",
             source.unwrap_or("TEXT"),
             if table.primary_key().is_some() { "UNIQUE" } else { "PRIMARY KEY" }
         ),

@@ -61,7 +61,9 @@ impl Pragma {
 
     pub(crate) fn has_no_effect(&self) -> bool {
         let is_off = |word: &String| ["off", "0", "no", "false"].contains(&word.to_ascii_lowercase().as_str());
-self.name == "recursive_triggers" && self.value.iter().all(is_off) || self.name == "optimize" || FILE_SETTINGS.iter().any(|(name, ..)| *name == self.name)
+        self.name == "recursive_triggers" && self.value.iter().all(is_off)
+            || self.name == "optimize"
+            || FILE_SETTINGS.iter().any(|(name, ..)| *name == self.name)
     }
 
     pub(crate) fn relation(&self) -> Option<&'static Relation> {
@@ -77,7 +79,9 @@ self.name == "recursive_triggers" && self.value.iter().all(is_off) || self.name 
     pub(crate) fn to_select(&self, context: &SqlContext) -> Option<String> {
         if let Some(setting) = Setting::named(&self.name) {
             return self.value.is_none().then(|| format!("SELECT {} AS {}", setting.get(context), setting.column()));
-        } else if self.name == "recursive_triggers" { return self.value.is_none().then(|| "SELECT 0 AS recursive_triggers".into()); } else if let Some((name, value, answers)) = FILE_SETTINGS.iter().find(|(name, ..)| *name == self.name) {
+        } else if self.name == "recursive_triggers" {
+            return self.value.is_none().then(|| "SELECT 0 AS recursive_triggers".into());
+        } else if let Some((name, value, answers)) = FILE_SETTINGS.iter().find(|(name, ..)| *name == self.name) {
             return (self.value.is_none() || *answers).then(|| format!("SELECT {value} AS {name}"));
         }
         let Relation { name, kind, .. } = self.relation()?;

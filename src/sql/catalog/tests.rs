@@ -314,3 +314,15 @@ fn rename_names_the_views_that_it_breaks() {
         assert_eq!(warnings.first().and_then(|warning| warning.rsplit(": ").next()), views);
     }
 }
+
+#[test]
+fn generated_text_keeps_on_conflict() {
+    let tables = Tables::with(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY ON CONFLICT REPLACE, a, UNIQUE (a) ON CONFLICT IGNORE); ALTER TABLE t ALTER a SET DEFAULT 1",
+    );
+    let copy = Tables::with(
+        &(tables.line("SELECT sql FROM sqlite_master WHERE name = 't'")
+            + "; INSERT INTO t VALUES (1, 1), (1, 2), (2, 2)"),
+    );
+    assert_eq!(copy.line("SELECT * FROM t"), "1,2");
+}

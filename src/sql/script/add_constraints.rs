@@ -47,7 +47,12 @@ impl Executor<'_> {
         key_mode: KeyMode,
     ) -> Result<(), SqlError> {
         constraints.keys.iter().try_for_each(|key| self.add_key(name, key, constraints.is_added))?;
-        let changes = self.checks_and_keys(&*self.altered(name)?, constraints, key_mode)?;
+        let mut changes = self.checks_and_keys(&*self.altered(name)?, constraints, key_mode)?;
+        changes.extend(
+            constraints
+                .row_id_resolution
+                .map(|resolution| Alteration::Constrain(Constraint::OnConflict(None, resolution))),
+        );
         self.alter(name, changes)
     }
 
@@ -120,7 +125,12 @@ impl Executor<'_> {
     pub(super) fn add_plain_key(&mut self, name: &str, columns: Vec<String>) -> Result<(), SqlError> {
         self.add_key(
             name,
-            &UniqueKey { name: String::new(), index: UnboundIndex::of_columns(&columns), is_primary: false },
+            &UniqueKey {
+                name: String::new(),
+                index: UnboundIndex::of_columns(&columns),
+                is_primary: false,
+                resolution: None,
+            },
             false,
         )
     }
@@ -147,7 +157,10 @@ impl Executor<'_> {
         let index = spec.name.clone().unwrap_or_default();
         let primary = (key.is_primary && has_constraints && is_plain)
             .then(|| Alteration::Constrain(Constraint::PrimaryKey(index.clone())));
-        if existing.is_none() && is_plain && !has_constraints && !is_added {
+        let resolution = key
+            .resolution
+            .map(|resolution| Alteration::Constrain(Constraint::OnConflict(Some(index.clone()), resolution)));
+        if existing.is_none() && is_plain && resolution.is_none() && !has_constraints && !is_added {
             return self.step(name, Write::create_index(name.into(), spec));
         }
         let fill = existing.is_none().then_some(Alteration::Constrain(Constraint::FillIndex {
@@ -155,6 +168,6 @@ impl Executor<'_> {
             unique: true,
             definition,
         }));
-        self.alter(name, fill.into_iter().chain(primary).collect())
+        self.alter(name, fill.into_iter().chain(primary).chain(resolution).collect())
     }
 }

@@ -87,6 +87,8 @@ pub(super) enum OnClash {
     Refuse,
     Ignore,
     Replace,
+    /// What the `ON CONFLICT` of the keys says.
+    AsDeclared,
 }
 
 #[derive(Debug)]

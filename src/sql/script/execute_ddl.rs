@@ -51,6 +51,9 @@ impl Executor<'_> {
             }
             Declared::UserVersion(version) => self.set_user_version(*version).map(|()| None)?,
             Declared::Rename { table, to } => self.rename_table(table, to).map(|()| Some(to))?,
+            Declared::View { name, view, is_temporary: true, .. } => {
+                self.create_temporary_view(name, view).map(|()| None)?
+            }
             Declared::View { name, view, .. } => {
                 let name = self.free_name(name);
                 self.step(&name, Write::Define(Definition::CreateView { name: name.clone(), view: view.clone() }))?;
@@ -91,7 +94,7 @@ impl Executor<'_> {
     }
 
     /// The name for something new. One that differs only in case from an existing one is that one, which is then refused.
-    fn free_name(&self, name: &str) -> String {
+    pub(super) fn free_name(&self, name: &str) -> String {
         let view = self.draft.view();
         match &view.readable_ignoring_case(name)[..] {
             [only] if !view.has_table(name) => only.name.clone(),

@@ -76,7 +76,7 @@ impl Executor<'_> {
             self.number_rows(table, rows.iter_mut().map(|row| &mut row[index]))?;
         }
         let ids = self.with_ids(table, rows.iter().map(|row| given_id(table, targets, row)).collect())?;
-        if self.on_clash() == OnClash::Refuse && upserts.is_empty() {
+        if self.on_clash(table) == OnClash::Refuse && upserts.is_empty() {
             self.write_each(table, ids.iter().zip(drain(rows, memory)), |run, (id, values)| {
                 Ok(put(table, id.clone(), run.cells(table, targets, values), PutMode::Insert))
             })?;
@@ -89,7 +89,7 @@ impl Executor<'_> {
             let cells = self.cells(table, targets, values);
             let written = if upserts.is_empty() {
                 let write = put(table, id.clone(), cells, PutMode::Insert);
-                let written = self.push(table, write, self.on_clash())?.map(|_| id);
+                let written = self.push(table, write, self.on_clash(table))?.map(|_| id);
                 written.iter().try_for_each(|id| self.inserted(table, id)).map(|()| written)?
             } else {
                 upserts.write(self, id, cells)?
@@ -145,6 +145,8 @@ impl Executor<'_> {
                 Reason::NullValue { table: own, column } if *own == table.name => table.column(column).ok(),
                 _ => None,
             };
+            let is_declared = on_clash == OnClash::AsDeclared && clash(table, &refusal).is_some();
+            let on_clash = if is_declared { self.declared_resolution(table, &write)? } else { on_clash };
             match (on_clash, clash(table, &refusal), null) {
                 (OnClash::Ignore, _, Some(_)) => return Ok(None),
                 (OnClash::Ignore, ..) if matches!(refusal.reason(), Reason::CheckFailed { table: own, .. } if *own == table.name) =>

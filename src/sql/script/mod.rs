@@ -27,6 +27,7 @@ mod control;
 mod convert_constants;
 pub(super) mod convert_value;
 mod create_table_as;
+mod declared_conflicts;
 mod describe;
 mod detect_queue;
 mod driver_errors;

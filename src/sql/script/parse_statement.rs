@@ -48,7 +48,7 @@ pub(super) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
         [TK_CREATE, ..] if let Some(table) = super::create_table_as::parse(tokens, line)? => {
             Ok(Statement::declaring(translate_ddl::Declared::Table(table), tokens.source, false))
         }
-        [TK_CREATE, TK_VIEW, _] => {
+        [TK_CREATE, TK_VIEW, _] | [TK_CREATE, TK_TEMP, TK_VIEW] => {
             Ok(Statement::declaring(parse_view::create_view(tokens, line)?, tokens.source, false))
         }
         [TK_PRAGMA, ..] if let Some(statement) = pragma(tokens.source)? => Ok(statement),

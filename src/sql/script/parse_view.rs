@@ -15,8 +15,9 @@ const MAX_VIEW_BYTES: usize = 64 << 10;
 
 /// Parses the statement that begins on this line.
 pub(super) fn create_view(tokens: &Tokens<'_>, line: usize) -> Result<Declared, Failure> {
-    let if_not_exists = [2, 3, 4].map(|at| tokens.kind(at)) == [TK_IF, TK_NOT, TK_EXISTS];
-    let first = if if_not_exists { 5 } else { 2 };
+    let shift = usize::from(tokens.kind(1) == sqlite3_parser::dialect::TokenType::TK_TEMP);
+    let if_not_exists = [2, 3, 4].map(|at| tokens.kind(shift + at)) == [TK_IF, TK_NOT, TK_EXISTS];
+    let first = shift + if if_not_exists { 5 } else { 2 };
     let last = tokens.qualified_end(first);
     (last > first).then(|| check_schema(&tokens.name(first))).transpose()?;
     let name = normalize_name(&tokens.name(last)).into_owned();
@@ -39,5 +40,6 @@ pub(super) fn create_view(tokens: &Tokens<'_>, line: usize) -> Result<Declared, 
         name,
         view: ViewDefinition { columns, select: tokens.span(keyword + 1..tokens.len()).into() },
         if_not_exists,
+        is_temporary: shift > 0 || super::temporary::names_temp_schema(tokens.source),
     })
 }

@@ -1,4 +1,4 @@
-//! Temporary tables. They are tables of the draft whose steps are left out of the script.
+//! Temporary tables and views. They are in the draft, and their steps are left out of the script.
 
 use sqlite3_parser::dialect::TokenType::{TK_AS, TK_DOT, TK_LP};
 
@@ -21,6 +21,7 @@ pub(super) fn names_temp_schema(text: &str) -> bool {
 impl Executor<'_> {
     pub(super) fn is_for_temporary(&self, table: &str, writes: &[Write]) -> bool {
         matches!(writes, [Write::Define(Definition::CreateTable { changes, .. })] if changes.contains(&MARK))
+            || matches!(writes, [Write::Define(Definition::CreateTemporaryView { .. })])
             || self.steps.has_temporary_tables() && self.draft.view().is_temporary(table)
     }
 
@@ -35,17 +36,23 @@ impl Executor<'_> {
     /// Keeps a declaration for the schema `temp` from stored tables. Returns whether it has anything to do.
     pub(super) fn check_temp_schema(&self, declared: &Declared, text: &str) -> Result<bool, Failure> {
         match declared {
-            Declared::Table(NewTable { name, is_temporary: true, .. }) if self.check_temporary(name).is_err() => {
+            Declared::Table(NewTable { name, is_temporary: true, .. })
+            | Declared::View { name, is_temporary: true, .. }
+                if self.check_temporary(name).is_err() =>
+            {
                 self.check_new_temporary(name).map(|()| true)
             }
             _ if !names_temp_schema(text) => Ok(true),
-            Declared::Table(_) => Ok(true),
-            Declared::DropTable { name, if_exists: true } => Ok(self.check_temporary(name).is_ok()),
+            Declared::Table(_) | Declared::View { .. } => Ok(true),
+            Declared::DropTable { name, if_exists: true } | Declared::DropView { name, if_exists: true } => {
+                Ok(self.check_temporary(name).is_ok())
+            }
             Declared::DropTable { name: table, .. }
+            | Declared::DropView { name: table, .. }
             | Declared::Alter { table, .. }
             | Declared::Rename { table, .. }
             | Declared::Index { table, .. } => self.check_temporary(table).map(|()| true),
-            _ => Err(refused("only tables can be temporary", "leave the schema out")),
+            _ => Err(refused("only tables and views can be temporary", "leave the schema out")),
         }
     }
 
@@ -61,6 +68,15 @@ impl Executor<'_> {
         } else {
             Ok(())
         }
+    }
+
+    pub(super) fn create_temporary_view(
+        &mut self,
+        name: &str,
+        view: &ddb_model::ViewDefinition,
+    ) -> Result<(), SqlError> {
+        let name = self.free_name(name);
+        self.step(&name, Write::Define(Definition::CreateTemporaryView { name: name.clone(), view: view.clone() }))
     }
 
     /// Applies the creation of a table with flags, as that of a temporary one.

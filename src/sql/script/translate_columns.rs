@@ -11,7 +11,9 @@ use super::convert_value;
 use super::parse_ddl::{IDENTITY, NOT_ROW_ID, OTHER_IDENTITY, new_name, plain, unquoted};
 use super::type_names::{column_type, type_name};
 use super::unsupported::refused;
-use ddb_model::{Action, ColumnDefault, ColumnSpec, ColumnType, Failure, ForeignKey, NowForm, Value, check_name};
+use ddb_model::{
+    Action, ColumnDefault, ColumnSpec, ColumnType, Failure, ForeignKey, NowForm, Resolution, Value, check_name,
+};
 
 /// The constraints of a statement, beyond those in its `ColumnSpec`s.
 #[derive(Debug, Default)]
@@ -28,6 +30,8 @@ pub(super) struct Constraints {
     pub(super) sqlite_types: bool,
     /// Whether `id` is generated, or marked as `NOT_ROW_ID`.
     pub(super) has_ordinary_id: bool,
+    /// The `ON CONFLICT` of the row id.
+    pub(super) row_id_resolution: Option<Resolution>,
     /// The generated columns, each with whether it is `STORED`.
     pub(super) generated: Vec<(String, Unbound, bool)>,
 }
@@ -39,6 +43,7 @@ pub(super) struct UniqueKey {
     pub(super) name: String,
     pub(super) index: UnboundIndex,
     pub(super) is_primary: bool,
+    pub(super) resolution: Option<Resolution>,
 }
 
 /// The name of a constraint. One that ddb cannot have is left out, as release 0.2 ignored all.
@@ -46,11 +51,17 @@ fn constraint_name(name: Option<&Name<'_>>) -> String {
     name.map(plain).filter(|name| check_name("constraint", name).is_ok()).unwrap_or_default()
 }
 
-fn check_conflict_clause(clause: Option<ResolveType>) -> Result<(), Failure> {
-    match clause {
-        None | Some(ResolveType::Abort | ResolveType::Rollback) => Ok(()),
-        Some(_) => Err(refused("a constraint has no ON CONFLICT", "write INSERT OR IGNORE, or INSERT … ON CONFLICT")),
+fn resolution(clause: Option<ResolveType>) -> Option<Resolution> {
+    match clause? {
+        ResolveType::Abort | ResolveType::Rollback | ResolveType::Fail => None,
+        ResolveType::Ignore => Some(Resolution::Ignore),
+        ResolveType::Replace => Some(Resolution::Replace),
     }
+}
+
+fn check_not_null_clause(clause: Option<ResolveType>) -> Result<(), Failure> {
+    resolution(clause)
+        .map_or(Ok(()), |_| Err(refused("NOT NULL has no ON CONFLICT", "write INSERT OR IGNORE, or INSERT OR REPLACE")))
 }
 
 fn is_stored(word: Option<&str>) -> Result<bool, Failure> {
@@ -88,7 +99,8 @@ impl Constraints {
         let mut default = ColumnDefault::Constant(Value::Null);
         for own in definition.constraints {
             let constraint = constraint_name(own.name.as_ref());
-            let key = |is_primary| UniqueKey {
+            let key = |is_primary, clause| UniqueKey {
+                resolution: resolution(clause),
                 name: constraint.clone(),
                 index: UnboundIndex::of_columns([&name]),
                 is_primary,
@@ -98,19 +110,17 @@ impl Constraints {
                 && (constraint == NOT_ROW_ID || matches!(own.constraint, ColumnConstraint::Generated { .. }));
             match &own.constraint {
                 ColumnConstraint::PrimaryKey { conflict_clause, auto_increment, .. } => {
-                    check_conflict_clause(*conflict_clause)?;
                     spec.options.auto |= auto_increment;
                     (spec.not_null, spec.unique, self.has_primary_key) = (true, true, true);
-                    self.keys.push(key(true));
+                    self.keys.push(key(true, *conflict_clause));
                 }
                 ColumnConstraint::NotNull { nullable, conflict_clause } => {
-                    check_conflict_clause(*conflict_clause)?;
+                    check_not_null_clause(*conflict_clause)?;
                     spec.not_null |= !nullable;
                 }
                 ColumnConstraint::Unique(conflict_clause) => {
-                    check_conflict_clause(*conflict_clause)?;
                     spec.unique = true;
-                    self.keys.push(key(false));
+                    self.keys.push(key(false, *conflict_clause));
                 }
                 ColumnConstraint::Default(value) => {
                     default = column_default(&name, value, text.and_then(ColumnText::default_expression))?
@@ -150,9 +160,13 @@ impl Constraints {
         match &named.constraint {
             TableConstraint::PrimaryKey { columns, conflict_clause, .. }
             | TableConstraint::Unique { columns, conflict_clause } => {
-                check_conflict_clause(*conflict_clause)?;
                 let is_primary = matches!(named.constraint, TableConstraint::PrimaryKey { .. });
-                self.keys.push(UniqueKey { name, index: UnboundIndex::new(columns, None)?, is_primary });
+                self.keys.push(UniqueKey {
+                    name,
+                    index: UnboundIndex::new(columns, None)?,
+                    is_primary,
+                    resolution: resolution(*conflict_clause),
+                });
             }
             TableConstraint::Check(expression, _) => self.checks.push((name, Unbound::new(expression)?)),
             TableConstraint::ForeignKey { columns, clause, defer_clause } => {

@@ -54,6 +54,7 @@ pub(super) enum Declared {
     View {
         name: String,
         view: ViewDefinition,
+        is_temporary: bool,
         if_not_exists: bool,
     },
     DropTable {
@@ -125,8 +126,6 @@ pub(super) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: 
 
 fn unknown(statement: &Stmt<'_>) -> Failure {
     let (what, instead) = match statement {
-        Stmt::CreateView { .. } => ("temporary views", "write WITH name AS (SELECT …) before the query"),
-
         Stmt::CreateVirtualTable { .. } => ("virtual tables", "create a table, and look into texts with LIKE"),
         Stmt::Savepoint(_) | Stmt::Release(_) | Stmt::Rollback { .. } => {
             ("savepoints within one request", "send each statement alone, in ddb txn -- COMMAND or through a driver")
@@ -196,7 +195,9 @@ fn create_table(
     let is_row_id = |name: &String| {
         has_id && name.eq_ignore_ascii_case("id") || row_id.is_some() && name.eq_ignore_ascii_case("row_id")
     };
-    constraints.keys.retain(|key| !key.index.as_columns().is_some_and(|names| names.iter().all(is_row_id)));
+    let row_id_keys =
+        constraints.keys.extract_if(.., |key| key.index.as_columns().is_some_and(|names| names.iter().all(is_row_id)));
+    constraints.row_id_resolution = row_id_keys.filter_map(|key| key.resolution).last();
     let hides_ids = !has_id && row_id.is_none();
     let integer_key = integer_key.filter(|_| !columns.iter().any(|own| own.options.auto && !is_id(own)));
     Ok(NewTable {
@@ -296,7 +297,9 @@ fn alter_table(
         AlterTableBody::DropConstraint(name) => Some(Alteration::Constrain(Constraint::Drop(plain(name)))),
         AlterTableBody::AddConstraint(constraint) => constraints.add(constraint).map(|_| None)?,
     };
-    if change.is_some() {
+    if constraints.keys.iter().any(|key| key.resolution.is_some()) {
+        return Err(refused("an added key has no ON CONFLICT", "declare it in CREATE TABLE"));
+    } else if change.is_some() {
         // The declaration of the column has these.
         constraints.keys.clear();
     }

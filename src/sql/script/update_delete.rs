@@ -46,11 +46,11 @@ impl Executor<'_> {
         let mut rows: Vec<_> = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values))).collect();
         // The actions of one row may reach a later one.
         let acts = |action: Action| !matches!(action, Action::NoAction | Action::Restrict);
-        let replaces = self.on_clash() == OnClash::Replace;
+        let replaces = matches!(self.on_clash(&table), OnClash::Replace | OnClash::AsDeclared);
         let has_actions = table.foreign_keys().any(|key| acts(key.on_update) || replaces && acts(key.on_delete));
         let before = (has_actions && has_several && self.draft.is_referenced(&table)? || self.may_fire(&table)?)
             .then(|| self.draft.view());
-        let is_plain = self.on_clash() == OnClash::Refuse && before.is_none();
+        let is_plain = self.on_clash(&table) == OnClash::Refuse && before.is_none();
         // A plain one may follow an index: if it succeeds, the result is the same in any order.
         if has_several && (!is_plain || key_column(&table).is_some()) {
             rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;

@@ -86,7 +86,7 @@ impl<'s> Upserts<'s> {
         id: String,
         cells: Vec<(String, Cell)>,
     ) -> Result<Option<String>, SqlError> {
-        let (table, on_clash) = (self.table, run.on_clash());
+        let (table, on_clash) = (self.table, run.on_clash(self.table));
         let mut write = put(table, id.clone(), cells, PutMode::Insert);
         if on_clash == OnClash::Replace {
             let not_null = (0..table.columns.len()).filter(|place| table.columns[*place].not_null);
@@ -228,7 +228,7 @@ fn same(one: &[String], other: &[String]) -> bool {
 }
 
 /// The row that has the same entry in a unique index as a new one.
-fn holder(
+pub(super) fn holder(
     run: &Executor<'_>,
     table: &Table,
     index: &Index,

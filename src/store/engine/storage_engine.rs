@@ -186,25 +186,22 @@ impl Engine {
         access: Arc<AccessControl>,
     ) {
         let _writing = lock(&self.writing);
-        let seq = {
-            let before = self.snapshot();
-            // A sort blocks writers, and they block readers, also on the threads that send heartbeats. So the many keys
-            // of a large transaction are sorted here: neither by an older view meanwhile, nor by a later one.
-            let bytes_before_large = self.is_batch_large.load(Ordering::Relaxed).then(|| {
-                before.active.sort();
-                before.unsealed_bytes()
-            });
+        let (seq, mut replacement) = {
+            let (before, record_bytes) = (self.snapshot(), records.as_ref().map_or(0, |(_, records)| records.len()));
             if let Some((first, records)) = records {
                 before.log.push(first, records);
             }
-            before.active.insert(before.seq + 1, changes);
-            if let Some(bytes) = bytes_before_large {
-                before.active.large_bytes.fetch_max(before.unsealed_bytes() - bytes, Ordering::Relaxed);
-                before.active.sort();
+            let seq = before.seq + 1;
+            if self.is_batch_large.load(Ordering::Relaxed) {
+                (seq, Some(Arc::new(before.active.with_large_batch(seq, changes, record_bytes))))
+            } else {
+                before.active.insert(seq, changes);
+                (seq, None)
             }
-            before.seq + 1
         };
         self.change_present(|present| {
+            // The old memtable is freed after the lock is released.
+            replacement.iter_mut().for_each(|memtable| std::mem::swap(&mut present.active, memtable));
             present.seq = seq;
             present.tip = Arc::new(tip);
             (present.schemas, present.summary) = (schemas, summary);

@@ -39,10 +39,14 @@ impl WriteExecutor<'_, '_> {
                 Ok(Effect::Built)
             }
             Definition::SetTriggers { name, triggers } => self.set_triggers(name, triggers),
-            Definition::CreateView { name, view } => {
+            Definition::CreateView { name, view } | Definition::CreateTemporaryView { name, view } => {
                 let naming = if name == ddb_model::USER_VERSION { Naming::Internal } else { Naming::Wide };
                 let table = self.declare_table(name, &[ColumnSpec::plain("id", ColumnType::Any)], naming, None)?;
-                self.add_table(&table.with_options(vec![TableOption::View(view.clone())]))?;
+                let temporary =
+                    matches!(definition, Definition::CreateTemporaryView { .. }).then_some(TableOption::Temporary);
+                self.add_table(
+                    &table.with_options([TableOption::View(view.clone())].into_iter().chain(temporary).collect()),
+                )?;
                 Ok(Effect::Built)
             }
             Definition::DropView { name } => {

@@ -75,8 +75,9 @@ fn schema(random: &mut Generator) -> String {
         let key =
             format!("REFERENCES {parent} ON DELETE {} ON UPDATE {}", random.pick(&ACTIONS), random.pick(&ACTIONS));
         let key = if table == "p" { "" } else { &key };
+        let [id, u] = [(); 2].map(|()| random.pick(&["", "", "", "ON CONFLICT IGNORE", "ON CONFLICT REPLACE"]));
         schema += &format!(
-            "CREATE TABLE {table} (id INTEGER PRIMARY KEY, h TEXT AS (g || '!'), a INT DEFAULT 1, u INT UNIQUE, s TEXT {collation},
+            "CREATE TABLE {table} (id INTEGER PRIMARY KEY {id}, h TEXT AS (g || '!'), a INT DEFAULT 1, u INT UNIQUE {u}, s TEXT {collation},
             k INT {key}, g TEXT GENERATED ALWAYS AS ({generated}) {kind}); CREATE INDEX {table}_g ON {table} (g);\n"
         );
     }

@@ -77,10 +77,11 @@ impl Executor<'_> {
         self.firing.on_clash = statement.dml().and_then(|dml| dml.on_clash);
         let Some(dml) = statement.dml() else { return Ok(()) };
         dml.is_temporary.then(|| self.check_temporary(&dml.table)).transpose()?;
-        let only_inserts = matches!(statement, Statement::Insert(insert) if insert.upserts.is_empty() && self.on_clash() != OnClash::Replace);
+        let only_inserts = matches!(statement, Statement::Insert(insert) if insert.upserts.is_empty() && dml.on_clash != Some(OnClash::Replace));
         let (view, mut fires) = (self.draft.view(), false);
         for table in view.has_triggers().then(|| view.named_ignoring_case(&dml.table)).into_iter().flatten() {
-            fires |= table.has_triggers() || !only_inserts && view.reaches_triggers(&table.name)?;
+            fires |= table.has_triggers()
+                || (!only_inserts || table.has_resolutions()) && view.reaches_triggers(&table.name)?;
         }
         self.set_triggers_handled(fires)
     }
@@ -95,8 +96,8 @@ impl Executor<'_> {
     }
 
     /// What the current statement does about conflicts.
-    pub(in crate::script) fn on_clash(&self) -> OnClash {
-        self.firing.on_clash.unwrap_or_default()
+    pub(in crate::script) fn on_clash(&self, table: &Table) -> OnClash {
+        OnClash::of(self.firing.on_clash, table)
     }
 
     /// Runs the AFTER triggers of the row that was just inserted or updated.

@@ -98,7 +98,7 @@ impl Executor<'_> {
             }
         }
         let (row_id, write) = self.update_write(table, update)?;
-        let Some(replaced) = self.push(table, write, on_clash.unwrap_or_default())? else { return Ok(None) };
+        let Some(replaced) = self.push(table, write, OnClash::of(on_clash, table))? else { return Ok(None) };
         if let Some(event) = &mut event {
             Rc::make_mut(event).new = self.read_row(table, &row_id)?;
         }

@@ -254,6 +254,8 @@ fn temporary_table_neither_replaces_nor_hides_a_stored_one() {
     ] {
         assert_eq!(tables.write(text).unwrap_err().code, code, "{text}");
     }
+    let output = tables.run("CREATE TEMP VIEW v AS SELECT twice FROM t; SELECT * FROM v; DROP VIEW temp.v").unwrap();
+    assert!(output.script.steps.is_empty() && output.results[1].rows.len() == 1);
     let output = tables
         .run("CREATE TABLE temp.x AS SELECT * FROM t; CREATE INDEX i ON x (n); DELETE FROM temp.x RETURNING twice")
         .unwrap();
