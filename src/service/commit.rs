@@ -94,7 +94,7 @@ impl Prepared {
         &mut self,
         session: &Session,
         deadline: Instant,
-    ) -> Result<Option<crate::large_transaction::Staging>, Failure> {
+    ) -> Result<Option<crate::staging::Staging>, Failure> {
         let (Some(pieces), Some(Write::Script(script) | Write::CheckedScript { script, .. })) =
             (self.pieces.take(), &mut self.write)
         else {

@@ -3,7 +3,7 @@
 //! The first attempt uses this node's schemas, which may be stale. Apply refuses it then, and the next uses the latest
 //! ones. The digest of an idempotency key is taken earlier, so it never covers the computed values.
 
-use crate::command_triggers::lacks_triggers;
+use crate::trigger_expansion::lacks_triggers;
 use ddb_model::{Answer, Detail, Failure, IdempotencyKey, Reason, Requester, Write};
 use ddb_replication::ReadWant;
 use ddb_shards::{DryRun, Propose};

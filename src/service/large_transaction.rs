@@ -6,49 +6,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{StreamExt, TryStreamExt, stream};
 use tokio::time::Instant;
 
 use crate::commit::Committed;
-use crate::fenced_commit::{new_secret, wait_for_leader, with_leader};
-use crate::interactive::busy;
-use crate::sql::wait_for_memory;
-use crate::{RequestOptions, Session};
-use ddb_model::{
-    Actor, Code, FOURTH_EDITION, Failure, IdempotencyKey, RestoreStep, SqlQuery, StagedSteps, Write, WriteOutcome,
-};
-use ddb_replication::{Group, enter_large_stage};
+use crate::fenced_commit::{new_secret, with_leader};
+use crate::open_transactions::busy;
+use crate::request_options::RequestOptions;
+use crate::session::{LARGE_TIMEOUT, Session};
+use crate::staging::PIECE_TIMEOUT;
+use ddb_model::{Code, FOURTH_EDITION, Failure, IdempotencyKey, SqlQuery, WriteOutcome};
+use ddb_replication::enter_large_stage;
 use ddb_sql::{LargeLimits, Statements, TableReferences};
-use ddb_store::PieceWriter;
-
-/// The time for a large transaction whose user has set none.
-pub(crate) const LARGE_TIMEOUT: Duration = Duration::from_secs(300);
-/// How long a piece waits for a leader. The leader removes pieces after twice that time without another one.
-const PIECE_TIMEOUT: Duration = Duration::from_secs(10);
-const PIECES_IN_FLIGHT: usize = 2;
 
 /// Whether a request was not run because it is large, and has to be sent again with time for that.
 pub(crate) fn is_deferred(failure: &Failure) -> bool {
     failure.code == Code::TooLarge && failure.retryable
-}
-
-/// Staged pieces, which are removed when this is dropped. A script that comes later has a conflict.
-pub(crate) struct Staging {
-    group: Group,
-    transaction: u64,
-}
-
-impl Drop for Staging {
-    fn drop(&mut self) {
-        let (group, restore) = (self.group.clone(), StagedSteps::restore(self.transaction));
-        // If this fails, `abandoned_restores` removes them.
-        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            let write = Write::Restore(RestoreStep::Abandon { restore });
-            runtime.spawn(
-                async move { group.propose(&Actor::Trusted, write, None, Instant::now() + PIECE_TIMEOUT).await },
-            );
-        }
-    }
 }
 
 impl Session {
@@ -82,34 +54,6 @@ impl Session {
     #[doc(hidden)]
     pub fn allow_large(&mut self, timeout: Option<Duration>) {
         self.large_timeout = Some(timeout.unwrap_or(LARGE_TIMEOUT));
-    }
-
-    /// Puts pieces into the log.
-    pub(crate) async fn stage(&self, pieces: PieceWriter, deadline: Instant) -> Result<Staging, Failure> {
-        let staging = Staging { group: self.group().clone(), transaction: pieces.transaction() };
-        let send = |write: Write| async move {
-            // By then the first piece is stored.
-            if matches!(write, Write::StagePiece { number, .. } if number as usize == PIECES_IN_FLIGHT) {
-                enter_large_stage("staging").await;
-            }
-            let until = deadline.min(Instant::now() + PIECE_TIMEOUT);
-            loop {
-                match self.group().propose_borrowed(&Actor::Trusted, &write, None, deadline).await {
-                    Err(failure)
-                        if wait_for_leader(&failure, until).await || wait_for_memory(&failure, until).await => {}
-                    Err(failure) if failure.fate == WriteOutcome::Unknown => {
-                        return Err(Failure::new(
-                            failure.code,
-                            "the transaction was not replicated in time; nothing was written",
-                        ));
-                    }
-                    answer => return answer.map(drop).map_err(|failure| Failure { settled: false, ..failure }),
-                }
-            }
-        };
-        stream::iter(pieces.into_writes()).map(send).buffered(PIECES_IN_FLIGHT).try_collect::<()>().await?;
-        enter_large_stage("committing").await;
-        Ok(staging)
     }
 
     /// Runs the statements of a request as a large transaction. They only have a conflict if the lock was lost.

@@ -42,6 +42,11 @@ pub(crate) fn lost(reason: &str) -> Failure {
         .hint("roll it back, and run it again")
 }
 
+pub(crate) fn busy() -> Failure {
+    Failure::new(Code::Timeout, "database is locked")
+        .hint("another transaction has the write lock; ddb status names it")
+}
+
 /// The state of a transaction.
 #[derive(Default)]
 pub(crate) struct OpenTransaction {

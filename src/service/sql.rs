@@ -7,10 +7,11 @@ use bytes::Bytes;
 use futures::{StreamExt as _, stream};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 use super::blocking::read_error;
 use super::inline_sql::{Behavior, TextHash};
+use super::memory_backoff::wait_for_memory;
 use super::output::{ByteStream, CHUNK_BYTES, Payload, Revisioned};
 use super::request_options::RequestOptions;
 use super::route::Destination;
@@ -38,9 +39,6 @@ const LARGE_TEXT: usize = 256 << 10;
 
 /// The right to use a thread for SQL.
 type ThreadPermit = [Option<OwnedSemaphorePermit>; 2];
-
-/// The pause before statements are tried again whose memory other requests were using.
-const MEMORY_PAUSE: Duration = Duration::from_millis(100);
 
 /// How often a query is tried again under a memory limit, and how long it waits for its turn, keeping its view.
 const MEMORY_RETRIES: usize = 3;
@@ -302,15 +300,6 @@ impl Session {
         self.trace.audit.lock().tables = Some(tables);
         Ok(Revisioned { value, revision })
     }
-}
-
-/// Pauses if other requests have the memory and there is time left; returns whether to try again.
-pub(super) async fn wait_for_memory(failure: &Failure, deadline: Instant) -> bool {
-    let retries = failure.code == Code::Overloaded && Instant::now() + 2 * MEMORY_PAUSE < deadline;
-    if retries {
-        sleep(MEMORY_PAUSE).await;
-    }
-    retries
 }
 
 /// The error of SQL as a client gets it. One of the store is reported to the group.

@@ -210,7 +210,7 @@ impl Service {
     /// The result that a write would have on the tables in `view`.
     pub(super) async fn dry_run(&self, view: View, write: Write) -> Answer {
         let (group, now_ms) = (self.group.clone(), self.group.leaders_time_ms());
-        blocking(move || crate::command_triggers::dry_run_write(&view, &write, now_ms).map_err(read_error(&group)))
+        blocking(move || crate::trigger_expansion::dry_run_write(&view, &write, now_ms).map_err(read_error(&group)))
             .await?
     }
 }

@@ -11,9 +11,10 @@ use tokio::time::Instant;
 
 use super::audit_log::{AuditLevel, sql_details};
 use super::commit::{Committed, Prepared, changed_rows, is_stored_error};
+use super::memory_backoff::wait_for_memory;
 use super::route::{Destination, redirect_to};
 use super::session::Session;
-use super::sql::{sql_failure, wait_for_memory};
+use super::sql::sql_failure;
 use super::warnings::history_lost;
 use ddb_model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, SqlAction, SqlErrorKind, SqlResult};
 use ddb_sql::{self as sql, ExecutionContext, NewIds, QueryCancellation, ScriptOutput, SqlError, Statements};

@@ -115,7 +115,7 @@ impl KeyedBatch {
         }
         let (table, columns, on_conflict) = (self.table.clone(), self.columns.clone(), self.on_conflict);
         let trial = Write::PutRows { table, columns, rows: rows.clone(), on_conflict };
-        match crate::command_triggers::dry_run_write(view, &trial, now_ms).map_err(store_failure)? {
+        match crate::trigger_expansion::dry_run_write(view, &trial, now_ms).map_err(store_failure)? {
             Ok(Applied { effect: Effect::Imported(counts), .. }) if counts.rows() < count as u64 => Ok(too_large()),
             Ok(_) => Ok(self.transaction(rows.into_iter().zip(targets))),
             Err(failure) if failure.line().is_some() => Ok(answer_only(Err(failure))),

@@ -1,9 +1,7 @@
 //! The transactions of an undo. One that foreign keys hold together may be large, and is then sent as a script in pieces.
 
-use super::undo::{Stop, UndoTask};
-use crate::Session;
-use crate::large_transaction::LARGE_TIMEOUT;
-use ddb_model::{Effect, Failure, Script, ScriptHeader, Write};
+use crate::session::Session;
+use ddb_model::{Failure, Write};
 use ddb_replication::blocking::blocking;
 use ddb_replication::blocking::store_failure;
 use ddb_store::{PieceWriter, Reverts};
@@ -37,25 +35,4 @@ pub(super) async fn next_revert(
         Ok(Some((Revert::Large(pieces), rows, reverts)))
     })
     .await
-}
-
-impl UndoTask {
-    /// As `propose`, for a transaction of any size.
-    pub(super) async fn propose_revert(&mut self, revert: Revert, rows: u64, is_last: bool) -> Result<u64, Stop> {
-        let mut pieces = match revert {
-            Revert::Small(write) => return self.propose(write, is_last).await,
-            Revert::Large(pieces) => pieces,
-        };
-        let (staged, answer) = (pieces.seal(), Some(Ok(Effect::Changed { rows, through: None, last: true })));
-        let mut header = ScriptHeader { command: self.writer.command, answer, ..ScriptHeader::default() };
-        staged.iter().for_each(|step| header.rights.add_write(step));
-        self.writer.timeout = self.writer.timeout.max(self.writer.session.large_timeout.unwrap_or(LARGE_TIMEOUT));
-        let _staging = self.writer.session.stage(pieces, self.writer.deadline()).await?;
-        let steps = [header.into_step()].into_iter().chain(staged).collect();
-        self.propose(
-            Script::of_steps(self.writer.session.group().local().revision(), steps).into_write(Vec::new()),
-            is_last,
-        )
-        .await
-    }
 }

@@ -10,12 +10,14 @@ use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::batch_writer::BatchWriter;
-use super::large_revert::next_revert;
+use super::large_revert::{Revert, next_revert};
 use crate::blocking::{blocking, store_failure};
 use crate::request_options::RequestOptions;
-use crate::session::Session;
+use crate::session::{LARGE_TIMEOUT, Session};
 use crate::warnings::already_expired;
-use ddb_model::{Applied, Code, Effect, Failure, Reason, Refusal, SECOND_EDITION, ShardId, Write};
+use ddb_model::{
+    Applied, Code, Effect, Failure, Reason, Refusal, SECOND_EDITION, Script, ScriptHeader, ShardId, Write,
+};
 use ddb_protocol::{Undo, UndoProgress, Undone, idempotency_key};
 use ddb_store::{SelectedCommand, UndoError, UndoPlan, UndoScope, View};
 
@@ -221,6 +223,25 @@ impl UndoTask {
             }
             Err(failure) => Err(Stop::Failed(failure)),
         }
+    }
+
+    /// As `propose`, for a transaction of any size.
+    async fn propose_revert(&mut self, revert: Revert, rows: u64, is_last: bool) -> Result<u64, Stop> {
+        let mut pieces = match revert {
+            Revert::Small(write) => return self.propose(write, is_last).await,
+            Revert::Large(pieces) => pieces,
+        };
+        let (staged, answer) = (pieces.seal(), Some(Ok(Effect::Changed { rows, through: None, last: true })));
+        let mut header = ScriptHeader { command: self.writer.command, answer, ..ScriptHeader::default() };
+        staged.iter().for_each(|step| header.rights.add_write(step));
+        self.writer.timeout = self.writer.timeout.max(self.writer.session.large_timeout.unwrap_or(LARGE_TIMEOUT));
+        let _staging = self.writer.session.stage(pieces, self.writer.deadline()).await?;
+        let steps = [header.into_step()].into_iter().chain(staged).collect();
+        self.propose(
+            Script::of_steps(self.writer.session.group().local().revision(), steps).into_write(Vec::new()),
+            is_last,
+        )
+        .await
     }
 }
 

@@ -2,13 +2,12 @@
 
 use tokio::time::{Instant, timeout_at};
 
-use super::locking::busy;
 use super::messages::{
     CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, outcome_unknown, wrong_state,
 };
 use super::statement::{Placed, Turn};
 use crate::fenced_commit::with_leader;
-use crate::open_transactions::{OpenTransaction, lock, lost};
+use crate::open_transactions::{OpenTransaction, busy, lock, lost};
 use crate::route::Route;
 use crate::session::Session;
 use ddb_model::{Code, Detail, Failure, Reason, ShardId, SqlContext, SqlResult, TransactionMode, TypedResults};

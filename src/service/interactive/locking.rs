@@ -9,12 +9,12 @@ use futures::future::join;
 use tokio::time::Instant;
 
 use super::statement::Turn;
-use crate::Session;
 use crate::blocking::read_error;
 use crate::fenced_commit::with_leader;
-use crate::open_transactions::lost;
+use crate::open_transactions::{busy, lost};
 use crate::route::Route;
 use crate::routing::resolve::expand_views;
+use crate::session::Session;
 use ddb_model::{AuthMode, Code, Failure, Need, Principal, TableRight, TransactionMode, check_name};
 use ddb_replication::{ReadWant, WriteLock};
 use ddb_sql::{SqlError, Statements, TableReferences};
@@ -22,11 +22,6 @@ use ddb_store::{LocalShard, View};
 
 /// Each renewal of the lock carries the names of its tables.
 const MAX_TABLES: usize = 20_000;
-
-pub(crate) fn busy() -> Failure {
-    Failure::new(Code::Timeout, "database is locked")
-        .hint("another transaction has the write lock; ddb status names it")
-}
 
 impl Session {
     /// Whether the client has any right to write.

@@ -12,5 +12,3 @@ mod host;
 mod locking;
 pub(crate) mod messages;
 mod statement;
-
-pub(crate) use locking::busy;
