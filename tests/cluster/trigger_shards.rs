@@ -43,7 +43,7 @@ async fn tables_of_a_trigger_move_together_and_work_from_any_shard() {
 #[ignore = "slow"]
 async fn restore_keeps_the_tables_of_a_trigger_in_one_shard() {
     let transcript = r#"audited; ddb backup all.ddb; ddb table move t audit --shards 1 --yes
-        ddb restore all.ddb --table audit --replace --yes ~> 0 only some tables
+        ddb restore all.ddb --table audit --replace --yes ~> 0 tables that stay as they are
         ddb restore all.ddb --table t --as copy --shards 0,2 ~> 0 left out
         ddb table drop t --yes; ddb restore all.ddb --table t --shards 2 ~> 8 trigger "added"
         ddb restore all.ddb --table t --shards 1,2 ~> 8 triggers

@@ -120,7 +120,7 @@ async fn history_and_undo_treat_a_trigger_and_its_cause_as_one_revision() {
         undo ~> 0 does not fire triggers: added, changed, guard, removed
         ddb search t --count; fired => 0
         mark ddb table drop t --yes; triggers t =>
-        undo ~> 0 only some tables of these triggers are restored: "added", "changed", "removed"
+        undo ~> 0 these triggers also use tables that stay as they are: "added", "changed", "removed"
         ddb -q insert t 2 n=2; fired => +2"#;
     check(&Cluster::start(1).await, AUDIT, transcript);
 }
@@ -132,8 +132,8 @@ async fn restore_brings_triggers_back_without_firing_them() {
         ddb -q restore all.ddb 2>&1; ddb -q insert t 2 n=2; fired => +1 +2
         ddb restore all.ddb --table t --as copy ~> 0 left out: "added", "changed", "guard", "removed"
         ddb -q insert copy 3 n=-3; triggers copy; fired =>
-        ddb restore all.ddb --table t --replace --yes ~> 0 only some tables
-        ddb restore all.ddb --table audit --replace --yes ~> 0 only some tables
+        ddb restore all.ddb --table t --replace --yes ~> 0 tables that stay as they are
+        ddb restore all.ddb --table audit --replace --yes ~> 0 tables that stay as they are
         sql 'CREATE TRIGGER late DELETE ON t BEGIN SELECT 1; END'
         ddb restore all.ddb --table t,audit --replace --yes ~> 0 dropped with the replaced tables: "late"
         ddb table rename t old; ddb restore all.ddb --table t ~> 0 triggers with the same names

@@ -42,7 +42,7 @@ pub(super) fn trigger_warnings(restored: &BTreeMap<&str, Arc<Table>>, existing: 
     let dropped =
         replaced.iter().flat_map(|table| table.triggers()).map(|trigger| &trigger.name).filter(|name| !is_new(name));
     let warnings = [
-        warning("only some tables of these triggers are restored", partial.map(|trigger| &trigger.name)),
+        warning("these triggers also use tables that stay as they are", partial.map(|trigger| &trigger.name)),
         warning("these triggers are dropped with the replaced tables", dropped),
         warning("other tables have triggers with the same names", kept().map(|trigger| &trigger.name).filter(is_new)),
     ];
