@@ -215,7 +215,7 @@ async fn sql_errors_have_a_kind_and_a_position() {
         ("SELECT abs(1, 2)", UndefinedFunction),
         ("SELECT id FROM accounts a, accounts b", AmbiguousColumn),
         ("SELECT abs(-9223372036854775807 - 1)", NumericOverflow),
-        ("CREATE TEMP TABLE t (a)", Unsupported),
+        ("CREATE TEMP TRIGGER t AFTER INSERT ON accounts BEGIN SELECT 1; END", Unsupported),
     ] {
         let failure =
             execute(&node.root, &format!("DELETE FROM accounts WHERE id = 1;\n\n{statement}")).await.unwrap_err();

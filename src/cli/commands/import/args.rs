@@ -22,8 +22,8 @@ refused instead of guessed. --dry-run checks everything and shows the first
 rows.
 
 With --replace-table the table keeps its schema, and at one revision gets
-exactly the rows of the file; until then everybody sees the old rows. That fires no
-triggers, so a table that has some needs --no-triggers.
+exactly the rows of the file; until then everybody sees the old rows. That
+fires no triggers, so a table that has some needs --no-triggers.
 
 The row id is the column id, or row_id if the table declares no id; --id names
 another column. Rows without an id get a new one with --append, and their line
