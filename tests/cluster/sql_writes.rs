@@ -326,8 +326,7 @@ async fn statements_of_four_mib_can_be_sent() {
     std::fs::write(cluster.path().join("large.sql"), &file).expect("a file");
     assert!(cluster.type_in("sql --write --timeout 60s -f large.sql", 0).starts_with("10 rows changed"));
     let more = format!("{one}, {}", row(0)).replace("INSERT", "INSERT OR REPLACE");
-    let failure = write(&cluster, 1, &more).await.expect(413);
-    assert!(failure.text.contains("4 MiB") && failure.text.contains("ddb import"), "{}", failure.text);
+    assert_eq!(write(&cluster, 1, &more).await.expect(200).json["changed"], 11);
     let failure = write(&cluster, 1, &"x".repeat(9 << 20)).await.expect(413);
     assert!(failure.text.contains("ddb import"), "{}", failure.text);
 }
