@@ -196,10 +196,11 @@ impl Table {
 
     /// The index that was declared as the primary key.
     pub fn primary_key(&self) -> Option<&Index> {
-        let is_key = |index: &&Index| {
-            self.options.iter().any(|option| matches!(option, TableOption::PrimaryKey(name) if *name == index.name))
-        };
-        self.indexes.iter().find(is_key)
+        let positions = self.options.iter().filter_map(|option| match option {
+            TableOption::PrimaryKey(name) => self.indexes.iter().position(|index| index.name == *name),
+            _ => None,
+        });
+        self.indexes.get(positions.min()?)
     }
 
     /// Refuses a row for which a check is false; `values` are in column order.

@@ -59,7 +59,7 @@ impl Tables {
     }
 
     fn run_query(&self, view: View, query: &SqlQuery) -> Result<ScriptOutput, Failure> {
-        let (all, gate) = (Statements::parse(query)?, Arc::new(QueryCancellation::new(Duration::from_secs(60))));
+        let (all, gate) = (Statements::parse(query)?, Arc::new(QueryCancellation::new(Duration::from_secs(300))));
         let made = self.ids.clone();
         let mut ids = NewIds::new(move || format!("new{}", made.fetch_add(1, Ordering::Relaxed) + 1));
         ids.reserved.clone_from(&self.reserved.borrow());
