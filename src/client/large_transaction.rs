@@ -12,10 +12,8 @@ use super::attempt::{AttemptResult, attempt};
 use super::request::{Answer, Request};
 use super::retry::AttemptHistory;
 use super::{Client, ClientError, Endpoint};
-use ddb_model::{Code, Failure, WriteOutcome};
+use ddb_model::{LARGE_TIMEOUT, WriteOutcome};
 
-/// The time for a large transaction whose user has set none.
-const LARGE_TIMEOUT: Duration = Duration::from_secs(300);
 /// The pause between two probes of a node, and how long it may be silent.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,11 +22,6 @@ pub(super) const ANSWER_GRACE: Duration = Duration::from_secs(2);
 /// The attempts besides one for each endpoint, and the pause between two. Together they outlast an election.
 const EXTRA_ATTEMPTS: usize = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-
-/// Whether a node has not run a request because it is large.
-pub(super) fn is_deferred(failure: &Failure) -> bool {
-    failure.code == Code::TooLarge && failure.retryable
-}
 
 /// The same request, which a node defers if it is large.
 pub(super) fn only_if_small(request: &Request) -> Request {
@@ -53,7 +46,7 @@ impl Client {
     pub(super) async fn call_transaction(&self, request: &Request) -> Result<Answer, ClientError> {
         // Even a small one may take as long as a query.
         match self.patient(self.timeout).call(&only_if_small(request)).await {
-            Err(ClientError::Failed { failure, .. }) if is_deferred(&failure) => {
+            Err(ClientError::Failed { failure, .. }) if failure.is_deferred() => {
                 let history = AttemptHistory::after(Some(failure).filter(|own| own.fate == WriteOutcome::Unknown));
                 Box::pin(self.for_large().call_large(request, history)).await
             }

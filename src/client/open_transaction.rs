@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::attempt::{AttemptResult, attempt};
 use super::error::{ClientError, FailedAttempt};
-use super::large_transaction::{ANSWER_GRACE, is_deferred, only_if_small};
+use super::large_transaction::{ANSWER_GRACE, only_if_small};
 use super::methods::read;
 use super::request::Request;
 use super::{Client, Endpoint};
@@ -82,7 +82,7 @@ impl Client {
         let sent = attempt(&self.http, &small, &endpoint, self.deadline.saturating_duration_since(Instant::now()));
         let unanswered = |why| Failure::new(Code::Timeout, format!("{endpoint} did not answer: {why}")).unknown();
         let mut result = timeout_at(self.deadline + ANSWER_GRACE, sent).await;
-        if matches!(&result, Ok(AttemptResult::Refused(failure)) if is_deferred(failure)) {
+        if matches!(&result, Ok(AttemptResult::Refused(failure)) if failure.is_deferred()) {
             result = Ok(Box::pin(self.for_large().attempt_large(&request, &endpoint)).await);
         }
         let failure = match result {

@@ -13,7 +13,6 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::attempt::{AttemptResult, attempt, open};
 use super::error::{ClientError, FailedAttempt, read_only_failure};
-use super::large_transaction::is_deferred;
 use super::request::{Answer, Request};
 use super::{Client, Endpoint};
 use ddb_model::{Code, Failure, WriteOutcome};
@@ -213,7 +212,7 @@ impl AttemptHistory {
                 self.note(endpoint, "its release does not know this request".into());
                 self.unknown_path = Some(failure);
             }
-            AttemptResult::Refused(failure) if !failure.retryable || is_deferred(&failure) => {
+            AttemptResult::Refused(failure) if !failure.retryable || failure.is_deferred() => {
                 return Some(Err(failure));
             }
             AttemptResult::Refused(failure) => {
@@ -304,7 +303,7 @@ impl AttemptHistory {
 
     /// The error when no attempts are left, before the deadline.
     pub(super) fn give_up(mut self, write: bool, timeout: Duration) -> ClientError {
-        self.last = self.unknown.clone().filter(|unknown| !is_deferred(unknown)).or(self.last);
+        self.last = self.unknown.clone().filter(|unknown| !unknown.is_deferred()).or(self.last);
         self.verdict(write, timeout)
     }
 

@@ -119,8 +119,8 @@ pub use schema::{
     ViewDefinition, covered_columns, decode_indexed,
 };
 pub use script::{
-    Choice, Guard, KeyMode, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script, ScriptAnswer,
-    ScriptStep, Seen, SeenPart, SqlAction, SqlResult,
+    Choice, Guard, KeyMode, LARGE_TIMEOUT, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script,
+    ScriptAnswer, ScriptStep, Seen, SeenPart, SqlAction, SqlResult,
 };
 pub use script_header::{RightSet, ScriptHeader, StagedSteps};
 pub use search_index_plan::{IndexPlan, equality_range};

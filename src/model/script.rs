@@ -13,6 +13,8 @@ pub const MAX_SEEN_ROWS: usize = 1_024;
 
 /// The most rows that a script may change before it is large.
 pub const MAX_SCRIPT_ROWS: usize = 10_000;
+/// The time for a large transaction whose user has set none.
+pub const LARGE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
 
 /// The largest answer that is stored under an idempotency key, in bytes.
 pub const MAX_KEPT_ANSWER: usize = 256 << 10;

@@ -12,16 +12,11 @@ use crate::commit::Committed;
 use crate::fenced_commit::{new_secret, with_leader};
 use crate::open_transactions::busy;
 use crate::request_options::RequestOptions;
-use crate::session::{LARGE_TIMEOUT, Session};
+use crate::session::Session;
 use crate::staging::PIECE_TIMEOUT;
-use ddb_model::{Code, FOURTH_EDITION, Failure, IdempotencyKey, SqlQuery, WriteOutcome};
+use ddb_model::{Code, FOURTH_EDITION, Failure, IdempotencyKey, LARGE_TIMEOUT, SqlQuery, WriteOutcome};
 use ddb_replication::enter_large_stage;
 use ddb_sql::{LargeLimits, Statements, TableReferences};
-
-/// Whether a request was not run because it is large, and has to be sent again with time for that.
-pub(crate) fn is_deferred(failure: &Failure) -> bool {
-    failure.code == Code::TooLarge && failure.retryable
-}
 
 impl Session {
     /// Whether statements that have failed so can run again as a large transaction.

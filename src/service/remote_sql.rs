@@ -1,7 +1,6 @@
 //! Runs an SQL transaction on another node: in the shard of its tables, or on this shard's leader if nodes contend for
 //! them. There one pipeline orders the transactions of all nodes, so that they do not conflict.
 
-use crate::large_transaction::is_deferred;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -78,7 +77,7 @@ impl Session {
             loop {
                 let reply = self.service.shards.call_once(callee, &call, deadline + GRACE);
                 match self.trace.measure(Wait::Write, reply).await {
-                    Err(failure) if is_deferred(&failure) && call.large_timeout.is_none() => {
+                    Err(failure) if failure.is_deferred() && call.large_timeout.is_none() => {
                         deadline = self.large_deadline(deadline)?;
                         call.large_timeout = Some(deadline.saturating_duration_since(Instant::now()));
                     }
@@ -127,7 +126,7 @@ impl Session {
         let reply = self.group().delegate(request.into(), permit, options.deadline + GRACE);
         match self.trace.measure(Wait::Write, reply).await {
             Ok(reply) => match decode_reply(&reply) {
-                Err(failure) if is_deferred(&failure) => None,
+                Err(failure) if failure.is_deferred() => None,
                 reply => Some(reply.map(Committed::from_parts)),
             },
             Err(BatchRefusal::NotLeader(_) | BatchRefusal::Refused(_)) => None,

@@ -20,9 +20,6 @@ use ddb_shards::{Caller, Freshness, Propose};
 use ddb_store::View;
 use ddb_world::Origin;
 
-/// The time for a large transaction whose user has set none.
-pub(crate) const LARGE_TIMEOUT: Duration = Duration::from_secs(300);
-
 /// A client. For each of its operations a front end calls `new` and `authenticate`, or `start` for a later one; then
 /// one method that does the work; then `finish`.
 #[derive(Clone)]

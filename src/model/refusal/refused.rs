@@ -121,6 +121,12 @@ impl Failure {
         )
     }
 
+    /// Whether a request was not run because it is large, and has to be sent again with time for that.
+    #[doc(hidden)]
+    pub fn is_deferred(&self) -> bool {
+        self.code == Code::TooLarge && self.retryable
+    }
+
     /// The same error for a sender who may not read the table: without the hint that lists or suggests columns.
     #[must_use]
     pub fn without_column_names(self) -> Failure {

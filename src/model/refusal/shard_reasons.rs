@@ -47,7 +47,7 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// A transaction has to run as a large one, where it can.
     ScriptTooLarge { rows: u64, mib: u64 } TooLarge
         "the write would change more than {rows} rows or {mib} MiB" nothing written
-        hint "ddb sql --write can, after ddb upgrade finish; or use ddb import, or ddb update and delete with --where";
+        hint "ddb sql --write can, from edition 4 on; or use ddb import, or ddb update and delete with --where";
     /// A write has reached a trigger that its node did not run. It is never stored as an answer.
     TriggersNotRun {} Conflict "the triggers have changed meanwhile" nothing written hint "send the request again";
     /// `RAISE(ABORT)` or `RAISE(FAIL)`.
@@ -55,7 +55,8 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// `RAISE(ROLLBACK)`.
     TriggerRolledBack { message: String } TriggerViolation "{message}";
     /// `RAISE(IGNORE)` for the row of a command.
-    TriggerIgnored {} TriggerViolation "a trigger has ignored the row" nothing written;
+    TriggerIgnored {} TriggerViolation "a trigger has ignored the row" nothing written
+        hint "it ran RAISE(IGNORE); ddb table show lists the triggers of a table";
     /// Any other error of a command with triggers, which keeps its own code.
     TriggerFailed { failure: Box<crate::Failure> } TriggerViolation "{failure}";
     /// A trigger would link two shards, or use a hashed table.

@@ -13,10 +13,11 @@ use super::batch_writer::BatchWriter;
 use super::large_revert::{Revert, next_revert};
 use crate::blocking::{blocking, store_failure};
 use crate::request_options::RequestOptions;
-use crate::session::{LARGE_TIMEOUT, Session};
+use crate::session::Session;
 use crate::warnings::already_expired;
 use ddb_model::{
-    Applied, Code, Effect, Failure, Reason, Refusal, SECOND_EDITION, Script, ScriptHeader, ShardId, Write,
+    Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, SECOND_EDITION, Script, ScriptHeader, ShardId,
+    Write,
 };
 use ddb_protocol::{Undo, UndoProgress, Undone, idempotency_key};
 use ddb_store::{SelectedCommand, UndoError, UndoPlan, UndoScope, View};

@@ -13,7 +13,6 @@ use super::messages::{
 use crate::audit_log::AuditLevel;
 use crate::commit::Committed;
 use crate::fenced_commit::{may_be_committed, new_secret, with_leader};
-use crate::large_transaction::is_deferred;
 use crate::open_transactions::lost;
 use crate::session::Session;
 use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults};
@@ -216,7 +215,7 @@ impl Session {
         let reply = loop {
             match self.service.shards.call_member(node, &call, deadline + GRACE).await {
                 Ok(reply) => match reply.map_err(Failure::from) {
-                    Err(failure) if is_deferred(&failure) && call.large_timeout.is_none() => {
+                    Err(failure) if failure.is_deferred() && call.large_timeout.is_none() => {
                         deadline = self.large_deadline(deadline)?;
                         call.large_timeout = Some(deadline.saturating_duration_since(Instant::now()));
                     }
