@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard drivers flights install deb static dist image containers lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
+.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
 
 verify: quick test-slow lint-minimal doc
 
@@ -19,6 +19,7 @@ verify-long:
 	$(MAKE) upgrade upgrade-old upgrade-next
 	$(MAKE) sql-limits memory-limit
 	$(MAKE) drivers
+	$(MAKE) soak
 	$(MAKE) large-transaction-faults bench-large-transactions
 	$(MAKE) flights
 	$(MAKE) workload SEEDS=200
@@ -44,16 +45,16 @@ lint:
 lint-minimal:
 	$(CARGO) clippy --locked --no-default-features -- -D warnings
 
-# Checks the format, lints and types of the query benchmark, ddb-backends and the driver tests; needs pip.
+# Checks the format, lints and types of the query benchmark, ddb-backends and the driver and soak tests; needs pip.
 LINTERS = $(TARGET)/lint-python
 SQLBENCH = contrib/bench/sqlbench
-PYTHON_SOURCES = $(SQLBENCH) contrib/python tests/drivers
+PYTHON_SOURCES = $(SQLBENCH) contrib/python tests/drivers tests/soak
 
 lint-python:
 	@if contrib/bench/venv "$(LINTERS)" ruff==0.17.8 mypy==2.5.0 SQLAlchemy==2.1.10 turso-serverless==0.1.0; then \
 		"$(LINTERS)/bin/ruff" format --no-cache --check $(PYTHON_SOURCES) && \
 		"$(LINTERS)/bin/ruff" check --no-cache $(PYTHON_SOURCES) && \
-		"$(LINTERS)/bin/python" -m mypy --config-file $(SQLBENCH)/pyproject.toml --cache-dir "$(LINTERS)/cache" $(SQLBENCH) tests/drivers/*.py && \
+		"$(LINTERS)/bin/python" -m mypy --config-file $(SQLBENCH)/pyproject.toml --cache-dir "$(LINTERS)/cache" $(SQLBENCH) tests/drivers/*.py tests/soak/*.py && \
 		"$(LINTERS)/bin/python" -m mypy --config-file contrib/python/pyproject.toml --cache-dir "$(LINTERS)/cache" contrib/python; \
 	else \
 		echo "not run: the Python lints (ruff and mypy cannot be installed by pip)"; \
@@ -138,11 +139,12 @@ check:
 # Upgrades clusters of the last release to this program node by node, and downgrades them again. The program of a
 # release is built once from its commit.
 TARGET = $(abspath $(or $(CARGO_TARGET_DIR),target))
+LAST_RELEASE = 029299f
 OLDER = $(TARGET)/before/$(BEFORE)
 NEXT = $(TARGET)/next
 
 upgrade:
-	$(MAKE) --no-print-directory upgrade-from BEFORE=029299f SKIP="--skip lost_writes::"
+	$(MAKE) --no-print-directory upgrade-from BEFORE=$(LAST_RELEASE) SKIP="--skip lost_writes::"
 
 # The same from releases 0.1 and 0.2.
 upgrade-old:
@@ -310,6 +312,14 @@ image: dist
 containers: dist
 	tests/containers/archive "$(ARCHIVE)"
 	tests/containers/run "$(ARCHIVE)" $(TESTS)
+
+# Upgrades three containers from the last release, and runs applications on them under faults for MINUTES=30, with a
+# migration of ROWS=50000. DDB_BINARY=path and DDB_BEFORE=path name the two programs instead of building them.
+LAST_PROGRAM = $(TARGET)/before/$(LAST_RELEASE)/debug/ddb
+
+soak: dist
+	$(if $(DDB_BEFORE),,$(MAKE) --no-print-directory "$(LAST_PROGRAM)" BEFORE=$(LAST_RELEASE))
+	tests/soak/run "$(ARCHIVE)" "$(or $(DDB_BEFORE),$(LAST_PROGRAM))"
 
 # Validates the workflows, the Compose file, the Kubernetes manifests and their scripts, with the tools that are there.
 lint-deploy:

@@ -5,7 +5,6 @@ export DDB_TIMEOUT=60s
 
 healthy() { eventually podman healthcheck run "$1"; }
 unhealthy() { ! podman healthcheck run "$1"; }
-inside() { podman exec -i -e DDB_TIMEOUT "$1" ddb --local "${@:2}"; }
 
 single_node() {
     local -x DDB_ENDPOINTS=http://127.0.0.1:8081

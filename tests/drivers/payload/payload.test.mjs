@@ -2,56 +2,18 @@
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { sqliteAdapter } from '@payloadcms/db-sqlite';
-import { BasePayload, buildConfig } from 'payload';
 import { Cluster } from '../cluster.mjs';
+import { start } from './app.mjs';
 
 const cluster = await Cluster.start();
 after(() => cluster.stop());
-
-function rejectBurnt({ doc }) {
-  if (doc.code === 'burnt') throw new Error('rejected after the write');
-}
-
-function start(url, addedFields) {
-  const collections = [
-    { slug: 'cooks', auth: true, fields: [] },
-    { slug: 'ingredients', fields: [{ name: 'name', type: 'text' }, { name: 'usedIn', type: 'join', collection: 'recipes', on: 'ingredients' }] },
-    {
-      slug: 'recipes',
-      versions: { drafts: true },
-      hooks: { afterChange: [rejectBurnt] },
-      fields: [
-        { name: 'code', type: 'text', unique: true },
-        { name: 'name', type: 'text', localized: true },
-        { name: 'hours', type: 'number', index: true },
-        { name: 'nutrition', type: 'json' },
-        { name: 'cook', type: 'relationship', relationTo: 'cooks' },
-        { name: 'ingredients', type: 'relationship', relationTo: 'ingredients', hasMany: true },
-        { name: 'steps', type: 'array', fields: [{ name: 'action', type: 'text' }] },
-        ...addedFields,
-      ],
-    },
-  ];
-  while (collections.length < 50) collections.push({ slug: `shelf${collections.length}`, fields: [{ name: 'note', type: 'text' }] });
-  const config = buildConfig({
-    collections,
-    db: sqliteAdapter({ client: { url }, transactionOptions: {} }),
-    localization: { defaultLocale: 'en', locales: ['en', 'fr'] },
-    logger: { options: { level: 'fatal' } },
-    secret: 'test',
-    telemetry: false,
-    typescript: { autoGenerate: false },
-  });
-  return new BasePayload().init({ config });
-}
 
 let payload;
 const recipes = async (options) => (await payload.find({ collection: 'recipes', sort: 'code', ...options })).docs;
 const codes = async (where) => (await recipes({ where })).map(({ code }) => code);
 
 test('Payload creates its schema', async () => {
-  payload = await start(cluster.urls[1], []);
+  payload = await start({ url: cluster.urls[1] }, []);
   assert.equal((await payload.create({ collection: 'shelf49', data: { note: 'last' } })).id, 1);
 });
 
@@ -91,7 +53,7 @@ test('translations and drafts', async () => {
 test('a changed schema keeps documents and foreign keys', async () => {
   const before = await recipes({ depth: 0 });
   await payload.destroy();
-  payload = await start(cluster.urls[2], [{ name: 'servings', type: 'number', defaultValue: 4 }]);
+  payload = await start({ url: cluster.urls[2] }, [{ name: 'servings', type: 'number', defaultValue: 4 }]);
   assert.deepEqual(await recipes({ depth: 0 }), before.map((recipe) => ({ ...recipe, servings: 4 })));
   await payload.delete({ collection: 'cooks', id: 1 });
   await payload.delete({ collection: 'ingredients', id: 1 });

@@ -1,8 +1,9 @@
 """Rebuilds the table of items.sql in Alembic's batch mode, to add a check. Prints the seconds that this takes.
 
-Usage: python with_alembic.py http://HOST:PORT
+Usage: [DDB_TOKEN=TOKEN] python with_alembic.py http[s]://HOST:PORT
 """
 
+import os
 import sys
 import time
 from urllib.parse import urlsplit
@@ -11,7 +12,9 @@ import sqlalchemy as sa
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
 
-engine = sa.create_engine(f"sqlite+ddb://{urlsplit(sys.argv[1]).netloc}")
+url = urlsplit(sys.argv[1])
+login = f":{token}@" if (token := os.getenv("DDB_TOKEN")) else ""
+engine = sa.create_engine(f"sqlite+ddb://{login}{url.netloc}?secure={url.scheme == 'https'}")
 start = time.monotonic()
 with engine.begin() as connection:
     # Without BEGIN, the empty copy is committed first, and a failure leaves it behind.
