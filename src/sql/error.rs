@@ -93,12 +93,7 @@ impl ErrorContext<'_> {
         let failure = located(Failure::new(Code::UnknownColumn, shown(said)), location);
         let columns = self.notes.columns.lock().unwrap_or_else(PoisonError::into_inner);
         let last = name.rsplit('.').next().unwrap_or(name);
-        if ["rowid", "_rowid_", "oid"].iter().any(|own| own.eq_ignore_ascii_case(last)) {
-            return failure.hint(
-                "only a table with an integer primary key has a rowid; the row id is the column id, or else row_id",
-            );
-        }
-        match suggestion(last, columns.iter().map(String::as_str)) {
+        match rowid_hint(last).or_else(|| suggestion(last, columns.iter().map(String::as_str))) {
             Some(hint) => failure.hint(hint),
             None if name.starts_with('"') => failure.hint("write text in single quotes: 'Ahmed'"),
             None => failure,
@@ -158,6 +153,12 @@ const KINDS: [(&str, SqlErrorKind); 7] = [
 
 pub(super) fn bad_sql(kind: SqlErrorKind, message: String) -> Failure {
     Failure::new(Code::BadSql, message).with_detail(Detail::Sql(kind))
+}
+
+/// The hint for a missing column that is a name of SQLite's rowid.
+pub(crate) fn rowid_hint(column: &str) -> Option<String> {
+    let hint = "only a table with an integer primary key has a rowid; the row id is the column id, or else row_id";
+    ["rowid", "_rowid_", "oid"].iter().any(|own| own.eq_ignore_ascii_case(column)).then(|| hint.into())
 }
 
 /// `bad_sql` for an error in the query, of the kind that SQLite's message tells.

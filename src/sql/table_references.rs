@@ -20,7 +20,7 @@ use ddb_model::{Failure, Filter, SqlParams, USER_VERSION, placement_key};
 const MAX_DEPTH: usize = 2_000;
 const MAX_NAMES: usize = 200_000;
 
-const TABLE_FUNCTIONS: [&str; 4] = ["json_each", "json_tree", "jsonb_each", "jsonb_tree"];
+pub(crate) const TABLE_FUNCTIONS: [&str; 4] = ["json_each", "json_tree", "jsonb_each", "jsonb_tree"];
 
 static CACHE: TextCache<TableReferences> = TextCache::new();
 

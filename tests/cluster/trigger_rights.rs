@@ -62,3 +62,19 @@ async fn changing_or_bypassing_a_trigger_needs_schema_on_all_tables() {
     let users = [("owner", "schema:t schema:audit schema:other"), ("dba", "schema")];
     check(&cluster, &with_users(&cluster, &users), transcript);
 }
+
+#[tokio::test]
+async fn conflict_clause_of_the_sender_stops_at_tables_they_may_not_write() {
+    let cluster = closed(1).await;
+    let transcript = r"sql 'CREATE TABLE t (n INT); CREATE TABLE u (n INT); CREATE TABLE vault (k INT UNIQUE, n INT)'
+        sql 'CREATE TRIGGER a INSERT ON t BEGIN INSERT INTO u VALUES (NEW.n); END'
+        sql 'CREATE TRIGGER b INSERT ON u BEGIN INSERT INTO vault VALUES (0, NEW.n); END'
+        sql 'INSERT INTO t VALUES (1); INSERT OR REPLACE INTO t VALUES (2)'
+        as app; sql 'INSERT OR REPLACE INTO t VALUES (3)' ~> 5
+        as app; sql 'INSERT OR IGNORE INTO u VALUES (3)' ~> 5
+        ddb sql 'SELECT n FROM vault' -o raw => 2
+        sql 'DROP TRIGGER a; CREATE TRIGGER a INSERT ON t BEGIN INSERT OR REPLACE INTO u VALUES (NEW.n); END'
+        as app; sql 'INSERT INTO t VALUES (4)'
+        ddb sql 'SELECT n FROM vault' -o raw => 4";
+    check(&cluster, &with_users(&cluster, &[("app", "write:t write:u")]), transcript);
+}

@@ -7,14 +7,13 @@ use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_FROM, TK_ID, TK_JOIN, TK_STR
 use crate::lexer::{lex, unquote};
 
 /// No virtual table can hide these tables of SQLite, so they get other names. The same length keeps errors in place.
-const RENAMED: [&str; 2] = ["sqlite_master", "sqlite_schema"];
+const RENAMED: [&str; 4] = ["sqlite_master", "sqlite_schema", "sqlite_temp_master", "sqlite_temp_schema"];
 const SQLITE_PREFIX: &str = "sqlite_";
 const MODULE_PREFIX: &str = "_ddb_c_";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Master,
-    /// SQLite's own table, which is empty.
     TempMaster,
     Sequence,
     TableList,
@@ -42,7 +41,7 @@ const fn relation(name: &'static str, kind: Kind, columns: &'static str) -> Rela
     Relation { name, kind, columns }
 }
 
-static RELATIONS: [Relation; 15] = [
+pub(crate) static RELATIONS: [Relation; 15] = [
     relation("sqlite_master", Kind::Master, MASTER),
     relation("sqlite_schema", Kind::Master, MASTER),
     relation("sqlite_temp_master", Kind::TempMaster, MASTER),
@@ -80,8 +79,8 @@ impl Relation {
     }
 
     /// The name of its virtual table.
-    pub(super) fn module(&self) -> String {
-        if self.kind == Kind::Master { self.name.replace(SQLITE_PREFIX, MODULE_PREFIX) } else { self.name.into() }
+    pub(crate) fn module(&self) -> String {
+        if RENAMED.contains(&self.name) { self.name.replace(SQLITE_PREFIX, MODULE_PREFIX) } else { self.name.into() }
     }
 }
 

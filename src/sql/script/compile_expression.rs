@@ -38,8 +38,8 @@ pub(super) struct UnboundIndex {
 
 fn unsupported(what: &str) -> Failure {
     let functions = Function::NAMES.map(|(name, ..)| name).join(", ");
-    let instead = format!("CHECK and indexes have columns, constants, operators, CASE, CAST, {functions} and iif");
-    refused(format!("ddb has no {what} in CHECK and indexes"), &instead)
+    let instead = format!("they can have columns, constants, operators, CASE, CAST, {functions} and iif");
+    refused(format!("ddb has no {what} in checks, indexes and generated columns"), &instead)
 }
 
 /// Whether a collation ignores case.
@@ -362,7 +362,10 @@ fn with_rules(operator: Operator, operands: &[Option<OperandRule>]) -> Result<Op
     let has_one_rule = || (1..operands.len() - 1).step_by(2).all(|at| between(at) == between(usize::MAX));
     Ok(match operator {
         Operator::CaseOf(_) if !has_one_rule() => {
-            return Err(refused("ddb has no CASE x WHEN column in CHECK and indexes", "write CASE WHEN x = column"));
+            return Err(refused(
+                "ddb has no CASE x WHEN column in checks, indexes and generated columns",
+                "write CASE WHEN x = column",
+            ));
         }
         Operator::Compare(comparison, _) => Operator::Compare(comparison, between(1)),
         Operator::Between(..) => Operator::Between(between(1), between(2)),

@@ -95,7 +95,7 @@ impl Executor<'_> {
                     declared,
                     Declared::Rename { .. } | Declared::Alter { change: Some(Alteration::Rename { .. }), .. }
                 );
-                let children = renames.then(|| before.shown()).into_iter().flatten();
+                let children = (renames && !table.is_temporary()).then(|| before.shown()).into_iter().flatten();
                 for child in children.filter(|child| {
                     child.id != table.id && child.foreign_keys().any(|key| alike(&key.table, &table.name))
                 }) {

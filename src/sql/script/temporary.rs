@@ -42,6 +42,11 @@ impl Executor<'_> {
             {
                 self.check_new_temporary(name).map(|()| true)
             }
+            Declared::Rename { table, to }
+                if self.check_temporary(table).is_ok() && !table.eq_ignore_ascii_case(to) =>
+            {
+                self.check_new_temporary(to).map(|()| true)
+            }
             _ if !names_temp_schema(text) => Ok(true),
             Declared::Table(_) | Declared::View { .. } => Ok(true),
             Declared::DropTable { name, if_exists: true } | Declared::DropView { name, if_exists: true } => {

@@ -1,6 +1,6 @@
 //! Sets `PRAGMA user_version`.
 
-use ddb_model::{Definition, Need, TableRight, USER_VERSION, ViewDefinition, Write};
+use ddb_model::{Definition, Need, USER_VERSION, ViewDefinition, Write};
 
 use super::executor::Executor;
 use crate::catalog::relation::Kind;
@@ -9,8 +9,7 @@ use crate::error::SqlError;
 impl Executor<'_> {
     pub(super) fn set_user_version(&mut self, version: i32) -> Result<(), SqlError> {
         let (view, name) = (self.draft.view(), || USER_VERSION.to_string());
-        // Only the pattern for all tables matches this name.
-        view.check(Need::Table(TableRight::Schema, "*"))?;
+        view.check(Need::ALL_SCHEMAS)?;
         self.notes.reads.iter().for_each(|reads| reads.note_catalog(Kind::UserVersion));
         let drop = view.has_table(USER_VERSION).then(|| Definition::DropView { name: name() });
         let create = (version != 0)

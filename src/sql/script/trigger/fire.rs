@@ -16,7 +16,7 @@ use crate::script::executor::{Executor, Input, open};
 use crate::script::new_values::Layout;
 use crate::session::Session;
 use crate::watchdog::supervise;
-use ddb_model::{Code, ColumnType, Failure, Reason, Refusal, Row, ScriptStep, Table, TriggerEvent, Write};
+use ddb_model::{Code, ColumnType, Failure, Reason, Row, ScriptStep, Table, TriggerEvent, Write};
 
 /// The most triggers that run within each other.
 const MAX_DEPTH: usize = 32;
@@ -42,6 +42,8 @@ pub(in crate::script) struct Firing {
     stack: Vec<(Rc<Program>, Rc<RowEvent>)>,
     /// The `OR …` that holds for the current statement.
     pub(in crate::script) on_clash: Option<OnClash>,
+    /// Whether a trigger has chosen it, rather than the sender.
+    is_clash_trusted: bool,
     /// The row whose AFTER triggers wait for RETURNING to read it.
     pub(super) pending: Option<Rc<RowEvent>>,
     pub(super) action_depth: usize,
@@ -139,23 +141,6 @@ impl Executor<'_> {
         Ok(true)
     }
 
-    /// Refuses a trigger whose table is missing. A temporary one cannot stand in for it.
-    fn check_tables(&self, program: &Program) -> Result<(), Failure> {
-        let view = self.draft.view();
-        let missing = program
-            .trigger
-            .tables
-            .iter()
-            .find(|name| view.named_ignoring_case(name).iter().all(|table| table.is_temporary()));
-        missing.map_or(Ok(()), |table| Err(Refusal::from(Reason::TableNotFound { table: table.clone() }).into()))
-    }
-
-    fn is_visible(&self, program: &Program) -> bool {
-        let view = self.draft.view();
-        let mut tables = program.trigger.tables.iter().flat_map(|name| view.named_ignoring_case(name));
-        tables.all(|table| self.draft.sender_may_see(&table.name))
-    }
-
     /// The error of a trigger, without what it may tell about rows that the sender may not read.
     fn trigger_error(&mut self, program: &Program, failure: Failure) -> Failure {
         let (name, is_first) = (&program.trigger.name, !replace(&mut self.firing.has_failed, true));
@@ -182,11 +167,15 @@ impl Executor<'_> {
         let (steps, restore_last) = (program.steps.as_ref().map_err(Failure::clone)?, self.last.checkpoint());
         let outer = (self.session.clone(), replace(&mut self.notes, program.notes.clone()), self.firing.on_clash);
         let (was_privileged, answer_bytes) = (self.draft.set_privileged(true), self.answers.bytes());
+        let is_trusted = self.firing.is_clash_trusted;
         self.firing.stack.push((program.clone(), event.clone()));
         let result = supervise(program.trigger.sql.len(), self.cancellation, &program.notes.budget, || {
-            steps.iter().try_fold(true, |goes_on, step| Ok::<_, SqlError>(goes_on && self.run_step(step, event)?))
+            steps
+                .iter()
+                .try_fold(true, |goes_on, step| Ok::<_, SqlError>(goes_on && self.run_step(step, event, is_trusted)?))
         });
         self.firing.stack.pop();
+        self.firing.is_clash_trusted = is_trusted;
         self.draft.set_privileged(was_privileged);
         (self.session, self.notes, self.firing.on_clash) = outer;
         self.session.set_view(self.draft.view());
@@ -202,7 +191,7 @@ impl Executor<'_> {
     }
 
     /// False if it is a condition that does not hold.
-    fn run_step(&mut self, step: &Step, event: &RowEvent) -> Result<bool, SqlError> {
+    fn run_step(&mut self, step: &Step, event: &RowEvent, is_clash_trusted: bool) -> Result<bool, SqlError> {
         let session = match step.session.get() {
             Some(session) => session,
             None => {
@@ -213,7 +202,13 @@ impl Executor<'_> {
         };
         session.set_view(self.draft.view());
         session.position.set(replace(&mut self.session, session.clone()).position.get());
-        self.firing.on_clash = event.on_clash.or(step.statement.dml().and_then(|dml| dml.on_clash));
+        let dml = step.statement.dml();
+        // The sender's `OR …` replaces and skips rows only where they could do that themselves.
+        let inherited = event.on_clash.filter(|on_clash| {
+            is_clash_trusted || *on_clash == OnClash::Refuse || dml.is_some_and(|dml| self.sender_may_write(&dml.table))
+        });
+        self.firing.on_clash = inherited.or(dml.and_then(|dml| dml.on_clash));
+        self.firing.is_clash_trusted = is_clash_trusted || inherited.is_none();
         let result = match &*step.statement {
             Statement::Insert(insert) => self.insert(insert)?,
             Statement::Update(update) => self.update(update)?,

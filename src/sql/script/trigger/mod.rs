@@ -8,6 +8,7 @@ mod commands;
 mod declare;
 mod fire;
 mod parse;
+mod privileges;
 mod program;
 mod rows;
 #[cfg(test)]

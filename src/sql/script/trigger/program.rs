@@ -13,6 +13,7 @@ use sqlite3_parser::dialect::TokenType::*;
 use super::parse::{Timing, TriggerParts};
 
 use crate::connection::Shared;
+use crate::error::rowid_hint;
 use crate::lexer::Tokens;
 use crate::notes::Notes;
 use crate::parameters::ParameterFlags;
@@ -148,7 +149,8 @@ fn substitute(tokens: &Tokens<'_>, table: &Table, event: TriggerEvent) -> Result
         }
     });
     unknown.map_or(Ok(text), |at| {
-        Err(Failure::new(Code::UnknownColumn, format!("no such column: {}", tokens.span(at..at + 3))))
+        let failure = Failure::new(Code::UnknownColumn, format!("no such column: {}", tokens.span(at..at + 3)));
+        Err(Failure { hint: rowid_hint(&tokens.name(at + 2)), ..failure })
     })
 }
 

@@ -271,3 +271,23 @@ fn command_gets_its_id_after_before_triggers() {
     assert_eq!(applied.effect, Effect::InsertedNew(ddb_model::Value::Int(3)));
     assert_eq!(tables.line("SELECT id, n FROM t"), "1,1 2,-1 3,null");
 }
+
+#[test]
+fn trigger_refuses_a_shadowed_builtin() {
+    let trigger = "CREATE TRIGGER d DELETE ON t BEGIN SELECT * FROM pragma_user_version, json_each('[]'); END";
+    let tables = Tables::with(&format!("{TABLES} {trigger}"));
+    for object in ["TEMP VIEW pragma_user_version", "VIEW Pragma_User_Version", "TEMP TABLE json_each"] {
+        let failure = tables.write(&format!("CREATE {object} AS SELECT what FROM log; DELETE FROM t")).unwrap_err();
+        assert!(failure.message.contains("hides the built-in"), "{object}: {failure}");
+    }
+    tables.write("CREATE TABLE json_tree (a); DELETE FROM t").unwrap();
+}
+
+#[test]
+fn renamed_temporary_table_is_listed_and_changes_no_stored_key() {
+    let text =
+        "CREATE TEMP TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (n INT REFERENCES p); ALTER TABLE p RENAME TO q;
+        SELECT name FROM sqlite_temp_master UNION ALL SELECT sql FROM sqlite_master WHERE name = 'c'";
+    let expected = ["q", "CREATE TABLE c (n INT REFERENCES p)"].map(|text| [ddb_model::Value::Text(text.into())]);
+    assert_eq!(Tables::with(TABLES).run(text).unwrap().results[3].rows, expected);
+}
