@@ -155,6 +155,11 @@ impl Judge {
         self.survey.tables.values().try_fold(false, |any, table| Ok(any || self.view.has_keys(table)?))
     }
 
+    /// Whether a trigger uses one of the tables.
+    pub(super) fn has_triggers(&self) -> bool {
+        self.view.triggers().any(|(_, trigger)| self.survey.tables.values().any(|table| trigger.uses(&table.name)))
+    }
+
     /// A walk from the newest segment to the oldest.
     pub(super) fn walk(&self) -> Walk {
         Walk { segments: self.survey.segments.clone(), current: None, resume_at: 0 }

@@ -153,6 +153,7 @@ impl View {
         let refusal = refusal.or(is_empty.then(|| nothing_to_revert(scope.from)));
         refusal.clone().filter(|_| scope.part.is_none()).map_or(Ok(()), Err)?;
         skipped.extend(conflicts.iter().chain(groups.iter().flatten()).map(Revert::hash));
+        let triggers = self.unfired_triggers(&tables, scope.table.is_some(), left_out > 0 || cut.is_some())?;
         Ok(UndoPlan {
             rows: tally.rows,
             expired: tally.expired,
@@ -160,7 +161,7 @@ impl View {
             cut,
             refusal,
             shards,
-            triggers: self.unfired_triggers(&tables, scope.table.is_some(), left_out > 0)?,
+            triggers,
             reverts: Reverts::new(judge, skipped, groups)?,
         })
     }

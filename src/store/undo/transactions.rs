@@ -20,9 +20,9 @@ pub struct Reverts {
     ready: VecDeque<Vec<Revert>>,
     /// The groups that follow all others.
     last: Vec<Vec<Revert>>,
-    /// Whether the tables have foreign keys. Those hold between revisions, so transactions are large, and end with a
-    /// segment.
-    has_keys: bool,
+    /// Whether the tables have foreign keys or triggers. Those hold between revisions, so transactions are large, and
+    /// end with a segment.
+    has_constraints: bool,
     /// The rows, and their old and new bytes, in the earlier parts of the current transaction.
     earlier: (usize, usize, usize),
     /// The segments that were left at the last row.
@@ -40,7 +40,7 @@ impl Reverts {
     pub(super) fn new(judge: Judge, skipped: BTreeSet<RowHash>, last: Vec<Vec<Revert>>) -> Result<Reverts, StoreError> {
         Ok(Reverts {
             walk: judge.walk(),
-            has_keys: judge.has_keys()?,
+            has_constraints: judge.has_triggers() || judge.has_keys()?,
             judge,
             skipped,
             ready: VecDeque::new(),
@@ -74,7 +74,7 @@ impl Reverts {
     /// As `next_write`, but a transaction of any size comes in parts, if the edition has large ones.
     #[doc(hidden)]
     pub fn next_part(&mut self) -> Result<Option<(Write, u64)>, StoreError> {
-        self.read(self.has_keys && self.judge.view.edition() >= ddb_model::FOURTH_EDITION)
+        self.read(self.has_constraints && self.judge.view.edition() >= ddb_model::FOURTH_EDITION)
     }
 
     /// If another part of the same transaction follows: about the memory to apply those so far.
@@ -96,7 +96,7 @@ impl Reverts {
                 (old_bytes, new_bytes) = (old_bytes + old, new_bytes + new);
             }
             let begins_segment = std::mem::replace(&mut self.segment, self.walk.segments_left()) != self.segment;
-            let is_full = if self.has_keys {
+            let is_full = if self.has_constraints {
                 begins_segment && (rows > KEYED_ROWS || old_bytes + new_bytes > KEYED_BYTES / 2)
                     || !in_parts && new_bytes > KEYED_BYTES
             } else {
