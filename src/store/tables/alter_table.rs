@@ -132,7 +132,8 @@ impl WriteExecutor<'_, '_> {
     }
 
     /// Makes the keys that refer to a table follow its new column names, and refuses to take their columns away.
-    pub(super) fn follow_parent(&mut self, before: &Arc<Table>, mut after: Table) -> Result<Table, ApplyError> {
+    pub(super) fn follow_parent(&mut self, before: &Arc<Table>, after: Table) -> Result<Table, ApplyError> {
+        let mut after = Arc::new(after);
         for link in self.references_to(before)? {
             let is_own = link.child.id == before.id;
             if is_own && after.foreign_keys().all(|key| key.name != link.key.name) {
@@ -146,7 +147,7 @@ impl WriteExecutor<'_, '_> {
                     *name = after.column_name(id).into();
                 }
             }
-            let next = Link::new(link.child.clone(), &key, Some(Arc::new(after.clone())));
+            let next = Link::new(link.child.clone(), &key, Some(after.clone()));
             if key.is_enforced && !ids.is_empty() && next.referenced_ids() != ids {
                 let (table, column) = (before.name.clone(), link.referenced_names().join(", "));
                 return Err(Reason::ColumnInUse { table, column, constraint: key.name }.into());
@@ -167,9 +168,9 @@ impl WriteExecutor<'_, '_> {
                     }
                 })
             };
-            if is_own { after = follow(&after) } else { self.change_keys(&link.child.name, follow)? }
+            if is_own { after = Arc::new(follow(&after)) } else { self.change_keys(&link.child.name, follow)? }
         }
-        Ok(after)
+        Ok(Arc::unwrap_or_clone(after))
     }
 
     /// Replaces the schema of a child, whose parent has changed.
