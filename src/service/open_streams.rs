@@ -124,8 +124,23 @@ impl OpenStreams {
         }
     }
 
-    /// Forgets idle streams, somewhat later than their transactions.
-    pub(crate) fn expire(&self) {
-        lock(&self.streams).retain(|_, stream| stream.last_request.elapsed() < IDLE_TIMEOUT + IDLE_TIMEOUT / 5);
+    /// Forgets idle streams, somewhat later than their transactions, and those whose login has ended.
+    pub(crate) fn expire(&self, is_valid: impl Fn(&Actor) -> bool) {
+        let timeout = IDLE_TIMEOUT + IDLE_TIMEOUT / 5;
+        lock(&self.streams).retain(|_, stream| stream.last_request.elapsed() < timeout && is_valid(&stream.owner));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn streams_of_an_ended_login_free_their_slots() {
+        let streams = OpenStreams::new();
+        streams.insert(1, 0, Actor::Trusted, streams.reserve().unwrap());
+        streams.insert(2, 0, Actor::Anonymous, streams.reserve().unwrap());
+        streams.expire(|owner| *owner == Actor::Trusted);
+        assert_eq!(streams.slots.available_permits(), MAX_STREAMS - 1);
     }
 }

@@ -127,7 +127,10 @@ impl Service {
     async fn expire_clients(service: Weak<Service>) {
         while let Some(service) = service.upgrade() {
             service.transactions.enforce_limits(&service.group, EXPIRY_INTERVAL);
-            service.streams.expire();
+            service.streams.expire(|owner| {
+                let access = service.group.access();
+                !access.is_on() || access.principal(owner).is_some()
+            });
             drop(service);
             sleep(EXPIRY_INTERVAL).await;
         }

@@ -40,6 +40,10 @@ impl RestoreCleaner {
 
     /// Removes what is left of abandoned restores.
     pub(super) async fn run(&mut self, group: &Group) {
+        // Nothing makes progress behind a large commit.
+        if group.is_applying_large() {
+            return self.0.clear();
+        }
         let restores = match group.local().restores() {
             Ok(restores) => restores,
             Err(error) => return group.note(&error),
