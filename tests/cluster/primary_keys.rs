@@ -5,6 +5,7 @@
 use serde_json::{Value, json};
 
 use crate::harness::Cluster;
+use crate::transcript::check;
 
 const SCHEMA: &str = "
     CREATE TABLE users (user_id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'a');
@@ -140,4 +141,16 @@ async fn import_by_key_splits_a_batch_that_changes_large_rows() {
         assert_eq!(merge(&cluster, "change", "", &file("n", "1")).await["replaced"], 30);
     }
     assert_eq!(rows(&cluster, "(SELECT sum(n), sum(length(value)) FROM cfg)"), "35,6000001");
+}
+
+#[tokio::test]
+async fn import_refuses_to_merge_by_a_column_that_is_not_the_row_id() {
+    let transcript = r"sql 'CREATE TABLE e (id INTEGER PRIMARY KEY, nr INT, pay INT); INSERT INTO e VALUES (1, 2, 10), (2, 3, 20)'
+        lines nr,pay 2,99 | ddb import e - --id nr --on-conflict update ~> 2 row 1 has nr=2
+        rows 'SELECT pay FROM e' => 10 20
+        sql 'UPDATE e SET nr = id'; lines nr,pay 2,99 | ddb import e - --id nr --on-conflict update
+        rows 'SELECT pay FROM e' => 10 99
+        lines a,b DE,DEU > c.csv; ddb import c c.csv --create --id a; ddb import c c.csv --id a --on-conflict update
+        ddb import c c.csv --id b --on-conflict update ~> 2 row DE has b=DEU";
+    check(&Cluster::start(1).await, "", transcript);
 }

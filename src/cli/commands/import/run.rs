@@ -5,7 +5,7 @@ use std::path::Path;
 use super::args::Args;
 use super::send::{PIECE_TIME, Sender};
 use super::source::{Input, Raw, check_file};
-use super::{add_columns, create, dump, replace};
+use super::{add_columns, create, dump, id_column, replace};
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number, plural, text};
@@ -88,7 +88,10 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
     let columns = match client.schema(table).await {
         Ok(info) => {
             replace::confirm(args, &info, files, context)?;
-            sender.import.id = args.id.as_deref().map(|name| id_column(name, &info.columns));
+            sender.import.id = args.id.as_deref().map(|name| id_column::resolve(name, &info.columns));
+            if !args.replace_table {
+                id_column::check_merge(&client, &sender.import, &info.columns).await?;
+            }
             has_key = args.id.is_none() && !args.replace_table && info.has_separate_key();
             ordinary_id = info.ordinary_id;
             let mut columns = info.input_columns();
@@ -145,15 +148,6 @@ fn suggest_merge(failure: &mut Failure) {
     if let Some(hint) = failure.hint.as_mut().filter(|hint| Some(&**hint) == missing_row_id("").hint.as_ref()) {
         hint.insert_str(0, "--on-conflict update or skip matches rows by the primary key; ");
     }
-}
-
-/// The column for the name after `--id`, which may be spelled as in the file that the table was created from.
-fn id_column(name: &str, columns: &[ColumnSpec]) -> String {
-    let has = |name: &str| columns.iter().any(|column| column.name == name);
-    [name.into(), kept_name(name), plain_name(name)]
-        .into_iter()
-        .find(|column| has(column))
-        .unwrap_or_else(|| name.into())
 }
 
 /// The table as far as it is known: the names and types of its columns.
