@@ -83,6 +83,8 @@ mod recipes;
 mod recover;
 mod recover_in_place;
 mod release_0_3;
+mod release_0_4;
+mod release_fixture;
 mod repeatable_commands;
 mod row_ids;
 mod schema;

@@ -1,78 +1,14 @@
 //! What release 0.3 stored, with and without shards: its rows, answers and constraints hold in its data directories, its
 //! backups and its dumps.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot read its fixture has failed")]
-
 use std::fs;
-use std::path::{Path, PathBuf};
 
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::formats::{copy, read};
+use crate::formats::read;
 use crate::harness::Cluster;
 use crate::hashed::three_shards;
-
-/// A directory with the files of one cluster; `tests/data/README.md` describes them.
-struct Fixture(PathBuf);
-
-impl Fixture {
-    fn new(name: &str) -> Fixture {
-        Fixture(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats").join(name))
-    }
-
-    fn json<T: DeserializeOwned>(&self, name: &str) -> T {
-        serde_json::from_slice(&read(&self.0.join(name))).unwrap()
-    }
-
-    /// The nodes of a shard with their stored data, not yet started.
-    fn prepare(&self, shard: u64, nodes: u64) -> Cluster {
-        let cluster = Cluster::prepare(nodes, json!({"cluster": "bar", "shard": shard}));
-        for id in cluster.ids() {
-            copy(&self.0.join(format!("cluster/node-{id}")), &cluster.data(id));
-        }
-        cluster
-    }
-
-    async fn assert_rows(&self, cluster: &Cluster) {
-        self.assert_rows_by(cluster, |line| line).await;
-    }
-
-    /// Compares the part of each exported line that `select` returns.
-    async fn assert_rows_by(&self, cluster: &Cluster, select: fn(&str) -> &str) {
-        for file in fs::read_dir(self.0.join("tables")).unwrap().map(|entry| entry.unwrap().path()) {
-            let (table, expected) = (file.file_prefix().unwrap().display(), String::from_utf8(read(&file)).unwrap());
-            for id in cluster.ids() {
-                let export = cluster.get(id, &format!("/v1/tables/{table}/export?timeout=20s")).await.expect(200);
-                let is_equal = export.text.split('\n').map(select).eq(expected.split('\n').map(select));
-                assert!(is_equal, "table {table} differs on node {id}");
-            }
-        }
-    }
-
-    fn answers(&self) -> Vec<(Vec<String>, String)> {
-        self.json("answers.json")
-    }
-
-    /// Runs the writes that show constraints, defaults, locks and migrations at work.
-    fn assert_rules(&self, cluster: &Cluster) {
-        for (args, code, stdout) in self.json::<Vec<(Vec<String>, i32, String)>>("rules.json") {
-            cluster.ddb(&["--timeout", "60s"]).current_dir(&self.0).args(args).assert().code(code).stdout(stdout);
-        }
-    }
-
-    async fn assert_retry_gets_stored_answer(&self, cluster: &Cluster) {
-        let insert = json!({"table_name": "students", "row_id": "900", "data": {"name": "keyed"}});
-        let answer = cluster.send(1, "POST", "/insert", &[("idempotency-key", "kept-key")], Some(insert)).await;
-        assert_eq!(answer.unwrap().json, self.json::<Value>("keyed.json"));
-    }
-
-    async fn assert_backup_restores(&self, cluster: &Cluster) {
-        cluster.ddb(&["restore", "--timeout", "60s"]).arg(self.0.join("backup.ddb")).assert().success();
-        self.assert_rows(cluster).await;
-        self.assert_rules(cluster);
-    }
-}
+use crate::release_fixture::Fixture;
 
 /// An exported line without its generated row id, which is no column and so not in a dump.
 fn without_row_id(line: &str) -> &str {
@@ -83,6 +19,19 @@ async fn assert_upgrades(cluster: &Cluster) {
     assert_eq!(cluster.get(1, "/v1/upgrade").await.json["edition"], 3);
     cluster.type_in("wait --for nodes=all --timeout 60s", 0);
     assert!(cluster.type_in("upgrade finish --yes", 0).contains("uses edition 4"));
+}
+
+/// Nodes of 0.3 could not apply these writes.
+async fn assert_needs_edition_4(cluster: &Cluster) {
+    let series = "WITH s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s LIMIT 10001)";
+    for (query, code) in [
+        ("CREATE TRIGGER t AFTER INSERT ON students BEGIN SELECT 1; END", "needs_upgrade"),
+        ("CREATE TABLE g (a INT, b INT AS (a + 1))", "needs_upgrade"),
+        (&format!("CREATE TABLE l (id INTEGER PRIMARY KEY); {series} INSERT INTO l SELECT n FROM s"), "too_large"),
+    ] {
+        let answer = cluster.post(2, "/v1/sql?timeout=60s", json!({"query": query, "write": true})).await;
+        assert_eq!(answer.code(), code, "{query}: {}", answer.text);
+    }
 }
 
 #[tokio::test]
@@ -100,6 +49,7 @@ async fn three_killed_nodes_open_whole() {
     fixture.assert_retry_gets_stored_answer(&cluster).await;
     fixture.assert_rules(&cluster);
     cluster.post(2, "/v1/login", json!({"user": "sara", "password": "a kept password"})).await.expect(200);
+    assert_needs_edition_4(&cluster).await;
     assert_upgrades(&cluster).await;
     fixture.assert_retry_gets_stored_answer(&cluster).await;
     cluster.verify().await;

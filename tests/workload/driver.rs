@@ -23,7 +23,7 @@ const SHOWN_REQUESTS: usize = 8;
 const MAX_STEPS: u64 = 3_000;
 
 /// The kinds that a hashed table refuses, as they need several shard keys or the rows of all shards.
-const NOT_FOR_HASHED: [&str; 22] = [
+const NOT_FOR_HASHED: [&str; 23] = [
     "transaction",
     "take rows",
     "replace table",
@@ -46,6 +46,7 @@ const NOT_FOR_HASHED: [&str; 22] = [
     "generated column",
     "temporary table",
     "CREATE TABLE AS",
+    "key with ON CONFLICT",
 ];
 /// Those of which it refuses unique indexes, and limits.
 const PARTLY_FOR_HASHED: [&str; 2] = ["create index", "increment"];

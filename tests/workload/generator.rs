@@ -53,7 +53,7 @@ pub(super) const GENERATED_IDS: Kind =
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
-pub(super) const KINDS: [Kind; 46] = [
+pub(super) const KINDS: [Kind; 47] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -99,6 +99,7 @@ pub(super) const KINDS: [Kind; 46] = [
     ("generated column", Release::Current, Scope::Schema, |g| g.add_or_drop_generated_column()),
     ("temporary table", Release::Current, Scope::Rows, |g| sql(g.update_from_copy(true).join("; "))),
     ("CREATE TABLE AS", Release::Current, Scope::Schema, |g| sql(g.update_from_copy(false).join("; "))),
+    ("key with ON CONFLICT", Release::Current, Scope::Schema, |g| g.update_by_declared_conflict()),
     ("user version", Release::Current, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
 ];
 

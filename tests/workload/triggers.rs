@@ -63,6 +63,17 @@ impl Generator<'_> {
         Operation { sql: add, ..operation }
     }
 
+    /// Changes the first or the last row of each group, which a key's `ON CONFLICT` picks from a temporary view.
+    pub(super) fn update_by_declared_conflict(&mut self) -> Operation {
+        let (table, resolution) = (&self.table.name, self.one_of(["IGNORE", "REPLACE"]));
+        sql(format!(
+            "CREATE TEMP VIEW lasting AS SELECT g, k FROM {table} WHERE until IS NULL;
+            CREATE TABLE {table}_copy (g INT UNIQUE ON CONFLICT {resolution}, k INT);
+            INSERT INTO {table}_copy SELECT g, k FROM lasting ORDER BY k;
+            UPDATE {table} SET n = n + 1 WHERE k IN (SELECT k FROM {table}_copy); DROP TABLE {table}_copy"
+        ))
+    }
+
     /// The statements that change rows by way of a copy, which is not left behind.
     pub(super) fn update_from_copy(&mut self, is_temporary: bool) -> Vec<String> {
         let (table, kind) = (&self.table.name, if is_temporary { "TEMP TABLE" } else { "TABLE" });
