@@ -329,6 +329,7 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
                     owner: LockOwner { node: 2, user: Some("sara".into()) },
                     tables: ["t".to_string()].into(),
                     wait: std::time::Duration::from_millis(250),
+                    replaces: Some(6),
                 }),
             ],
             vec![

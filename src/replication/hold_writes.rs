@@ -115,7 +115,7 @@ impl GroupState {
         join_all(self.disks_in_order().into_iter().map(|disk| self.ask_to_hold(disk, token, step))).await;
     }
 
-    /// Whether the step is done at a node; `None` if that does not answer.
+    /// The result of `hold` at a node; `None` if that does not answer.
     #[crate::boxed]
     pub(super) async fn ask_to_hold(&self, disk: u64, token: u64, step: &HoldStep) -> Option<bool> {
         if disk == self.disk() {
@@ -128,12 +128,12 @@ impl GroupState {
         }
     }
 
-    /// Does a step at this node; false if the hold is not granted yet.
+    /// Does a step at this node; false if the hold is not granted yet, or if others have waited for its release.
     pub(super) async fn hold(&self, token: u64, step: &HoldStep) -> bool {
         match step {
             HoldStep::Acquire(scope) => return self.write_gate.acquire(token, scope, Instant::now() + INTERVAL).await,
             HoldStep::Renew => self.write_gate.renew(token),
-            HoldStep::Release => self.write_gate.release(token),
+            HoldStep::Release => return self.write_gate.release(token),
         }
         true
     }

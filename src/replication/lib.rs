@@ -36,6 +36,7 @@ mod health;
 mod hold_writes;
 mod large_commit;
 mod leadership;
+mod lease_cache;
 mod log;
 mod log_compaction;
 mod members;

@@ -101,6 +101,8 @@ pub(crate) struct LockRequest {
     pub(crate) tables: BTreeSet<String>,
     /// How long the node may wait for the grant before it answers.
     pub(crate) wait: Duration,
+    /// The token of a cached lease, whose place it takes.
+    pub(crate) replaces: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -258,11 +260,14 @@ impl WriteGate {
         queue
     }
 
-    /// Admits the writes that these holds have stopped, before the next lock can stop them again.
     fn remove_holds(&self, queue: &mut Queue, is_removed: impl Fn(&Hold) -> bool) {
-        if queue.holds.extract_if(.., |_, hold| is_removed(hold)).count() == 0 {
-            return;
+        if queue.holds.extract_if(.., |_, hold| is_removed(hold)).count() > 0 {
+            self.admit_waiting(queue);
         }
+    }
+
+    /// Admits the writes that nothing stops any more, before the next lock can stop them again.
+    fn admit_waiting(&self, queue: &mut Queue) {
         for (position, (scope, writer)) in std::mem::take(&mut queue.waiting) {
             if queue.blocks_write(position, &scope, writer) {
                 queue.waiting.insert(position, (scope, writer));
@@ -316,10 +321,16 @@ impl WriteGate {
         self.wait(&self.for_holds, |queue| !queue.blocks_hold(position, scope), deadline).await
     }
 
-    pub(crate) async fn lock(&self, LockRequest { token, owner, mut tables, wait }: LockRequest) -> LockState {
+    pub(crate) async fn lock(&self, request: LockRequest) -> LockState {
+        let LockRequest { token, owner, mut tables, wait, replaces } = request;
         let (position, wake) = {
             let (mut queue, lock) = (self.queue(), Lock { owner, granted_at: None, wake: Arc::default() });
-            let position = queue.enter(token, &HoldScope::Tables(BTreeSet::new()), Some(lock));
+            let mut lock = Some(lock);
+            if let Some(hold) = queue.holds.values_mut().find(|hold| Some(hold.token) == replaces) {
+                (hold.token, hold.scope, hold.lock) = (token, HoldScope::Tables(tables.clone()), lock.take());
+                self.admit_waiting(&mut queue);
+            }
+            let position = queue.enter(token, &HoldScope::Tables(BTreeSet::new()), lock);
             (position, queue.holds[&position].lock.as_ref().map(|lock| lock.wake.clone()).unwrap_or_default())
         };
         let mut state = LockState::Queued;
@@ -347,8 +358,14 @@ impl WriteGate {
         self.queue().renew(token);
     }
 
-    pub(super) fn release(&self, token: u64) {
-        self.remove_holds(&mut self.queue(), |hold| hold.token == token);
+    /// Returns whether nothing was waiting, except for locks of the same node.
+    pub(super) fn release(&self, token: u64) -> bool {
+        let (mut queue, node_of) = (self.queue(), |hold: &Hold| hold.lock.as_ref().map(|lock| lock.owner.node));
+        let node = queue.holds.values().find(|hold| hold.token == token).map(node_of);
+        let is_uncontended =
+            node.is_none_or(|node| queue.waiting.is_empty() && queue.turns().all(|(_, hold)| node_of(hold) == node));
+        self.remove_holds(&mut queue, |hold| hold.token == token);
+        is_uncontended
     }
 
     /// Waits until `is_done`. False at the deadline.

@@ -12,12 +12,13 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout_at};
 
 use super::group::Group;
 use super::group_state::GroupState;
 use super::hold_writes::{HoldStep, INTERVAL};
+use super::lease_cache::{CachedGrant, IDLE_TIMEOUT, LeaseCache, MAX_AGE, PeerGrant};
 use super::peer::wire::{Request, Response};
 use super::write_gate::{LockOwner, LockRequest, LockState, WRITER, Writer};
 use ddb_model::LockHolder;
@@ -38,11 +39,16 @@ pub(crate) struct LockClient {
     contenders: Arc<Semaphore>,
     /// By disk.
     unreachable: Mutex<BTreeSet<u64>>,
+    cache: Mutex<LeaseCache>,
 }
 
 impl Default for LockClient {
     fn default() -> LockClient {
-        LockClient { contenders: Arc::new(Semaphore::new(MAX_CONTENDERS)), unreachable: Mutex::default() }
+        LockClient {
+            contenders: Arc::new(Semaphore::new(MAX_CONTENDERS)),
+            unreachable: Mutex::default(),
+            cache: Mutex::default(),
+        }
     }
 }
 
@@ -59,6 +65,8 @@ struct Lease {
     token: u64,
     owner: LockOwner,
     status: Mutex<Status>,
+    /// Tells the renewing task that it has a cached grant, whose other tables must be freed soon.
+    cache_hit: Notify,
 }
 
 #[derive(Default)]
@@ -69,6 +77,14 @@ struct Status {
     /// In lower case.
     tables: BTreeSet<String>,
     has_waiters: bool,
+    /// What the peers hold for it; `None` while they are being asked.
+    grant: Option<PeerGrant>,
+    /// Until when the grant can be used without asking, and be cached.
+    grant_expires: Option<Instant>,
+    /// The token of the cached grant that it took, until the peers have replaced that.
+    replaces: Option<u64>,
+    /// Whether it has ended, and left its grant in the cache.
+    is_cached: bool,
 }
 
 impl Group {
@@ -78,7 +94,8 @@ impl Group {
         let core = self.core.clone();
         let _contender = timeout_at(deadline, core.lock_client.contenders.clone().acquire_owned()).await.ok()?.ok()?;
         let owner = LockOwner { node: core.id, user };
-        let lease = Arc::new(Lease { core, token: random_u64(), owner, status: Mutex::default() });
+        let lease =
+            Arc::new(Lease { core, token: random_u64(), owner, status: Mutex::default(), cache_hit: Notify::new() });
         let (_release, released) = oneshot::channel();
         tokio::spawn(lease.clone().renew_until(released));
         let write_lock = WriteLock { lease, _release, _contender };
@@ -111,6 +128,7 @@ impl Group {
 
 impl Drop for WriteLock {
     fn drop(&mut self) {
+        self.lease.cache_grant();
         self.lease.core.write_gate.release(self.lease.token);
     }
 }
@@ -132,12 +150,18 @@ impl WriteLock {
         let is_established = lock(&lease.status).is_established;
         lock(&lease.status).tables.extend(tables.map(|name| name.to_lowercase()));
         loop {
-            let states = lease.ask_all(INTERVAL).await;
+            let is_granted = lock(&lease.status).is_granted_by_peers();
+            let states = match is_granted {
+                true => Vec::from_iter(lease.ask(lease.core.disk(), INTERVAL).await),
+                false => lease.ask_all(INTERVAL).await,
+            };
             if is_established && is_outvoted(&states) {
                 return false;
             } else if !is_established && states.contains(&LockState::Queued) {
-                let tables = std::mem::take(&mut *lock(&lease.status)).tables;
-                lease.release().await;
+                let Status { tables, replaces, .. } = std::mem::take(&mut *lock(&lease.status));
+                // If this is cancelled, the renewing task has to release it.
+                lock(&lease.status).replaces = replaces;
+                lease.release(replaces).await;
                 if !lease.queue(usize::MAX, deadline).await {
                     return false;
                 }
@@ -145,6 +169,9 @@ impl WriteLock {
             } else if !states.contains(&LockState::Draining) {
                 let mut status = lock(&lease.status);
                 (status.is_held, status.is_established) = (true, true);
+                if !is_granted {
+                    status.grant = Some(PeerGrant { token: lease.token, tables: status.tables.clone() });
+                }
                 return true;
             }
             if Instant::now() >= deadline {
@@ -164,7 +191,34 @@ fn is_outvoted(states: &[LockState]) -> bool {
     2 * states.iter().filter(|state| **state == LockState::Queued).count() >= states.len()
 }
 
+impl Status {
+    fn is_granted_by_peers(&self) -> bool {
+        self.grant_expires.is_some_and(|end| Instant::now() < end)
+            && self.grant.as_ref().is_some_and(|grant| self.tables.is_subset(&grant.tables))
+    }
+}
+
 impl Lease {
+    fn take_cached_grant(&self, status: &mut Status) {
+        let cached = lock(&self.core.lock_client.cache).take();
+        status.grant_expires = Some(cached.as_ref().map_or(Instant::now() + MAX_AGE, |cached| cached.expires));
+        if let Some(CachedGrant { grant, .. }) = cached {
+            (status.replaces, status.grant) = (Some(grant.token), Some(grant));
+            self.cache_hit.notify_one();
+        }
+    }
+
+    fn cache_grant(&self) {
+        let mut status = lock(&self.status);
+        // No renewal may follow.
+        if std::mem::take(&mut status.is_held)
+            && let (Some(grant), Some(expires)) = (status.grant.take(), status.grant_expires)
+        {
+            let entry = CachedGrant { grant, expires, last_user: self.token };
+            status.is_cached = lock(&self.core.lock_client.cache).insert(entry);
+        }
+    }
+
     fn reachable(&self) -> Vec<u64> {
         let mut disks = self.core.disks_in_order();
         disks.retain(|disk| !lock(&self.core.lock_client.unreachable).contains(disk));
@@ -178,7 +232,7 @@ impl Lease {
             let disks: Vec<u64> = self.reachable().into_iter().take(count).collect();
             // A node that has returned comes before those at which this one has its place.
             if !previous.is_empty() && previous != disks {
-                self.release().await;
+                self.release(None).await;
             }
             let mut state = None;
             for disk in &disks {
@@ -191,7 +245,11 @@ impl Lease {
             }
             match state {
                 Some(LockState::Granted { .. }) => {
-                    lock(&self.status).is_held = true;
+                    let mut status = lock(&self.status);
+                    status.is_held = true;
+                    if disks == [self.core.disk()] {
+                        self.take_cached_grant(&mut status);
+                    }
                     return true;
                 }
                 Some(_) if Instant::now() >= deadline => return false,
@@ -210,15 +268,27 @@ impl Lease {
                 biased;
                 _ = &mut released => break,
                 Some(()) = renewals.next() => {}
+                () = self.cache_hit.notified() => ticks.reset_after(MAX_AGE),
                 _ = ticks.tick() => renewals.push(self.renew()),
             }
         }
         drop(renewals);
-        self.release().await;
+        let Status { is_cached, replaces, .. } = *lock(&self.status);
+        if is_cached {
+            sleep(IDLE_TIMEOUT).await;
+        }
+        if !is_cached || lock(&self.core.lock_client.cache).evict(self.token) {
+            self.release(replaces).await;
+        }
     }
 
     async fn renew(&self) {
-        let Status { is_held, is_established, .. } = *lock(&self.status);
+        let (is_held, is_established) = {
+            let mut status = lock(&self.status);
+            // A renewal in flight could bring back a lease that the next transaction has replaced.
+            status.grant_expires = None;
+            (status.is_held, status.is_established)
+        };
         if is_held {
             let states = self.ask_all(Duration::ZERO).await;
             let mut status = lock(&self.status);
@@ -227,19 +297,30 @@ impl Lease {
         }
     }
 
-    async fn release(&self) {
-        let release = |disk| self.core.ask_to_hold(disk, self.token, &HoldStep::Release);
-        join_all(self.reachable().into_iter().map(release)).await;
+    /// Releases its own leases, and those of a cached grant.
+    async fn release(&self, replaces: Option<u64>) {
+        let (core, disks) = (&self.core, self.reachable());
+        let mut requests = Vec::new();
+        for token in replaces.into_iter().chain([self.token]) {
+            requests.extend(disks.iter().map(|disk| core.ask_to_hold(*disk, token, &HoldStep::Release)));
+        }
+        if join_all(requests).await.contains(&Some(false)) {
+            lock(&core.lock_client.cache).back_off();
+        }
     }
 
     async fn ask_all(&self, wait: Duration) -> Vec<LockState> {
-        join_all(self.reachable().into_iter().map(|disk| self.ask(disk, wait))).await.into_iter().flatten().collect()
+        lock(&self.status).grant = None;
+        let states = join_all(self.reachable().into_iter().map(|disk| self.ask(disk, wait))).await;
+        lock(&self.status).replaces = None;
+        states.into_iter().flatten().collect()
     }
 
     /// `None` if the node does not answer.
     async fn ask(&self, disk: u64, wait: Duration) -> Option<LockState> {
         let (core, tables) = (&self.core, lock(&self.status).tables.clone());
-        let request = LockRequest { token: self.token, owner: self.owner.clone(), tables, wait };
+        let replaces = lock(&self.status).replaces;
+        let request = LockRequest { token: self.token, owner: self.owner.clone(), tables, wait, replaces };
         if disk == core.disk() {
             return Some(core.write_gate.lock(request).await);
         }

@@ -43,7 +43,7 @@ async fn a_hold_ends_unless_it_is_renewed() {
 
 async fn lock(gate: &WriteGate, token: u64, tables: &[&str]) -> LockState {
     let (owner, tables) = (LockOwner { node: 1, user: None }, tables.iter().map(ToString::to_string).collect());
-    gate.lock(LockRequest { token, owner, tables, wait: Duration::ZERO }).await
+    gate.lock(LockRequest { token, owner, tables, wait: Duration::ZERO, replaces: None }).await
 }
 
 #[tokio::test(start_paused = true)]
@@ -82,4 +82,21 @@ async fn expired_lock_loses_its_place() {
     drop(gate.admit(&write("a"), in_a_minute()).await.unwrap());
     assert_eq!(lock(&gate, 2, &[]).await, LockState::Granted { has_waiters: false });
     assert_eq!(lock(&gate, 1, &["a"]).await, LockState::Queued);
+}
+
+#[tokio::test(start_paused = true)]
+async fn replacing_a_lease_keeps_its_place_and_frees_unused_tables() {
+    let (gate, write_a, write_b) = (WriteGate::default(), write("a"), write("b"));
+    lock(&gate, 1, &["a", "b"]).await;
+    lock(&gate, 3, &[]).await;
+    let mut used = Box::pin(gate.admit(&write_a, in_a_minute()));
+    let mut unused = Box::pin(gate.admit(&write_b, in_a_minute()));
+    assert!(poll!(&mut used).is_pending() && poll!(&mut unused).is_pending());
+    let (owner, tables) = (LockOwner { node: 1, user: None }, ["a".to_string()].into());
+    let request = LockRequest { token: 2, owner, tables, wait: Duration::ZERO, replaces: Some(1) };
+    assert_eq!(gate.lock(request).await, LockState::Granted { has_waiters: true });
+    gate.release(1);
+    assert!(poll!(&mut used).is_pending() && poll!(&mut unused).is_ready());
+    assert!(!gate.release(2), "a write was waiting");
+    assert!(poll!(&mut used).is_ready() && gate.release(3));
 }

@@ -36,6 +36,22 @@ fn the_lock_is_granted_in_order_of_arrival() {
 }
 
 #[test]
+fn successor_on_the_same_node_keeps_only_its_own_tables_locked() {
+    scenario(async |cluster| {
+        let first = cluster.open(1, "BEGIN IMMEDIATE; SELECT * FROM a, b; ROLLBACK");
+        let (_, mut successor) = join(first, async {
+            pass(12).await;
+            cluster.open(1, HOLD).await
+        })
+        .await;
+        cluster.open(3, "PRAGMA busy_timeout = 100; DELETE FROM b").await;
+        cluster.open(2, "PRAGMA busy_timeout = 400").await.assert_fails("DELETE FROM a", BUSY).await;
+        successor.run("COMMIT").await;
+        assert!(timed(cluster.open(2, HOLD)).await < PROMPT);
+    });
+}
+
+#[test]
 fn waiting_ends_at_the_busy_timeout() {
     scenario(async |cluster| {
         let mut holder = cluster.open(2, HOLD).await;
