@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::compare::{Literal, Number, shown};
-use super::time::{relative_time, utc};
+use super::time::{relative_time, span_ms, utc};
 use super::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, ValueRef, excerpt};
 
 /// The most values after `.in=`.
@@ -81,6 +81,13 @@ impl Filter {
         Cow::Owned(Filter { text: words.join(","), ..self.clone() })
     }
 
+    /// Whether it asks for values before or after `now`, `+30m` or `-1d`.
+    #[doc(hidden)]
+    pub fn has_relative_bound(&self) -> bool {
+        matches!(self.op, Op::Lt | Op::Le | Op::Gt | Op::Ge)
+            && (self.text == "now" || self.text.strip_prefix(['+', '-']).and_then(span_ms).is_some())
+    }
+
     /// Binds the filter to `table`.
     ///
     /// # Errors
@@ -97,6 +104,11 @@ impl Filter {
             Operand::RowId => ColumnType::Text,
             Operand::Column(index) => table.columns[index].kind,
         };
+        if kind == ColumnType::Variant && self.has_relative_bound() {
+            return Err(
+                Reason::NotTimestamp { column: self.column.clone(), kind, word: excerpt(&self.text, 80) }.into()
+            );
+        }
         let nocase = matches!(place, Operand::Column(index) if table.is_nocase(index));
         let folded = |text: &str| if nocase { text.to_ascii_lowercase() } else { text.to_string() };
         let word = |text: &str| Literal::read(kind, &folded(text)).ok_or_else(|| self.misfit(table, kind, text));

@@ -6,6 +6,7 @@ use std::fs;
 
 use crate::harness::{Cluster, ddb};
 use crate::scripts::stdout_of;
+use crate::transcript::check;
 
 /// As Python's `iterdump` writes it: children before their parents, and indexes last.
 const APPLICATION: &str = r#"BEGIN TRANSACTION;
@@ -169,4 +170,17 @@ async fn filters_treat_variants_alike_in_tables_and_views() {
         done; ddb export $name 2>&1 | grep -c -e MQ== -e base64; done
         ddb update t 9 n+=1 --upsert 2>&1 | grep -c 'computed default' || true"#;
     assert_eq!(stdout_of(&cluster, script).replace('\n', ""), "22132221321");
+}
+
+#[tokio::test]
+async fn relative_times_are_not_compared_with_dates_as_text() {
+    let transcript = r"ddb table create t id:int v:variant a s:text word:text
+        ddb insert t 1 v=2099-01-01 a=2099-01-01 s='2099-01-01 10:00:00' word=e-mail
+        ddb delete t --where v.lt=now --yes ~> 8 it is variant, not timestamp
+        ddb delete t --where a.lt=now --yes ~> 8 it is any, not timestamp
+        ddb delete t 1 --if s.le=now ~> 8 it is text, not timestamp
+        ddb search t s.gt=+1d ~> 8 not timestamp
+        ddb export t a.ge=-30d ~> 8 not timestamp
+        ddb search t word.lt=now --count => 1";
+    check(&Cluster::start(1).await, "", transcript);
 }

@@ -66,6 +66,10 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// An expression has no value for a row.
     ExpressionFailed { table: String, name: String, cause: String } CheckViolation
         "{cause} in the expression of \"{name}\" of table \"{table}\"" nothing written;
+    /// A filter would compare `now` or `-1d` as text.
+    NotTimestamp { column: String, kind: ColumnType, word: String } TypeMismatch
+        "cannot compare column \"{column}\" with the relative time {word}: it is {kind}, not timestamp"
+        hint "write the time as the column stores it, such as 2026-01-31, or use datetime('now') in ddb sql";
 } } }
 
 pub(super) use with_shard_reasons;

@@ -6,6 +6,7 @@ use super::written;
 use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::filter_hints::filters;
+use crate::time_filters::check_time_filters;
 use ddb_client::{Client, ClientError};
 use ddb_model::{Check, Code, Failure, Operation, Precondition};
 use ddb_protocol::Written;
@@ -49,6 +50,7 @@ impl If {
         context: &Context,
     ) -> Result<(), CliError> {
         let filters = filters(&self.conditions, context)?;
+        check_time_filters(operation.place().0, &filters, context).await?;
         let (table, name) = (operation.place().0.to_string(), operation.place().1);
         check_returning(client, &table, returning).await?;
         let is_delete = matches!(operation, Operation::Delete { .. });
@@ -76,7 +78,11 @@ impl If {
         };
         let done = done.map_err(|error| unmet(bare(error), context))?;
         if !returning.is_empty() {
-            let rows = done.results.into_iter().filter_map(|outcome| outcome.row).collect();
+            let rows: Vec<_> = done.results.into_iter().filter_map(|outcome| outcome.row).collect();
+            if rows.is_empty() && !is_delete {
+                context
+                    .warn("the row was updated, but cannot be returned: a trigger has removed it, or it has expired");
+            }
             return show_rows(&context.client()?, &table, rows, returning, true, context).await;
         }
         let row_id = done.results.into_iter().next().map(|outcome| outcome.row_id);
