@@ -39,6 +39,8 @@ async fn commands_fire_triggers() {
         ddb txn -f good --dry-run > said; fired =>
         ddb txn -f good > said; ddb -q delete t 3; fired => 9> -6
         ddb txn -- ddb sql --write 'INSERT INTO t (n) VALUES (0), (8)' > said; ddb -q delete t --where n=8 --yes; fired => +8 -8
+        sql "CREATE TRIGGER archived AFTER UPDATE OF note ON t BEGIN DELETE FROM t WHERE id = NEW.id; END"
+        ddb update t 2 note=done --returning id ~> 0 a trigger has removed it
         ddb -q table drop audit --yes; ddb insert t 9 n=9 ~> 4 audit"#;
     check(&Cluster::start(1).await, AUDIT, transcript);
 }
@@ -191,4 +193,13 @@ async fn concurrent_and_repeated_writes_fire_once_each() {
         "rows 'SELECT count(*), count(DISTINCT what) FROM audit'; rows 'SELECT count(*), min(n) FROM t' => 45,45 16,31",
     );
     cluster.verify().await;
+}
+
+#[tokio::test]
+async fn undo_of_many_rows_keeps_causes_and_effects_in_one_revision() {
+    let transcript = r#"audited; sql 'WITH s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s LIMIT 600) INSERT INTO t (n) SELECT n FROM s'
+        ddb -q undo 2 --yes; ddb search t --count --at 3; ddb search audit --count --at 3 => 0 0
+        ddb insert t 1 n=1; ddb update t 1 n=2
+        ddb watch t n=1 --since 4 --no-follow --exec cat | grep -c '"op":"delete".*"why":"filter"' => 1"#;
+    check(&Cluster::start(1).await, AUDIT, transcript);
 }

@@ -50,6 +50,7 @@ struct Record<'r> {
 #[derive(serde::Deserialize)]
 struct Change<'r> {
     op: Option<String>,
+    why: Option<String>,
     table: String,
     #[serde(borrow)]
     row_id: Option<&'r RawValue>,
@@ -108,8 +109,9 @@ impl<'c> Exec<'c> {
             let told = |image: Option<&RawValue>| image.map_or("null", RawValue::get).to_string();
             let quoted = serde_json::Value::from(time.as_str());
             let time_told = if time.is_empty() { "null".into() } else { quoted.to_string() };
+            let why = change.why.map_or(String::new(), |why| format!(",\"why\":{}", serde_json::Value::from(why)));
             let input = format!(
-                "{{\"revision\":{revision},\"time\":{time_told},\"op\":\"{op}\",\"table\":\"{}\",\"row_id\":{},\"before\":{},\"after\":{}}}\n",
+                "{{\"revision\":{revision},\"time\":{time_told},\"op\":\"{op}\",\"table\":\"{}\",\"row_id\":{},\"before\":{},\"after\":{}{why}}}\n",
                 change.table,
                 id.get(),
                 told(change.before),
