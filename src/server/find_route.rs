@@ -16,6 +16,12 @@ pub(super) enum Found<'a> {
 /// Finds the route of a request.
 pub(super) fn find<'a>(method: &str, path: &'a str) -> Found<'a> {
     let method = if method == "HEAD" { "GET" } else { method };
+    // Most patterns have no `{…}`, and comparing them whole is much quicker than by segments.
+    if !path.contains('{')
+        && let Some(route) = ROUTES.iter().find(|route| route.path == path && route.method == method)
+    {
+        return Found::Route(route, [""; 2]);
+    }
     let mut allow: Vec<&str> = Vec::new();
     for route in &ROUTES {
         let Some(names) = fit(route.path, path) else { continue };
