@@ -64,6 +64,6 @@ impl Preamble {
 
     /// Corrects the column of an error in the first line.
     pub(crate) fn relocate(&self, error: CliError) -> CliError {
-        error.map_failure(|failure| failure.shift_column_left(self.0.len()))
+        error.map_failure(|failure| failure.shift_column_left(1, self.0.len()))
     }
 }

@@ -104,3 +104,27 @@ async fn a_leftover_file_does_not_hide_subdirectories() {
     let with_history = "mkdir n; cp m/*.sql n; ddb -q migrate n; ddb migrate m --check";
     assert!(stderr_of(&cluster, with_history, 0).contains("ignoring subdirectories"));
 }
+
+#[tokio::test]
+async fn legacy_alter_table_lasts_into_later_files_and_runs() {
+    let cluster = Cluster::start(1).await;
+    let parent = "ddb -q migrate m --sqlite-types; ddb sql \"SELECT [table] FROM pragma_foreign_key_list('c')\" -o raw";
+    let tables = "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p INT REFERENCES p);";
+    write(&cluster, "1.sql", &format!("PRAGMA legacy_alter_table = ON; {tables}"));
+    assert_eq!(stdout_of(&cluster, parent), "p\n");
+    let rebuild = "ALTER TABLE p RENAME TO old; CREATE TABLE p (id INTEGER PRIMARY KEY); DROP TABLE old;";
+    write(&cluster, "2.sql", &format!("PRAGMA foreign_keys = OFF; {rebuild} PRAGMA legacy_alter_table = OFF;"));
+    assert_eq!(stdout_of(&cluster, parent), "p\n");
+    write(&cluster, "3.sql", "PRAGMA foreign_keys = OFF; ALTER TABLE p RENAME TO renamed;");
+    assert_eq!(stdout_of(&cluster, parent), "renamed\n");
+}
+
+#[tokio::test]
+async fn errors_have_the_column_of_the_file() {
+    let cluster = Cluster::start(1).await;
+    for (comment, line) in [("", 1), ("-- a comment\n", 2)] {
+        write(&cluster, "1.sql", &format!("{comment}CREATE TABLE t (a TEXT); UPDATE t SET a = \"x\";"));
+        let error = stderr_of(&cluster, "ddb migrate m --sqlite-types --enforce-keys", 8);
+        assert!(error.contains(&format!("at line {line} column 26")), "{error}");
+    }
+}

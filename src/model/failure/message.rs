@@ -47,13 +47,14 @@ impl Failure {
         &self.message[..start.unwrap_or(self.message.len())]
     }
 
-    /// Corrects the message for SQL whose first line was sent with `width` characters in front.
+    /// Corrects the message for SQL in which `width` characters were inserted into a line, before the error.
     #[doc(hidden)]
-    pub fn shift_column_left(&mut self, width: usize) {
-        let Some((before, after)) = self.message.rsplit_once("at line 1 column ") else { return };
+    pub fn shift_column_left(&mut self, line: usize, width: usize) {
+        let place = format!("at line {line} column ");
+        let Some((before, after)) = self.message.rsplit_once(&place) else { return };
         let (digits, rest) = after.split_at(after.bytes().take_while(u8::is_ascii_digit).count());
         if let Some(column) = digits.parse::<usize>().ok().and_then(|column| column.checked_sub(width)) {
-            self.message = format!("{before}at line 1 column {column}{rest}");
+            self.message = format!("{before}{place}{column}{rest}");
         }
     }
 

@@ -185,9 +185,10 @@ impl Migrator<'_> {
         if statements.roll_back() {
             return Err(usage(format!("{} ends with ROLLBACK, so it cannot be applied", file.path), "write COMMIT"));
         }
-        let error = match self.send(with_record(file, &statements)).await {
+        let (text, (line, width)) = with_record(file, &statements);
+        let error = match self.send_with(text, self.settings_for(file)).await {
             Ok(revision) => return Ok(Some(revision)),
-            Err(error) => error,
+            Err(error) => error.map_failure(|failure| failure.shift_column_left(line, width)),
         };
         let failure = failure_of(&error);
         let index = match failure.and_then(|failure| failure.position().part) {
@@ -222,7 +223,7 @@ impl Migrator<'_> {
                 Err(error) if error.has_code(Code::RowExists) => return Ok(None),
                 claim => Precondition::Revision(claim.map_err(|error| open(error.into()))?.written.revision),
             };
-        match self.send(file.text.clone()).await {
+        match self.send_with(file.text.clone(), self.settings_for(file)).await {
             Ok(revision) => {
                 let marked =
                     self.client().put(TABLE, &file.name, &cells("done"), PutMode::Replace, Precondition::Always).await;
@@ -244,12 +245,24 @@ impl Migrator<'_> {
         }
     }
 
-    async fn send(&self, mut text: String) -> Result<u64, CliError> {
-        let preamble =
-            Preamble::insert(&mut text, SqlContext { sqlite_types: self.sqlite_types, ..SqlContext::default() });
+    fn settings(&self) -> SqlContext {
+        SqlContext { sqlite_types: self.sqlite_types, ..SqlContext::default() }
+    }
+
+    fn settings_for(&self, file: &Migration) -> SqlContext {
+        SqlContext { legacy_alter_table: file.legacy_alter_table, ..self.settings() }
+    }
+
+    async fn send(&self, text: String) -> Result<u64, CliError> {
+        self.send_with(text, self.settings()).await
+    }
+
+    async fn send_with(&self, mut text: String, settings: SqlContext) -> Result<u64, CliError> {
+        let preamble = Preamble::insert(&mut text, settings);
         let prefix = if self.enforce_keys { ENFORCE_KEYS } else { "" };
         text.insert_str(0, prefix);
-        let relocate = |error| preamble.relocate(error).map_failure(|failure| failure.shift_column_left(prefix.len()));
+        let relocate =
+            |error| preamble.relocate(error).map_failure(|failure| failure.shift_column_left(1, prefix.len()));
         let (results, _) =
             self.client().sql_write(&query(text), false).await.map_err(|error| relocate(error.into()))?;
         results.warnings.iter().for_each(|warning| self.context.warn(warning));
@@ -272,13 +285,13 @@ fn record_statement(verb: &str, file: &Migration) -> String {
 }
 
 /// The text of a file with the insert of its row before the first statement: after BEGIN, and on the same line, so that
-/// errors have the lines of the file.
-fn with_record(file: &Migration, statements: &Statements) -> String {
+/// errors have the lines of the file. Also returns that line, and the width of the insert.
+fn with_record(file: &Migration, statements: &Statements) -> (String, (usize, usize)) {
     let insert = record_statement("INSERT", file);
-    let Some((line, column)) = statements.start_of(0) else { return insert };
+    let Some((line, column)) = statements.start_of(0) else { return (insert, (1, 0)) };
     let start: usize = file.text.split_inclusive('\n').take(line - 1).map(str::len).sum();
     let at = start + file.text[start..].chars().take(column - 1).map(char::len_utf8).sum::<usize>();
-    [&file.text[..at], &insert, &file.text[at..]].concat()
+    ([&file.text[..at], &insert, &file.text[at..]].concat(), (line, insert.chars().count()))
 }
 
 /// An error with the file and the line that it concerns.

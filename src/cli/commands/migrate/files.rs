@@ -13,6 +13,7 @@ use crate::text_file;
 use ddb_model::{Failure, check_row_id};
 use ddb_protocol::digest_text;
 use ddb_secrets::sha256;
+use ddb_sql::{Control, Setting, each_statement};
 
 /// The extensions of migrations that other tools run as programs.
 const PROGRAMS: [&str; 7] = [".go", ".java", ".js", ".py", ".rb", ".rs", ".ts"];
@@ -35,6 +36,8 @@ pub(super) struct Migration {
     pub(super) warning: Option<String>,
     /// The lines and descriptions of the unsupported statements, which `text` lacks.
     pub(super) omissions: Vec<(usize, String)>,
+    /// Whether an earlier file has left `PRAGMA legacy_alter_table` on.
+    pub(super) legacy_alter_table: bool,
     callback: Option<Callback>,
 }
 
@@ -50,7 +53,8 @@ impl Migration {
             .map(|line| format!("{path}, line {line}: \"-- Down\" follows no \"-- Up\", so the lines below it run too"))
             .or_else(|| callback.map(|_| format!("{path} is a Flyway callback, which ddb runs only once")));
         let sha256 = digest_text(&sha256(&[whole.as_bytes()]));
-        Ok(Migration { name, path, text, sha256, is_skipped: false, warning, omissions: Vec::new(), callback })
+        let (is_skipped, omissions, legacy_alter_table) = Default::default();
+        Ok(Migration { name, path, text, sha256, is_skipped, warning, omissions, legacy_alter_table, callback })
     }
 
     fn sort_key(&self) -> (bool, bool, Version<'_>, &str) {
@@ -77,7 +81,21 @@ pub(super) fn read_all(
     files.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
     mark_skipped(&mut files, remarks);
     unsupported::remove(&mut files);
+    inherit_legacy_alter_table(&mut files);
     Ok(files)
+}
+
+/// Other tools apply a directory over one connection, so its later files rely on a setting that an earlier one has left on.
+fn inherit_legacy_alter_table(files: &mut [Migration]) {
+    let mut is_on = false;
+    for file in files.iter_mut().filter(|file| !file.is_skipped) {
+        file.legacy_alter_table = is_on;
+        for statement in each_statement(&file.text) {
+            if let Ok(Some(Control::Pragma(Setting::LegacyAlterTable, Some(value)))) = Control::parse(statement) {
+                is_on = value != 0;
+            }
+        }
+    }
 }
 
 /// The forward file of a directory that is one migration, as Diesel and Prisma write them.
