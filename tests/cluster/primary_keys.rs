@@ -154,3 +154,28 @@ async fn import_refuses_to_merge_by_a_column_that_is_not_the_row_id() {
         ddb import c c.csv --id b --on-conflict update ~> 2 row DE has b=DEU";
     check(&Cluster::start(1).await, "", transcript);
 }
+
+#[tokio::test]
+async fn import_does_not_merge_strangers_by_their_line_numbers() {
+    let transcript = r"sql 'CREATE TABLE p (sku TEXT PRIMARY KEY, price INT)'
+        lines sku,price A,1 B,2 | ddb import p - --replace-table; ddb export p -o csv > old.csv
+        lines sku,price A,5 D,4 | ddb import p - --replace-table --yes
+        ddb import p old.csv --on-conflict skip ~> 5 has another primary key
+        ddb import p old.csv --on-conflict update ~> 5 --map row_id=
+        ddb -q import p old.csv --on-conflict skip --map row_id=; rows 'SELECT * FROM p ORDER BY sku' => A,5 B,2 D,4
+        ddb export p | ddb -q import p - --on-conflict update
+        @ merge() { lines $1 $2 | ddb -q import p - --on-conflict update ${3-}; rows 'SELECT * FROM p ORDER BY sku'; }
+        merge row_id,price 0000000003,6 => A,5 B,2 D,6
+        merge row_id,sku 0000000003,E --id=row_id => A,5 B,2 E,6";
+    check(&Cluster::start(1).await, "", transcript);
+}
+
+#[tokio::test]
+async fn replacement_warns_if_it_renumbers_parents() {
+    let transcript = r"sql 'CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT); CREATE TABLE c (p INT REFERENCES p)'
+        @ replace() { lines $* | ddb -q import p - --replace-table --yes 2>&1; }
+        replace name Ann Bob =>
+        sql 'INSERT INTO c VALUES (2)'; replace name Cy Ann Bob ~> 0 rows of table c may refer to other rows
+        replace id,name 2,Ann 3,Bob =>";
+    check(&Cluster::start(1).await, "", transcript);
+}

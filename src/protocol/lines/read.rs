@@ -250,6 +250,12 @@ fn generated(prefix: &str, line: u64) -> String {
     format!("{prefix}{line:010}")
 }
 
+/// Whether a row id has the form of a line number without a prefix.
+#[doc(hidden)]
+pub fn is_line_number(row_id: &str) -> bool {
+    row_id.starts_with('0') && row_id.parse().is_ok_and(|line| generated("", line) == row_id)
+}
+
 fn bad(message: impl Into<String>) -> Failure {
     Failure::new(Code::BadLine, message)
 }

@@ -12,7 +12,7 @@ use futures::future::{Either, select};
 use super::batch_writer::{BatchWriter, BulkError};
 use super::import_auto::CleanLines;
 use super::import_batches::Batches;
-use super::import_by_key::{KeyedBatch, key_columns};
+use super::import_by_key::{KeyedBatch, check_line_numbers, key_columns};
 use super::import_lines::Lines;
 use super::replace_table::hidden_copy;
 use super::upload::{Upload, UploadLimits};
@@ -335,6 +335,7 @@ impl Importer<'_> {
                 let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
                 return keyed.write(&mut self.writer, (!self.dry_run).then_some((batch, digest))).await;
             }
+            check_line_numbers(&self.writer, &batch, &write).await?;
         }
         if self.dry_run {
             return self.try_write(write).await;

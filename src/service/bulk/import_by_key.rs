@@ -17,6 +17,7 @@ use ddb_model::{
     KeyRange, MAX_TRANSACTION_BYTES, OnConflict, Op, Operation, OperationEffect, Part, PutMode, PutRow, Row, RowKey,
     Script, ScriptAnswer, Table, Value, Write,
 };
+use ddb_protocol::is_line_number;
 use ddb_store::{Draft, View};
 use ddb_world::time_uuid;
 
@@ -142,6 +143,29 @@ impl KeyedBatch {
     }
 }
 
+/// Refuses a row whose row id is a line number, and names a stored row with another primary key. Line numbers recur in
+/// every file, so such a row may as well be a stranger as the stored one with a new key.
+pub(super) async fn check_line_numbers(writer: &BatchWriter, batch: &str, write: &Write) -> Result<(), Failure> {
+    let Write::PutRows { table, columns, rows, on_conflict } = write else { return Ok(()) };
+    let rows: Vec<PutRow> = rows.iter().filter(|row| is_line_number(&row.row_id)).cloned().collect();
+    if rows.is_empty() || *on_conflict == OnConflict::Same {
+        return Ok(());
+    }
+    let (view, stored_key) = (writer.session.read_latest(writer.deadline()).await?, writer.key_of(batch));
+    let (table, columns) = (view.table_to(on_conflict.right(), table)?, columns.clone());
+    let now_ms = writer.session.group().leaders_time_ms();
+    blocking(move || {
+        // A retry gets the stored answer, whatever has changed since.
+        let is_answered = view.stored_digests(Some(stored_key)).map_err(store_failure)?.iter().any(Option::is_some);
+        if is_answered || table.ids() != Ids::Text || table.id_column().is_some() {
+            return Ok(());
+        }
+        let matcher = Matcher::new(&view, &table, &columns, now_ms)?;
+        rows.iter().try_for_each(|row| matcher.check_same_key(row))
+    })
+    .await
+}
+
 /// The row that a line is written to.
 enum Target {
     New,
@@ -209,6 +233,22 @@ impl<'a> Matcher<'a> {
             }
         }
         Ok(matched.into_iter().unzip())
+    }
+
+    /// Refuses a row whose key differs from that of the stored row with its id.
+    fn check_same_key(&self, row: &PutRow) -> Result<(), Failure> {
+        let given = row.cells.iter().filter(|(column, _)| self.places[*column as usize].is_some()).count();
+        let has_key = |row: &PutRow| Ok::<_, Failure>(self.find(row)?.is_some_and(|(id, _)| id == row.row_id));
+        if given < self.key_columns.len()
+            || self.view.row(self.table, &RowKey::new(self.table, &row.row_id)?).map_err(store_failure)?.is_none()
+            || has_key(row)?
+            || self.with_numeric_key(row).map_or(Ok(false), |numeric| has_key(&numeric))?
+        {
+            return Ok(());
+        }
+        let message = format!("row \"{}\" of table \"{}\" has another primary key", row.row_id, self.table.name);
+        let hint = "--map row_id= matches rows by their primary key, and --id row_id by their row id";
+        Err(Failure::new(Code::RowExists, message).hint(hint).at_line(row.line))
     }
 
     fn take_id(&mut self) -> Option<String> {

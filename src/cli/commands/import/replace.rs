@@ -5,9 +5,10 @@ use super::send::PIECE_TIME;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::plural;
+use crate::rows::ROW_ID;
 use ddb_client::{Client, ClientError};
 use ddb_model::{Code, WriteOutcome};
-use ddb_protocol::{Imported, TableInfo};
+use ddb_protocol::{ForeignKeyInfo, Imported, TableInfo};
 
 /// Asks before the rows of a table are replaced.
 ///
@@ -27,6 +28,20 @@ pub(super) fn confirm(args: &Args, table: &TableInfo, files: &[String], context:
         )?;
     }
     Ok(())
+}
+
+/// The warning for a file without ids, if other rows refer to the ids of the table.
+pub(super) async fn renumbering_warning(table: &str, client: &Client) -> Option<String> {
+    let refers = |key: &ForeignKeyInfo| {
+        let is_to_row_id = key.references.iter().all(|column| column == ROW_ID || column == "id" && !key.ordinary_id);
+        key.table == table && is_to_row_id
+    };
+    let tables = client.until(PIECE_TIME).tables().await.ok()?.tables;
+    let child = tables.into_iter().find(|child| child.rows > 0 && child.foreign_keys.iter().any(refers))?.name;
+    Some(format!(
+        "the file has no ids, so its rows get new ones, and rows of table {child} may refer to other rows of {table} \
+         than before; ddb undo brings back the old rows"
+    ))
 }
 
 /// Ends the replacement: the table gets the imported rows, or keeps its own if the import failed or had no good row.

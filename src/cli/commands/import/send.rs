@@ -27,6 +27,8 @@ pub(super) struct Sender<'a> {
     pub(super) key: Vec<String>,
     /// The columns that a dry run has not added, and therefore leaves out.
     pub(super) omitted: Vec<String>,
+    /// The warning for a replacement whose rows get new ids.
+    pub(super) renumbering_warning: Option<String>,
     args: &'a Args,
     context: &'a Context,
     /// The columns of names in the file, if the table was just created from it.
@@ -48,6 +50,7 @@ impl<'a> Sender<'a> {
             import,
             key: Vec::new(),
             omitted: Vec::new(),
+            renumbering_warning: None,
             args,
             context,
             map,
@@ -135,6 +138,7 @@ impl<'a> Sender<'a> {
                 && self.import.generate_ids.is_none()
                 && !self.has_key(&piece)
             {
+                self.deferred.extend(self.renumbering_warning.take());
                 // The line numbers of several files would collide.
                 self.import.append = input.has_siblings;
                 self.import.generate_ids = (!input.has_siblings).then(String::new);
