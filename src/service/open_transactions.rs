@@ -105,6 +105,15 @@ impl Entry {
         Ok(())
     }
 
+    /// Stops it from being the writer, unless a request is working on it.
+    pub(crate) fn release_lock(&self) {
+        if let Ok(mut state) = self.state.try_lock()
+            && let Some(open) = state.as_mut().filter(|open| open.mode == TransactionMode::Immediate)
+        {
+            (open.mode, open.lock) = (TransactionMode::Deferred, None);
+        }
+    }
+
     /// Gives up an idle lock. Returns why the transaction has to end, if it does.
     fn check_times(&self, elapsed: Duration) -> Option<&'static str> {
         let mut activity = lock(&self.activity);

@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, PoisonError};
 
-use ddb_model::{AccessControl, Failure, Lacks, Need, Principal, Reason, Refusal, Requester, TableRight, Write};
+use ddb_model::{AccessControl, Failure, Lacks, Need, Principal, Reason, Refusal, Requester, Table, TableRight, Write};
 
 use super::View;
 
@@ -85,6 +85,16 @@ impl View {
     pub fn read_like(mut self, other: &View) -> View {
         self.viewer.clone_from(&other.viewer);
         self
+    }
+
+    /// Whether the rights of `latest` would newly show a table of this view whose name has since lost its meaning.
+    #[doc(hidden)]
+    pub fn would_reveal_dropped(&self, latest: &View) -> bool {
+        let Some(viewer) = &self.viewer else { return false };
+        let is_gone = |table: &Table| latest.schema_for_write(&table.name).is_none_or(|now| now.id != table.id);
+        !latest.viewer.as_ref().is_some_and(|now| now.has_same_rights(viewer))
+            && (self.snapshot().schemas.values())
+                .any(|table| is_gone(table) && !self.may_see(&table.name) && latest.may_see(&table.name))
     }
 
     /// The same view, limited to the rights of the requester.

@@ -58,6 +58,9 @@ impl Session {
             None if begins => transactions.insert(id.secret, self.requester.actor.clone())?,
             None => return self.ending_of(id),
         };
+        if !self.may_write_any() {
+            entry.release_lock();
+        }
         let relay = || lock(&entry.activity).relay;
         if matches!(request, Request::KeepAlive) {
             lock(&entry.activity).last_request = Instant::now();

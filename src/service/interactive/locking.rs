@@ -18,7 +18,7 @@ use crate::session::Session;
 use ddb_model::{AuthMode, Code, Failure, Need, Principal, TableRight, TransactionMode, check_name};
 use ddb_replication::{ReadWant, WriteLock};
 use ddb_sql::{SqlError, Statements, TableReferences};
-use ddb_store::{LocalShard, View};
+use ddb_store::{LocalShard, View, VisibleSchemas};
 
 /// Each renewal of the lock carries the names of its tables.
 const MAX_TABLES: usize = 20_000;
@@ -94,29 +94,40 @@ impl Turn<'_> {
         let locks = writes || self.open.mode == TransactionMode::Immediate;
         let uses_tables =
             writes || references.reads_catalog || !references.tables.is_empty() || !references.defined_views.is_empty();
-        let mut tables = self.new_tables(references, statements)?;
+        let (mut tables, mut schemas) = self.new_tables(references, statements)?;
         loop {
             let latest = self.synchronize(tables, locks, uses_tables).await?;
             route.check_served(&latest)?;
+            if schemas.are_those_of(&self.view()?) {
+                return Ok(());
+            }
             // The new snapshot may have other views and foreign keys.
-            tables = self.new_tables(references, statements)?;
+            (tables, schemas) = self.new_tables(references, statements)?;
             if tables.is_empty() {
                 return Ok(());
             }
         }
     }
 
-    /// Those of `tables_to_lock` that the transaction does not have yet.
-    fn new_tables(&self, references: &TableReferences, statements: &Statements) -> Result<BTreeSet<String>, Failure> {
+    /// What a statement would see now.
+    fn view(&self) -> Result<View, Failure> {
         let (group, requester) = (self.session.group(), &self.session.requester);
-        let view =
-            self.open.draft.as_ref().map_or_else(|| group.local().seen_by(requester), |draft| Ok(draft.view()))?;
+        self.open.draft.as_ref().map_or_else(|| group.local().seen_by(requester), |draft| Ok(draft.view()))
+    }
+
+    /// Those of `tables_to_lock` that the transaction does not have yet, and the schemas from which they follow.
+    fn new_tables(
+        &self,
+        references: &TableReferences,
+        statements: &Statements,
+    ) -> Result<(BTreeSet<String>, VisibleSchemas), Failure> {
+        let view = self.view()?;
         let mut tables = self.session.tables_to_lock(&view, references, statements)?;
         tables.retain(|name| !self.open.tables.contains(name));
         if tables.len() + self.open.tables.len() > MAX_TABLES {
             return Err(Failure::new(Code::TooLarge, format!("a transaction can name at most {MAX_TABLES} tables")));
         }
-        Ok(tables)
+        Ok((tables, view.visible_schemas()))
     }
 
     /// Adds tables to the transaction, and with `locks` makes it the writer. Returns the current view.
@@ -147,6 +158,10 @@ impl Turn<'_> {
         let latest = self.lock_and_read(new, locks, uses_tables).await?;
         self.check_not_moved(&latest, self.open.tables.iter().chain(new))?;
         let Some(draft) = &mut self.open.draft else { return self.begin_draft(latest.clone()).map(|()| latest) };
+        // Rights go by name, so one that was granted for a new table would also cover its predecessor.
+        if draft.snapshot().would_reveal_dropped(&latest) {
+            return Err(lost("its user's rights have changed, and its snapshot has a table that is gone"));
+        }
         draft.set_rights(&latest)?;
         let (snapshot, tables) = (draft.snapshot(), &self.open.tables);
         if !locks

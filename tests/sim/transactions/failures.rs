@@ -6,7 +6,7 @@ use ddb::secrets::{digest_of, new_token};
 use futures::future::join;
 use serde_json::{Value, json};
 
-use super::scenario::{PROMPT, pass, run_in, scenario, timed};
+use super::scenario::{Cluster, PROMPT, pass, run_in, scenario, timed};
 use crate::http::{log_in, log_out};
 use crate::scene::play;
 use crate::workload::hrana::{BUSY, CONSTRAINT, Ending, LOST, Stream};
@@ -140,19 +140,25 @@ fn a_delayed_commit_has_no_effect_once_it_was_called_lost() {
     });
 }
 
+/// Logs in as an admin, and returns the token of the user `app`, who may write `a` and read `b`.
+async fn require_logins(cluster: &Cluster) -> String {
+    let [admin, token] = [1, 2].map(|byte| new_token([byte; 32]));
+    let root = json!({"rights": ["admin"], "password": "correct horse battery"});
+    for (user, body, token) in [("root", root, &admin), ("app", json!({"rights": ["write:a", "read:b"]}), &token)] {
+        cluster.succeed("PUT", &format!("/v1/users/{user}"), body).await;
+        let (rights, sha256) = ([format!("as:{user}")], digest_text(&digest_of(token)));
+        let body = json!({"name": "t", "user": user, "rights": rights, "sha256": sha256});
+        cluster.succeed("POST", "/v1/tokens", body).await;
+    }
+    log_in(&admin);
+    cluster.succeed("PUT", "/v1/auth", json!({"mode": "on"})).await;
+    token
+}
+
 #[test]
 fn a_revocation_stops_open_transactions_and_denies_no_commit() {
     scenario(async |cluster| {
-        let [admin, token] = [1, 2].map(|byte| new_token([byte; 32]));
-        let root = json!({"rights": ["admin"], "password": "correct horse battery"});
-        for (user, body, token) in [("root", root, &admin), ("app", json!({"rights": ["write:a", "read:b"]}), &token)] {
-            cluster.succeed("PUT", &format!("/v1/users/{user}"), body).await;
-            let (rights, sha256) = ([format!("as:{user}")], digest_text(&digest_of(token)));
-            let body = json!({"name": "t", "user": user, "rights": rights, "sha256": sha256});
-            cluster.succeed("POST", "/v1/tokens", body).await;
-        }
-        log_in(&admin);
-        cluster.succeed("PUT", "/v1/auth", json!({"mode": "on"})).await;
+        let token = require_logins(cluster).await;
         let [mut committed, mut writer, mut reader] = [0, 1, 2].map(|seed| Stream::new(cluster, seed));
         for client in [&mut committed, &mut writer, &mut reader] {
             client.token = Some(token.clone());
@@ -173,6 +179,35 @@ fn a_revocation_stops_open_transactions_and_denies_no_commit() {
         cluster.restart(2).await;
         assert_ne!(committed.repeat_commit(baton).await, Ending::RolledBack);
         assert_eq!(cluster.read("SELECT n FROM a").await, json!([[1]]));
+        log_out();
+    });
+}
+
+#[test]
+fn revocation_releases_the_write_lock() {
+    scenario(async |cluster| {
+        let mut writer = Stream::new(cluster, 0);
+        writer.token = Some(require_logins(cluster).await);
+        writer.run("BEGIN IMMEDIATE; UPDATE a SET n = 2").await;
+        cluster.succeed("PATCH", "/v1/users/app", json!({"revoke": ["write:a"], "grant": ["read:a"]})).await;
+        writer.run("SELECT * FROM b; SELECT * FROM a").await;
+        assert!(timed(cluster.succeed("DELETE", "/v1/tables/a/rows/2", Value::Null)).await < PROMPT);
+        log_out();
+    });
+}
+
+#[test]
+fn a_new_right_does_not_reveal_a_dropped_table_of_the_same_name() {
+    scenario(async |cluster| {
+        cluster.write("CREATE TABLE staff (salary INT); INSERT INTO staff VALUES (9); CREATE TABLE kept (n INT)").await;
+        let mut reader = Stream::new(cluster, 0);
+        reader.token = Some(require_logins(cluster).await);
+        reader.run("BEGIN; SELECT * FROM b").await;
+        cluster.write("DROP TABLE staff; CREATE TABLE staff (name TEXT)").await;
+        cluster.succeed("PATCH", "/v1/users/app", json!({"grant": ["read:kept"]})).await;
+        reader.run("SELECT * FROM kept").await;
+        cluster.succeed("PATCH", "/v1/users/app", json!({"grant": ["read:staff"]})).await;
+        reader.assert_fails("SELECT * FROM staff", LOST).await;
         log_out();
     });
 }
