@@ -54,3 +54,11 @@ async fn foreign_key_actions_compute_them_again() {
         undo -q; state => 4 10"#;
     check(&Cluster::start(1).await, PRELUDE, transcript);
 }
+
+#[tokio::test]
+async fn adding_one_does_not_block_the_undo_of_earlier_changes() {
+    let transcript = r"sql 'CREATE TABLE u (id INTEGER PRIMARY KEY, a INT); INSERT INTO u VALUES (1, 1)'
+        mark sql 'UPDATE u SET a = 2'; sql 'ALTER TABLE u ADD g INT AS (a * 2)'; undo
+        rows 'SELECT a, g FROM u' => 1,2";
+    check(&Cluster::start(1).await, "", transcript);
+}

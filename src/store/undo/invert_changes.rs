@@ -1,5 +1,6 @@
 //! Reads the selected changes, and decides for each row what an undo does to it.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Range;
@@ -83,6 +84,14 @@ struct Span {
 
 fn values_hash(values: &[Value]) -> Result<u64, StoreError> {
     Ok(xxh3_64(&encode("", &values)?))
+}
+
+/// An old image with the generated columns that were added since. If one fails, `Judge::judge` reports that.
+fn with_generated(table: &Table, key: &RowKey, values: Vec<Value>) -> Vec<Value> {
+    match table.with_generated(key, &values) {
+        Ok(Cow::Owned(computed)) => computed,
+        _ => values,
+    }
 }
 
 impl Change {
@@ -200,12 +209,15 @@ impl Judge {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(new) => new.insert(self.migration(&table, revision)?),
                 };
+                let key = RowKey(row.key.to_vec());
                 let images = row_change(snapshot.file(), then.clone(), row)?;
                 let found = images.before.as_ref().map(|row| row.revision);
-                let migrate = |row: Option<Row>| row.map(|row| migration.values(&table, &row.values)).transpose();
+                let migrate = |row: Option<Row>| {
+                    row.map(|row| Ok(with_generated(&table, &key, migration.values(&table, &row.values)?))).transpose()
+                };
                 let (before, after) = (migrate(images.before), migrate(images.after));
                 bytes += before.iter().chain(&after).flatten().flatten().map(Value::size).sum::<usize>();
-                changes.push(Change { revision, table, key: RowKey(row.key.to_vec()), found, before, after });
+                changes.push(Change { revision, table, key, found, before, after });
             }
             return Ok(Some(changes));
         }
