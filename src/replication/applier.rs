@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::consistency::hashes::ReplicaHashes;
 use super::encoding::Encoded;
-use super::large_commit::{enter_large_stage, is_large_commit};
+use super::large_commit::{are_retries, enter_large_stage, is_large_commit};
 use super::log::io_error;
 use super::snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, snapshot_of};
 use super::types::{Answers, Item, LogId, Membership, SnapshotMeta, TypeConfig, is_newer};
@@ -176,7 +176,9 @@ impl Applier {
 
     /// Applies a batch on this thread, which may also send heartbeats, unless it is long or has to wait for the disk.
     async fn apply_to_store(&mut self, proposals: Vec<(Actor, Proposal)>, marks: RaftMetadata) -> io::Result<Outcomes> {
-        let is_large = proposals.iter().any(|(_, proposal)| is_large_commit(&proposal.write));
+        let commits = proposals.iter().filter(|(_, proposal)| is_large_commit(&proposal.write));
+        let keys: Vec<_> = commits.map(|(_, proposal)| proposal.key.clone()).collect();
+        let is_large = !keys.is_empty() && !are_retries(self.store.view(), keys).await?;
         let store = self.store.clone();
         let apply = move || store.apply_checksummed(proposals.iter().map(|(actor, own)| (actor, own)), marks.clone());
         if is_large {

@@ -1,5 +1,6 @@
 //! The commit of a large transaction, which takes seconds to apply. Requests wait for it, and the node stays healthy.
 
+use std::io;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -7,8 +8,11 @@ use tokio::time::{Instant, sleep};
 use crate::Group;
 use crate::barrier::ReadIndexError;
 use crate::group::LEADER_WAIT;
+use crate::log::io_error;
 use ddb_disk::fail_point;
-use ddb_model::{Code, Failure, ScriptStep, Write};
+use ddb_model::{Code, Failure, IdempotencyKey, ScriptStep, Write};
+use ddb_store::View;
+use ddb_world::spawn_blocking;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -18,6 +22,15 @@ pub(crate) fn is_large_commit(write: &Write) -> bool {
         let has_pieces = || script.steps.iter().any(|step| matches!(step, Write::Step(ScriptStep::Staged(_))));
         script.header().is_some_and(|header| header.action_bytes.is_some() || has_pieces())
     })
+}
+
+/// Whether the commits with these keys all have their answers. A node proposes its commit again if the leader fails, and
+/// that must not make requests wait for a checkpoint of the first one.
+pub(crate) async fn are_retries(view: View, keys: Vec<Option<IdempotencyKey>>) -> io::Result<bool> {
+    let Some(keys) = keys.into_iter().collect::<Option<Vec<_>>>() else { return Ok(false) };
+    let (names, digests): (Vec<_>, Vec<_>) = keys.into_iter().map(|key| (key.key, Some(key.digest))).unzip();
+    let stored = spawn_blocking(move || view.stored_digests(names)).await.map_err(io_error)?;
+    Ok(stored.map_err(io_error)? == digests)
 }
 
 /// Logs the stage that a large transaction has reached. `FAILPOINTS=large-applying=20*return` holds it there for two seconds.

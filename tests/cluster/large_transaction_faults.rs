@@ -147,6 +147,13 @@ async fn a_rebuild_survives_the_loss_of_its_node_between_pieces() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
+async fn a_commit_that_is_repeated_after_a_failover_pauses_requests_once() {
+    let cluster = kill_at("applying", Some(1)).await;
+    assert_eq!(cluster.log(3).matches("large transaction: applying").count(), 1);
+}
+
+#[tokio::test]
 #[ignore = "make large-transaction-faults"]
 async fn a_kill_at_any_stage_leaves_one_whole_table_and_no_pieces() {
     for stage in ["running", "staging", "committing", "applying"] {
