@@ -86,11 +86,14 @@ pub(super) fn not_unique<'t>(
 
 /// The expression of a check that has a generated name.
 fn unnamed_check(table: &Table, name: &str) -> Option<String> {
-    let column =
-        name.trim_end_matches(|last: char| last.is_ascii_digit()).strip_prefix(&table.name)?.strip_suffix("_check")?;
+    let stem = name.trim_end_matches(|last: char| last.is_ascii_digit()).strip_suffix("_check")?;
     let check = table.checks().find(|check| check.name == name)?;
-    (column.is_empty() || table.column(column.strip_prefix('_')?).is_ok())
-        .then(|| as_written(table, check.expression.to_sql(table)))
+    let is_column = |rest: &str| rest.strip_prefix('_').is_some_and(|column| table.column(column).is_ok());
+    // It keeps the names that its table and column had before a rename.
+    let is_undeclared = |text: &str| !lex(text).any(|(range, _)| unquote(&text[range]) == name);
+    (stem.strip_prefix(&table.name).is_some_and(|rest| rest.is_empty() || is_column(rest))
+        || table.source_sql().is_some_and(is_undeclared))
+    .then(|| as_written(table, check.expression.to_sql(table)))
 }
 
 /// The user's text of the check that ddb prints so, if the table has it.

@@ -16,6 +16,9 @@ const SCHEMA: &str =
     CREATE TABLE c (id INTEGER PRIMARY KEY, p INT REFERENCES p, d INT REFERENCES p DEFERRABLE INITIALLY DEFERRED)
     CREATE TABLE k (a INT, b TEXT, c TEXT, PRIMARY KEY (a, b), CONSTRAINT small CHECK (a < 9))
     CREATE UNIQUE INDEX folded ON k (lower(c))
+    CREATE TABLE copy (old INT CHECK (old > 0))
+    ALTER TABLE copy RENAME TO renamed
+    ALTER TABLE renamed RENAME old TO new
     CREATE VIEW v AS SELECT mail FROM p
     INSERT INTO k VALUES (1, 'a', 'x'), (2, 'a', 'y')
     INSERT INTO p (mail, b) VALUES ('a', x'00ff') RETURNING *";
@@ -25,6 +28,7 @@ const STATEMENTS: &str = r#"INSERT INTO p (mail) VALUES ('b'), ('a')
     INSERT INTO p (id) VALUES (1)
     UPDATE p SET n = NULL
     UPDATE p SET n = -1
+    INSERT INTO renamed VALUES (0)
     INSERT INTO c (p) VALUES (7)
     INSERT INTO k VALUES (1, 'a', NULL)
     INSERT INTO k VALUES (3, 'a', 'X')

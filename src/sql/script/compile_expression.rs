@@ -241,7 +241,10 @@ fn function<'e, 'b>(name: &str, arguments: &'e [Expr<'b>]) -> Result<(Operator, 
         _ => return Err(unsupported(&format!("{name}()"))),
     };
     if !counts.contains(&operands.len()) {
-        return Err(unsupported(&format!("{name}() with these arguments")));
+        let failure = unsupported(&format!("{name}() with these arguments"));
+        let is_time = matches!(operator, Operator::Call(Function::Date | Function::DateTime | Function::UnixEpoch));
+        let instead = "it takes one argument there; instead of a modifier, add seconds to unixepoch(column)";
+        return Err(if is_time { failure.hint(instead) } else { failure });
     }
     Ok((operator, operands))
 }
