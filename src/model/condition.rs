@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::compare::{Literal, Number, shown};
-use super::time::{relative_time, span_ms, utc};
+use super::time::{is_date, relative_time, span_ms, utc};
 use super::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, ValueRef, excerpt};
 
 /// The most values after `.in=`.
@@ -81,11 +81,25 @@ impl Filter {
         Cow::Owned(Filter { text: words.join(","), ..self.clone() })
     }
 
-    /// Whether it asks for values before or after `now`, `+30m` or `-1d`.
+    /// Whether it asks for values before or after `now`, `+30m` or `-1d`, or a guess at that syntax such as `NOW()`.
     #[doc(hidden)]
     pub fn has_relative_bound(&self) -> bool {
+        let word = self.text.split(['+', '-', '(', ' ']).next().unwrap_or_default();
         matches!(self.op, Op::Lt | Op::Le | Op::Gt | Op::Ge)
-            && (self.text == "now" || self.text.strip_prefix(['+', '-']).and_then(span_ms).is_some())
+            && (["now", "today", "yesterday", "tomorrow"].iter().any(|own| own.eq_ignore_ascii_case(word))
+                || self.text.strip_prefix(['+', '-']).and_then(span_ms).is_some())
+    }
+
+    /// Refuses a relative bound if a value of its column is a date as text, as every date sorts before `now`.
+    #[doc(hidden)]
+    pub fn check_text_date(&self, kind: ColumnType, value: &Value) -> Result<(), Refusal> {
+        let is_text_date = matches!(kind, ColumnType::Text | ColumnType::Any)
+            && matches!(value, Value::Text(text) if text.get(..10).is_some_and(is_date));
+        if is_text_date && self.has_relative_bound() { Err(self.not_timestamp(kind)) } else { Ok(()) }
+    }
+
+    fn not_timestamp(&self, kind: ColumnType) -> Refusal {
+        Reason::NotTimestamp { column: self.column.clone(), kind, word: excerpt(&self.text, 80) }.into()
     }
 
     /// Binds the filter to `table`.
@@ -105,9 +119,7 @@ impl Filter {
             Operand::Column(index) => table.columns[index].kind,
         };
         if kind == ColumnType::Variant && self.has_relative_bound() {
-            return Err(
-                Reason::NotTimestamp { column: self.column.clone(), kind, word: excerpt(&self.text, 80) }.into()
-            );
+            return Err(self.not_timestamp(kind));
         }
         let nocase = matches!(place, Operand::Column(index) if table.is_nocase(index));
         let folded = |text: &str| if nocase { text.to_ascii_lowercase() } else { text.to_string() };

@@ -174,13 +174,19 @@ async fn filters_treat_variants_alike_in_tables_and_views() {
 
 #[tokio::test]
 async fn relative_times_are_not_compared_with_dates_as_text() {
-    let transcript = r"ddb table create t id:int v:variant a s:text word:text
+    let transcript = r#"ddb table create t id:int v:variant a s:text word:text
         ddb insert t 1 v=2099-01-01 a=2099-01-01 s='2099-01-01 10:00:00' word=e-mail
         ddb delete t --where v.lt=now --yes ~> 8 it is variant, not timestamp
         ddb delete t --where a.lt=now --yes ~> 8 it is any, not timestamp
         ddb delete t 1 --if s.le=now ~> 8 it is text, not timestamp
         ddb search t s.gt=+1d ~> 8 not timestamp
         ddb export t a.ge=-30d ~> 8 not timestamp
-        ddb search t word.lt=now --count => 1";
+        ddb search t word.lt=now --count => 1
+        ddb delete t --where v.lt=NOW --yes ~> 8 not timestamp
+        ddb search t s.lt=now-1d ~> 8 not timestamp
+        lines '{"if":{"table":"t","row_id":"1","filter":["s.lt=now"]}}' '{"delete":{"table":"t","row_id":"1"}}' | ddb txn -f - ~> 8 not timestamp
+        ddb table create u id:int s:text; (echo id,s; seq -f %g,- 30; echo 31,2099-01-01) | ddb import u -
+        ddb delete u --where s.lt=now --yes ~> 8 not timestamp
+        ddb search u --count => 31"#;
     check(&Cluster::start(1).await, "", transcript);
 }

@@ -10,6 +10,7 @@ pub(super) mod numeric_ids;
 pub(super) mod scan;
 mod sort;
 mod take_rows;
+pub(super) mod text_dates;
 
 pub use export::ExportFormat;
 pub use find_rows::Search;

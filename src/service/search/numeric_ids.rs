@@ -96,7 +96,7 @@ impl IdBounds {
 }
 
 /// The first item that is not `None`, searched in time slices.
-async fn find_first<T: Send + 'static>(
+pub(super) async fn find_first<T: Send + 'static>(
     service: &Service,
     mut items: impl Iterator<Item = Result<Option<T>, StoreError>> + Send + 'static,
     deadline: Instant,
