@@ -105,12 +105,12 @@ impl Entry {
         Ok(())
     }
 
-    /// Stops it from being the writer, unless a request is working on it.
+    /// Gives up its lock, unless a request is working on it.
     pub(crate) fn release_lock(&self) {
         if let Ok(mut state) = self.state.try_lock()
-            && let Some(open) = state.as_mut().filter(|open| open.mode == TransactionMode::Immediate)
+            && let Some(open) = state.as_mut()
         {
-            (open.mode, open.lock) = (TransactionMode::Deferred, None);
+            open.lock = None;
         }
     }
 

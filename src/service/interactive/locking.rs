@@ -90,8 +90,9 @@ impl Turn<'_> {
         statements: &Statements,
         route: &Route,
     ) -> Result<(), Failure> {
-        let writes = !statements.writes_nothing() && self.session.may_write_any();
-        let locks = writes || self.open.mode == TransactionMode::Immediate;
+        let may_write = self.session.may_write_any();
+        let writes = may_write && !statements.writes_nothing();
+        let locks = writes || may_write && self.open.mode == TransactionMode::Immediate;
         let uses_tables =
             writes || references.reads_catalog || !references.tables.is_empty() || !references.defined_views.is_empty();
         let (mut tables, mut schemas) = self.new_tables(references, statements)?;
@@ -143,7 +144,9 @@ impl Turn<'_> {
             if locks {
                 self.open.mode = TransactionMode::Immediate;
             }
-        } else if self.open.mode != TransactionMode::Immediate {
+        } else if self.open.mode != TransactionMode::Immediate
+            || result.as_ref().is_err_and(|failure| failure.code == Code::Forbidden)
+        {
             self.open.lock = None;
         }
         result
