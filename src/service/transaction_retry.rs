@@ -278,14 +278,15 @@ impl Session {
         let (scope, mut locks) = (runs.hold_scope(), runs.locks.take());
         let (group, needs_hold) = (self.group(), scope.is_some());
         let is_blocked = || group.is_any_locked(tables) || needs_hold && group.lock_holder().is_some();
-        let run = async {
+        // Boxed, because each future around it would have a copy.
+        let run = Box::pin(async {
             let transaction = self.begin(deadline).await?;
             let prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
             if let Some(text) = runs.text.filter(|text| service.behaviors.get(*text) == Some(Behavior::Slow)) {
                 service.behaviors.set(text, Behavior::of(prepared.cpu_time));
             }
             self.commit_run(prepared, key, runs, deadline).await
-        };
+        });
         let run = async {
             match scope {
                 Some(scope) => self.group().holding_writes(scope, deadline, run).await.ok_or_else(retries_exhausted)?,
