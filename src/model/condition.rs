@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::compare::{Literal, Number, shown};
-use super::time::{is_date, relative_time, span_ms, utc};
+use super::time::{relative_time, utc};
 use super::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, ValueRef, excerpt};
 
 /// The most values after `.in=`.
@@ -79,27 +79,6 @@ impl Filter {
         }
         let words: Vec<String> = self.text.split(',').map(|word| time(word).unwrap_or_else(|| word.into())).collect();
         Cow::Owned(Filter { text: words.join(","), ..self.clone() })
-    }
-
-    /// Whether it asks for values before or after `now`, `+30m` or `-1d`, or a guess at that syntax such as `NOW()`.
-    #[doc(hidden)]
-    pub fn has_relative_bound(&self) -> bool {
-        let word = self.text.split(['+', '-', '(', ' ']).next().unwrap_or_default();
-        matches!(self.op, Op::Lt | Op::Le | Op::Gt | Op::Ge)
-            && (["now", "today", "yesterday", "tomorrow"].iter().any(|own| own.eq_ignore_ascii_case(word))
-                || self.text.strip_prefix(['+', '-']).and_then(span_ms).is_some())
-    }
-
-    /// Refuses a relative bound if a value of its column is a date as text, as every date sorts before `now`.
-    #[doc(hidden)]
-    pub fn check_text_date(&self, kind: ColumnType, value: &Value) -> Result<(), Refusal> {
-        let is_text_date = matches!(kind, ColumnType::Text | ColumnType::Any)
-            && matches!(value, Value::Text(text) if text.get(..10).is_some_and(is_date));
-        if is_text_date && self.has_relative_bound() { Err(self.not_timestamp(kind)) } else { Ok(()) }
-    }
-
-    fn not_timestamp(&self, kind: ColumnType) -> Refusal {
-        Reason::NotTimestamp { column: self.column.clone(), kind, word: excerpt(&self.text, 80) }.into()
     }
 
     /// Binds the filter to `table`.

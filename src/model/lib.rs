@@ -36,6 +36,7 @@ mod numeric_ids;
 mod order;
 mod part;
 mod refusal;
+mod relative_bound;
 mod reload;
 mod required_rights;
 mod restore;

@@ -1,7 +1,7 @@
 //! `--replace-table`: rows are imported into a hidden table, which replaces the old one at the end.
 
 use super::args::Args;
-use super::send::PIECE_TIME;
+use super::send::{PIECE_TIME, Sender};
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::plural;
@@ -30,13 +30,23 @@ pub(super) fn confirm(args: &Args, table: &TableInfo, files: &[String], context:
     Ok(())
 }
 
+/// Makes the sender fill a replacement of the table.
+///
+/// # Errors
+/// The replacement cannot be created.
+pub(super) async fn begin(sender: &mut Sender<'_>, table: &str, no_triggers: bool) -> Result<(), CliError> {
+    sender.renumbering_warning = renumbering_warning(table, &sender.next_client()).await;
+    sender.import.replacement = Some(sender.next_client().begin_replacement_with(table, no_triggers).await?);
+    Ok(())
+}
+
 /// The warning for a file without ids, if other rows refer to the ids of the table.
-pub(super) async fn renumbering_warning(table: &str, client: &Client) -> Option<String> {
+async fn renumbering_warning(table: &str, client: &Client) -> Option<String> {
     let refers = |key: &ForeignKeyInfo| {
         let is_to_row_id = key.references.iter().all(|column| column == ROW_ID || column == "id" && !key.ordinary_id);
         key.table == table && is_to_row_id
     };
-    let tables = client.until(PIECE_TIME).tables().await.ok()?.tables;
+    let tables = client.tables().await.ok()?.tables;
     let child = tables.into_iter().find(|child| child.rows > 0 && child.foreign_keys.iter().any(refers))?.name;
     Some(format!(
         "the file has no ids, so its rows get new ones, and rows of table {child} may refer to other rows of {table} \

@@ -104,9 +104,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
             }
             if args.replace_table {
                 old_rows = info.rows;
-                sender.renumbering_warning = replace::renumbering_warning(table, &client).await;
-                sender.import.replacement =
-                    Some(sender.next_client().begin_replacement_with(table, args.no_triggers).await?);
+                replace::begin(&mut sender, table, args.no_triggers).await?;
             }
             Some(columns)
         }
