@@ -16,8 +16,8 @@ use super::trace::Wait;
 use super::warnings::history_lost;
 use ddb_model::spelling::normalize_filters;
 use ddb_model::{
-    Actor, Answer, Applied, Cell, Check, Code, Condition, Effect, Failure, Filter, Level, Operation, Principal,
-    Requester, Row, RowKey, SECOND_EDITION, ShardId, Table, Value, Write,
+    Actor, Answer, Applied, Cell, Check, Code, Condition, Effect, Failure, Level, Operation, Principal, Requester, Row,
+    RowKey, SECOND_EDITION, ShardId, Table, Value, Write,
 };
 use ddb_protocol::{Transacted, write_row};
 use ddb_replication::ReadWant;
@@ -158,15 +158,13 @@ impl Session {
     /// Gives the filters of a transaction's checks the spelling that apply requires.
     async fn normalize_conditions(&self, write: &mut Write, deadline: Instant) -> Result<(), Failure> {
         let Write::Transaction { checks, .. } = write else { return Ok(()) };
-        if checks.iter().flat_map(|check| &check.filters).any(Filter::has_relative_bound) {
-            Box::pin(self.check_times(checks, deadline)).await?;
-        }
         let (local, now_ms) = (self.group().local(), self.group().now_ms());
         let is_valid = |check: &Check| {
             check.filters.is_empty()
-                || local
-                    .table(&check.table)
-                    .is_ok_and(|table| Condition::bind_all_at(&check.filters, &table, now_ms).is_ok())
+                || local.table(&check.table).is_ok_and(|table| {
+                    Condition::bind_all_at(&check.filters, &table, now_ms).is_ok()
+                        && TimeBounds::new(&check.filters, &table).is_none()
+                })
         };
         if !checks.iter().all(is_valid) {
             // This node may not have the newest schema yet. Errors are left to apply, which knows the idempotency key.
@@ -174,6 +172,7 @@ impl Session {
             for check in checks {
                 if let Ok(table) = view.table(&check.table) {
                     check.filters = normalize_filters(&check.filters, &table);
+                    Box::pin(self.check_times(&view, &table, check)).await?;
                 }
             }
         }
@@ -181,16 +180,12 @@ impl Session {
     }
 
     /// Refuses a check that compares a date as text with a word such as `now`. Other errors are left to apply.
-    async fn check_times(&self, checks: &[Check], deadline: Instant) -> Result<(), Failure> {
-        let view = self.read_latest(deadline).await?;
-        for check in checks {
-            if let Ok(table) = view.table(&check.table)
-                && let Some(bounds) = TimeBounds::new(&check.filters, &table)
-                && let Ok(key) = RowKey::new(&table, &check.row_id)
-                && let Some(row) = self.read_row(&view, &table, key).await?
-            {
-                bounds.check(&row)?;
-            }
+    async fn check_times(&self, view: &View, table: &Arc<Table>, check: &Check) -> Result<(), Failure> {
+        if let Some(bounds) = TimeBounds::new(&check.filters, table)
+            && let Ok(key) = RowKey::new(table, &check.row_id)
+            && let Some(row) = self.read_row(view, table, key).await?
+        {
+            bounds.check(&row)?;
         }
         Ok(())
     }
