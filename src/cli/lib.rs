@@ -49,7 +49,6 @@ mod signals;
 mod sql_settings;
 mod supervisor;
 mod text_file;
-mod time_filters;
 mod transaction;
 mod usage;
 mod values;

@@ -8,7 +8,7 @@ use super::context::Context;
 use super::error::{CliError, exit, unreadable};
 use ddb_backup::{OpenError, open_backup};
 use ddb_model::spelling::normalize_filters;
-use ddb_model::{ColumnType, Condition, Failure, Filter, SqlColumn, SqlQuery, Value};
+use ddb_model::{ColumnType, Condition, Failure, Filter, SqlColumn, SqlQuery, TimeBounds, Value};
 use ddb_protocol::{LineFormat, write_csv_head, write_line};
 use ddb_sql::{QueryCancellation, Sink, SqlError, run};
 use ddb_store::{StoreError, View};
@@ -123,12 +123,13 @@ pub(crate) fn export(
     let view = tables(file)?;
     let table = view.table(table)?;
     let conditions = Condition::bind_all(&normalize_filters(filters, &table), &table).map_err(Failure::from)?;
-    let (mut out, mut has_blobs) = (Vec::new(), false);
+    let (mut out, mut has_blobs, bounds) = (Vec::new(), false, TimeBounds::new(filters, &table));
     if format == LineFormat::Csv {
         write_csv_head(&mut out, &table);
     }
     for row in view.scan(&table, None) {
         let (_, row) = row.map_err(|error| broken(&error))?;
+        bounds.check(&row).map_err(Failure::from)?;
         if Condition::all_pass(&conditions, &row) {
             write_line(&mut out, format, &table, &row);
             has_blobs |= table

@@ -106,6 +106,7 @@ pub use numeric_ids::{NumericIdBound, is_integer_id};
 pub use order::{Order, SortPosition, Walk};
 pub use part::Part;
 pub use refusal::{Names, Reason, Refusal, RowName};
+pub use relative_bound::TimeBounds;
 pub use reload::{ConfigChange, Reloaded};
 pub use restore::{RestoreStep, Restoring, hidden_name, hidden_parts, is_hidden, replaced_table, replacement};
 pub use right::{Need, Right, TableRight, check_account};

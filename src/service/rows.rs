@@ -9,7 +9,6 @@ use tokio::time::Instant;
 use super::blocking::{blocking, read_error};
 use super::output::Revisioned;
 use super::request_options::RequestOptions;
-use super::search::text_dates::TimeBounds;
 use super::session::Session;
 use super::time_travel::Scope;
 use super::trace::Wait;
@@ -17,7 +16,7 @@ use super::warnings::history_lost;
 use ddb_model::spelling::normalize_filters;
 use ddb_model::{
     Actor, Answer, Applied, Cell, Check, Code, Condition, Effect, Failure, Level, Operation, Principal, Requester, Row,
-    RowKey, SECOND_EDITION, ShardId, Table, Value, Write,
+    RowKey, SECOND_EDITION, ShardId, Table, TimeBounds, Value, Write,
 };
 use ddb_protocol::{Transacted, write_row};
 use ddb_replication::ReadWant;
@@ -163,7 +162,7 @@ impl Session {
             check.filters.is_empty()
                 || local.table(&check.table).is_ok_and(|table| {
                     Condition::bind_all_at(&check.filters, &table, now_ms).is_ok()
-                        && TimeBounds::new(&check.filters, &table).is_none()
+                        && TimeBounds::new(&check.filters, &table).is_empty()
                 })
         };
         if !checks.iter().all(is_valid) {
@@ -181,7 +180,8 @@ impl Session {
 
     /// Refuses a check that compares a date as text with a word such as `now`. Other errors are left to apply.
     async fn check_times(&self, view: &View, table: &Arc<Table>, check: &Check) -> Result<(), Failure> {
-        if let Some(bounds) = TimeBounds::new(&check.filters, table)
+        let bounds = TimeBounds::new(&check.filters, table);
+        if !bounds.is_empty()
             && let Ok(key) = RowKey::new(table, &check.row_id)
             && let Some(row) = self.read_row(view, table, key).await?
         {

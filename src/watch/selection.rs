@@ -7,12 +7,15 @@ use super::shared::unreadable;
 use ddb_model::spelling::normalize_filters;
 use ddb_model::{
     Changed, Code, Condition, Failure, Filter, RevisionChanges, Row, RowChange, RowMigration, SchemaChange, ShardId,
-    Table, Value,
+    Table, TimeBounds, Value,
 };
 use ddb_protocol::{
     ToldRow, Why, close_changes, open_changes, write_altered_table, write_changed_row, write_changed_table,
 };
 use ddb_store::View;
+
+/// How many rows are searched for dates as text. Feeds open on the threads that answer requests, so not all are.
+const SAMPLE_ROWS: usize = 256;
 
 /// The selection of a feed, and its format.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
@@ -74,6 +77,12 @@ impl Selection {
                 }
                 _ => failure,
             })?;
+            let bounds = TimeBounds::new(&self.filters, &table);
+            if !bounds.is_empty() {
+                for found in view.scan(&table, None).take(SAMPLE_ROWS) {
+                    bounds.check(&found.map_err(unreadable)?.1)?;
+                }
+            }
             self.anchor = Some(table).filter(|_| self.names().next().is_some());
         }
         Ok(())

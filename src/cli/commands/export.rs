@@ -13,7 +13,6 @@ use crate::output;
 use crate::print::{Format, Layout, Printer, View, escape, number, plural, text};
 use crate::row_output::RowOutput;
 use crate::rows::{JsonColumns, ROW_ID, Shape};
-use crate::time_filters::check_time_filters;
 use ddb_client::{Client, Export, Search};
 use ddb_model::{ColumnType, Failure, Filter, Value};
 use ddb_model::{NumericIdBound, SqlParams, SqlQuery, quote_if_needed};
@@ -67,9 +66,6 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let filters = filters(&[&args.filters[..], &args.wheres].concat(), context)?;
-    if args.backup.is_none() {
-        check_time_filters(&args.table, &filters, context).await?;
-    }
     if args.backup.is_none() && filters.iter().any(|filter| NumericIdBound::new(filter).is_some()) {
         // An export has no place for the node's warning about such a filter, so a search fetches it. Errors come again.
         let filters = filters.iter().filter_map(NumericIdBound::new).map(|bound| bound.filter).collect();

@@ -9,7 +9,6 @@ use crate::filter_hints::filters;
 use crate::pager::Pages;
 use crate::print::{Format, Layout, Printer, View, number, text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
-use crate::time_filters::check_time_filters;
 use ddb_client::{Client, Search};
 use ddb_model::Value;
 use ddb_protocol::Explain;
@@ -78,7 +77,6 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let filters = filters(&[&args.filters[..], &args.wheres].concat(), context)?;
-    check_time_filters(&args.table, &filters, context).await?;
     let columns = args.columns.iter().filter(|name| ![ROW_ID, REVISION].contains(&name.as_str())).cloned().collect();
     args.order.as_deref().map_or(Ok(()), check_order)?;
     // The number of rows does not depend on their order.

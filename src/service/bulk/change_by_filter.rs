@@ -12,7 +12,7 @@ use crate::request_options::RequestOptions;
 use crate::search::access_path::{AccessPath, bind_filters};
 use crate::search::matching_rows::MatchingRows;
 use crate::search::numeric_ids::IdBounds;
-use crate::search::text_dates::TimeBounds;
+use crate::search::text_dates::text_date_refusal;
 use crate::session::Session;
 use ddb_model::spelling::normalize_filters;
 use ddb_model::{
@@ -78,8 +78,10 @@ impl Session {
         let (dry_run, has_key) = (options.dry_run, options.key.is_some());
         let mut bulk =
             BulkChange { writer, view, path, table, conditions, template, digest, dry_run, has_key, changed };
-        if let Some(bounds) = TimeBounds::new(filters, &bulk.table) {
-            Box::pin(bulk.check_times(bounds, options)).await?;
+        if let Some(refusal) =
+            text_date_refusal(&self.service, &bulk.view, &bulk.table, filters, options.deadline).await?
+        {
+            return Err(Box::pin(bulk.refuse(refusal, options)).await.into());
         }
         let warning = match IdBounds::new(filters, &bulk.table) {
             Some(bounds) => Box::pin(bulk.check_ids(&bounds, options)).await?,
@@ -129,16 +131,6 @@ impl BulkChange {
         }
         // In a part of a hashed table, the warning of a dry run says that this part would refuse.
         if self.writer.part.is_some() { Ok(None) } else { bounds.sampled_warning(&session.service, &self.view).await }
-    }
-
-    /// Refuses a change that would take a row because its date is compared with a word such as `now`.
-    async fn check_times(&self, bounds: TimeBounds, options: &RequestOptions<'_>) -> Result<(), Failure> {
-        let (session, deadline) = (&self.writer.session, self.writer.deadline());
-        let rows = self.path.rows(session.group(), &self.view, &self.table, None, &self.conditions);
-        match bounds.first_refusal(&session.service, (rows, self.conditions.clone()), deadline).await? {
-            Some(refusal) => Err(self.refuse(refusal, options).await),
-            None => Ok(()),
-        }
     }
 
     /// The error before the first batch here. Other parts of a hashed table may have had theirs.

@@ -13,6 +13,7 @@ use super::matching_rows::MatchingRows;
 use super::numeric_ids::IdBounds;
 use super::scan::{Encoding, Plan, RowSource, Scan};
 use super::sort::Sort;
+use super::text_dates::text_date_refusal;
 use crate::answer_limits::AnswerLimits;
 use crate::blocking::{check_deadline, timed_out};
 use crate::output::{ByteStream, CHUNK_BYTES, Payload, Revisioned};
@@ -129,6 +130,9 @@ impl Session {
         let conditions = bind_filters(filters, &table, group.leaders_time_ms())?;
         let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
         let columns = columns.map(|columns| positions(&table, columns)).transpose()?;
+        if cursor.is_none() {
+            text_date_refusal(&self.service, view, &table, filters, deadline).await?.map_or(Ok(()), Err)?;
+        }
         let path = AccessPath::choose(&self.service, view, &table, &conditions, order.as_ref(), limit).await?;
         let access = path.name(&table);
         let (explain, revision) = (explain.then(|| access.clone()), view.revision());

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::access_path::bind_filters;
 use super::first_rows::first_rows;
 use super::numeric_ids::IdBounds;
+use super::text_dates::text_date_refusal;
 use crate::output::Revisioned;
 use crate::request_options::RequestOptions;
 use crate::session::Session;
@@ -58,6 +59,7 @@ impl Session {
                 let table = view.table(name)?;
                 let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
                 let conditions = bind_filters(&filters, &table, self.group().leaders_time_ms())?;
+                text_date_refusal(&self.service, &view, &table, &filters, deadline).await?.map_or(Ok(()), Err)?;
                 let candidates = limit as usize + SPARE_ROWS;
                 found = first_rows(&self.service, &view, &table, &conditions, order, candidates, deadline).await?;
                 filters = normalize_filters(&filters, &table);

@@ -10,7 +10,6 @@ use crate::filter_hints::filters;
 use crate::global::duration;
 use crate::print::{Layout, View, number, plural, text};
 use crate::rows::{ROW_ID, Shape};
-use crate::time_filters::check_time_filters;
 use ddb_client::{ChangeRows, Client, Search};
 use ddb_model::Change;
 use ddb_protocol::Changed;
@@ -104,7 +103,6 @@ impl RowSelector {
     /// Makes the change after it was confirmed.
     pub(crate) async fn change(self, table: &str, change: Change, context: &Context) -> Result<(), CliError> {
         let filters = filters(&self.filters, context)?;
-        check_time_filters(table, &filters, context).await?;
         let (verb, done) = match change {
             Change::Update(_) => ("update", "updated"),
             Change::Delete => ("delete", "deleted"),

@@ -6,7 +6,6 @@ use super::written;
 use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::filter_hints::filters;
-use crate::time_filters::check_time_filters;
 use ddb_client::{Client, ClientError};
 use ddb_model::{Check, Code, Failure, Operation, Precondition};
 use ddb_protocol::Written;
@@ -50,7 +49,6 @@ impl If {
         context: &Context,
     ) -> Result<(), CliError> {
         let filters = filters(&self.conditions, context)?;
-        check_time_filters(operation.place().0, &filters, context).await?;
         let (table, name) = (operation.place().0.to_string(), operation.place().1);
         check_returning(client, &table, returning).await?;
         let is_delete = matches!(operation, Operation::Delete { .. });

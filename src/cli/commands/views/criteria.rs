@@ -4,7 +4,7 @@ use super::sql_view::{SqlView, quoted};
 use crate::error::CliError;
 use ddb_client::Search;
 use ddb_model::{
-    ColumnSpec, ColumnType, Condition, Failure, Filter, Op, Order, Row, RowKey, SortPosition, Table, Value,
+    ColumnSpec, ColumnType, Condition, Failure, Filter, Op, Order, Row, RowKey, SortPosition, Table, TimeBounds, Value,
     decode_base64,
 };
 
@@ -13,6 +13,7 @@ use ddb_model::{
 pub(super) struct Criteria {
     operands: Vec<Operand>,
     conditions: Vec<Condition>,
+    time_bounds: TimeBounds,
     order: Option<Order>,
     /// Conditions in SQL that every passing row meets, so that the node can use indexes.
     pub(super) clauses: Vec<String>,
@@ -56,6 +57,7 @@ impl Criteria {
         let now_ms = if has_times { view.client.version().await?.time_ms.unwrap_or(0) } else { 0 };
         let filters = ddb_model::spelling::normalize_filters(&filters, &table);
         criteria.conditions = Condition::bind_all_at(&filters, &table, now_ms).map_err(Failure::from)?;
+        criteria.time_bounds = TimeBounds::new(&filters, &table);
         if !terms.is_empty() {
             criteria.order = Order::parse(&table, &terms.join(","))?;
         }
@@ -98,7 +100,7 @@ impl Criteria {
         };
         let value = |word: &str| match kind {
             ColumnType::Int => word.parse().ok().map(Value::Int),
-            ColumnType::Text => Some(Value::Text(word.into())),
+            ColumnType::Text if !filter.has_relative_bound() => Some(Value::Text(word.into())),
             ColumnType::Date if ddb_model::is_date(word) => Some(Value::Text(word.into())),
             ColumnType::Timestamp if ddb_model::instant(word).is_some() => Some(Value::Text(word.into())),
             _ => None,
@@ -133,8 +135,9 @@ impl Criteria {
         Row { id: Value::Null, values, revision: 0 }
     }
 
-    pub(super) fn passes(&self, row: &Row) -> bool {
-        Condition::all_pass(&self.conditions, row)
+    pub(super) fn passes(&self, row: &Row) -> Result<bool, Failure> {
+        self.time_bounds.check(row)?;
+        Ok(Condition::all_pass(&self.conditions, row))
     }
 
     /// The position of a row, if there is an order.

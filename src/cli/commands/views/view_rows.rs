@@ -5,7 +5,7 @@ use super::sql_view::{SqlView, quoted};
 use crate::context::warn;
 use crate::error::CliError;
 use ddb_client::{Search, SqlAnswer};
-use ddb_model::{ColumnType, SortPosition, Value};
+use ddb_model::{ColumnType, Failure, SortPosition, Value};
 
 /// The rows as they arrive; with an order, once all have.
 pub(crate) struct ViewRows {
@@ -72,7 +72,9 @@ impl ViewRows {
         while self.limit > 0
             && let Some(batch) = self.answer.next().await?
         {
-            found.extend(batch.into_iter().filter_map(|row| self.select(row)));
+            for row in batch {
+                found.extend(self.select(row)?);
+            }
             if matches!(found.first(), Some((None, _))) {
                 break;
             }
@@ -87,7 +89,7 @@ impl ViewRows {
     }
 
     /// The shown columns of a row that passes.
-    fn select(&self, mut values: Vec<Value>) -> Option<FoundRow> {
+    fn select(&self, mut values: Vec<Value>) -> Result<Option<FoundRow>, Failure> {
         for (value, kind) in values.iter_mut().zip(&self.types) {
             *value = match (&*value, kind) {
                 (Value::Int(bit @ (0 | 1)), ColumnType::Bool) => Value::Bool(*bit == 1),
@@ -97,7 +99,7 @@ impl ViewRows {
             };
         }
         let operands = self.criteria.row(values.split_off(self.columns.len().min(values.len())));
-        self.criteria.passes(&operands).then(|| (self.criteria.sort_position(&operands), values))
+        Ok(self.criteria.passes(&operands)?.then(|| (self.criteria.sort_position(&operands), values)))
     }
 }
 
