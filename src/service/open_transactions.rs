@@ -105,10 +105,10 @@ impl Entry {
         Ok(())
     }
 
-    /// Gives up its lock, unless a request is working on it.
-    pub(crate) fn release_lock(&self) {
+    /// Gives up a lock that it may not keep, unless a request is working on it.
+    pub(crate) fn release_lock_unless(&self, may_keep: impl FnOnce(&OpenTransaction) -> bool) {
         if let Ok(mut state) = self.state.try_lock()
-            && let Some(open) = state.as_mut()
+            && let Some(open) = state.as_mut().filter(|open| open.lock.is_some() && !may_keep(open))
         {
             open.lock = None;
         }

@@ -58,9 +58,7 @@ impl Session {
             None if begins => transactions.insert(id.secret, self.requester.actor.clone())?,
             None => return self.ending_of(id),
         };
-        if !self.may_write_any() {
-            entry.release_lock();
-        }
+        entry.release_lock_unless(|open| self.may_keep_lock(open));
         let relay = || lock(&entry.activity).relay;
         if matches!(request, Request::KeepAlive) {
             lock(&entry.activity).last_request = Instant::now();

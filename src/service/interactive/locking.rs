@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::statement::Turn;
 use crate::blocking::read_error;
 use crate::fenced_commit::with_leader;
-use crate::open_transactions::{busy, lost};
+use crate::open_transactions::{OpenTransaction, busy, lost};
 use crate::route::Route;
 use crate::routing::resolve::expand_views;
 use crate::session::Session;
@@ -28,6 +28,16 @@ impl Session {
     pub(crate) fn may_write_any(&self) -> bool {
         let access = self.group().access();
         !access.is_on() || access.principal(&self.requester.actor).is_some_and(|who| access.may_write_any(&who))
+    }
+
+    /// Whether the client still has a right to write, and its rights on the tables that the transaction has read.
+    pub(super) fn may_keep_lock(&self, open: &OpenTransaction) -> bool {
+        let group = self.group();
+        let has_rights = || match &open.draft {
+            Some(draft) => group.local().seen_by(&self.requester).and_then(|view| draft.check_rights(&view)).is_ok(),
+            None => true,
+        };
+        !group.access().is_on() || self.may_write_any() && has_rights()
     }
 
     pub(crate) async fn acquire_write_lock(&self, deadline: Instant) -> Result<WriteLock, Failure> {

@@ -83,14 +83,20 @@ impl InteractiveTransaction {
 
     /// Continues with the rights of `latest`. It fails if they no longer cover the read set, which then cannot be checked.
     pub fn set_rights(&mut self, latest: &View) -> Result<(), Failure> {
+        self.check_rights(latest)?;
         let Transaction { view, workspace, .. } = &mut self.inner;
-        let read = workspace.read_set.table_names();
-        read.iter()
-            .filter(|name| view.may_see(name))
-            .try_for_each(|name| latest.check(Need::Table(TableRight::Read, name)))?;
         *view = view.clone().read_like(latest);
         workspace.draft.read_like(latest);
         Ok(())
+    }
+
+    /// Fails if the rights of `latest` do not cover a table that it has read.
+    pub fn check_rights(&self, latest: &View) -> Result<(), Failure> {
+        let Transaction { view, workspace, .. } = &self.inner;
+        let read = workspace.read_set.table_names();
+        read.iter()
+            .filter(|name| view.may_see(name))
+            .try_for_each(|name| latest.check(Need::Table(TableRight::Read, name)))
     }
 
     /// Runs statements at the time `now_ms`. `keep_statement` or `undo_statement` has to follow, whatever the result.

@@ -186,15 +186,17 @@ fn a_revocation_stops_open_transactions_and_denies_no_commit() {
 #[test]
 fn revocation_releases_the_write_lock() {
     // It is left with no right to write, or with none on its table.
-    for other_right in ["read:a", "write:b"] {
+    for (other_right, next) in
+        [("read:a", "SELECT * FROM a"), ("write:b", "SELECT * FROM b"), ("write:b", "SAVEPOINT s")]
+    {
         scenario(async move |cluster| {
             let mut writer = Stream::new(cluster, 0);
             writer.token = Some(require_logins(cluster).await);
             writer.run("BEGIN IMMEDIATE; UPDATE a SET n = 2").await;
             cluster.succeed("PATCH", "/v1/users/app", json!({"revoke": ["write:a"], "grant": [other_right]})).await;
-            match other_right {
-                "read:a" => drop(writer.run("SELECT * FROM b; SELECT * FROM a").await),
-                _ => writer.assert_fails("SELECT * FROM b", "SQLITE_AUTH").await,
+            match next {
+                "SELECT * FROM b" => writer.assert_fails(next, "SQLITE_AUTH").await,
+                _ => drop(writer.run(next).await),
             }
             assert!(timed(cluster.succeed("DELETE", "/v1/tables/a/rows/1", Value::Null)).await < PROMPT);
             cluster.succeed("PATCH", "/v1/users/app", json!({"grant": ["write:a"]})).await;
