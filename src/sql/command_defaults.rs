@@ -97,7 +97,7 @@ impl<'a> Evaluator<'a> {
                 format!("the computed defaults have more than {MAX_TRANSACTION_BYTES} bytes; nothing was written");
             return Err(Failure::new(Code::TooLarge, message).hint("write fewer rows at once").into());
         }
-        convert_value::check_blob(*kind, &value)?;
+        convert_value::check_blob(name, *kind, &value)?;
         let value = if table.is_id_column(name) {
             row_id(table, value).map_or(Value::Null, Value::Text)
         } else {

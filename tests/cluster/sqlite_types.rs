@@ -187,6 +187,22 @@ async fn relative_times_are_not_compared_with_dates_as_text() {
         lines '{"if":{"table":"t","row_id":"1","filter":["s.lt=now"]}}' '{"delete":{"table":"t","row_id":"1"}}' | ddb txn -f - ~> 8 not timestamp
         ddb table create u id:int s:text; (echo id,s; seq -f %g,- 30; echo 31,2099-01-01) | ddb import u -
         ddb delete u --where s.lt=now --yes ~> 8 not timestamp
-        ddb search u --count => 31"#;
+        ddb delete u --where s.gt=now --yes ~> 8 not timestamp
+        ddb update u --where s.le=now --limit 1 s=taken ~> 8 not timestamp
+        ddb search u --count => 31
+        ddb watch u s.lt=now --initial --no-follow ~> 8 not timestamp
+        sql 'CREATE VIEW w AS SELECT * FROM u'; ddb search w s.gt=now ~> 8 not timestamp
+        ddb backup all.ddb; ddb export u s.gt=now --backup all.ddb ~> 8 not timestamp"#;
+    let cluster = Cluster::start(1).await;
+    check(&cluster, "", transcript);
+    for path in ["/v1/tables/u/rows?s.lt=now", "/v1/tables/u/rows?s.gt=now", "/v1/tables/u/export?s.gt=now"] {
+        assert_eq!(cluster.get(1, path).await.expect(422).code(), "type_mismatch", "{path}");
+    }
+}
+
+#[tokio::test]
+async fn blob_in_a_text_column_is_refused_with_the_column() {
+    let transcript = r#"sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT, b TEXT)'
+        sql "INSERT INTO t VALUES (1, 'x', X'00')" ~> 2 column "b" is of type text, and keeps no bytes"#;
     check(&Cluster::start(1).await, "", transcript);
 }

@@ -198,10 +198,11 @@ impl StagedDump {
                 // The ids of a table that declares none keep the order of its rows.
                 let mut put = PutRow { line, row_id: format!("{line:010}"), cells: Vec::with_capacity(places.len()) };
                 for (at, place) in &places {
-                    let kind = place.map_or(ColumnType::Text, |place| table.columns[place].kind);
+                    let (name, kind) =
+                        place.map_or(("id", ColumnType::Text), |place| (&columns[place], table.columns[place].kind));
                     let value = convert_value::own(row.get_ref(*at).map_err(|error| bad(&error))?)
                         .map_err(|failure| failure.at_line(line))?;
-                    convert_value::check_blob(kind, &value).map_err(|failure| failure.at_line(line))?;
+                    convert_value::check_blob(name, kind, &value).map_err(|failure| failure.at_line(line))?;
                     bytes += value.size();
                     loader.conversions.record(table, *place, &value);
                     match place {

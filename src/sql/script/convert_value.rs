@@ -27,11 +27,12 @@ pub(crate) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
 }
 
 /// Refuses a blob for a column of another type than `bytes`.
-pub(crate) fn check_blob(kind: ColumnType, value: &Value) -> Result<(), Failure> {
+pub(crate) fn check_blob(column: &str, kind: ColumnType, value: &Value) -> Result<(), Failure> {
     if matches!(kind, ColumnType::Bytes | ColumnType::Variant) || !matches!(value, Value::Bytes(_)) {
         return Ok(());
     }
-    Err(refused(format!("a column of type {kind} keeps no bytes"), "declare it BLOB, or write them as text: hex(…)"))
+    let message = format!("column \"{column}\" is of type {kind}, and keeps no bytes");
+    Err(refused(message, "declare it BLOB, or write them as text: hex(…)"))
 }
 
 /// Converts a value for a column of type `kind`.

@@ -33,7 +33,7 @@ impl Executor<'_> {
                 for row in &mut *rows {
                     let value = single_value(&mut query)?;
                     self.answers.grow(value.size())?;
-                    convert_value::check_blob(table.columns[place].kind, &value)?;
+                    convert_value::check_blob(&table.columns[place].name, table.columns[place].kind, &value)?;
                     row.push(value);
                 }
             }

@@ -109,11 +109,10 @@ impl Executor<'_> {
         if !rows.is_empty() {
             self.check_comparisons(&mut source.query, source.layout, inputs)?;
         }
-        let id = source.targets.id.map(|index| (ColumnType::Text, index));
-        for (kind, index) in
-            source.targets.columns.iter().map(|(place, index)| (table.columns[*place].kind, *index)).chain(id)
-        {
-            rows.iter().try_for_each(|row| convert_value::check_blob(kind, &row[index]))?;
+        let id = source.targets.id.map(|index| ("id", ColumnType::Text, index));
+        let columns = source.targets.columns.iter().map(|(place, index)| (&table.columns[*place], *index));
+        for (name, kind, index) in columns.map(|(column, index)| (&*column.name, column.kind, index)).chain(id) {
+            rows.iter().try_for_each(|row| convert_value::check_blob(name, kind, &row[index]))?;
             let is_whole = |row: &Vec<Value>| matches!(row[index], Value::Float(number) if number.fract() == 0.0);
             let source_kind = source.query.columns.get(index).map(|column| column.kind);
             if matches!((source_kind, kind), (Some(ColumnType::Decimal(_)), ColumnType::Text))

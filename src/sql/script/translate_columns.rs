@@ -210,7 +210,7 @@ fn with_default(mut spec: ColumnSpec, default: ColumnDefault) -> Result<ColumnSp
         ColumnDefault::Now(form) => spec.options.default_now = Some(form),
         ColumnDefault::Computed(sql) => spec.options.default_sql = Some(sql),
         ColumnDefault::Constant(value) => {
-            convert_value::check_blob(spec.kind, &value)?;
+            convert_value::check_blob(&spec.name, spec.kind, &value)?;
             let cell = convert_value::constant(spec.kind, value);
             return spec.with_default(Some(cell));
         }
