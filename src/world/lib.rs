@@ -10,6 +10,7 @@ mod clock;
 mod environment;
 mod network;
 mod random;
+mod resolver;
 mod sockets;
 mod threads;
 

@@ -10,6 +10,8 @@ use futures::future::select_all;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 
+use crate::resolver::resolve;
+
 /// A connection.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -75,7 +77,7 @@ pub struct Tcp;
 impl Network for Tcp {
     fn connect<'a>(&'a self, address: &'a str) -> Dialled<'a> {
         Box::pin(async move {
-            let stream = TcpStream::connect(address).await?;
+            let stream = TcpStream::connect(&resolve(address).await?[..]).await?;
             stream.set_nodelay(true)?;
             Ok(Box::new(stream) as Box<dyn Stream>)
         })
