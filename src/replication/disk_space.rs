@@ -237,9 +237,13 @@ impl DiskSpace {
         self.has(peer, RETURNS)
     }
 
+    /// The free space that a peer has reported; `None` before that, or if it has not answered.
+    pub(crate) fn reported_by(&self, peer: u64) -> Option<u64> {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied().flatten()
+    }
+
     fn has(&self, peer: u64, eighths: u64) -> bool {
-        let free = self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied().flatten();
-        free.is_some_and(|free| self.scaled(peer, free) >= self.eighths(eighths))
+        self.reported_by(peer).is_some_and(|free| self.scaled(peer, free) >= self.eighths(eighths))
     }
 
     /// Whether there is too little space to accept writes.

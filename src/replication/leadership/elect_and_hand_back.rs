@@ -277,7 +277,8 @@ impl LeadershipManager {
             return;
         }
         let has_room = self.core.disk_space.may_return(target);
-        if !has_room && !std::mem::replace(&mut self.hand_back.told, true) {
+        let lacks_room = !has_room && self.core.disk_space.reported_by(target).is_some();
+        if lacks_room && !std::mem::replace(&mut self.hand_back.told, true) {
             let node = node_of(target);
             tracing::info!("node {node} does not get leadership back before there is more room on its disk");
         }
