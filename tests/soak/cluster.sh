@@ -47,6 +47,14 @@ start_proxy() {
     eventually requires_login
 }
 
+# A bridge takes the lowest MAC address of its ports. If that changes, containers lose DNS until their ARP entry expires.
+pin_bridge_address() {
+    local bridge pid
+    bridge=$(podman network inspect test --format '{{.NetworkInterface}}')
+    ip link set "$bridge" address 02:00:00:00:00:01
+    for pid in "${node_pids[@]}"; do nsenter -t "$pid" -n ip neighbour flush all; done
+}
+
 requires_login() { [ "$(curl -s -m 5 --cacert "$DDB_CA" -o /dev/null -w '%{http_code}' "$DDB_ENDPOINTS/v1/tables")" = 401 ]; }
 wait_for_nodes() { ddb wait --for nodes=all --for leader; }
 
@@ -59,6 +67,7 @@ start_old_cluster() {
     ln usr/local/bin/ddb bin/ddb
     configure main 1 2 3
     for id in 1 2 3; do start_node $id old; done
+    pin_bridge_address
     start_proxy /readyz
     inside main1 user create operator admin --no-password
     DDB_TOKEN=$(inside main1 token create soak admin --user operator)
