@@ -10,3 +10,6 @@ ALTER TABLE readings RENAME COLUMN at TO taken
 PRAGMA foreign_keys = OFF; PRAGMA legacy_alter_table = ON; ALTER TABLE readings RENAME TO old_readings
 
 PRAGMA user_version = 7
+
+CREATE TABLE tags (id INTEGER PRIMARY KEY ON CONFLICT IGNORE, name TEXT UNIQUE ON CONFLICT REPLACE);
+INSERT INTO tags VALUES (1, 'a'), (1, 'b'), (2, 'a')
