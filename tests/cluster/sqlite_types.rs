@@ -195,8 +195,8 @@ async fn relative_times_are_not_compared_with_dates_as_text() {
         ddb backup all.ddb; ddb export u s.gt=now --backup all.ddb ~> 8 not timestamp"#;
     let cluster = Cluster::start(1).await;
     check(&cluster, "", transcript);
-    for path in ["/v1/tables/u/rows?s.lt=now", "/v1/tables/u/rows?s.gt=now", "/v1/tables/u/export?s.gt=now"] {
-        assert_eq!(cluster.get(1, path).await.expect(422).code(), "type_mismatch", "{path}");
+    for path in ["rows?filter=s.lt=now", "rows?filter=s.gt=now", "export?filter=s.gt=now"] {
+        assert_eq!(cluster.get(1, &format!("/v1/tables/u/{path}")).await.expect(422).code(), "type_mismatch", "{path}");
     }
 }
 
