@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use ddb::model::NEWEST_EDITION;
 use serde_json::{Value, json};
 
 use super::finish::{changed, files, goes_on, upgrade};
@@ -51,13 +52,13 @@ async fn a_cluster_goes_over_to_the_next_edition_and_back_until_the_upgrade_is_f
     for id in [3, 1, 2] {
         change_over(&mut cluster, id, &next);
     }
-    assert_eq!(edition(&cluster, 1).await, 3, "nothing but finish raises it");
+    assert_eq!(edition(&cluster, 1).await, NEWEST_EDITION, "nothing but finish raises it");
     assert_eq!(truncate(&cluster, 1).await.expect(409).code(), "needs_upgrade");
     goes_on(&cluster, 1).await;
     upgrade(&cluster, &["finish", "--yes"], 0);
     truncate(&cluster, 3).await.expect(200);
     for id in cluster.ids() {
-        assert_eq!(edition(&cluster, id).await, 4, "node {id}");
+        assert_eq!(edition(&cluster, id).await, NEWEST_EDITION + 1, "node {id}");
         let rows = ask(&cluster, id, "GET", "/v1/tables/people/rows", None).await.expect(200).json;
         assert_eq!(rows["rows"], json!([]), "node {id}");
     }
@@ -72,7 +73,7 @@ async fn this_program_ends_with_exit_2_on_the_data_of_a_newer_one_and_touches_no
     let newer = after();
     let mut cluster = cluster_of([&newer; 3], 1, json!({})).await;
     let refusals = Refusals::prepare(&cluster).await;
-    assert_eq!(edition(&cluster, 1).await, 4, "a new cluster begins with the highest edition");
+    assert_eq!(edition(&cluster, 1).await, NEWEST_EDITION + 1, "a new cluster begins with the highest edition");
     stop(&mut cluster, 2);
     let kept = files(&cluster.data(2));
     cluster.nodes[1].program = ddb();
