@@ -40,9 +40,19 @@ fn read_file(path: &Path) -> Option<String> {
     std::fs::read_to_string(path).ok()
 }
 
-/// A quarter of the cgroup's limit, or else of the machine's memory.
+/// A quarter of the memory that the process may use.
 fn default_bytes(read: &dyn Fn(&Path) -> Option<String>) -> u64 {
-    (cgroup_limit(read).map_or_else(|| machine_bytes(read), |(bytes, _)| bytes) / 4).min(MAX_DEFAULT_BYTES)
+    let available = cgroup_limit(read).map_or_else(|| machine_bytes(read), |(bytes, _)| bytes);
+    (available.min(resource_limit(read).unwrap_or(u64::MAX)) / 4).min(MAX_DEFAULT_BYTES)
+}
+
+/// The lower of `ulimit -d` and `ulimit -v`, in bytes. An allocation beyond it ends the process.
+fn resource_limit(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
+    let soft_limit = |line: &str| {
+        let values = line.strip_prefix("Max data size").or_else(|| line.strip_prefix("Max address space"))?;
+        values.split_whitespace().next()?.parse().ok()
+    };
+    read(Path::new("/proc/self/limits"))?.lines().filter_map(soft_limit).min()
 }
 
 fn machine_bytes(read: &dyn Fn(&Path) -> Option<String>) -> u64 {
@@ -103,5 +113,19 @@ mod tests {
         assert_eq!(default_mib(&[machine, ("/proc/self/cgroup", "0::/a/b\n"), nested[0], nested[1]]), 128);
         let container = ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "268435456\n");
         assert_eq!(default_mib(&[machine, ("/proc/self/cgroup", "5:cpu:/x\n4:memory:/docker/1\n"), container]), 64);
+    }
+
+    #[test]
+    fn default_respects_ulimit() {
+        for (data, address_space, expected) in
+            [("unlimited", "unlimited", 1_024), ("1073741824", "unlimited", 256), ("1073741824", "536870912", 128)]
+        {
+            let limits = format!(
+                "Max data size  {data}  unlimited  bytes\nMax stack size  8388608  unlimited  bytes\n\
+                 Max address space  {address_space}  unlimited  bytes\n"
+            );
+            let machine = ("/proc/meminfo", "MemTotal: 99999999 kB");
+            assert_eq!(default_mib(&[machine, ("/proc/self/limits", &limits)]), expected);
+        }
     }
 }
