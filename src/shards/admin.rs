@@ -142,7 +142,8 @@ impl Shards {
         loop {
             let local = self.required()?;
             let placement = local.map.placement(name);
-            if !local.map.moves.contains_key(&job) {
+            // A node that lags may not have applied the beginning of its own move yet.
+            if local.map.revision >= job && !local.map.moves.contains_key(&job) {
                 let problem = lock(&self.progress).get(&job).and_then(|progress| progress.problem.clone());
                 let cancelled = || Failure::new(Code::ConditionFailed, "the move was cancelled; nothing was changed");
                 let failure = || problem.filter(|own| !own.retryable).unwrap_or_else(cancelled);

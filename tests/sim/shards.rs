@@ -241,6 +241,28 @@ fn a_move_begins_again_if_the_history_has_lost_its_position() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn lagging_node_does_not_report_a_running_move_as_cancelled() {
+    play_seed(1, NODES, |scene| {
+        begin(scene);
+        // With one of these delays, node 2 is cut off after the answer to its proposal, and before it has applied that.
+        for (round, delay) in (0..50).map(|round| (round, 12 + round % 25)) {
+            let body = json!({"tables": ["a"], "shards": [1 + round % 2]});
+            let request = Request::new("POST", "/v1/move?yes=true&timeout=300ms").json(body.clone());
+            start(scene, &format!("mover{round}"), async move {
+                let response = CLUSTER.retry(2, &request).await?;
+                if response.is_ok() { Ok(()) } else { Err(format!("delay {delay}: {response}")) }
+            });
+            scene.pass(TICK * delay);
+            scene.sim.hold(name(1), name(2));
+            scene.pass(Duration::from_millis(350));
+            scene.sim.release(name(1), name(2));
+            succeed(scene, 1, "POST", &format!("/v1/move?yes=true&timeout={}s", 20 + round), body);
+        }
+    });
+}
+
+#[test]
 fn a_shard_that_was_given_up_takes_no_write_when_it_starts_again() {
     play_seed(1, NODES, |scene| {
         begin(scene);
