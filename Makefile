@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
+.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
 
 verify: quick test-slow lint-minimal doc
 
@@ -220,6 +220,10 @@ fuzz-api:
 dashboard:
 	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)
 	DDB_BINARY="$(abspath $(or $(DDB_BINARY),$(BINARY)))" tests/dashboard/run $(TESTS)
+
+# Takes the README's picture of the dashboard, after five minutes of light load; needs npm, chromium and the font Inter.
+picture:
+	PICTURE="$(CURDIR)/docs/dashboard-cluster.png" $(MAKE) --no-print-directory dashboard TESTS=picture
 
 # Tests the JavaScript and Python drivers, and the examples of docs/drivers.md, with real nodes; needs npm, pip and
 # haproxy. DDB_BINARY=path tests another build, TESTS="progress python" selects tests.
