@@ -40,8 +40,8 @@ async fn check_pages(pages: &[&str]) {
 }
 
 #[tokio::test]
-async fn readme_and_rows_print_what_they_show() {
-    check_pages(&["README.md", "docs/rows.md"]).await;
+async fn rows_page_prints_what_it_shows() {
+    check_pages(&["docs/rows.md"]).await;
 }
 
 #[tokio::test]

@@ -178,12 +178,26 @@ fn variables_replace_the_configuration_file() {
 }
 
 #[test]
-fn readme_starts_a_cluster() {
+fn readme_starts_a_cluster_and_prints_what_it_shows() {
     let readme = read_page("README.md");
     let section = readme.split("\n## ").find(|section| section.starts_with("Run a cluster\n")).expect("a section");
     let commands: Vec<&str> = section.lines().filter_map(|line| line.strip_prefix("    ")).collect();
-    let script = format!("cp '{}/config.json' .\n{}", env!("CARGO_MANIFEST_DIR"), commands.join("\n"));
-    let Some(stdout) = said(&script) else { return };
+    let examples = Examples::of("README.md");
+    // The session kills node 1 as the leader. Afterwards the drivers' examples read its table from node 2.
+    let script = format!(
+        "
+        cp '{}/config.json' .
+        {{ {}; }} 2> log
+        timeout 60 sh -c 'until ddb status | grep -q \"node 1 leads\"; do sleep 0.1; done'
+        {}
+        ddb get students 1 -e http://127.0.0.1:8081",
+        env!("CARGO_MANIFEST_DIR"),
+        commands.join("\n"),
+        examples.script
+    );
+    let Some(output) = apart(&script) else { return };
+    examples.assert_matches(&output);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(stdout.contains("3 of 3 nodes up"), "{stdout}");
 }
 
