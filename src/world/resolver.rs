@@ -1,6 +1,7 @@
-//! Resolves the names of peers, with the last answer as a fallback while DNS is silent (as in RFC 8767).
+//! Resolves the names of peers, with the last answer as a fallback while DNS is silent or fails (as in RFC 8767).
 //!
-//! A stale address is safe, because the node that answers there checks whom a request is meant for.
+//! A stale address is safe, because a peer names itself in the handshake, and a call names its shard. A call for a
+//! transaction that reaches the wrong node of that shard finds none, and reports it as lost.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -36,13 +37,13 @@ async fn resolve_with(
         answers().insert(name, found.clone());
         Ok(found)
     });
-    if let Ok(result) = timeout(LOOKUP_TIMEOUT, &mut lookup).await {
-        return result?;
-    }
+    let prompt = timeout(LOOKUP_TIMEOUT, &mut lookup).await;
+    // A lookup that has succeeded has also replaced the last answer.
     let last = answers().get(address).cloned();
-    match last {
-        Some(last) => Ok(last),
-        None => lookup.await?,
+    match (last, prompt) {
+        (Some(last), _) => Ok(last),
+        (None, Ok(failed)) => failed?,
+        (None, Err(_)) => lookup.await?,
     }
 }
 
@@ -66,7 +67,14 @@ mod tests {
         assert_eq!(resolve_with("silent:1", slowly(1)).await.unwrap(), at(1));
         assert_eq!(resolve_with("silent:1", pending()).await.unwrap(), at(1));
         assert_eq!(resolve_with("silent:1", ready(Ok(at(2)))).await.unwrap(), at(2));
-        assert!(resolve_with("silent:1", ready(Err(io::Error::other("no such name")))).await.is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn last_answer_is_used_after_a_failed_lookup() {
+        let failed = || ready(Err(io::Error::other("SERVFAIL")));
+        assert!(resolve_with("failing:1", failed()).await.is_err());
+        resolve_with("failing:1", ready(Ok(at(1)))).await.unwrap();
+        assert_eq!(resolve_with("failing:1", failed()).await.unwrap(), at(1));
     }
 
     #[tokio::test(start_paused = true)]
