@@ -1,11 +1,12 @@
 //! Tables in other shards. A cursor sends the part of the table that its plan needs, with its tests and the columns that
 //! the query uses, and gets the rows. A small table that is read again and again, as in a join, is fetched once.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::memory::{Budget, Reservation};
 use super::notes::Notes;
@@ -27,6 +28,9 @@ const MAX_FETCH_BYTES: usize = 2 << 20;
 
 /// The memory for a row besides its values.
 const BYTES_PER_ROW: usize = 160;
+
+/// The rows from which the selectivity of a column is estimated.
+const SAMPLE_ROWS: usize = 1_000;
 
 type Found = Arc<(RowKey, Row)>;
 
@@ -121,6 +125,11 @@ impl OrderedSearch {
 }
 
 impl Fetch {
+    /// A request for these columns of all rows.
+    fn scan(columns: Vec<usize>) -> Fetch {
+        Fetch { rows: RowIdPlan::Scan, index: None, tests: Vec::new(), columns, search: None }
+    }
+
     /// The rows in this shard.
     ///
     /// # Errors
@@ -160,6 +169,8 @@ struct Usage {
     lookups: u64,
     copy: Option<Copy>,
     is_too_large: bool,
+    /// By the position of a column, the share of the rows that one of its values matches.
+    selectivities: HashMap<usize, Option<f64>>,
 }
 
 /// The remote tables of one query.
@@ -251,6 +262,16 @@ impl Remote {
         Ok(Box::new(self.tables.fetch(table, request, budget.empty())?.map(|row| row.map(Arc::new))))
     }
 
+    /// The share of a table's first rows that one value of a column matches; `None` if they cannot be read.
+    pub(super) fn selectivity(&self, table: &Table, column: usize, budget: &Budget) -> Option<f64> {
+        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        *usage.entry(table.id).or_default().selectivities.entry(column).or_insert_with(|| {
+            let rows = self.tables.fetch(table, Fetch::scan(vec![column]), budget.empty()).ok()?.take(SAMPLE_ROWS);
+            let hashes = rows.map(|row| Some(xxh3_64(&postcard::to_allocvec(&row.ok()?.1.values[column]).ok()?)));
+            Some(1.0 / hashes.collect::<Option<HashSet<u64>>>()?.len().max(1) as f64)
+        })
+    }
+
     /// `None` if the table is too large.
     fn copy(&self, (table, count): (&Table, u64), budget: &Budget) -> Result<Option<Copy>, Failure> {
         let row_bytes = (1 + table.indexes.len()) * BYTES_PER_ROW + table.columns.len() * size_of::<Value>();
@@ -258,13 +279,7 @@ impl Remote {
         if count.saturating_mul(row_bytes as u64) > MAX_COPY_BYTES as u64 {
             return Ok(None);
         }
-        let all = Fetch {
-            rows: RowIdPlan::Scan,
-            index: None,
-            tests: Vec::new(),
-            columns: (0..table.columns.len()).collect(),
-            search: None,
-        };
+        let all = Fetch::scan((0..table.columns.len()).collect());
         let indexed: Vec<usize> =
             table.indexes.iter().flat_map(|index| &index.columns).filter_map(|id| table.place_of(*id)).collect();
         let mut key_bytes = 0;

@@ -360,3 +360,19 @@ async fn shards_send_only_the_first_rows_of_a_page_by_id() {
         pair.compare("DELETE", "/v1/tables/TABLE", "").await;
     }
 }
+
+#[tokio::test]
+async fn join_of_hashed_tables_uses_the_more_selective_index() {
+    let (main, other) = tokio::join!(Cluster::start(1), Cluster::start_with(1, json!({"shard": 1})));
+    main.type_in(&format!("shard add 1 {}", other.endpoints()), 0);
+    main.type_in("table create f id:int origin:int at:timestamp --shards 0,1", 0);
+    main.type_in("table index f add origin", 0);
+    main.type_in("table index f add at", 0);
+    let rows: String = (0..3_000).map(|id| format!("{id},{},{}-01-01T00:00:00Z\n", id % 2, 1_800 + id / 10)).collect();
+    std::fs::write(main.path().join("f.csv"), format!("id,origin,at\n{rows}")).unwrap();
+    main.type_in("import f f.csv", 0);
+    let query = "WITH w AS MATERIALIZED (SELECT origin, at FROM f WHERE id < 20) SELECT count(*) FROM w CROSS JOIN f USING (origin, at)";
+    assert_eq!(main.post(1, "/v1/sql?timeout=19s", json!({"query": query})).await.json["rows"], json!([[100]]));
+    let received = main.rows_received().await;
+    assert!(received < 10_000, "{received} rows");
+}

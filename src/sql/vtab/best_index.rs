@@ -8,16 +8,16 @@ use rusqlite::types::ValueRef;
 use rusqlite::vtab::{DistinctMode, IndexConstraintOp, IndexFlags, IndexInfo, OrderBy};
 
 use super::Tab;
-use crate::choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, best, by_row_id, serves};
+use crate::choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, best, by_row_id, serves, through};
 use crate::connection::Request;
 use crate::hints::PlanHints;
 use crate::index_order::{SortTerm, keeps_order};
 use crate::partial_index::with_implied_indexes;
 use crate::read_plan::ReadPlan;
-use crate::statistics::add_estimates;
+use crate::statistics::{MIN_ROWS, add_estimates};
 use crate::watchdog::spare_next_allocation;
 use crate::{grouped, moment, pushdown, value};
-use ddb_model::{ColumnType, Table, Value, Walk, covered_columns};
+use ddb_model::{ColumnType, IndexState, Table, Value, Walk, covered_columns};
 
 /// The most conditions that a plan considers. SQLite tests all of them anyway.
 const MAX_CONSTRAINTS: usize = 256;
@@ -89,7 +89,9 @@ impl Tab {
     fn choose(&self, request: &Request, asked: &mut [Asked], needs: Needs<'_>) -> (ScanPlan, Option<Table>) {
         let (table, rows, order) = (&*self.source.table, self.source.rows, needs.order);
         if let Some(remote) = &request.notes.remote {
-            return (remote_plan(table, rows, asked, needs, remote.tables.supports_ordered_search()), None);
+            let plan = remote_plan(table, rows, asked, needs, remote.tables.supports_ordered_search());
+            let selectivity = |column| remote.selectivity(table, column, &request.notes.budget);
+            return (most_selective(table, rows, asked, plan, selectivity), None);
         }
         // A write to a hashed table finds its shard by the ids that it reads.
         if request.notes.reads.is_some() && request.view.distribution(&table.name).is_hashed() {
@@ -262,6 +264,35 @@ fn remote_plan(table: &Table, rows: u64, asked: &[Asked], needs: Needs<'_>, can_
     } else {
         unordered
     }
+}
+
+/// Chooses among the indexes of a remote table that seem as good for a join as that of `plan`. A sample costs a round
+/// trip, which is little beside repeating the wrong lookup for each row.
+fn most_selective(
+    table: &Table,
+    rows: u64,
+    asked: &[Asked],
+    plan: ScanPlan,
+    selectivity: impl Fn(usize) -> Option<f64>,
+) -> ScanPlan {
+    if rows < MIN_ROWS || plan.index.is_none() || !asked.iter().any(|asked| asked.is_join) {
+        return plan;
+    }
+    let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
+    let mut tied: Vec<ScanPlan> =
+        ready.filter_map(|index| through(table, index, rows as f64, asked, Needs::default())).collect();
+    tied.retain(|other| other.cost <= plan.cost);
+    if tied.len() < 2 || plan.rows <= 1.0 {
+        return plan;
+    }
+    let share = |plan: &ScanPlan| -> f64 {
+        plan.taken
+            .iter()
+            .filter(|taken| taken.sign.is_equal())
+            .filter_map(|taken| selectivity(taken.place.position()?))
+            .product()
+    };
+    tied.into_iter().min_by(|a, b| share(a).total_cmp(&share(b))).unwrap_or(plan)
 }
 
 /// How many leading columns of a covering index have to be decoded for the `used` ones.
