@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::Limits;
 use ddb_memory::{Priority, Reservation, admit, reserve};
 use ddb_model::{Code, Failure};
+use ddb_protocol::hrana::Outline;
 
 /// How long the rest of a refused body is still read, so that its sender receives the error.
 const LINGER: Duration = Duration::from_secs(5);
@@ -31,10 +32,15 @@ const COPIES: usize = 2;
 const ELEMENT_BYTES: usize = 64;
 const MAX_DECODED_BYTES: usize = 64 << 20;
 
+/// The largest refused body that is still read for its outline.
+const MAX_OUTLINED_BYTES: usize = 1 << 30;
+
 /// A complete body, with its permits if it is a large one.
 #[derive(Debug, Default)]
 pub(super) struct Received {
     pub(super) bytes: Bytes,
+    /// Why the body was refused, if the bytes are only its outline.
+    pub(super) refusal: Option<Box<Failure>>,
     _place: Option<OwnedSemaphorePermit>,
     _memory: Reservation<'static>,
 }
@@ -53,35 +59,105 @@ where
     S: Stream<Item = Result<B, E>> + Unpin,
     B: Buf,
 {
-    let declared = headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<usize>().ok());
-    let mut place = place_for(declared.unwrap_or(0), None, limits, large)?;
-    let whole_until = Instant::now() + limits.progress * WHOLE_BODY_FACTOR;
-    let mut first = Bytes::new();
-    let mut rest = BytesMut::new();
-    loop {
-        let until = whole_until.min(Instant::now() + limits.progress);
-        let mut piece = match timeout_at(until, body.next()).await {
-            Ok(Some(Ok(piece))) => piece,
-            Ok(None) => break,
-            Ok(Some(Err(_))) => return Err(Failure::new(Code::BadRequest, "the body ended early")),
-            Err(_) => return Err(Failure::new(Code::Timeout, "the body did not arrive in time")),
-        };
-        let size = first.len() + rest.len() + piece.remaining();
-        place = place_for(size, place, limits, large)?;
-        if place.is_some() {
-            admit(priority(declared.unwrap_or(size)), piece.remaining())?;
+    Reader::new(body, limits).read_whole(headers, large).await
+}
+
+/// As `receive`, for a driver. If the node has no room for the request, or has not `admitted` it, only its outline is kept.
+pub(super) async fn receive_or_outline<S, B, E>(
+    body: &mut S,
+    headers: &HeaderMap,
+    (limits, large): (&Limits, &Arc<Semaphore>),
+    admitted: Result<(), Failure>,
+) -> Result<Received, Failure>
+where
+    S: Stream<Item = Result<B, E>> + Unpin,
+    B: Buf,
+{
+    let mut reader = Reader::new(body, limits);
+    let whole = async {
+        admitted?;
+        reader.read_whole(headers, large).await
+    };
+    match whole.await {
+        Err(refusal) if matches!(refusal.code, Code::TooLarge | Code::Overloaded) => {
+            match Box::pin(reader.read_outline(headers)).await {
+                Some(bytes) => Ok(Received { bytes, refusal: Some(Box::new(refusal)), ..Received::default() }),
+                None => Err(refusal),
+            }
         }
-        // Nearly every body is a single piece, which need not be copied.
-        if first.is_empty() {
-            first = piece.copy_to_bytes(piece.remaining());
-        } else {
-            rest.reserve(piece.remaining());
-            rest.extend_from_slice(&piece.copy_to_bytes(piece.remaining()));
+        result => result,
+    }
+}
+
+/// A body that is being read.
+struct Reader<'a, S> {
+    body: &'a mut S,
+    limits: &'a Limits,
+    deadline: Instant,
+    /// The bytes so far. Nearly every body is a single piece, which need not be copied.
+    first: Bytes,
+    rest: BytesMut,
+    has_ended: bool,
+}
+
+impl<'a, S: Stream<Item = Result<B, E>> + Unpin, B: Buf, E> Reader<'a, S> {
+    fn new(body: &'a mut S, limits: &'a Limits) -> Self {
+        let deadline = Instant::now() + limits.progress * WHOLE_BODY_FACTOR;
+        Reader { body, limits, deadline, first: Bytes::new(), rest: BytesMut::new(), has_ended: false }
+    }
+
+    async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
+        match timeout_at(self.deadline.min(Instant::now() + self.limits.progress), self.body.next()).await {
+            Ok(Some(Ok(mut piece))) => Ok(Some(piece.copy_to_bytes(piece.remaining()))),
+            Ok(None) => Ok(None),
+            Ok(Some(Err(_))) => Err(Failure::new(Code::BadRequest, "the body ended early")),
+            Err(_) => Err(Failure::new(Code::Timeout, "the body did not arrive in time")),
         }
     }
-    let memory = if place.is_some() { reserve_for([&first, &rest])? } else { Reservation::default() };
-    let bytes = if rest.is_empty() { first } else { [first.as_ref(), rest.as_ref()].concat().into() };
-    Ok(Received { bytes, _place: place, _memory: memory })
+
+    async fn read_whole(&mut self, headers: &HeaderMap, large: &Arc<Semaphore>) -> Result<Received, Failure> {
+        let declared = declared_length(headers);
+        let mut place = place_for(declared.unwrap_or(0), None, self.limits, large)?;
+        while let Some(piece) = self.next().await? {
+            let length = piece.len();
+            if self.first.is_empty() {
+                self.first = piece
+            } else {
+                self.rest.extend_from_slice(&piece)
+            }
+            let size = self.first.len() + self.rest.len();
+            place = place_for(size, place, self.limits, large)?;
+            if place.is_some() {
+                admit(priority(declared.unwrap_or(size)), length)?;
+            }
+        }
+        self.has_ended = true;
+        let parts = [&self.first[..], &self.rest];
+        let memory = if place.is_some() { reserve_for(parts)? } else { Reservation::default() };
+        let bytes = if self.rest.is_empty() { self.first.clone() } else { parts.concat().into() };
+        Ok(Received { bytes, refusal: None, _place: place, _memory: memory })
+    }
+
+    /// The outline of what was read and of the rest; `None` if there is none within the limits.
+    async fn read_outline(mut self, headers: &HeaderMap) -> Option<Bytes> {
+        let (mut outline, mut size) = (Outline::default(), self.first.len() + self.rest.len());
+        let mut fits = declared_length(headers).is_none_or(|length| length <= MAX_OUTLINED_BYTES)
+            && outline.push(&std::mem::take(&mut self.first))
+            && outline.push(&std::mem::take(&mut self.rest));
+        while fits
+            && !self.has_ended
+            && let Some(piece) = self.next().await.ok()?
+        {
+            size += piece.len();
+            fits = size <= MAX_OUTLINED_BYTES && outline.push(&piece);
+            tokio::task::yield_now().await;
+        }
+        fits.then(|| outline.finish().into())
+    }
+}
+
+fn declared_length(headers: &HeaderMap) -> Option<usize> {
+    headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
 fn priority(size: usize) -> Priority {

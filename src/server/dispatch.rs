@@ -135,7 +135,11 @@ impl App {
         B: Buf,
     {
         self.check_page(Some(route), request)?;
-        admit(route, request.connection)?;
+        let admitted = admit(route, request.connection);
+        // A driver gets this refusal for its statements, so that its transaction goes on.
+        if !route.is_hrana() || matches!(route.body, BodyKind::Nothing) {
+            admitted.clone()?;
+        }
         admit_sender(route, request, session)?;
         if !route.is_vital() && !matches!(route.endpoint, Endpoint::Status | Endpoint::Nodes) && session.is_sharded() {
             session.await_catalog().await?;
@@ -148,9 +152,7 @@ impl App {
         let received = match route.body {
             BodyKind::Nothing | BodyKind::Lines | BodyKind::Backup => Received::default(),
             BodyKind::Json | BodyKind::JsonOrForm => {
-                let limits = Limits { body: route.body_limit().unwrap_or(self.limits.body), ..self.limits };
-                let receive = body::receive(&mut request.body, &request.headers, &limits, &self.large);
-                let received = session.receive(receive).await?;
+                let received = session.receive(self.receive_json(route, request, admitted)).await?;
                 (*consumed, *body) = (true, received.bytes.clone());
                 session.reauthorize().await?;
                 // Bodies have their own timeouts; the request's timeout begins once the body has arrived.
@@ -170,6 +172,7 @@ impl App {
             params,
             headers,
             body: received.bytes.clone(),
+            refusal: received.refusal.clone(),
             deadline,
             transport: request.connection.transport,
             upgrade,
@@ -201,6 +204,20 @@ impl App {
             Endpoint::Import => Box::pin(import::import(session, context, &mut upload, &self.limits)).await,
             Endpoint::PreviewImport => Box::pin(import::preview(session, context, &mut upload, &self.limits)).await,
             _ => Box::pin(restore::restore(session, context, &mut upload, &self.limits)).await,
+        }
+    }
+
+    async fn receive_json<S: Stream<Item = Result<B, E>> + Unpin, B: Buf, E>(
+        &self,
+        route: &Route,
+        request: &mut Request<S>,
+        admitted: Result<(), Failure>,
+    ) -> Result<Received, Failure> {
+        let limits = Limits { body: route.body_limit().unwrap_or(self.limits.body), ..self.limits };
+        if route.is_hrana() {
+            body::receive_or_outline(&mut request.body, &request.headers, (&limits, &self.large), admitted).await
+        } else {
+            body::receive(&mut request.body, &request.headers, &limits, &self.large).await
         }
     }
 

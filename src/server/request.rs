@@ -47,6 +47,8 @@ pub(super) struct RequestContext {
     pub(super) headers: HeaderMap,
     /// The complete body; empty if the route has none.
     pub(super) body: Bytes,
+    /// Why the node cannot take a driver's request. The body is then only its outline.
+    pub(super) refusal: Option<Box<Failure>>,
     /// The deadline of the answer.
     pub(super) deadline: Instant,
     /// Whether its connection uses TLS, or the cluster key.
@@ -138,6 +140,7 @@ impl RequestContext {
             params: self.params.clone(),
             headers: self.headers.clone(),
             body: self.body.clone(),
+            refusal: self.refusal.clone(),
             upgrade: None,
             ..*self
         }
@@ -217,6 +220,7 @@ mod tests {
             deadline: Instant::now(),
             transport: Shown::Plain,
             upgrade: None,
+            refusal: None,
         }
     }
 

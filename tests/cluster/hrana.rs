@@ -143,18 +143,35 @@ async fn cursor_streams_rows_and_reports_a_late_error() {
 }
 
 #[tokio::test]
+async fn refused_value_or_body_fails_only_its_statement() {
+    let (cluster, mut stream) = (Cluster::start(1).await, Stream::default());
+    stream.expect(&cluster, &[CREATE, ("BEGIN", "ok"), (INSERT, "ok")]).await;
+    let insert =
+        |value: Value| json!({"type": "execute", "stmt": {"sql": "INSERT INTO t (v) VALUES (?)", "args": [value]}});
+    let steps = vec![json!({"stmt": {"sql": INSERT}}); 50_001];
+    for (request, code, message) in [
+        (insert(json!({"type": "integer", "value": "9223372036854775808"})), "SQLITE_ERROR", "64 bits"),
+        (insert(json!({"type": "float", "value": null})), "SQLITE_ERROR", "finite"),
+        (insert(json!({"type": "blob", "base64": "!"})), "SQLITE_ERROR", "base64"),
+        (insert(json!({"type": "text", "value": "x".repeat(8 << 20)})), "SQLITE_TOOBIG", "body"),
+        (json!({"type": "batch", "batch": {"steps": steps}}), "SQLITE_TOOBIG", "statements"),
+    ] {
+        let error = stream.request(&cluster, request).await["error"].take();
+        assert!(error["code"] == code && error["message"].as_str().unwrap().contains(message), "{error}");
+    }
+    stream.expect(&cluster, &[(INSERT, "ok"), ("COMMIT", "ok"), (COUNT, "2")]).await;
+}
+
+#[tokio::test]
 async fn malformed_request_runs_nothing() {
     let (cluster, mut stream) = (Cluster::start(1).await, Stream::default());
     stream.expect(&cluster, &[CREATE]).await;
     let batch = |condition: &str| {
         format!(r#"{{"type":"batch","batch":{{"steps":[{{"stmt":{{"sql":""}},"condition":{condition}}}]}}}}"#)
     };
-    let argument = |value: &str| format!(r#"{{"type":"execute","stmt":{{"sql":"SELECT ?","args":[{value}]}}}}"#);
     for (request, status, message) in [
         (r#"{"type":"open"}"#.into(), 400, "unknown type of request"),
         (r#"{"type":"sequence","sql":"","sql_id":1}"#.into(), 400, "either"),
-        (argument(r#"{"type":"integer","value":"9223372036854775808"}"#), 400, "64 bits"),
-        (argument(r#"{"type":"blob","base64":"!"}"#), 400, "base64"),
         (batch(r#"{"type":"ok","step":0}"#), 400, "not before it"),
         (batch(&r#"{"type":"not","cond":"#.repeat(10_000)), 400, "recursion limit"),
         (vec![r#"{"type":"close"}"#; 50_000].join(","), 413, "statements"),

@@ -227,3 +227,17 @@ test('a large transaction has savepoints, and commits at one revision', async ()
   await compareEach([summary]);
   assert.equal((await otherNode.execute('SELECT DISTINCT _revision FROM large')).rows.length, 1);
 });
+
+test('a transaction goes on after a cut emoji and an oversized request', async () => {
+  const results = [];
+  for (const client of [ddb, sqlite]) {
+    await client.execute('CREATE TABLE skipped (id INTEGER PRIMARY KEY, v TEXT CHECK (length(v) < 9))');
+    const transaction = await client.transaction('write');
+    for (const value of ['x'.repeat(9 << 20), 'a', 'hi 😀'.slice(0, 4), 'x'.repeat(9 << 20), 'c']) {
+      await outcome(transaction.execute({ sql: 'INSERT INTO skipped (v) VALUES (?)', args: [value] }));
+    }
+    await transaction.commit();
+    results.push((await client.execute('SELECT v FROM skipped ORDER BY id')).rows.map((row) => row.v));
+  }
+  assert.deepEqual(results, Array(2).fill(['a', 'hi \ufffd', 'c']));
+});

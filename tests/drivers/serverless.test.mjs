@@ -98,3 +98,14 @@ test('RAISE is a constraint error with its own message', async () => {
   await db.exec("CREATE TABLE closed (id INTEGER PRIMARY KEY); CREATE TRIGGER refuse BEFORE INSERT ON closed BEGIN SELECT RAISE(FAIL, 'we''re closed'); END");
   await assert.rejects(db.run('INSERT INTO closed VALUES (1)'), { code: 'SQLITE_CONSTRAINT', message: "we're closed" });
 });
+
+test('a transaction goes on after refused values', async () => {
+  await db.exec('CREATE TABLE skipped (id INTEGER PRIMARY KEY, v TEXT); BEGIN');
+  const insert = await db.prepare('INSERT INTO skipped (v) VALUES (?)');
+  for (const value of [2n ** 63n, 'x'.repeat(9 << 20), 'x'.repeat(2 << 20)]) {
+    await insert.run(['hi 😀'.slice(0, 4)]);
+    await assert.rejects(insert.run([value]));
+  }
+  await db.exec('COMMIT');
+  assert.deepEqual((await db.all('SELECT v FROM skipped')).map((row) => row.v), Array(3).fill('hi \ufffd'));
+});

@@ -55,6 +55,18 @@ class DriverTest(unittest.TestCase):
         self.compare("COMMIT")
         self.compare("SELECT * FROM samples ORDER BY id")
 
+    def test_transaction_goes_on_after_refused_values(self) -> None:
+        self.sqlite.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, 1 << 20)
+        self.compare("CREATE TABLE skipped (id INTEGER PRIMARY KEY, v TEXT NOT NULL UNIQUE CHECK (v <> ''))")
+        refused: list[object] = [None, "", "0", "x" * (2 << 20), "x" * (9 << 20), b"x" * (9 << 20)]
+        for number, value in enumerate(refused if IS_LIBSQL else [*refused, 2**63]):
+            self.compare("INSERT INTO skipped (v) VALUES (?)", (str(number),))
+            for connection in self.both:
+                with self.assertRaises((sqlite3.Error, OverflowError, ValueError, DRIVER.Error)):
+                    connection.execute("INSERT INTO skipped (v) VALUES (?)", (value,))
+        self.compare("COMMIT")
+        self.compare("SELECT v FROM skipped ORDER BY id")
+
     @unittest.skipIf(IS_LIBSQL, "libsql has no named parameters")
     def test_named_parameters(self) -> None:
         self.compare("SELECT :a, :b, :c, :a + 1", {"a": 1, "b": "x", "c": b"y"})

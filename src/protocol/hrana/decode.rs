@@ -1,6 +1,7 @@
 //! Decodes requests. Variants are read as flat objects, because serde's tagged enums copy their content once for each level.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -8,8 +9,9 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::surrogates::replace_lone_surrogates;
 use crate::json::read_object;
-use ddb_model::{Code, Failure, Value};
+use ddb_model::{Code, Failure, Value, excerpt};
 
 /// These bound the memory of a decoded body, and that of its errors. serde_json bounds the depth of conditions.
 const MAX_CONTAINERS: usize = 400_000;
@@ -74,6 +76,8 @@ pub struct Statement {
     pub named: Vec<(String, Value)>,
     /// Whether the client wants its rows.
     pub wants_rows: bool,
+    /// The error of an argument that has no value in SQL. The statement then fails with it.
+    pub invalid: Option<Box<Failure>>,
 }
 
 /// A statement of a batch.
@@ -143,7 +147,7 @@ impl Request {
 /// # Errors
 /// `bad_json`, `too_large`.
 pub fn parse_pipeline(body: &[u8]) -> Result<Pipeline, Failure> {
-    let pipeline: Pipeline = read_object(check_containers(body)?)?;
+    let pipeline: Pipeline = read_object(&replace_lone_surrogates(check_containers(body)?))?;
     check_statements(pipeline.requests.iter().map(|request| request.texts().count().max(1)).sum()).map(|()| pipeline)
 }
 
@@ -157,7 +161,7 @@ pub fn parse_cursor(body: &[u8]) -> Result<Cursor, Failure> {
         baton: Option<String>,
         batch: RawBatch,
     }
-    let RawCursor { baton, batch } = read_object(check_containers(body)?)?;
+    let RawCursor { baton, batch } = read_object(&replace_lone_surrogates(check_containers(body)?))?;
     let steps = batch.into_steps().map_err(crate::json::bad_json)?;
     check_statements(steps.len()).map(|()| Cursor { baton, steps })
 }
@@ -255,12 +259,23 @@ impl TryFrom<RawStatement> for Statement {
     type Error = Invalid;
 
     fn try_from(raw: RawStatement) -> Result<Statement, Invalid> {
-        Ok(Statement {
-            sql: text_or_id(raw.sql, raw.sql_id)?,
-            listed: raw.args.unwrap_or_default().into_iter().map(|argument| argument.0).collect(),
-            named: raw.named_args.unwrap_or_default().into_iter().map(|named| (named.name, named.value.0)).collect(),
-            wants_rows: raw.want_rows.unwrap_or(true),
-        })
+        let mut invalid = None;
+        let mut bind = |name: &dyn Display, Argument(value)| {
+            value.unwrap_or_else(|why| {
+                invalid.get_or_insert_with(|| {
+                    Box::new(Failure::new(Code::BadRequest, format!("cannot bind parameter {name}: {why}")))
+                });
+                Value::Null
+            })
+        };
+        let listed =
+            raw.args.into_iter().flatten().zip(1..).map(|(argument, number)| bind(&number, argument)).collect();
+        let named = raw.named_args.into_iter().flatten().map(|NamedArgument { name, value }| {
+            let value = bind(&excerpt(&name, 80), value);
+            (name, value)
+        });
+        let (named, wants_rows) = (named.collect(), raw.want_rows.unwrap_or(true));
+        Ok(Statement { sql: text_or_id(raw.sql, raw.sql_id)?, listed, named, wants_rows, invalid })
     }
 }
 
@@ -289,8 +304,8 @@ impl TryFrom<RawCondition<'_>> for Condition {
 }
 
 #[derive(Deserialize)]
-#[serde(try_from = "RawArgument")]
-struct Argument(Value);
+#[serde(from = "RawArgument")]
+struct Argument(Result<Value, Invalid>);
 
 #[derive(Deserialize)]
 struct RawArgument<'a> {
@@ -301,23 +316,29 @@ struct RawArgument<'a> {
     base64: Option<String>,
 }
 
-impl TryFrom<RawArgument<'_>> for Argument {
-    type Error = Invalid;
+impl From<RawArgument<'_>> for Argument {
+    fn from(raw: RawArgument<'_>) -> Argument {
+        Argument(raw.into_value())
+    }
+}
 
-    fn try_from(RawArgument { kind, value, base64 }: RawArgument<'_>) -> Result<Argument, Invalid> {
-        let json = value.map(RawValue::get).ok_or("missing field `value`");
-        Ok(Argument(match &*kind {
+impl RawArgument<'_> {
+    fn into_value(self) -> Result<Value, Invalid> {
+        let RawArgument { kind, value, base64 } = self;
+        // JavaScript sends NaN and infinities as null.
+        let json = value.map_or("null", RawValue::get);
+        Ok(match &*kind {
             "null" => Value::Null,
-            "integer" => Value::Int(json?.trim_matches('"').parse().map_err(|_| "expected an integer of 64 bits")?),
+            "integer" => Value::Int(json.trim_matches('"').parse().map_err(|_| "expected an integer of 64 bits")?),
             "float" => Value::Float(
-                json?.parse().ok().filter(|number: &f64| number.is_finite()).ok_or("expected a finite number")?,
+                json.parse().ok().filter(|number: &f64| number.is_finite()).ok_or("expected a finite number")?,
             ),
-            "text" => Value::Text(serde_json::from_str(json?).map_err(|_| "expected a string of valid Unicode")?),
+            "text" => Value::Text(serde_json::from_str(json).map_err(|_| "expected a string")?),
             "blob" => {
                 let text = base64.ok_or("missing field `base64`")?;
                 Value::Bytes(STANDARD_NO_PAD.decode(text.trim_end_matches('=')).map_err(|_| "invalid base64")?)
             }
             _ => return Err("unknown type of value"),
-        }))
+        })
     }
 }

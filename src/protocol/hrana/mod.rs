@@ -2,6 +2,9 @@
 
 mod decode;
 mod encode;
+mod outline;
+mod surrogates;
 
 pub use decode::{Condition, Cursor, Pipeline, Request, Sql, Statement, Step, parse_cursor, parse_pipeline};
 pub use encode::{Counts, RowFormat, http_error, write_description, write_error, write_head};
+pub use outline::Outline;

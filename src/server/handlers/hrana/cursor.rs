@@ -8,7 +8,7 @@ use futures::future::{Either, select};
 use futures::{FutureExt as _, SinkExt as _, StreamExt as _, stream};
 use warp::reply::Response;
 
-use super::runner::Runner;
+use super::runner::{Runner, decode};
 use crate::reply;
 use crate::request::RequestContext;
 use ddb_model::Failure;
@@ -18,9 +18,14 @@ use ddb_service::Session;
 const CONTENT_TYPE: &str = "application/x-ndjson";
 
 pub(crate) async fn cursor(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let Cursor { baton, mut steps } = parse_cursor(&request.body)?;
+    let (Cursor { baton, mut steps }, refusal) = decode(request, parse_cursor)?;
     let texts: Vec<&Sql> = steps.iter().map(|step| &step.statement.sql).collect();
-    let (mut runner, mut outcomes) = (Runner::new(session, baton.as_deref(), &texts).await?, Vec::new());
+    let (mut runner, mut outcomes) = (Runner::new(session, baton.as_deref(), &texts, refusal).await?, Vec::new());
+    if let Err(failure) = runner.check_admitted(!steps.is_empty()) {
+        runner.out.extend(br#"{"type":"error","error":"#);
+        write_error(&mut runner.out, &failure);
+        runner.out.extend(b"}\n");
+    }
     runner.plan_batch(&steps);
     let mut queries =
         steps.split_off(steps.iter().rposition(|step| !runner.is_select(step)).map_or(0, |last| last + 1));

@@ -2,7 +2,7 @@
 
 use warp::reply::Response;
 
-use super::runner::Runner;
+use super::runner::{Runner, decode};
 use crate::reply;
 use crate::request::{RequestContext, bad};
 use ddb_model::Failure;
@@ -10,9 +10,9 @@ use ddb_protocol::hrana::{Pipeline, Request, Sql, Step, parse_pipeline, write_de
 use ddb_service::Session;
 
 pub(crate) async fn pipeline(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let Pipeline { baton, requests } = parse_pipeline(&request.body)?;
+    let (Pipeline { baton, requests }, refusal) = decode(request, parse_pipeline)?;
     let texts: Vec<&Sql> = requests.iter().filter(|_| baton.is_some()).flat_map(Request::texts).collect();
-    let mut runner = Runner::new(session, baton.as_deref(), &texts).await?;
+    let mut runner = Runner::new(session, baton.as_deref(), &texts, refusal).await?;
     let close = requests.iter().position(|request| matches!(request, Request::Close));
     runner.connection.will_close = close.is_some();
     runner.out.extend(br#"{"results":["#);
@@ -46,12 +46,16 @@ impl Runner {
                 return self.execute(*statement, None).await;
             }
             Request::Batch(steps) => {
+                self.check_admitted(!steps.is_empty())?;
                 Box::pin(self.batch(steps)).await;
                 return Ok(());
             }
             Request::Describe(sql) => return Box::pin(self.describe(sql)).await,
             Request::Sequence(sql) => Box::pin(self.sequence(sql)).await.map(|()| r#""sequence""#)?,
-            Request::StoreSql(id, text) => self.connection.store_sql(id, text).map(|()| r#""store_sql""#)?,
+            Request::StoreSql(id, text) => {
+                self.check_admitted(!text.is_empty())?;
+                self.connection.store_sql(id, text).map(|()| r#""store_sql""#)?
+            }
             Request::CloseSql(id) => {
                 self.connection.close_sql(id);
                 r#""close_sql""#

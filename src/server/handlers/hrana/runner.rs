@@ -8,9 +8,10 @@ use futures::channel::mpsc::Sender;
 use futures::{SinkExt as _, StreamExt as _};
 use tokio::time::Instant;
 
+use crate::request::RequestContext;
 use crate::status_codes::status;
-use ddb_model::{Failure, SqlColumn, Value};
-use ddb_protocol::hrana::{Counts, RowFormat, Sql, Statement, Step};
+use ddb_model::{Code, Failure, SqlColumn, Value};
+use ddb_protocol::hrana::{Counts, Outline, RowFormat, Sql, Statement, Step};
 use ddb_service::{Connection, Control, DriverQuery, Payload, RowEncoder, Session, StatementOutput};
 
 /// A cursor sends its lines in chunks of this size.
@@ -28,6 +29,8 @@ pub(super) struct Runner {
     /// Takes the lines of a cursor, once its baton is known.
     pub(super) chunks: Option<Sender<Bytes>>,
     statements: usize,
+    /// Set if the request is only an outline. Its statements then fail, except those that control the transaction.
+    refusal: Option<Box<Failure>>,
 }
 
 #[derive(Clone, Copy)]
@@ -56,23 +59,53 @@ fn may_commit(text: &str) -> bool {
     text.len() > MAX_EXAMINED_BYTES || ddb_service::each_statement(text).any(commits)
 }
 
+/// Decodes a request, or its outline with the reason why the node cannot take it.
+pub(super) fn decode<T>(
+    request: RequestContext,
+    parse: fn(&[u8]) -> Result<T, Failure>,
+) -> Result<(T, Option<Box<Failure>>), Failure> {
+    match (parse(&request.body), request.refusal) {
+        (Ok(decoded), refusal) => Ok((decoded, refusal)),
+        (Err(_), Some(refusal)) => Err(*refusal),
+        (Err(failure), None) => {
+            let mut outline = Outline::default();
+            match (failure.code == Code::TooLarge && outline.push(&request.body)).then(|| parse(&outline.finish())) {
+                Some(Ok(decoded)) => Ok((decoded, Some(Box::new(failure)))),
+                _ => Err(failure),
+            }
+        }
+    }
+}
+
 impl Runner {
     /// Resumes the connection for a request with these texts.
-    pub(super) async fn new(session: &Session, baton: Option<&str>, texts: &[&Sql]) -> Result<Runner, Failure> {
+    pub(super) async fn new(
+        session: &Session,
+        baton: Option<&str>,
+        texts: &[&Sql],
+        refusal: Option<Box<Failure>>,
+    ) -> Result<Runner, Failure> {
         let wanted: BTreeSet<i32> =
             texts.iter().filter_map(|sql| if let Sql::Stored(id) = sql { Some(*id) } else { None }).collect();
         let mut connection = session.resume_connection(baton, wanted).await?;
         connection.may_commit =
             connection.is_detached() && texts.iter().any(|sql| !matches!(sql, Sql::Text(text) if !may_commit(text)));
-        Ok(Runner { connection, out: Vec::with_capacity(1 << 10), chunks: None, statements: 0 })
+        Ok(Runner { connection, out: Vec::with_capacity(1 << 10), chunks: None, statements: 0, refusal })
+    }
+
+    /// Fails if the request is only an outline, unless this part of it `is_complete`.
+    pub(super) fn check_admitted(&self, is_complete: bool) -> Result<(), Failure> {
+        self.refusal.as_deref().filter(|_| !is_complete).cloned().map_or(Ok(()), Err)
     }
 
     pub(super) async fn text(&mut self, sql: &Sql) -> Result<Arc<str>, Failure> {
-        match sql {
-            Sql::Text(text) => Ok(text.clone()),
-            Sql::Stored(id) if let Some(text) = self.connection.stored_sql(*id) => Ok(text),
-            Sql::Stored(id) => Err(Box::pin(self.connection.missing_sql(*id)).await),
-        }
+        let text = match sql {
+            Sql::Text(text) => text.clone(),
+            Sql::Stored(id) if let Some(text) = self.connection.stored_sql(*id) => text,
+            Sql::Stored(id) => return Err(Box::pin(self.connection.missing_sql(*id)).await),
+        };
+        let is_control = || !text.is_empty() && matches!(Control::parse(&text), Ok(Some(_)));
+        self.check_admitted(self.refusal.is_none() || is_control()).map(|()| text)
     }
 
     /// Whether a step is known to be a query.
@@ -121,7 +154,8 @@ impl Runner {
     }
 
     async fn try_execute(&mut self, statement: Statement, step: Option<usize>) -> Result<(), Failure> {
-        let (Statement { sql, listed, named, wants_rows }, began) = (statement, Instant::now());
+        let (Statement { sql, listed, named, wants_rows, invalid }, began) = (statement, Instant::now());
+        invalid.map_or(Ok(()), |failure| Err(*failure))?;
         let (text, format, mut rows_written) = (self.text(&sql).await?, RowFormat { step, wants_rows }, 0);
         // A transaction can end however large the response is.
         self.flush().await.or_else(|failure| Control::parse(&text)?.map(drop).ok_or(failure))?;

@@ -57,8 +57,13 @@ impl Runner {
 
     async fn run_silently(&mut self, text: &str) -> Result<(), Failure> {
         let start = self.out.len();
-        let statement =
-            Statement { sql: Sql::Text(text.into()), listed: Vec::new(), named: Vec::new(), wants_rows: false };
+        let statement = Statement {
+            sql: Sql::Text(text.into()),
+            listed: Vec::new(),
+            named: Vec::new(),
+            wants_rows: false,
+            invalid: None,
+        };
         Box::pin(self.execute(statement, None)).await.map(|()| self.out.truncate(start))
     }
 }
