@@ -31,7 +31,9 @@ impl About {
     ) -> BackupHeader {
         let rows = |(table, rows): &(Arc<Table>, u64)| TableRows { table: table.name.clone(), rows: *rows };
         // Not simply the cluster's edition: clients of release 0.2 check each backup, and refuse one of a later edition.
-        let needed = tables.iter().map(|(table, _)| table.needs()).fold(SECOND_EDITION, u32::max);
+        // They do not unpack it, so the SQL text of a table need not count.
+        let needs = |table: &Table| table.clone().with_options(table.rules().cloned().collect()).needs();
+        let needed = tables.iter().map(|(table, _)| needs(table)).fold(SECOND_EDITION, u32::max);
         BackupHeader {
             format: FORMAT,
             cluster: self.cluster,
