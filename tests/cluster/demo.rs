@@ -103,7 +103,7 @@ fn a_person_says_when_the_tour_goes_on() {
     let mut terminal = Terminal::start(env!("CARGO_BIN_EXE_ddb"), &["demo", "--nodes", "1"], |command| {
         command.env("TMPDIR", dir.path()).env("TERM", "dumb");
     });
-    for part in ["node 1 leads it", "A table, some rows", "Every node holds the same rows"] {
+    for part in ["node 1 leads it", "A table, some rows", "reverted 2 rows", "Every node holds the same rows"] {
         terminal.wait_for(part);
         terminal.wait_for("Press Enter to go on.");
         terminal.type_keys("\n");

@@ -28,7 +28,7 @@ pub(super) struct Tour<'a> {
 }
 
 impl Tour<'_> {
-    /// Shows tables, rows and searches, then the loss of the master and its return.
+    /// Shows tables, rows, searches and an undo, then the loss of the master and its return.
     pub(super) async fn run(mut self) -> Result<(), CliError> {
         let size = self.cluster.ids().len();
         self.say(&format!("A cluster of {size}, and node 1 leads it."))?;
@@ -40,6 +40,10 @@ impl Tour<'_> {
         self.ddb("insert students 2 name=Sara grade=B").await?;
         self.ddb("update students 2 grade=A").await?;
         self.ddb("search students grade=A").await?;
+        self.pause().await?;
+        self.say("A delete by mistake, and its undo.")?;
+        self.ddb("delete students --where grade=A --yes").await?;
+        self.ddb("undo 5 --yes").await?;
         self.pause().await?;
         if size > 2 {
             self.lose_the_master().await?;
@@ -61,7 +65,7 @@ impl Tour<'_> {
         let status =
             self.until("another node leads", |s| s.leader.as_ref().is_some_and(|leader| leader.id != 1)).await?;
         let leader = status.leader.map_or(0, |leader| leader.id);
-        self.say(&format!("Node {leader} leads after {:.1} s, and writes go on.", began.elapsed().as_secs_f64()))?;
+        self.say(&format!("Node {leader} leads after {:.2} s, and writes go on.", began.elapsed().as_secs_f64()))?;
         self.ddb("insert students 3 name=Lina grade=A").await?;
         self.ddb("status").await
     }
