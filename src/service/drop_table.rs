@@ -28,14 +28,14 @@ impl Session {
         self.group().local().edition() >= FOURTH_EDITION
     }
 
-    /// Drops a table; returns whether an undo can bring it back.
+    /// Drops a table; returns whether an undo can bring it back, and a warning if only the disks prevent that.
     #[doc(hidden)]
     pub async fn drop_table(
         &self,
         name: &str,
         purge: bool,
         options: &RequestOptions<'_>,
-    ) -> Result<Revisioned<bool>, Failure> {
+    ) -> Result<Revisioned<(bool, Option<String>)>, Failure> {
         let plain = || Write::DropTable { name: name.into() };
         let mut write = if purge { Write::PurgeTable { name: name.into() } } else { plain() };
         let (key, retains) = (options.key_for(&write)?, self.retains_tables());
@@ -43,13 +43,23 @@ impl Session {
         if purge && !retains && self.read_latest(options.deadline).await?.edition() < FOURTH_EDITION {
             write = plain();
         }
+        let lacks_space = retains && !purge && self.lacks_space_to_retain(name).await?;
         let revision = self.propose(write, key, options.deadline).await?.revision;
         // This node's map may be from before the drop, or from after it.
         let was_hashed = self.service.shards.local().is_some_and(|local| {
             let placement = local.map.placement(name);
             placement.distribution.is_hashed() || placement.dropped == revision
         });
-        Ok(Revisioned { value: retains && !purge && !was_hashed, revision })
+        let warning = lacks_space
+            .then(|| format!("a disk is short of space, so table \"{name}\" will be purged; this cannot be undone"));
+        Ok(Revisioned { value: (retains && !purge && !was_hashed && !lacks_space, warning), revision })
+    }
+
+    /// Whether the leader would soon purge a dropped table, or trim the history of its drop.
+    async fn lacks_space_to_retain(&self, name: &str) -> Result<bool, Failure> {
+        let (group, view) = (self.group(), self.group().local());
+        let Some((room, table)) = group.retention_room().zip(view.table(name).ok()) else { return Ok(false) };
+        Ok(group.is_short_of_space() || group.read_blocking(move || view.would_purge(&table, room)).await?)
     }
 
     /// Adds to `table_not_found` the last drop after revision `after` that can be undone.

@@ -205,9 +205,12 @@ async fn schema(session: &Session, request: &RequestContext, write: Write, statu
 
 /// `DELETE /v1/tables/{table}?purge=`.
 pub(crate) async fn drop_table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let Revisioned { value: undoable, revision } =
+    let Revisioned { value: (undoable, warning), revision } =
         session.drop_table(&request.table, request.params.flag("purge")?, &request.write_options()?).await?;
-    Ok(at_revision(encoded_with(200, &DroppedTable { table: request.table, revision, undoable }, &[])?, revision))
+    Ok(at_revision(
+        encoded_with(200, &DroppedTable { table: request.table, revision, undoable }, warning.as_slice())?,
+        revision,
+    ))
 }
 
 /// `POST /v1/transactions?dry_run=`.

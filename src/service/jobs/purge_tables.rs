@@ -36,7 +36,7 @@ impl TablePurger {
 /// Purges the tables that do not fit into `room` bytes beside the history.
 async fn purge(group: &Group, room: u64) -> Result<(), Failure> {
     let view = group.local();
-    let find = move || view.retained_beyond(room.saturating_sub(view.history_size()?.bytes));
+    let find = move || view.retained_beyond(room);
     for excess in group.read_blocking(find).await?.chunks(MAX_TABLES) {
         let tables = excess.iter().map(|(dropped_at, table)| (*dropped_at, table.id)).collect();
         group.propose(&Actor::Trusted, Write::PurgeRetained { tables }, None, Instant::now() + PURGE_TIMEOUT).await?;
