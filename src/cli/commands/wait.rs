@@ -1,5 +1,6 @@
 //! `ddb wait`: waits for conditions on the cluster.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout_at};
@@ -21,6 +22,9 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How many log entries a node may be behind to count as caught up: under load it is never at the end.
 const CAUGHT_UP_ENTRIES: u64 = 64;
+
+/// By node id, the end of the leader's log when the node was first seen. A few entries can be seconds of work.
+type Targets = BTreeMap<u64, u64>;
 
 const EXAMPLES: &str = "\
 It gives up after 30s, or after --timeout, with exit code 7.
@@ -90,7 +94,7 @@ impl Condition {
     }
 
     /// Why the condition does not hold yet; `None` if it does.
-    async fn unmet(&self, client: &Client) -> Option<String> {
+    async fn unmet(&self, client: &Client, targets: &mut Targets) -> Option<String> {
         let result = match self {
             Condition::Leader => client.status().await.map(|status| {
                 (!status.quorum)
@@ -108,7 +112,8 @@ impl Condition {
                     .nodes
                     .iter()
                     .chain(&status.other_nodes)
-                    .find_map(behind)
+                    .map(|node| behind(node, targets))
+                    .fold(None, Option::or)
                     .or(moving)
                     .or_else(|| leaderless_shard(&status))
             }),
@@ -125,11 +130,16 @@ impl Condition {
 }
 
 /// Why a node does not count as caught up; `None` if it does.
-fn behind(node: &NodeStatus) -> Option<String> {
+fn behind(node: &NodeStatus, targets: &mut Targets) -> Option<String> {
     match node.lag {
         _ if !node.is_healthy() => node.problem(),
         None => Some("there is no leader".into()),
-        Some(lag) => (lag > CAUGHT_UP_ENTRIES).then(|| format!("node {} is {lag} log entries behind", node.id)),
+        Some(lag) => {
+            let applied = node.applied_index.unwrap_or(0);
+            let allowed =
+                if applied < *targets.entry(node.id).or_insert(applied + lag) { 0 } else { CAUGHT_UP_ENTRIES };
+            (lag > allowed).then(|| format!("node {} is {lag} log entries behind", node.id))
+        }
     }
 }
 
@@ -155,11 +165,11 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 async fn wait(client: &Client, conditions: &[Condition], began: Instant, time: Duration) -> Result<(), CliError> {
     let mut why = "there was no time to check".to_string();
     let look = async {
-        let mut ticks = interval(PAUSE);
+        let (mut ticks, mut targets) = (interval(PAUSE), Targets::new());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            match first_unmet(&client.until(CHECK_TIMEOUT.min(time)), conditions).await {
+            match first_unmet(&client.until(CHECK_TIMEOUT.min(time)), conditions, &mut targets).await {
                 Some(unmet) => why = unmet,
                 None => return,
             }
@@ -176,9 +186,9 @@ fn timed_out(time: Duration, why: &str) -> CliError {
     CliError::Result { exit: exit::UNKNOWN, message }
 }
 
-async fn first_unmet(client: &Client, conditions: &[Condition]) -> Option<String> {
+async fn first_unmet(client: &Client, conditions: &[Condition], targets: &mut Targets) -> Option<String> {
     for condition in conditions {
-        if let Some(unmet) = condition.unmet(client).await {
+        if let Some(unmet) = condition.unmet(client, targets).await {
             return Some(unmet);
         }
     }
@@ -204,10 +214,14 @@ mod tests {
     #[test]
     fn a_node_counts_once_it_is_up_and_has_caught_up() {
         let silent = NodeStatus::silent(2, "http://b:1".into(), Configured::Slave, None);
-        assert_eq!(behind(&silent).unwrap(), "node 2 is not up");
-        let up = |lag| NodeStatus { up: true, lag, ..silent.clone() };
-        assert_eq!(behind(&up(None)).unwrap(), "there is no leader");
-        assert_eq!(behind(&up(Some(CAUGHT_UP_ENTRIES + 1))).unwrap(), "node 2 is 65 log entries behind");
-        assert_eq!(behind(&up(Some(CAUGHT_UP_ENTRIES))), None);
+        let mut targets = Targets::new();
+        assert_eq!(behind(&silent, &mut targets).unwrap(), "node 2 is not up");
+        let mut check = |applied, lag| {
+            behind(&NodeStatus { up: true, applied_index: Some(applied), lag, ..silent.clone() }, &mut targets)
+        };
+        assert_eq!(check(10, None).unwrap(), "there is no leader");
+        assert_eq!(check(10, Some(4)).unwrap(), "node 2 is 4 log entries behind");
+        assert_eq!(check(14, Some(CAUGHT_UP_ENTRIES + 1)).unwrap(), "node 2 is 65 log entries behind");
+        assert_eq!(check(14, Some(CAUGHT_UP_ENTRIES)), None);
     }
 }
