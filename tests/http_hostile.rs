@@ -250,7 +250,7 @@ async fn the_peer_route_refuses_strangers() {
     cluster.led_by(1).await;
     // Node 2 contacts the leader, which knows it from then on.
     cluster.post(2, "/v1/tables", json!({"name": "t", "columns": ["a"]})).await.expect(201);
-    let upgrade = "connection: upgrade\r\nupgrade: ddb-peer\r\nddb-peer-editions: 1-4";
+    let upgrade = "connection: upgrade\r\nupgrade: ddb-peer\r\nddb-peer-editions: 1-5";
     for (hello, why) in [
         ("", "the nodes of the cluster"),
         ("ddb-peer:", "the nodes of the cluster"),

@@ -19,7 +19,7 @@ fn below(room: &str) -> &'static [&'static str] {
         "tls" => &["world"],
         "backup" => &["store", "disk", "mutants", "model"],
         "sql" => &["store", "memory", "mutants", "model"],
-        "replication" => &["store", "world", "disk", "mutants", "config", "model"],
+        "replication" => &["store", "memory", "world", "disk", "mutants", "config", "model"],
         "client" => &["ingest", "protocol", "tls", "model"],
         "shards" => &["protocol", "replication", "store", "world", "mutants", "model"],
         "watch" => &["shards", "memory", "protocol", "replication", "store", "world", "mutants", "model"],

@@ -7,6 +7,10 @@ use super::Config;
 const MIN_BYTES: u64 = 32 << 20;
 const MAX_DEFAULT_BYTES: u64 = 1 << 30;
 
+/// A change record or a memtable holds at most 4 GiB.
+const MAX_WRITE_BYTES: u64 = 3 << 30;
+/// About the memory of a node without requests.
+const IDLE_BYTES: u64 = 48 << 20;
 /// What a machine is assumed to have if it does not tell.
 const ASSUMED_BYTES: u64 = 1 << 30;
 
@@ -29,6 +33,12 @@ impl Config {
         }
     }
 
+    /// The memory for applying one write of any kind, in bytes.
+    #[doc(hidden)]
+    pub fn write_bytes(&self) -> u64 {
+        write_bytes(self.transaction_mb, &read_file)
+    }
+
     /// The lowest memory limit of this process's cgroups in bytes, and the directory of the cgroup that has it.
     #[doc(hidden)]
     pub fn cgroup_limit() -> Option<(u64, PathBuf)> {
@@ -44,6 +54,16 @@ fn read_file(path: &Path) -> Option<String> {
 fn default_bytes(read: &dyn Fn(&Path) -> Option<String>) -> u64 {
     let available = cgroup_limit(read).map_or_else(|| machine_bytes(read), |(bytes, _)| bytes);
     (available.min(resource_limit(read).unwrap_or(u64::MAX)) / 4).min(MAX_DEFAULT_BYTES)
+}
+
+/// Under a cgroup's limit the node makes room for a costly write, which can therefore have more than a quarter.
+fn write_bytes(transaction_mb: u64, read: &dyn Fn(&Path) -> Option<String>) -> u64 {
+    let in_cgroup = cgroup_limit(read).map(|(bytes, _)| bytes.saturating_sub(IDLE_BYTES) / 2);
+    let wanted = match transaction_mb {
+        0 => in_cgroup.unwrap_or_else(|| machine_bytes(read) / 4).min(resource_limit(read).unwrap_or(u64::MAX) / 4),
+        mib => mib << 20,
+    };
+    wanted.min(in_cgroup.unwrap_or(u64::MAX)).min(MAX_WRITE_BYTES)
 }
 
 /// The lower of `ulimit -d` and `ulimit -v`, in bytes. An allocation beyond it ends the process.
@@ -113,6 +133,20 @@ mod tests {
         assert_eq!(default_mib(&[machine, ("/proc/self/cgroup", "0::/a/b\n"), nested[0], nested[1]]), 128);
         let container = ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "268435456\n");
         assert_eq!(default_mib(&[machine, ("/proc/self/cgroup", "5:cpu:/x\n4:memory:/docker/1\n"), container]), 64);
+    }
+
+    #[test]
+    fn write_memory_follows_the_cgroup_and_the_setting() {
+        for (limit, transaction_mb, expected) in
+            [("268435456", 0, 104), ("268435456", 16, 16), ("268435456", 900, 104), ("max", 0, 512), ("max", 900, 900)]
+        {
+            let read = |path: &Path| match path.to_str()? {
+                "/proc/meminfo" => Some("MemTotal: 2097152 kB".into()),
+                "/proc/self/cgroup" => Some("0::/".into()),
+                path => path.ends_with("memory.max").then(|| limit.into()),
+            };
+            assert_eq!(write_bytes(transaction_mb, &read) >> 20, expected);
+        }
     }
 
     #[test]

@@ -111,9 +111,19 @@ impl Budget {
 
     /// Keeps `bytes` free for allocations that come later.
     pub(crate) fn reserve(&self, priority: Priority, bytes: usize) -> Option<Reservation<'_>> {
-        self.reserved.fetch_add(bytes, Relaxed);
-        let reservation = Reservation { budget: Some(self), bytes };
+        let reservation = self.force_reserve(bytes);
         self.admits(priority, 0, 0).then_some(reservation)
+    }
+
+    /// As `reserve`, for work that cannot be refused. Other work is refused until that much is free.
+    pub fn force_reserve(&self, bytes: usize) -> Reservation<'_> {
+        self.reserved.fetch_add(bytes, Relaxed);
+        Reservation { budget: Some(self), bytes }
+    }
+
+    /// Measures how much can be allocated before the memory is exhausted.
+    pub fn available(&self) -> usize {
+        self.threshold(REFUSES_ALL).saturating_sub(self.measure())
     }
 
     /// The error of a request that may succeed later.

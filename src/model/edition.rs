@@ -22,8 +22,11 @@ pub const THIRD_EDITION: u32 = 3;
 /// The edition of release 0.4.
 pub const FOURTH_EDITION: u32 = 4;
 
+/// Since this edition each log entry has a budget of memory and disk space.
+pub const FIFTH_EDITION: u32 = 5;
+
 /// The newest edition that this release knows.
-pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 5 } else { 4 };
+pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 6 } else { 5 };
 
 /// What an edition brings, for people.
 pub fn brought_by(edition: u32) -> &'static [&'static str] {
@@ -66,6 +69,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "computed defaults, PRAGMA user_version, and 256 indexes for a table",
             "large transactions, triggers, generated columns and temporary tables",
         ],
+        5 => &["every write is checked against the memory and disk space of the nodes as it is applied"],
         _ => &[],
     }
 }

@@ -64,6 +64,7 @@ mod value;
 pub mod value_from_text;
 mod variant;
 mod write;
+mod write_cost;
 mod write_properties;
 mod write_result;
 
@@ -87,7 +88,9 @@ pub use decimal::{Decimal, Precision};
 pub use definition::Definition;
 pub use did_you_mean::{nearest, suggestion};
 pub use distribution::Distribution;
-pub use edition::{FIRST_EDITION, FOURTH_EDITION, NEWEST_EDITION, SECOND_EDITION, THIRD_EDITION, brought_by};
+pub use edition::{
+    FIFTH_EDITION, FIRST_EDITION, FOURTH_EDITION, NEWEST_EDITION, SECOND_EDITION, THIRD_EDITION, brought_by,
+};
 pub use expression::{
     Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule, quote_if_needed, sql_literal,
 };
@@ -147,4 +150,5 @@ pub use upgrade::{Upgrade, UpgradeNode, editions_up_to};
 pub use user_version::USER_VERSION;
 pub use value::{Cell, Misfit, Value, ValueRef};
 pub use write::{IdempotencyKey, Level, OnConflict, Precondition, Proposal, PutMode, PutRow, Write};
+pub use write_cost::{WriteBudget, WriteCost, WriteLimits};
 pub use write_result::{Answer, Applied, Counts, Effect};

@@ -18,10 +18,11 @@ use ddb_model::{Alarm, Contact, EXPIRY_OVERDUE, FILES_LOST, NodeStatus, OTHER_CL
 const UPGRADE_TIME: u64 = 7 * 24 * 3_600_000;
 
 pub(crate) const NODE_COPIED: &str = "node_copied";
+pub(crate) const DISK_FULL: &str = "disk_full";
 pub(crate) const KEY_UNUSABLE: &str = "key_unusable";
 
 /// The codes of the alarms that come with a node's status.
-const REPORTED: [&str; 5] = [FILES_LOST, OTHER_CLUSTER, NODE_COPIED, KEY_UNUSABLE, EXPIRY_OVERDUE];
+const REPORTED: [&str; 6] = [DISK_FULL, FILES_LOST, OTHER_CLUSTER, NODE_COPIED, KEY_UNUSABLE, EXPIRY_OVERDUE];
 
 /// The cause of an alarm.
 pub(crate) struct Cause {
@@ -133,10 +134,9 @@ impl GroupState {
         let mut free: BTreeMap<u64, u64> =
             said.iter().filter_map(|(id, status)| Some((*id, status.disk_free?))).collect();
         free.extend(self.disk_space.free().map(|own| (self.id, own)));
-        causes.extend(
-            free.into_iter()
-                .filter_map(|(id, free)| disk(id, free, self.disk_space.least_of(id), self.disk_space.low_of(id))),
-        );
+        free.into_iter()
+            .filter_map(|(id, free)| disk(id, free, self.disk_space.least_of(id), self.disk_space.low_of(id)))
+            .for_each(|cause| push_new(&mut causes, cause));
         causes.extend(self.clock_skew());
         let mut settings: BTreeMap<u64, BTreeMap<String, String>> =
             said.iter().filter_map(|(id, status)| Some((*id, status.settings.clone()?))).collect();
@@ -286,7 +286,7 @@ fn no_tolerance(silent: &BTreeSet<u64>, voters: &[BTreeSet<u64>]) -> Option<Caus
 fn disk(id: u64, free: u64, least: u64, low: u64) -> Option<Cause> {
     let hint = "make room on it, or give it more; ddb table list --sizes says which tables are large";
     let (code, state, then) = match free {
-        free if free < least => ("disk_full", "full", "writes need"),
+        free if free < least => (DISK_FULL, "full", "writes need"),
         free if free < low => ("disk_low", "getting full", "writes end at"),
         _ => return None,
     };

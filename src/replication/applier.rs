@@ -4,6 +4,7 @@
 //! stops this node's Raft, so that the replica cannot diverge.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
@@ -13,6 +14,7 @@ use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
+use super::apply_memory;
 use super::consistency::hashes::ReplicaHashes;
 use super::encoding::Encoded;
 use super::large_commit::{are_retries, enter_large_stage, is_large_commit};
@@ -20,9 +22,9 @@ use super::log::io_error;
 use super::snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, snapshot_of};
 use super::types::{Answers, Item, LogId, Membership, SnapshotMeta, TypeConfig, is_newer};
 use ddb_disk::{fail_point, try_nonblocking};
-use ddb_model::{Actor, Answer, Applied, Effect, Proposal};
+use ddb_model::{Actor, Answer, Applied, Effect, Proposal, WriteBudget};
 use ddb_mutants::{Mutant, on};
-use ddb_store::{RaftMetadata, Store, StoreError};
+use ddb_store::{BatchMemory, RaftMetadata, Store, StoreError};
 use ddb_world::spawn_blocking;
 
 /// The most items in a store batch.
@@ -60,46 +62,47 @@ type Outcomes = (Vec<Answer>, Vec<Option<u64>>);
 /// A batch for the store under construction.
 #[derive(Default)]
 struct Pending {
-    proposals: Vec<(Actor, Proposal)>,
-    marks: RaftMetadata,
     entries: Vec<PendingEntry>,
-    last: Option<LogId>,
-    /// The size of the proposals.
+    /// The number and the size of their proposals.
+    writes: usize,
     bytes: usize,
 }
 
 struct PendingEntry {
-    index: u64,
-    /// How many of the proposals belong to the entry.
-    writes: usize,
+    log_id: LogId,
+    proposals: Arc<Vec<(Actor, Proposal)>>,
+    bytes: usize,
+    budget: Option<WriteBudget>,
+    membership: Option<Vec<u8>>,
     /// The requested digests: their positions among the entry's items, and their tokens.
     digests: Vec<(usize, u64)>,
     responder: Option<ApplyResponder<TypeConfig>>,
 }
 
-impl Pending {
-    /// Adds the entries that follow its own.
-    fn append(&mut self, mut next: Pending) {
-        if self.entries.is_empty() {
-            *self = next;
-            return;
-        }
-        self.proposals.append(&mut next.proposals);
-        self.entries.append(&mut next.entries);
-        self.marks.membership = next.marks.membership.or(self.marks.membership.take());
-        self.last = next.last;
-        self.bytes += next.bytes;
-    }
-
+impl PendingEntry {
     /// Whether no earlier entry may share the batch.
     fn starts_batch(&self) -> bool {
         self.proposals.iter().any(|(_, proposal)| proposal.write.starts_batch()) && !on(Mutant::ScriptSharesBatch)
     }
 
+    /// Whether it commits a large transaction for the first time.
+    async fn is_large(&self, store: &Store) -> io::Result<bool> {
+        let commits = self.proposals.iter().filter(|(_, proposal)| is_large_commit(&proposal.write));
+        let keys: Vec<_> = commits.map(|(_, proposal)| proposal.key.clone()).collect();
+        Ok(!keys.is_empty() && !are_retries(store.view(), keys).await?)
+    }
+}
+
+impl Pending {
+    fn push(&mut self, entry: PendingEntry) {
+        (self.writes, self.bytes) = (self.writes + entry.proposals.len(), self.bytes + entry.bytes);
+        self.entries.push(entry);
+    }
+
     /// Whether no later entry may share the batch.
     fn ends_batch(&self) -> bool {
         let has_digest = self.entries.last().is_some_and(|entry| !entry.digests.is_empty());
-        has_digest || self.proposals.len() >= MAX_ITEMS || self.bytes > LARGE_BATCH_BYTES
+        has_digest || self.writes >= MAX_ITEMS || self.bytes > LARGE_BATCH_BYTES
     }
 }
 
@@ -109,22 +112,21 @@ impl Applier {
         Applier { node, store, applied, hashes, unpaced_bytes: 0, blocking_batches: 0, plays: None, answers: None }
     }
 
-    /// Decodes an entry into a batch of its own.
-    fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<Pending> {
+    fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<PendingEntry> {
         let (entry, responder) = entry;
-        let mut pending = Pending::default();
-        let mut digests = Vec::new();
+        let (mut proposals, mut digests, mut bytes, mut budget, mut membership) =
+            (Vec::new(), Vec::new(), 0, None, None);
         match entry.payload {
             EntryPayload::Blank => {}
-            EntryPayload::Membership(membership) => {
-                let stored = Membership::new(Some(entry.log_id), membership);
-                pending.marks.membership = Some(serde_json::to_vec(&Encoded(&stored)).map_err(io_error)?);
+            EntryPayload::Membership(members) => {
+                let stored = Membership::new(Some(entry.log_id), members);
+                membership = Some(serde_json::to_vec(&Encoded(&stored)).map_err(io_error)?);
             }
             EntryPayload::Normal(batch) if self.plays.is_some_and(|edition| !batch.is_known_in(edition)) => {
                 return Err(unread(&entry.log_id, &postcard::Error::SerdeDeCustom));
             }
             EntryPayload::Normal(batch) => {
-                pending.bytes += batch.items.len();
+                (bytes, budget) = (batch.items.len(), batch.budget);
                 for (place, item) in batch.items().enumerate() {
                     let (actor, mut proposal) = match item.map_err(|e| unread(&entry.log_id, &e))? {
                         Item::Write(proposal) => (Actor::Anonymous, proposal),
@@ -138,18 +140,19 @@ impl Applier {
                         proposal.at_ms = 0;
                     }
                     proposal.at_ms = batch.at_ms.unwrap_or(proposal.at_ms);
-                    pending.proposals.push((actor, proposal));
+                    proposals.push((actor, proposal));
                 }
             }
         }
-        pending.last = Some(entry.log_id);
-        pending.entries.push(PendingEntry {
-            index: entry.log_id.index,
-            writes: pending.proposals.len(),
+        Ok(PendingEntry {
+            log_id: entry.log_id,
+            proposals: Arc::new(proposals),
+            bytes,
+            budget,
+            membership,
             digests,
             responder,
-        });
-        Ok(pending)
+        })
     }
 
     /// Applies the pending batch, and lets other tasks run before the next one.
@@ -174,79 +177,120 @@ impl Applier {
         }
     }
 
+    /// The work of applying entries as one batch. It returns `None` if they need more than this memory.
+    fn work(
+        &self,
+        entries: &[PendingEntry],
+        memory: BatchMemory,
+    ) -> io::Result<impl Fn() -> io::Result<Option<Outcomes>> + use<>> {
+        let applied =
+            entries.last().map(|last| postcard::to_allocvec(&Encoded(&last.log_id))).transpose().map_err(io_error)?;
+        let marks =
+            RaftMetadata { applied, membership: entries.iter().rev().find_map(|entry| entry.membership.clone()) };
+        let (store, entries) =
+            (self.store.clone(), Vec::from_iter(entries.iter().map(|entry| (entry.budget, entry.proposals.clone()))));
+        Ok(move || {
+            let entries =
+                entries.iter().map(|(budget, proposals)| (*budget, proposals.iter().map(|(actor, own)| (actor, own))));
+            match store.apply_entries(entries, marks.clone(), memory) {
+                Err(error) if error.is_out_of_memory() => Ok(None),
+                result => result.map(Some).map_err(io_error),
+            }
+        })
+    }
+
     /// Applies a batch on this thread, which may also send heartbeats, unless it is long or has to wait for the disk.
-    async fn apply_to_store(&mut self, proposals: Vec<(Actor, Proposal)>, marks: RaftMetadata) -> io::Result<Outcomes> {
-        let commits = proposals.iter().filter(|(_, proposal)| is_large_commit(&proposal.write));
-        let keys: Vec<_> = commits.map(|(_, proposal)| proposal.key.clone()).collect();
-        let is_large = !keys.is_empty() && !are_retries(self.store.view(), keys).await?;
-        let store = self.store.clone();
-        let apply = move || store.apply_checksummed(proposals.iter().map(|(actor, own)| (actor, own)), marks.clone());
-        if is_large {
-            return Box::pin(self.apply_large(apply)).await;
-        } else if self.blocking_batches > 0 {
+    async fn apply_ordinary(&mut self, entries: &[PendingEntry]) -> io::Result<Option<Outcomes>> {
+        let apply = self.work(entries, apply_memory::ordinary())?;
+        if self.blocking_batches > 0 {
             self.blocking_batches -= 1;
         } else if let Some(outcomes) = try_nonblocking(&apply) {
-            return outcomes.map_err(io_error);
+            return outcomes;
         } else {
             self.blocking_batches = BLOCKING_BATCHES;
         }
-        spawn_blocking(apply).await.map_err(io_error)?.map_err(io_error)
+        spawn_blocking(apply).await.map_err(io_error)?
     }
 
-    /// Applies a batch with the commit of a large transaction.
-    async fn apply_large(
-        &self,
-        apply: impl FnOnce() -> Result<Outcomes, StoreError> + Send + 'static,
-    ) -> io::Result<Outcomes> {
-        let (store, began) = (self.store.clone(), Instant::now());
-        store.set_applying_large(true);
+    /// Applies the commit of a large transaction, or another entry that needs much memory.
+    async fn apply_large(&self, entry: &PendingEntry) -> io::Result<Outcomes> {
+        let attempt = async |memory| {
+            let apply = self.work(std::slice::from_ref(entry), memory)?;
+            spawn_blocking(move || apply().inspect(|_| ddb_memory::release_free_memory())).await.map_err(io_error)?
+        };
         enter_large_stage("applying").await;
-        let work = spawn_blocking(move || {
-            // There is memory for only one of them. With a full disk, the second one stops further writes.
-            match store.has_large_backlog().then(|| store.checkpoint()) {
-                None | Some(Ok(_) | Err(StoreError::NoSpace { .. })) => apply(),
-                Some(Err(error)) => Err(error),
-            }
-        });
-        let outcomes = work.await;
-        self.store.set_applying_large(false);
-        tracing::info!("large transaction: requests waited for {} ms", began.elapsed().as_millis());
-        outcomes.map_err(io_error)?.map_err(io_error)
+        // There is memory for only one of them. With a full disk, the second one stops further writes.
+        if self.store.has_large_backlog() {
+            apply_memory::checkpoint(&self.store).await?;
+        }
+        if let Some(outcomes) = attempt(apply_memory::available()).await? {
+            return Ok(outcomes);
+        }
+        let index = entry.log_id.index;
+        tracing::warn!("log entry {index} needs more memory than is free; if this node is killed, start it with more");
+        apply_memory::checkpoint(&self.store).await?;
+        let _memory = apply_memory::claim(entry.budget.map_or(u64::MAX, |budget| budget.limits.max_memory())).await;
+        attempt(BatchMemory { max: None, ..apply_memory::available() }).await?.ok_or(io::ErrorKind::OutOfMemory.into())
     }
 
-    async fn apply_pending(&mut self, mut pending: Pending) -> io::Result<()> {
-        let Some(last) = pending.last else { return Ok(()) };
-        self.keep_pace().await;
-        pending.marks.applied = Some(postcard::to_allocvec(&Encoded(&last)).map_err(io_error)?);
-        fail_point("apply")?;
-        let bytes_before = self.store.backlog();
-        let (answers, checksums) = self.apply_to_store(pending.proposals, pending.marks).await?;
-        self.unpaced_bytes += self.store.backlog().saturating_sub(bytes_before);
-        fail_point("applied")?;
+    /// Applies entries as one batch, or in several if that would take too much memory.
+    async fn apply_pending(&mut self, Pending { mut entries, .. }: Pending) -> io::Result<()> {
+        let mut count = entries.len();
+        while let Some(first) = entries.first() {
+            self.keep_pace().await;
+            apply_memory::drain_backlog(&self.store).await?;
+            fail_point("apply")?;
+            let (bytes_before, is_large) = (self.store.backlog(), first.is_large(&self.store).await?);
+            count = if is_large { 1 } else { count.min(entries.len()) };
+            let outcomes = match if is_large { None } else { self.apply_ordinary(&entries[..count]).await? } {
+                Some(outcomes) => outcomes,
+                None if count > 1 => {
+                    count = count.div_ceil(8);
+                    continue;
+                }
+                None => {
+                    let began = Instant::now();
+                    self.store.set_applying_large(true);
+                    let outcomes = Box::pin(self.apply_large(first)).await;
+                    self.store.set_applying_large(false);
+                    tracing::info!("large transaction: requests waited for {} ms", began.elapsed().as_millis());
+                    outcomes?
+                }
+            };
+            self.unpaced_bytes += self.store.backlog().saturating_sub(bytes_before);
+            fail_point("applied")?;
+            self.answer(entries.drain(..count), outcomes);
+        }
+        Ok(())
+    }
+
+    /// Reports that entries were applied.
+    fn answer(&mut self, entries: std::vec::Drain<'_, PendingEntry>, (answers, checksums): Outcomes) {
         metrics::counter!("ddb_proposals_applied_total").increment(answers.len() as u64);
         let mut writes = 0;
-        for entry in &pending.entries {
-            writes += entry.writes;
-            self.hashes.record_checksum(entry.index, checksums[writes]);
+        for entry in entries.as_slice() {
+            writes += entry.proposals.len();
+            self.hashes.record_checksum(entry.log_id.index, checksums[writes]);
         }
-        self.applied.send_replace(last.index);
+        if let Some(last) = entries.as_slice().last() {
+            self.applied.send_replace(last.log_id.index);
+        }
         if let Some(all) = &mut self.answers {
             all.extend_from_slice(&answers);
         }
         let mut answers = answers.into_iter();
-        for PendingEntry { index, writes, digests, responder } in pending.entries {
-            let mut own: Vec<Answer> = answers.by_ref().take(writes).collect();
+        for PendingEntry { log_id, proposals, digests, responder, .. } in entries {
+            let mut own: Vec<Answer> = answers.by_ref().take(proposals.len()).collect();
             for (place, token) in digests {
                 let view = self.store.view();
                 // Nothing changed, so the answer only has the revision.
                 own.insert(place, Ok(Applied { revision: view.revision(), effect: Effect::Built }));
-                self.hashes.start_digest(self.node, token, index, view);
+                self.hashes.start_digest(self.node, token, log_id.index, view);
             }
             if let Some(responder) = responder {
                 responder.send(Answers(own));
             }
         }
-        Ok(())
     }
 
     /// Records the checksum of the store as it was opened or installed.
@@ -288,7 +332,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
             if !pending.entries.is_empty() && next.starts_batch() {
                 self.flush(&mut pending).await?;
             }
-            pending.append(next);
+            pending.push(next);
             if pending.ends_batch() {
                 self.flush(&mut pending).await?;
             }

@@ -7,9 +7,10 @@
 //! full disk stops nobody.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::capacity::reached_by_majority;
 use super::group::Group;
 use super::members::disk_ids::node_of;
 use super::types::Item;
@@ -119,6 +120,8 @@ pub(crate) struct DiskSpace {
     /// The size of each other node's disk, by the node's id, if its release reports that.
     peer_sizes: Mutex<BTreeMap<u64, Option<u64>>>,
     free: AtomicU64,
+    /// Whether the last checkpoint has found no space.
+    is_checkpoint_failing: AtomicBool,
     /// The free space of each peer; `None` if it did not answer.
     peers: Mutex<BTreeMap<u64, Option<u64>>>,
     /// The free space available on every disk of the best majority that includes this node, `scaled`.
@@ -131,7 +134,8 @@ impl DiskSpace {
         let size = disk.size().unwrap_or(u64::MAX);
         let (least, peers, peer_sizes) = (least_free(size), Mutex::default(), Mutex::default());
         let [free, majority] = [u64::MAX; 2].map(AtomicU64::new);
-        let space = DiskSpace { disk, least, size, peer_sizes, free, peers, majority };
+        let space =
+            DiskSpace { disk, least, size, peer_sizes, free, is_checkpoint_failing: false.into(), peers, majority };
         space.check();
         space
     }
@@ -182,9 +186,27 @@ impl DiskSpace {
         }
     }
 
-    /// The current free space in bytes, if the disk reports it.
+    /// The current free space in bytes, if the disk reports it. Changes that do not fit claim all but the reserve.
     pub(crate) fn free(&self) -> Option<u64> {
-        self.disk.free_space().ok()
+        let most = if self.is_checkpoint_failing() { self.eighths(TAKES_NOTHING) } else { u64::MAX };
+        self.disk.free_space().ok().map(|free| free.min(most))
+    }
+
+    pub(crate) fn is_checkpoint_failing(&self) -> bool {
+        self.is_checkpoint_failing.load(Ordering::Relaxed)
+    }
+
+    /// Returns the previous value.
+    pub(crate) fn set_checkpoint_failing(&self, is_failing: bool) -> bool {
+        self.is_checkpoint_failing.swap(is_failing, Ordering::Relaxed)
+    }
+
+    /// The space that the next checkpoint may take, if the store's file has `reusable` bytes. Writes leave enough for
+    /// deletions, which get a part of whatever is left.
+    pub(crate) fn checkpoint_room(&self, reusable: u64) -> u64 {
+        let free = self.free.load(Ordering::Relaxed);
+        let room = free.saturating_sub(self.eighths(TAKES_NOTHING + 1)).max(free / 8 * (8 - TAKES_NOTHING));
+        if self.is_checkpoint_failing() { 0 } else { room.saturating_add(reusable) }
     }
 
     /// Records the free space of a peer, or that it did not answer; `voters` are the sets of voters.
@@ -193,11 +215,7 @@ impl DiskSpace {
         peers.insert(peer, free);
         // This node, which is checked separately, and peers that were not asked yet are assumed to have space.
         let free = |id: &u64| peers.get(id).map_or(u64::MAX, |free| self.scaled(*id, free.unwrap_or(0)));
-        let majority = |voters: &BTreeSet<u64>| {
-            let mut free: Vec<u64> = voters.iter().map(free).collect();
-            free.sort_unstable();
-            free.get(free.len().saturating_sub(1) / 2).copied()
-        };
+        let majority = |voters: &BTreeSet<u64>| reached_by_majority(voters.iter().map(free));
         // If no disk is full, the majority is not missing for lack of space.
         let is_full = peers.iter().any(|(id, free)| free.is_some_and(|free| free < self.least_of(node_of(*id))));
         let majority = voters.iter().filter_map(majority).min().filter(|_| is_full);

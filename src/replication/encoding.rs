@@ -19,7 +19,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::types;
 use super::types::{Batch, TypeConfig};
-use ddb_model::{Configured, NodeStatus, Role};
+use ddb_model::{Configured, NodeStatus, Role, WriteBudget};
 
 /// A type that is written and read as a struct of this module.
 pub(crate) trait Encode: Sized {
@@ -128,6 +128,8 @@ enum Payload<I> {
     Membership(Membership),
     /// Since protocol 4 and edition 2: the leader's time in milliseconds since 1970, and items.
     Timed(u64, I),
+    /// Since protocol 7 and edition 5: the same with a budget.
+    Budgeted(u64, WriteBudget, I),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -164,8 +166,10 @@ impl<'a> From<&'a types::Entry> for Entry<&'a Bytes> {
     fn from(entry: &'a types::Entry) -> Entry<&'a Bytes> {
         let payload = match &entry.payload {
             EntryPayload::Blank => Payload::Blank,
-            EntryPayload::Normal(Batch { items, at_ms: None }) => Payload::Items(items),
-            EntryPayload::Normal(Batch { items, at_ms: Some(at_ms) }) => Payload::Timed(*at_ms, items),
+            EntryPayload::Normal(Batch { items, at_ms: None, .. }) => Payload::Items(items),
+            EntryPayload::Normal(Batch { items, at_ms: Some(at_ms), budget }) => {
+                budget.map_or(Payload::Timed(*at_ms, items), |budget| Payload::Budgeted(*at_ms, budget, items))
+            }
             EntryPayload::Membership(membership) => Payload::Membership(membership.into()),
         };
         Entry { log_id: entry.log_id.into(), payload }
@@ -183,9 +187,12 @@ impl Encode for types::Entry {
     fn from_read(entry: Entry<Bytes>) -> Result<types::Entry, &'static str> {
         let payload = match entry.payload {
             Payload::Blank => EntryPayload::Blank,
-            Payload::Items(items) => EntryPayload::Normal(Batch { items, at_ms: None }),
+            Payload::Items(items) => EntryPayload::Normal(items.into()),
             Payload::Membership(membership) => EntryPayload::Membership(membership.try_into()?),
-            Payload::Timed(at_ms, items) => EntryPayload::Normal(Batch { items, at_ms: Some(at_ms) }),
+            Payload::Timed(at_ms, items) => EntryPayload::Normal(Batch { items, at_ms: Some(at_ms), budget: None }),
+            Payload::Budgeted(at_ms, budget, items) => {
+                EntryPayload::Normal(Batch { items, at_ms: Some(at_ms), budget: Some(budget) })
+            }
         };
         Ok(types::Entry::new(entry.log_id.into(), payload))
     }

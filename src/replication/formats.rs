@@ -8,6 +8,7 @@
 //!
 //! A release adds its own directory: `make format RELEASE=0.2`.
 
+mod budgets;
 mod triggers;
 mod writes;
 
@@ -119,7 +120,7 @@ async fn the_logs_of_all_releases_replay_to_the_states_that_they_had() {
         }
         releases += 1;
     }
-    assert!(releases >= 4);
+    assert!(releases >= 5);
 }
 
 #[tokio::test]
@@ -132,7 +133,8 @@ async fn writes_the_log_of_this_release() {
     log.save_vote(&Vote::new_committed(1, 1)).await.unwrap();
     let raise = Item::Write(Proposal { write: Write::RaiseEdition { to: NEWEST_EDITION }, key: None, at_ms: 0 });
     let mut payloads = vec![EntryPayload::Membership(members()), EntryPayload::Blank, batch(&[raise])];
-    let (mut now_ms, mut names) = (1_764_547_200_000, Vec::new());
+    let (mut now_ms, mut names) = (1_764_547_200_000, vec!["budgets"]);
+    payloads.extend(budgets::entries());
     let own = [
         ("history", history_writes()),
         ("counters and checks", checked_writes()),
@@ -147,7 +149,7 @@ async fn writes_the_log_of_this_release() {
     for (name, batches) in [("dropped tables", writes::undrop_writes())].into_iter().chain(scripts).chain(own) {
         if batches.iter().map(Vec::len).sum::<usize>() <= MOST_WRITES {
             names.push(name);
-            payloads.extend(part(name, batches, &mut now_ms).iter().map(|items| batch(items)));
+            payloads.extend(part(name, batches, &mut now_ms).iter().map(|items| budgets::with_ample_budget(items)));
         }
     }
     let entries = (0..).zip(payloads).map(|(index, payload)| Entry::new(LogId::new_term_index(1, index), payload));
@@ -340,6 +342,7 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
                 Response::Locked(LockState::Granted { has_waiters: true }),
             ],
         ),
+        ("protocol-7.txt", vec![budgets::append_request()], vec![budgets::postponed_response()]),
     ] {
         let frames: String = requests.iter().map(line).chain(responses.iter().map(line)).collect();
         compare(name, &frames);

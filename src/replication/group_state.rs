@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::alarms::Alarms;
 use super::ask_nodes::Responder;
 use super::batcher::InFlightPermit;
+use super::capacity::Capacities;
 use super::clock_skew::Clocks;
 use super::consistency::differences::Differences;
 use super::consistency::hashes::ReplicaHashes;
@@ -118,8 +119,7 @@ pub(crate) struct GroupState {
     pub(crate) forwarded: Semaphore,
     pub(crate) write_gate: WriteGate,
     pub(crate) lock_client: LockClient,
-    /// The last known `transaction_mb` of each node, in bytes.
-    pub(crate) transaction_limits: Mutex<BTreeMap<u64, u64>>,
+    pub(crate) capacities: Mutex<Capacities>,
     pub(crate) started: Instant,
     /// Answers other nodes' questions to the layers above.
     pub(crate) responder: OnceLock<Responder>,
@@ -184,7 +184,7 @@ impl GroupState {
     /// Appends a batch to Raft's log, and waits until it is applied.
     pub(super) async fn append(&self, batch: Batch) -> Result<Answers, Refusal> {
         let (responder, answer) = ProgressResponder::complete_only();
-        let batch = Batch { at_ms: self.stamp(), ..batch };
+        let batch = Batch { at_ms: self.stamp(), budget: self.budget(), ..batch };
         if let Err(e) = self.raft().client_write_ff(batch, Some(responder)).await {
             return Err(Refusal::Unknown(format!("this node's Raft has stopped: {e}")));
         }
@@ -291,8 +291,11 @@ impl GroupState {
     /// Reports a failed checkpoint. Only a full disk is tried again: after any other failure it is unknown what is on
     /// disk, and the next sync may report success nevertheless.
     pub(crate) fn checkpoint_failed(&self, error: &StoreError) {
-        tracing::error!("cannot checkpoint the store: {error}");
-        if !matches!(error, StoreError::NoSpace { .. }) && !self.are_files_lost() {
+        let is_full = matches!(error, StoreError::NoSpace { .. });
+        if !is_full || !self.disk_space.set_checkpoint_failing(true) {
+            tracing::error!("cannot checkpoint the store: {error}");
+        }
+        if !is_full && !self.are_files_lost() {
             self.damage.send_replace(Some(error.to_string()));
         }
     }
@@ -338,7 +341,8 @@ impl GroupState {
             let hint = "free some space on the disks that ddb status names; writes resume by themselves";
             ("no majority of the nodes has room on its disks".into(), hint)
         };
-        Failure::new(Code::DiskFull, format!("{whose}; nothing was written")).hint(hint)
+        Failure::new(Code::DiskFull, format!("{whose}; nothing was written"))
+            .hint(format!("{hint}. To delete many rows meanwhile, use ddb delete --where"))
     }
 
     fn is_full(&self) -> bool {
@@ -362,7 +366,9 @@ impl GroupState {
             return Err(Failure::new(Code::Overloaded, message).hint("try again, or give it more memory"));
         }
         // Raft commits with the followers' disks, so only this check keeps a slow disk here from filling the memory.
-        if self.log.unsynced_bytes() > MOST_UNSYNCED || self.store.is_overloaded() {
+        if self.log.unsynced_bytes() > MOST_UNSYNCED
+            || self.store.is_overloaded() && !self.disk_space.is_checkpoint_failing()
+        {
             let message = format!("the disk of node {} does not keep up; nothing was written", self.id);
             return Err(Failure::new(Code::Overloaded, message).hint("try again in a moment"));
         }

@@ -10,10 +10,12 @@
 
 mod alarms;
 mod applier;
+mod apply_memory;
 mod ask_nodes;
 mod barrier;
 mod batcher;
 pub mod blocking;
+mod capacity;
 mod checkpoint_timer;
 mod checksummed_json;
 mod clock_skew;
@@ -54,7 +56,6 @@ mod shard_identity;
 mod snapshot;
 mod start;
 mod timer;
-mod transaction_limit;
 mod types;
 mod upgrade;
 mod write_gate;

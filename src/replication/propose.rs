@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::disk_space::SpaceLeft;
 use super::group::{Group, LEADER_CHECK_INTERVAL, LEADER_WAIT};
@@ -14,12 +14,17 @@ use super::hold_writes::is_holder;
 use super::peer::wire::Refusal;
 use super::types::Item;
 use ddb_disk::fail_point;
-use ddb_model::{Actor, Answer, Code, FIRST_EDITION, Failure, IdempotencyKey, ShardStep, Write, WriteOutcome};
+use ddb_model::{
+    Actor, Answer, Code, FIFTH_EDITION, FIRST_EDITION, Failure, IdempotencyKey, Reason, ShardStep, Write, WriteOutcome,
+};
 use ddb_mutants::{Mutant, on};
 
 /// How long a proposed write still waits after the quorum seems lost, because a change of leader looks the same at
 /// first.
 const QUORUM_WAIT: Duration = Duration::from_millis(400);
+
+/// The longest pause before a postponed write is proposed again.
+const MAX_POSTPONEMENT: Duration = Duration::from_secs(1);
 
 impl Group {
     /// Replicates a write of `actor`, and returns its result once a majority has it on disk.
@@ -43,6 +48,9 @@ impl Group {
         let needs = write.needs();
         if needs > FIRST_EDITION && needs > self.core.store.view().edition() && !on(Mutant::LetThrough) {
             self.await_edition(needs, deadline).await?;
+        }
+        if self.core.directory.edition() < FIFTH_EDITION {
+            Box::pin(self.check_cost(actor, write, key)).await?;
         }
         // The second round of a snapshot is what its hold waits for.
         let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
@@ -73,7 +81,7 @@ impl Group {
             Ok(bytes) => bytes,
             Err(e) => return Err(Failure::new(Code::Internal, format!("cannot encode the write: {e}"))),
         };
-        let leader_until = self.leader_until(deadline);
+        let (began, mut leader_until) = (Instant::now(), self.leader_until(deadline));
         // The error to return if no later attempt settles the outcome.
         let mut open: Option<Failure> = None;
         // Until when to try again at nodes that seem to lead, but answer that they do not.
@@ -91,8 +99,16 @@ impl Group {
                 });
             };
             match self.attempt(leader, bytes.clone(), deadline).await {
-                // The leader refused this write, though perhaps not the whole batch.
-                Ok(Err(failure)) if failure.code == Code::DiskFull => {
+                Ok(Err(failure))
+                    if matches!(failure.reason(), Some(Reason::Postponed {})) && back_off(began, deadline).await =>
+                {
+                    (leader_until, refused_until) = (self.leader_until(deadline), None);
+                    continue;
+                }
+                // The leader or its budget refused this write, though perhaps not the whole batch.
+                Ok(Err(failure))
+                    if failure.code == Code::DiskFull || failure.reason().is_some_and(Reason::is_over_budget) =>
+                {
                     return Err(open.unwrap_or(Failure { fate: WriteOutcome::NotApplied, ..failure }));
                 }
                 // Apply checks the rights before it looks for the idempotency key.
@@ -166,4 +182,14 @@ impl Group {
             }
         }
     }
+}
+
+/// Pauses before a postponed write is proposed again, unless too little time would be left for it.
+async fn back_off(began: Instant, deadline: Instant) -> bool {
+    let pause = (began.elapsed() / 2).min(MAX_POSTPONEMENT);
+    let has_time = Instant::now() + 2 * pause < deadline;
+    if has_time {
+        sleep(pause).await;
+    }
+    has_time
 }

@@ -7,6 +7,8 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::alarms::DISK_FULL;
+use super::capacity::Capacity;
 use super::external_alarms::{AlarmCode, AlarmReports};
 use super::group::Group;
 use super::group_state::GroupState;
@@ -30,7 +32,8 @@ pub(crate) struct Description {
     #[serde(flatten)]
     status: NodeStatus,
     disk_size: Option<u64>,
-    transaction_bytes: Option<u64>,
+    #[serde(flatten)]
+    capacity: Capacity,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     external_alarms: AlarmReports,
 }
@@ -38,8 +41,8 @@ pub(crate) struct Description {
 impl GroupState {
     pub(crate) fn own_description(&self) -> Description {
         let (disk_size, external_alarms) = (Some(self.disk_space.size_of(self.id)), self.alarms.external.get(self.id));
-        let transaction_bytes = self.transaction_limit_of(self.id);
-        Description { status: self.own_status(), disk_size, transaction_bytes, external_alarms }
+        let capacity = self.capacity_of(self.id);
+        Description { status: self.own_status(), disk_size, capacity, external_alarms }
     }
 
     /// The status of a peer, as reported by itself; the error is a sentence.
@@ -56,9 +59,9 @@ impl GroupState {
             }
             protocol = now;
         };
-        let Description { status, disk_size, transaction_bytes, external_alarms } = match answer {
+        let Description { status, disk_size, capacity, external_alarms } = match answer {
             Ok(Response::Status(status)) => {
-                Description { status, disk_size: None, transaction_bytes: None, external_alarms: Vec::new() }
+                Description { status, disk_size: None, capacity: Capacity::default(), external_alarms: Vec::new() }
             }
             Ok(Response::Described(json)) => serde_json::from_str(&json)
                 .map_err(|e| format!("node {} sent an invalid report: {e}", node_of(peer)))?,
@@ -66,9 +69,7 @@ impl GroupState {
             Err(e) => return Err(e.to_string()),
         };
         self.disk_space.set_peer_size(node_of(peer), disk_size);
-        if let Some(bytes) = transaction_bytes {
-            self.record_transaction_limit(node_of(peer), bytes);
-        }
+        self.record_capacity(node_of(peer), capacity);
         self.alarms.external.set(node_of(peer), external_alarms);
         let known = || self.network.known_by(peer).map(|knows| editions_up_to(knows.edition));
         Ok(NodeStatus { editions: status.editions.or_else(known), ..status })
@@ -123,8 +124,8 @@ impl Group {
             node.lag = leader_log.zip(node.applied_index).map(|(last, applied)| last.saturating_sub(applied));
             (node.member, node.progress) = core.part_of(node.id);
             node.healthy = Some(node.is_healthy());
-            // It belongs to the cluster: clients take an alarm in this place for a fault of the node.
-            node.alarms.retain(|alarm| alarm.code != EXPIRY_OVERDUE);
+            // They belong to the cluster: clients take an alarm in this place for a fault of the node.
+            node.alarms.retain(|alarm| ![EXPIRY_OVERDUE, DISK_FULL].contains(&alarm.code.as_str()));
         }
         let (metrics, moving) = (core.metrics(), core.moving(&nodes, leader));
         let (no_leader, silent) = match super::leadership::formation::waits(core) {

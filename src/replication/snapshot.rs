@@ -67,7 +67,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Checkpointer {
             Ok(marks) => marks,
             // A full disk is not fatal: the log cannot be purged until there is space.
             Err(full @ StoreError::NoSpace { .. }) => {
-                tracing::error!("cannot checkpoint the store: {full}");
+                tracing::debug!("the log is not purged: {full}");
                 self.0.durable_marks()
             }
             Err(e) => return Err(io_error(e)),

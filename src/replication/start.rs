@@ -138,7 +138,7 @@ impl Group {
         let upgrading = outdated.then(|| directory.outdated_since(store.view().edition(), world.clock.now_ms()));
         let core = Arc::new(GroupState {
             shared_settings: Mutex::new(config.shared()),
-            transaction_limits: Mutex::new([(id, config.transaction_bytes())].into()),
+            capacities: Mutex::default(),
             config,
             world,
             id,
@@ -189,6 +189,8 @@ impl Group {
         let remote = Batcher::start(true, move |batch, count, place| there.clone().forward(batch, count, place));
         let barrier = Barrier::start(move || round.clone().read_index());
         let group = Group { core, dialer, local, remote, barrier };
+        group.set_memory_limits(&group.core.config);
+        tokio::spawn(super::health::catch_up::run(group.clone()));
         tokio::spawn(super::health::monitor::run(group.clone()));
         if knows.edition >= THIRD_EDITION {
             tokio::spawn(super::consistency::monitor::run(group.clone()));

@@ -6,7 +6,10 @@ use bytes::{Buf, BufMut, Bytes};
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
-use ddb_model::{Actor, Answer, FIRST_EDITION, IdempotencyKey, NEWEST_EDITION, Proposal, SECOND_EDITION, Write};
+use ddb_model::{
+    Actor, Answer, FIFTH_EDITION, FIRST_EDITION, IdempotencyKey, NEWEST_EDITION, Proposal, SECOND_EDITION, Write,
+    WriteBudget,
+};
 
 openraft::declare_raft_types!(
     /// The types of a group's Raft.
@@ -49,6 +52,8 @@ pub struct Batch {
     pub items: Bytes,
     /// The leader's time, which replaces the items' own times; edition 1 has none.
     pub(crate) at_ms: Option<u64>,
+    /// What the leader allows its writes to cost; since edition 5, and only with a time.
+    pub(crate) budget: Option<WriteBudget>,
 }
 
 /// The answers to a batch, one per item. A digest is answered like a write that changed nothing.
@@ -112,7 +117,7 @@ pub(crate) fn entry_size(entry: &Entry) -> usize {
 /// A batch without a time.
 impl<B: Into<Bytes>> From<B> for Batch {
     fn from(items: B) -> Batch {
-        Batch { items: items.into(), at_ms: None }
+        Batch { items: items.into(), at_ms: None, budget: None }
     }
 }
 
@@ -169,7 +174,12 @@ impl Batch {
             Ok(Item::WriteBy(_, proposal)) => proposal.write.needs().max(SECOND_EDITION),
             _ => FIRST_EDITION,
         };
-        (self.at_ms.is_none() || edition >= SECOND_EDITION) && self.items().all(|item| needs(item) <= edition)
+        self.stamp_edition() <= edition && self.items().all(|item| needs(item) <= edition)
+    }
+
+    /// The edition that introduced what the leader has added to it.
+    pub(crate) fn stamp_edition(&self) -> u32 {
+        self.budget.map(|_| FIFTH_EDITION).or(self.at_ms.map(|_| SECOND_EDITION)).unwrap_or(FIRST_EDITION)
     }
 
     fn encoded(&self) -> impl Iterator<Item = Result<&[u8], postcard::Error>> + '_ {

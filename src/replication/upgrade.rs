@@ -35,7 +35,7 @@ const RAISE_BYTES: usize = 32;
 /// leader's time. Other writes come only after the edition that they need.
 fn needed_by(entry: &Entry) -> u32 {
     let EntryPayload::Normal(batch) = &entry.payload else { return FIRST_EDITION };
-    let timed = if batch.at_ms.is_some() { SECOND_EDITION } else { FIRST_EDITION };
+    let timed = batch.stamp_edition();
     let first = if batch.items.len() > RAISE_BYTES { None } else { batch.items().next() };
     match first {
         Some(Ok(item)) => match item.proposal() {

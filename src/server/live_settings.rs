@@ -89,7 +89,7 @@ impl LiveSettings {
             self.connections.store(limits.connections, Ordering::Relaxed);
         }
         self.service.reconfigure(&now);
-        self.group.set_transaction_limit(now.transaction_bytes());
+        self.group.set_memory_limits(&now);
         self.drain_ms.store(now.drain_ms, Ordering::Relaxed);
         *self.pages.write().unwrap_or_else(PoisonError::into_inner) =
             Arc::new(OriginPolicy::new(&now, self.is_loopback));

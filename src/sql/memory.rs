@@ -102,7 +102,8 @@ struct Account {
 /// The error of a large transaction with this limit.
 pub fn transaction_too_large(limit: usize) -> Failure {
     let message = format!("the transaction needs more than {} MiB of memory; nothing was written", limit >> 20);
-    Failure::new(Code::TooLarge, message).hint("raise transaction_mb on all nodes, or change fewer rows at once")
+    Failure::new(Code::TooLarge, message)
+        .hint("raise transaction_mb on all nodes, or work in batches with ddb delete --where or ddb update --where")
 }
 
 impl Budget {

@@ -5,12 +5,15 @@ use crate::engine::memtable::MemTableScan;
 use crate::{IntendedRow, ParentChange};
 use std::sync::Arc;
 
-use ddb_model::{Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Refusal, RowKey, Table, Write};
+use ddb_model::{
+    Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Refusal, RowKey, Table, Write, WriteCost, WriteLimits,
+};
 
 use super::StoreError;
 use super::engine::snapshot::Snapshot;
 use super::tables::apply::{ApplyError, WriteExecutor, apply_write};
 use super::tables::batch::Batch;
+use super::tables::batch_size::fills_batch;
 use super::tables::catalog::{Catalog, Finished};
 use super::tables::existing_keys::ExistingKeyCache;
 use super::tables::foreign_keys::KeyWorkMark;
@@ -35,6 +38,7 @@ pub struct Draft {
 pub struct DraftMark {
     snapshot: Arc<Snapshot>,
     key_work: KeyWorkMark,
+    cost: WriteCost,
 }
 
 impl Draft {
@@ -58,12 +62,17 @@ impl Draft {
     pub(super) fn for_log(view: &View) -> Result<Draft, StoreError> {
         let mut draft = Draft::new(view)?;
         draft.catalog.key_work.is_draft = false;
+        draft.catalog.meter.begin_entry(None);
         Ok(draft)
     }
 
     #[doc(hidden)]
     pub fn mark(&self) -> DraftMark {
-        DraftMark { snapshot: self.snapshot.clone(), key_work: self.catalog.key_work.mark() }
+        DraftMark {
+            snapshot: self.snapshot.clone(),
+            key_work: self.catalog.key_work.mark(),
+            cost: self.catalog.meter.write,
+        }
     }
 
     /// Undoes the writes since a mark, also after an error; later marks and views become invalid. If a schema has changed
@@ -76,6 +85,7 @@ impl Draft {
         let mut catalog = Catalog::without_tables(&mark.snapshot)?;
         (catalog.history, catalog.checksum, catalog.asks) = (None, None, self.catalog.asks.take());
         catalog.key_work = std::mem::take(&mut self.catalog.key_work).rolled_back(mark.key_work);
+        catalog.meter.write = mark.cost;
         if !Arc::ptr_eq(&self.snapshot, &mark.snapshot) {
             mark.snapshot.draft.iter().for_each(|(changes, seq)| changes.truncate(*seq));
         }
@@ -189,11 +199,16 @@ impl Draft {
         self.catalog.key_work.part = part;
     }
 
-    /// About the most memory that a node needs to apply its changes: the batch, the change record, and a copy of either.
+    /// What its changes will cost as one write, and the limits beyond which it refuses further ones.
     #[doc(hidden)]
-    pub fn apply_bytes(&self) -> usize {
-        let (batch, record) = (self.bytes(), self.catalog.key_work.record_bytes);
-        batch + record + batch.max(record)
+    pub fn cost(&self) -> (WriteCost, WriteLimits) {
+        (self.catalog.meter.write, self.snapshot.write_limits)
+    }
+
+    /// Whether it has enough changes for one batch of a bulk command, and their foreign keys hold.
+    #[doc(hidden)]
+    pub fn is_full_batch(&mut self) -> Result<bool, StoreError> {
+        Ok(fills_batch(self.catalog.meter.write, self.snapshot.write_limits) && self.check_deferred_keys()?.is_ok())
     }
 
     /// Refuses writes for which the view's reader lacks a right.

@@ -63,6 +63,12 @@ impl StoreError {
         matches!(self, StoreError::Io { source, .. } if source.kind() == io::ErrorKind::WouldBlock)
     }
 
+    /// Whether a batch was abandoned because it needs more memory than its caller allowed.
+    #[doc(hidden)]
+    pub fn is_out_of_memory(&self) -> bool {
+        matches!(self, StoreError::Io { source, .. } if source.kind() == io::ErrorKind::OutOfMemory)
+    }
+
     /// Classifies an I/O error of `file`.
     pub(super) fn io(file: &str, source: io::Error) -> StoreError {
         let file = file.to_string();

@@ -10,7 +10,9 @@ use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
 use ddb_disk::{File, RealFile, check_completed, fail_point};
-use ddb_model::{AccessControl, Actor, Answer, AuthMode, Proposal, StagedSteps, Write};
+use ddb_model::{
+    AccessControl, Actor, Answer, AuthMode, Proposal, StagedSteps, Write, WriteBudget, WriteCost, WriteLimits,
+};
 
 use super::StoreError;
 use super::engine::backend::Backend;
@@ -36,6 +38,15 @@ const RECEIVED: &str = ".received-";
 #[derive(Clone)]
 pub struct Store {
     inner: Arc<Inner>,
+}
+
+/// How this node handles the memory of a batch. No result depends on it.
+#[derive(Clone, Copy, Default)]
+pub struct BatchMemory {
+    /// A batch that costs more fails with `StoreError::is_out_of_memory`, and changes nothing.
+    pub max: Option<u64>,
+    /// The address space to reserve for its change records.
+    pub expected: u64,
 }
 
 struct Inner {
@@ -119,15 +130,17 @@ impl Store {
         proposals: impl Iterator<Item = (&'p Actor, &'p Proposal)> + Clone,
         marks: RaftMetadata,
     ) -> Result<Vec<Answer>, StoreError> {
-        self.apply_checksummed(proposals, marks).map(|(answers, _)| answers)
+        self.apply_entries([(None, proposals)].into_iter(), marks, BatchMemory::default()).map(|(answers, _)| answers)
     }
 
-    /// As `apply_for`; also returns the running checksum before the first proposal and after each.
+    /// As `apply_for`, for log entries with their budgets; also returns the running checksum before the first proposal
+    /// and after each.
     #[doc(hidden)]
-    pub fn apply_checksummed<'p>(
+    pub fn apply_entries<'p>(
         &self,
-        proposals: impl Iterator<Item = (&'p Actor, &'p Proposal)> + Clone,
+        entries: impl Iterator<Item = (Option<WriteBudget>, impl Iterator<Item = (&'p Actor, &'p Proposal)>)> + Clone,
         marks: RaftMetadata,
+        memory: BatchMemory,
     ) -> Result<(Vec<Answer>, Vec<Option<u64>>), StoreError> {
         let mut writer = lock(&self.inner.writer);
         let snapshot = self.inner.engine.snapshot();
@@ -139,13 +152,21 @@ impl Store {
             Write::PutRows { rows, .. } | Write::AppendRows { rows, .. } => rows.len(),
             _ => 1,
         };
-        let mut batch = Batch::new(&snapshot, &mut known, proposals.clone().map(|(_, proposal)| rows(proposal)).sum());
-        let count = proposals.size_hint().0;
+        let proposals = || entries.clone().flat_map(|(_, proposals)| proposals);
+        let mut batch = Batch::new(&snapshot, &mut known, proposals().map(|(_, proposal)| rows(proposal)).sum());
+        let count = proposals().count();
         let (mut answers, mut checksums) = (Vec::with_capacity(count), Vec::with_capacity(count + 1));
         checksums.push(catalog.checksum);
-        for (actor, proposal) in proposals {
-            answers.push(apply(&mut catalog, &mut batch, actor, proposal)?);
-            checksums.push(catalog.checksum);
+        catalog.meter.begin_batch(memory.max);
+        catalog.log.reserve(memory.expected);
+        for (budget, proposals) in entries {
+            catalog.meter.begin_entry(budget);
+            for (actor, proposal) in proposals {
+                catalog.meter.check_batch(WriteCost::default())?;
+                answers.push(apply(&mut catalog, &mut batch, actor, proposal)?);
+                catalog.meter.end_write();
+                checksums.push(catalog.checksum);
+            }
         }
         let finished = catalog.finish(&mut batch, marks)?;
         check_completed().map_err(|error| StoreError::io(batch.file(), error))?;
@@ -270,8 +291,41 @@ impl Store {
     /// # Errors
     /// A full or failing disk. Nothing is lost: all data stays readable, and the next call tries again.
     pub fn checkpoint(&self) -> Result<RaftMetadata, StoreError> {
+        self.reopen_after_full_disk()?;
         self.inner.engine.checkpoint()?;
         Ok(self.durable_marks())
+    }
+
+    /// Opens the file again if a write to it has found no space, and there may be some now; returns whether it did.
+    /// Earlier views stay readable until the next checkpoint.
+    #[doc(hidden)]
+    pub fn reopen_after_full_disk(&self) -> Result<bool, StoreError> {
+        if !self.inner.engine.is_closed() {
+            return Ok(false);
+        }
+        // A batch must not outlive its view.
+        let _writer = lock(&self.inner.writer);
+        self.inner.engine.reopen().map(|()| true)
+    }
+
+    /// Sets the limits of drafts and trials on later views.
+    #[doc(hidden)]
+    pub fn set_write_limits(&self, limits: WriteLimits) {
+        self.inner.engine.set_write_limits(limits);
+    }
+
+    /// The disk cost of all writes up to the last checkpoint, and of those since.
+    #[doc(hidden)]
+    pub fn disk_cost(&self) -> (u64, u64) {
+        let snapshot = self.inner.engine.snapshot();
+        let durable = snapshot.base.tip().disk_total;
+        (durable, snapshot.tip.disk_total.saturating_sub(durable))
+    }
+
+    /// A low estimate of the free space within the file.
+    #[doc(hidden)]
+    pub fn reusable_bytes(&self) -> u64 {
+        self.inner.engine.reusable_bytes()
     }
 
     /// Starts receiving a copy of another store.

@@ -52,7 +52,7 @@ pub use ddb_disk::{check_completed, check_may_block, supports_nonblocking_reads,
 pub use draft::{Draft, DraftMark};
 pub use error::StoreError;
 pub use filtered_scan::{Examined, FilteredScan};
-pub use handle::Store;
+pub use handle::{BatchMemory, Store};
 pub use past::PastScope;
 pub use pipeline::{Pipeline, RowState, Ticket};
 pub use reader::RowReader;

@@ -23,6 +23,9 @@ use ddb_mutants::{Mutant, on};
 /// A piece has the next rows up to this size, and answers up to as much.
 const ROW_BYTES: usize = 512 << 10;
 
+/// The most that the index entries of those rows may take.
+const INDEX_BYTES: usize = 8 << 20;
+
 /// With more changes than this, a piece has only those of some whole revisions.
 const CHANGE_BYTES: usize = 4 << 20;
 
@@ -139,9 +142,10 @@ impl View {
         let places: BTreeMap<u32, u32> = tables.iter().map(|table| table.id).zip(0..).collect();
         let mut records = Records::new(self.snapshot(), position.revision)?;
         let (mut changed, mut bytes, mut through) = (BTreeMap::new(), 0, self.revision());
+        let (entry_bytes, mut index_bytes) = (Vec::from_iter(tables.iter().map(|table| table.index_bytes(None))), 0);
         let most_bytes = CHANGE_BYTES.min(Thresholds::current().batch_rows.saturating_mul(100));
         while let Some(record) = records.next()? {
-            if bytes > most_bytes && !record.head.is_continuation {
+            if (bytes > most_bytes || index_bytes > INDEX_BYTES) && !record.head.is_continuation {
                 through = record.head.revision - 1;
                 break;
             }
@@ -153,6 +157,7 @@ impl View {
                     || place == position.tables && position.after.as_ref().is_some_and(|after| row.key <= &after.0[..]);
                 if is_copied && (row.after.is_some() || !on(Mutant::DeletesNotCopied)) {
                     bytes += BYTES_PER_ROW + row.key.len() + row.after.map_or(0, <[u8]>::len);
+                    index_bytes += 2 * entry_bytes[place as usize];
                     changed.insert((place, Bytes::copy_from_slice(row.key)), row.after.map(Bytes::copy_from_slice));
                 }
             }
@@ -167,18 +172,19 @@ impl View {
 
     /// Adds the rows after the position, and advances that.
     fn add_rows(&self, tables: &[Arc<Table>], piece: &mut Piece) -> Result<(), StoreError> {
-        let (position, mut bytes, mut count) = (&mut piece.to, 0, 0);
+        let (position, mut bytes, mut index_bytes, mut count) = (&mut piece.to, 0, 0, 0);
         for (table, own) in tables.iter().zip(&mut piece.tables).skip(position.tables as usize) {
-            let prefix = keys::rows(table.id);
+            let (prefix, entry_bytes) = (keys::rows(table.id), table.index_bytes(None));
             let from =
                 position.after.as_ref().map_or(prefix.clone(), |last| [keys::row(table.id, last), vec![0]].concat());
             for pair in self.snapshot().range(from, keys::end(&prefix))? {
-                if bytes >= ROW_BYTES || count >= Thresholds::current().batch_rows {
+                if bytes >= ROW_BYTES || index_bytes >= INDEX_BYTES || count >= Thresholds::current().batch_rows {
                     position.after = own.rows.last().map(|(key, _)| RowKey(key.to_vec())).or(position.after.take());
                     return Ok(());
                 }
                 let (key, record) = pair?;
                 (bytes, count, position.rows) = (bytes + key.len() + record.len(), count + 1, position.rows + 1);
+                index_bytes += entry_bytes;
                 own.rows.push((Bytes::from(key).slice(prefix.len()..), record.into()));
             }
             (position.tables, position.after) = (position.tables + 1, None);

@@ -46,6 +46,7 @@ async fn requests_wait_for_the_apply() {
         let late = cluster.get(id, "/v1/tables/t/rows/1?timeout=1500ms").await.expect(504);
         assert!(late.text.contains("is applying a large transaction"), "{}", late.text);
         cluster.get(id, "/readyz").await.expect(200);
+        cluster.get(id, "/readyz?for=reads").await.expect(200);
         assert_eq!(cluster.get(id, "/v1/status").await.json["healthy"], true);
         assert_eq!(cluster.get(id, "/v1/tables/t/rows/1?level=stale").await.expect(200).json["data"]["n"], 1);
         let path = format!("/v1/tables/other/rows/{id}?timeout=19s");
@@ -82,6 +83,25 @@ async fn another_shard_gets_the_time(is_open: bool) {
 async fn a_large_transaction_outlasts_the_default_timeout() {
     // Together, because they mostly wait.
     tokio::join!(requests_wait_for_the_apply(), another_shard_gets_the_time(false), another_shard_gets_the_time(true));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn restarted_node_is_not_ready_before_it_has_applied_a_large_transaction() {
+    let mut cluster = Cluster::start(3).await;
+    fill(&cluster).await;
+    cluster.terminate(3);
+    write(&cluster, UPDATE).await;
+    cluster.launch(3, "FAILPOINTS", "large-applying=return");
+    cluster.says(3, "large transaction: applying").await;
+    for probe in ["/readyz", "/readyz?for=reads"] {
+        cluster.get(3, probe).await.expect(503);
+    }
+    cluster.type_in("wait --for nodes=all --timeout 2s", 7);
+    cluster.kill(3);
+    cluster.spawn(3);
+    cluster.type_in("wait --for nodes=all", 0);
+    assert_eq!(cluster.get(3, "/v1/tables/t/rows/1?level=stale").await.json["data"]["n"], 2);
 }
 
 #[tokio::test]

@@ -157,3 +157,12 @@ async fn the_limit_of_a_follower_counts_even_while_it_is_down() {
     .await;
     assert_eq!(row(&cluster, 3, SUM).await, json!([1_000]));
 }
+
+#[tokio::test]
+async fn old_rows_count_against_transaction_mb() {
+    let cluster = Cluster::start_with(1, json!({"transaction_mb": 4})).await;
+    fill(&cluster).await;
+    let refused = cluster.post(1, "/v1/sql", writing("DELETE FROM t WHERE n = 1")).await.expect(413);
+    assert!(refused.text.contains("ddb delete --where"), "{}", refused.text);
+    assert!(cluster.type_in("delete t --where n=1 --yes -o table", 0).contains("500 rows"));
+}

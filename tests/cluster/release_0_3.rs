@@ -18,7 +18,9 @@ fn without_row_id(line: &str) -> &str {
 async fn assert_upgrades(cluster: &Cluster) {
     assert_eq!(cluster.get(1, "/v1/upgrade").await.json["edition"], 3);
     cluster.type_in("wait --for nodes=all --timeout 60s", 0);
-    assert!(cluster.type_in("upgrade finish --yes", 0).contains("uses edition 4"));
+    assert!(
+        cluster.type_in("upgrade finish --yes", 0).contains(&format!("uses edition {}", ddb::model::NEWEST_EDITION))
+    );
 }
 
 /// Nodes of 0.3 could not apply these writes.

@@ -6,7 +6,6 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufWriter, Write as _};
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -16,9 +15,8 @@ use tokio::net::TcpStream;
 
 use crate::harness::{Cluster, eventually, remark};
 use crate::hostile::large_requests;
+use crate::resources::Cgroup;
 use crate::{raw, sql};
-
-const LIMIT_BYTES: usize = 256 << 20;
 
 /// Of 1 KB each, so the import is larger than the limit.
 const ROWS: usize = 400_000;
@@ -28,42 +26,9 @@ const MAX_READERS: usize = 600;
 /// So many rows of 1 KB take most of the default `transaction_mb`.
 const NEAR_LIMIT_ROWS: usize = 17_000;
 
-/// A new cgroup below the one of this process.
-struct Cgroup(PathBuf);
-
-impl Cgroup {
-    fn create() -> Option<Cgroup> {
-        let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
-        let own = |marker| groups.lines().find_map(|line| Some(line.split_once(marker)?.1));
-        let (root, own, [memory, swap]) = match own(":memory:/") {
-            Some(own) => ("/sys/fs/cgroup/memory", own, ["memory.limit_in_bytes", "memory.swappiness"]),
-            None => ("/sys/fs/cgroup", own("0::/")?, ["memory.max", "memory.swap.max"]),
-        };
-        let cgroup = Cgroup(Path::new(root).join(own).join(format!("ddb-test-{}", rand::random::<u32>())));
-        fs::create_dir(&cgroup.0).ok()?;
-        let set = |file, value: usize| {
-            fs::File::options().write(true).open(cgroup.0.join(file))?.write_all(value.to_string().as_bytes())
-        };
-        // A kernel without swap has no such file.
-        let _ = set(swap, 0);
-        set(memory, LIMIT_BYTES).is_ok().then_some(cgroup)
-    }
-}
-
-impl Drop for Cgroup {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir(&self.0);
-    }
-}
-
 async fn limited_node() -> Option<(Cgroup, Cluster)> {
-    let Some(cgroup) = Cgroup::create() else {
-        remark("\nnot tried: no cgroup with a memory limit can be made here");
-        return None;
-    };
     let mut cluster = Cluster::prepare(1, json!({}));
-    let enter = format!("echo $$ > '{}/cgroup.procs' && exec \"$0\" \"$@\"", cgroup.0.display());
-    (cluster.before, cluster.log_level) = (vec!["sh".into(), "-c".into(), enter], "info");
+    let cgroup = Cgroup::around(&mut cluster)?;
     cluster.spawn(1);
     cluster.leader().await;
     let tables =

@@ -1,5 +1,5 @@
 //! SQL at its limits, against a real node with a cap of 1 GiB. It needs an optimized build: `make sql-limits`.
-//! `container` puts the node under a cgroup's limit instead: `make memory-limit`.
+//! `container`, `write_cost` and `write_kinds` put it under a cgroup's limit instead: `make memory-limit`.
 
 mod container;
 #[path = "../harness/mod.rs"]
@@ -7,7 +7,10 @@ mod harness;
 mod hostile;
 #[path = "../harness/raw.rs"]
 mod raw;
+mod resources;
 mod scaling;
+mod write_cost;
+mod write_kinds;
 
 use harness::{Answer, Cluster};
 use serde_json::{Value, json};

@@ -6,7 +6,8 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::harness::{Cluster, ddb};
-use super::mixture::{before, cluster_of};
+use super::mixture::{before, cluster_of, release};
+use super::workload::Release;
 
 const ROWS: &str = "id,name,grade\n10,Mona,A\n11,Omar,B\n12,Lina,B\n";
 const TRANSACTION: &str = r#"{"if":{"table":"students","row_id":1,"filter":["grade=C"]}}
@@ -93,5 +94,34 @@ async fn commands_of_both_releases_work_with_nodes_of_both() {
         for (((words, _), earlier), later) in SCRIPT.iter().zip(&first).zip(run(program, node)) {
             assert!(holds(&later, earlier), "{} {words} to node {node}\n{later}\n{earlier}", program.display());
         }
+    }
+}
+
+/// Tables with all that the editions from 4 on have added. Each new edition adds its own.
+const NEWEST_TABLES: &str =
+    "CREATE TABLE posts (slug TEXT PRIMARY KEY, at DATETIME DEFAULT (date('2026-01-02')), n INT, twice INT AS (2 * n));
+    CREATE TRIGGER count AFTER INSERT ON posts BEGIN UPDATE posts SET n = 1; END;
+    INSERT INTO posts (slug) VALUES ('a'); PRAGMA user_version = 3";
+
+#[tokio::test]
+#[ignore = "needs the program of an earlier release: make upgrade"]
+async fn earlier_client_works_with_the_newest_edition() {
+    let (old, new, cluster) = (before(), ddb(), Cluster::start(1).await);
+    let run = |program: &Path, words: &str| said(program, &cluster, 1, words, 0);
+    run(&new, "table|create|a|id:int");
+    run(&new, "sql|--write|ALTER TABLE a ADD n BIGINT; CREATE TABLE b (id INTEGER PRIMARY KEY, v TEXT)");
+    run(&old, "table|list");
+    if release(&old) >= Release::V0_4 {
+        run(&new, &format!("sql|--write|--sqlite-types|{NEWEST_TABLES}"));
+        for words in ["table|list|-o|json", "table|show|posts|-o|json", "search|posts|-o|csv"] {
+            assert!(holds(&run(&new, words), &run(&old, words)), "{words}");
+        }
+    }
+    if release(&old) >= Release::V0_2 {
+        let schema = || run(&new, "sql|SELECT sql FROM sqlite_master ORDER BY name|-o|csv");
+        let before = schema();
+        run(&old, "backup|all.ddb");
+        run(&new, "restore|all.ddb|--replace|--yes");
+        assert_eq!(schema(), before);
     }
 }

@@ -80,6 +80,7 @@ pub(crate) fn release(program: &Path) -> Release {
         Some("0.1.0") => Release::V0_1,
         Some("0.2.0") => Release::V0_2,
         Some("0.3.0") => Release::V0_3,
+        Some("0.4.0") => Release::V0_4,
         _ => Release::Current,
     }
 }

@@ -24,7 +24,7 @@ async fn assert_watchers_see_writes(shards: &[Cluster], first_id: u64) {
 #[tokio::test]
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn shards_upgrade_one_by_one_and_serve_the_old_client() {
-    if release(&before()) != Release::V0_3 {
+    if release(&before()) < Release::V0_3 {
         return remark("not run: upgrading shards (the earlier release has none)");
     }
     for order in [[0, 1], [1, 0]] {
@@ -47,7 +47,11 @@ async fn shards_upgrade_one_by_one_and_serve_the_old_client() {
                 assert!(shards[0].type_in("upgrade finish --yes", 5).contains("node 101"));
             }
         }
-        assert!(shards[0].type_in("upgrade finish --yes", 0).contains("uses edition 4"));
+        assert!(
+            shards[0]
+                .type_in("upgrade finish --yes", 0)
+                .contains(&format!("uses edition {}", ddb::model::NEWEST_EDITION))
+        );
         assert_watchers_see_writes(&shards, 200).await;
         for words in [
             "table create dropped id",

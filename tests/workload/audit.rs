@@ -1,4 +1,4 @@
-//! Law L12: a trigger runs exactly once for each change of a row, whichever kind of write makes it.
+//! The law of triggers: each runs exactly once for each change of a row, whichever kind of write makes it.
 //!
 //! Triggers keep a log of the changes of `items`, their totals, and the number of edits in each row. Concurrent clients
 //! write in every way, and also drop the triggers and create them again. In every view that has the triggers, the log
@@ -170,7 +170,7 @@ impl<T: Transport> Audit<T> {
 
     async fn check_view(&self, after: &str) -> Checked {
         let violations = self.read(VIOLATIONS).await?;
-        if violations == json!([]) { Ok(()) } else { Err(format!("L12: {violations} are wrong after {after}")) }
+        if violations == json!([]) { Ok(()) } else { Err(format!("triggers: {violations} are wrong after {after}")) }
     }
 
     /// Sends a write, sometimes twice, and checks the law. It may be refused with one of `refusals`.

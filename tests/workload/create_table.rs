@@ -19,7 +19,7 @@ pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operat
         (0, _) => (create(json!({"name": name, "columns": columns("id:int")})), "id"),
         (_, Release::V0_1) => (create(json!({"name": name, "columns": columns("id:text")})), "id"),
         (1, _) => (create(json!({"name": name, "columns": columns("id:text"), "ttl": "until"})), "id"),
-        (_, Release::Current) if options.seed % 3 != 2 => (sqlite_table(name), "row_id"),
+        (_, Release::V0_4 | Release::Current) if options.seed % 3 != 2 => (sqlite_table(name), "row_id"),
         _ => {
             let columns = "k INT PRIMARY KEY, g INT, n INT NOT NULL DEFAULT 0, s TEXT, until DATETIME, x0 INT";
             (sql(format!("CREATE TABLE {name} ({columns}); CREATE INDEX by_g ON {name} (g)")), "row_id")

@@ -169,7 +169,7 @@ impl<T: Transport> Workload<T> {
         if self.options.release > Release::V0_1 {
             names.extend(["undo", "restore", "read of the past", "feed"]);
         }
-        if self.options.release == Release::Current {
+        if self.options.release >= Release::V0_4 {
             names.extend(Removal::ALL.into_iter().filter(|way| way.suits(self.options)).map(Removal::name));
             names.push(OPEN_TRANSACTION);
         }
@@ -206,8 +206,8 @@ impl<T: Transport> Workload<T> {
             25..29 if release > Release::V0_1 => self.back_up_or_restore(&before).await,
             29..32 if is_due("full restore") => self.restore_all().await,
             32..35 if is_due("trimmed history") => self.trim_history().await,
-            35..39 if release == Release::Current => self.remove_and_undo(&before).await,
-            39..45 if release == Release::Current => self.run_open_transaction(before).await,
+            35..39 if release >= Release::V0_4 => self.remove_and_undo(&before).await,
+            39..45 if release >= Release::V0_4 => self.run_open_transaction(before).await,
             _ => {
                 // Those that have not taken effect yet are more likely, above all late in a run, which waits for them.
                 let weight = if self.steps > 100 { 20 } else { 2 };

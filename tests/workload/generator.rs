@@ -21,6 +21,7 @@ pub(crate) enum Release {
     V0_1,
     V0_2,
     V0_3,
+    V0_4,
     Current,
 }
 
@@ -89,18 +90,18 @@ pub(super) const KINDS: [Kind; 47] = [
     ("column of edition 3", Release::V0_3, Scope::Schema, |g| g.add_column_with_index()),
     ("view", Release::V0_3, Scope::Rows, |g| g.update_from_view()),
     (RENAME_TABLE, Release::V0_3, Scope::Table, |g| g.rename_table()),
-    ("SQL with shell arguments", Release::Current, Scope::Rows, |g| g.sql_with_shell_arguments()),
-    ("spelled filter", Release::Current, Scope::Rows, |g| g.change_by_spelled_filter()),
-    ("import by key", Release::Current, Scope::Rows, |g| g.import_by_key()),
+    ("SQL with shell arguments", Release::V0_4, Scope::Rows, |g| g.sql_with_shell_arguments()),
+    ("spelled filter", Release::V0_4, Scope::Rows, |g| g.change_by_spelled_filter()),
+    ("import by key", Release::V0_4, Scope::Rows, |g| g.import_by_key()),
     ("raise last id", Release::V0_3, Scope::Rows, |g| g.raise_last_id()),
-    ("variant column", Release::Current, Scope::Schema, |g| g.add_variant_column()),
-    ("computed default", Release::Current, Scope::Schema, |g| g.change_computed_default()),
-    ("triggers", Release::Current, Scope::Schema, |g| g.change_triggers()),
-    ("generated column", Release::Current, Scope::Schema, |g| g.add_or_drop_generated_column()),
-    ("temporary table", Release::Current, Scope::Rows, |g| sql(g.update_from_copy(true).join("; "))),
-    ("CREATE TABLE AS", Release::Current, Scope::Schema, |g| sql(g.update_from_copy(false).join("; "))),
-    ("key with ON CONFLICT", Release::Current, Scope::Schema, |g| g.update_by_declared_conflict()),
-    ("user version", Release::Current, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
+    ("variant column", Release::V0_4, Scope::Schema, |g| g.add_variant_column()),
+    ("computed default", Release::V0_4, Scope::Schema, |g| g.change_computed_default()),
+    ("triggers", Release::V0_4, Scope::Schema, |g| g.change_triggers()),
+    ("generated column", Release::V0_4, Scope::Schema, |g| g.add_or_drop_generated_column()),
+    ("temporary table", Release::V0_4, Scope::Rows, |g| sql(g.update_from_copy(true).join("; "))),
+    ("CREATE TABLE AS", Release::V0_4, Scope::Schema, |g| sql(g.update_from_copy(false).join("; "))),
+    ("key with ON CONFLICT", Release::V0_4, Scope::Schema, |g| g.update_by_declared_conflict()),
+    ("user version", Release::V0_4, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

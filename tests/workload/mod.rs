@@ -6,7 +6,7 @@
 //! to L7 of docs/reliability.md (`driver`, `history`). While a node of release 0.2 may
 //! answer, the cases of its faults are left out.
 //!
-//! `ledger` and `serializability` check L9 with clients of their own, and `audit` L12. Open transactions use a driver's
+//! `ledger` and `serializability` check L9 with clients of their own, and `audit` triggers. Open transactions use a driver's
 //! protocol (`hrana`).
 //!
 //! Not here: L1 and L8, which need the log and the power to stop nodes (`sim/replay.rs`, `sim/mixed.rs`).

@@ -18,7 +18,7 @@ impl Refusal {
     /// The same refusal, for a part of the write.
     #[must_use]
     pub fn of(self, part: Part) -> Refusal {
-        Refusal { part: Some(part), ..self }
+        Refusal { part: Some(part).filter(|_| !self.reason.is_over_budget()), ..self }
     }
 
     /// The facts.
@@ -102,6 +102,14 @@ impl Refusal {
             }
             _ => failure,
         }
+    }
+}
+
+impl Reason {
+    /// Whether it depends on the resources of the nodes, and not on the data. It concerns the whole write.
+    #[doc(hidden)]
+    pub fn is_over_budget(&self) -> bool {
+        matches!(self, Reason::ExceedsMemory { .. } | Reason::ExceedsDisk { .. } | Reason::Postponed {})
     }
 }
 

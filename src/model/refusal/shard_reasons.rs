@@ -70,6 +70,19 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     NotTimestamp { column: String, kind: ColumnType, word: String } TypeMismatch
         "cannot compare column \"{column}\" with the relative time {word}: it is {kind}, not timestamp"
         hint "write the time as the column stores it, such as 2026-01-31, or use datetime('now') in ddb sql";
+
+    // The cost of writes, from edition 5 on. These refusals are never stored.
+    /// Applying the write takes more memory than the smallest member can spare.
+    ExceedsMemory { mib: u64 } TooLarge
+        "the write needs more than {mib} MiB of memory for its old and new rows" nothing written
+        hint "ddb delete --where and ddb update --where work in batches; or raise the memory or transaction_mb of all nodes";
+    /// A majority could not checkpoint the write.
+    ExceedsDisk { mib: u64 } DiskFull
+        "the write and its history need more than the {mib} MiB that the disks can spare" nothing written
+        hint "ddb delete --where and ddb update --where work in batches; or free some space";
+    /// Other writes have used up the budget. The node proposes the write again.
+    Postponed {} Overloaded "other writes are using the memory or disk space that this one needs" nothing written
+        hint "try again in a moment";
 } } }
 
 pub(super) use with_shard_reasons;

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::{ColumnType, Table, TableOption};
 use crate::{Cell, Decimal, Expression, Misfit, Reason, Refusal, RowKey, Value};
 
+/// The limit of a whole row, which its generated values cannot exceed either.
+const MAX_GENERATED_BYTES: usize = 1 << 20;
+
 /// A generated column. It follows the generated columns that it reads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GeneratedColumn {
@@ -34,13 +37,28 @@ impl Table {
 
     /// The values of a row, with its generated columns computed.
     pub fn with_generated<'v>(&self, key: &RowKey, values: &'v [Value]) -> Result<Cow<'v, [Value]>, Refusal> {
-        let mut values = Cow::Borrowed(values);
+        self.with_generated_up_to(key, values, MAX_GENERATED_BYTES)
+    }
+
+    /// As `with_generated`; stops once the computed values exceed `max_bytes`.
+    pub fn with_generated_up_to<'v>(
+        &self,
+        key: &RowKey,
+        values: &'v [Value],
+        max_bytes: usize,
+    ) -> Result<Cow<'v, [Value]>, Refusal> {
+        let (mut values, mut bytes) = (Cow::Borrowed(values), 0);
         for GeneratedColumn { column, expression, .. } in self.generated_columns() {
             let Some(place) = self.place_of(*column) else { continue };
             let (name, kind) = (&self.columns[place].name, self.columns[place].kind);
             let value = expression.value(self, key, &values).map_err(|error| self.expression_failed(name, error))?;
             let misfit = |value| Reason::ValueMisfit { table: self.name.clone(), column: name.clone(), kind, value };
             values.to_mut()[place] = convert(value, kind).map_err(misfit)?;
+            bytes += values[place].size() - Value::Null.size();
+            if bytes > max_bytes {
+                let (table, row_id) = (self.name.clone(), key.text(self));
+                return Err(Reason::RowTooLarge { table, row_id, bytes: bytes as u64, most: max_bytes as u64 }.into());
+            }
         }
         Ok(values)
     }

@@ -3,6 +3,7 @@
 //! `monitor` runs the checks: `progress` of replication, `lost_files`, and `split_brain`. `fence` takes a node out of
 //! Raft, and `readiness` is `/readyz`.
 
+pub(crate) mod catch_up;
 mod fence;
 mod lost_files;
 pub(super) mod monitor;

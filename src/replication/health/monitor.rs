@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+use super::catch_up::CatchUp;
 use super::progress::{Progress, STALL_TIMEOUT};
-use crate::alarms::{Cause, KEY_UNUSABLE};
+use crate::alarms::{Cause, DISK_FULL, KEY_UNUSABLE};
 use crate::group::Group;
 use crate::group_state::GroupState;
 use ddb_model::{Code, EXPIRY_OVERDUE, Failure, Impairment, MAIN};
@@ -19,6 +20,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 #[derive(Default)]
 pub(crate) struct Findings {
     pub(super) progress: Progress,
+    pub(super) catch_up: Mutex<CatchUp>,
     /// It stays set until the process ends.
     pub(super) has_lost_files: AtomicBool,
     /// Saves requests from asking for the `rival`.
@@ -95,6 +97,11 @@ impl GroupState {
         causes.extend(
             self.network.dialer().copy_alarms(self.config.shard != MAIN || self.store.view().shard().is_some()),
         );
+        if self.disk_space.is_checkpoint_failing() {
+            let unwritten = self.store.pending_bytes().div_ceil(1 << 20);
+            let message = format!("the disk of node {} has no room for a checkpoint of {unwritten} MiB", self.id);
+            causes.push(Cause::new(DISK_FULL, self.id, message, "free twice as much on it, or give it more"));
+        }
         causes.extend(self.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|error| {
             let message = format!("node {} cannot load its keys, and would not start again: {error}", self.id);
             Cause::new(KEY_UNUSABLE, self.id, message, "put the file back before any restart")

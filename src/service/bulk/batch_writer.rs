@@ -104,20 +104,24 @@ impl BatchWriter {
         format!("{}#{batch}", self.key)
     }
 
-    /// Leaves out the last rows of a batch if the actions of foreign keys would make it too large. The answer tells a
+    /// Leaves out the last rows of a batch if it would cost too much, or have too many actions. The answer tells a
     /// command, and any retry of it, where to continue. So the digest must not depend on this.
-    pub(super) async fn limit_actions(&self, write: Write) -> Result<Write, Failure> {
+    pub(super) async fn truncate_batch(&self, write: Write) -> Result<Write, Failure> {
         let view = self.session.read_latest(self.deadline()).await?;
         let mut write = self.session.with_defaults(&view, write, self.deadline()).await?;
         let now_ms = self.session.group().leaders_time_ms();
         blocking(move || {
-            let (Write::ChangeRows { table, .. } | Write::PutRows { table, .. }) = &write else { return Ok(write) };
+            let (Write::ChangeRows { table, .. } | Write::PutRows { table, .. } | Write::AppendRows { table, .. }) =
+                &write
+            else {
+                return Ok(write);
+            };
             match (view.batch_limit(table, &write, now_ms).map_err(store_failure)?, &mut write) {
                 (Some(limit), Write::ChangeRows { row_ids, last, .. }) => {
                     row_ids.truncate(limit);
                     *last = false;
                 }
-                (Some(limit), Write::PutRows { rows, .. }) => rows.truncate(limit),
+                (Some(limit), Write::PutRows { rows, .. } | Write::AppendRows { rows, .. }) => rows.truncate(limit),
                 _ => {}
             }
             Ok(write)

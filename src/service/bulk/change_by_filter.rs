@@ -182,12 +182,14 @@ impl BulkChange {
         if let Write::ChangeRows { row_ids, last, .. } = &mut write {
             (*row_ids, *last) = (found, is_last);
         }
+        let is_deletion = matches!(write, Write::ChangeRows { change: Change::Delete, .. });
+        if self.writer.session.group().local().has_costly_batches(&self.table)
+            || self.view.has_actions(&self.table, is_deletion).map_err(store_failure)?
+        {
+            write = Box::pin(self.writer.truncate_batch(write)).await?;
+        }
         if self.dry_run {
             return self.writer.session.service.dry_run(self.view.clone(), write).await;
-        }
-        let is_deletion = matches!(write, Write::ChangeRows { change: Change::Delete, .. });
-        if self.view.has_actions(&self.table, is_deletion).map_err(store_failure)? {
-            write = Box::pin(self.writer.limit_actions(write)).await?;
         }
         self.writer.write(self.changed.transactions + 1, self.digest, write).await
     }

@@ -107,7 +107,8 @@ impl Session {
             dry_run: options.dry_run,
             is_resuming: import.on_conflict == OnConflict::Same && !distribution.is_hashed(),
             matches_by_key: import.matches_by_key(&table),
-            has_actions: import.on_conflict.overwrites() && view.has_actions(&table, false).map_err(store_failure)?,
+            has_costly_batches: view.has_costly_batches(&table)
+                || import.on_conflict.overwrites() && view.has_actions(&table, false).map_err(store_failure)?,
             batches: 0,
             counts: Counts::default(),
             rejected: Vec::new(),
@@ -187,8 +188,8 @@ struct Importer<'a> {
     /// Whether all rows so far already existed, as in a resumed import.
     is_resuming: bool,
     matches_by_key: bool,
-    /// Whether its rows may change others through foreign keys.
-    has_actions: bool,
+    /// Whether its rows may grow much, or change others through foreign keys.
+    has_costly_batches: bool,
     /// The number of batches read.
     batches: u64,
     /// The counts of the answered batches.
@@ -289,6 +290,7 @@ impl Importer<'_> {
             let retry = (self.import.on_conflict.overwrites()
                 || self.writer.session.group().local().has_triggers()
                 || self.matches_by_key
+                || self.has_costly_batches
                 || self.rejected.len() < self.import.max_errors)
                 .then(|| write.clone());
             let (written, bad_line) = match self.write(write, attempt).await {
@@ -308,7 +310,7 @@ impl Importer<'_> {
                 self.continued_at = None;
                 return Err(Failure::new(
                     Code::RevisionMismatch,
-                    "the triggers of the table have changed during the import",
+                    "the schema of the table or the free disk space has changed during the import",
                 ));
             }
             let Some(Write::PutRows { table, columns, mut rows, on_conflict }) = retry else { break };
@@ -349,11 +351,14 @@ impl Importer<'_> {
             self.is_resuming = false;
         }
         let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
-        let mut write = self.with_new_ids(write);
-        if self.has_actions {
-            write = Box::pin(self.writer.limit_actions(write)).await?;
-        }
+        let write = self.prepare(write).await?;
         self.writer.write(batch, digest, write).await
+    }
+
+    /// Gives a batch its new ids, and leaves out the rows that would make it too costly.
+    async fn prepare(&self, write: Write) -> Result<Write, Failure> {
+        let write = self.with_new_ids(write);
+        if self.has_costly_batches { Box::pin(self.writer.truncate_batch(write)).await } else { Ok(write) }
     }
 
     /// The write for a batch that may have rows without ids. Its text ids differ in each attempt, so no digest covers
@@ -378,13 +383,13 @@ impl Importer<'_> {
 
     /// What a batch would do to the current table.
     async fn try_write(&self, write: Write) -> Answer {
-        let session = &self.writer.session;
+        let (session, write) = (&self.writer.session, self.prepare(write).await?);
         if let Some((_, shard)) = self.writer.part {
-            let call = DryRun { actor: session.requester.actor.clone(), write: self.with_new_ids(write) };
+            let call = DryRun { actor: session.requester.actor.clone(), write };
             return session.service.shards.call(shard, &call, self.writer.deadline()).await;
         }
         let deadline = self.writer.deadline();
-        session.dry_run(session.read_latest(deadline).await?, self.with_new_ids(write), deadline).await
+        session.dry_run(session.read_latest(deadline).await?, write, deadline).await
     }
 
     /// The error of an import that has stopped, with the lines that were left out before.

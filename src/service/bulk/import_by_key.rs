@@ -114,8 +114,12 @@ impl KeyedBatch {
         if rows.len() < count {
             return Ok(too_large());
         }
+        let is_costly = view.has_costly_batches(&table);
         let (table, columns, on_conflict) = (self.table.clone(), self.columns.clone(), self.on_conflict);
         let trial = Write::PutRows { table, columns, rows: rows.clone(), on_conflict };
+        if is_costly && view.batch_limit(&self.table, &trial, now_ms).map_err(store_failure)?.is_some() {
+            return Ok(too_large());
+        }
         match crate::trigger_expansion::dry_run_write(view, &trial, now_ms).map_err(store_failure)? {
             Ok(Applied { effect: Effect::Imported(counts), .. }) if counts.rows() < count as u64 => Ok(too_large()),
             Ok(_) => Ok(self.transaction(rows.into_iter().zip(targets))),

@@ -114,7 +114,7 @@ fn deletable_rows(view: &View, table: &Arc<Table>, now_ms: u64, mut due: Due) ->
         (view.reaches_triggers(&table.name)?, |row_ids| Write::Expire { table: table.name.clone(), row_ids });
     loop {
         let mut row_ids = expired_rows(view, table, now_ms, due.blocked)?;
-        if row_ids.is_empty() || !fires && !view.has_keys(table)? {
+        if row_ids.is_empty() || !fires && !view.has_keys(table)? && !view.has_costly_batches(table) {
             return Ok(Due { write: (!row_ids.is_empty()).then(|| expire(row_ids)), ..due });
         }
         let found = row_ids.len();

@@ -295,6 +295,12 @@ impl<'a> Executor<'a> {
             }
         }
         self.check_draft_size()?;
+        // No conflict clause may skip such a row.
+        if let Some(refusal) =
+            effects.iter().filter_map(|effect| effect.as_ref().err()).find(|refusal| refusal.reason().is_over_budget())
+        {
+            return Err(self.refused(refusal));
+        }
         self.draft_memory.grow_to(self.draft.bytes())?;
         self.session.set_view(self.draft.view());
         Ok(effects)

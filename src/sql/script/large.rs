@@ -5,7 +5,9 @@ use super::executor::Executor;
 use super::open_transaction::Transaction;
 use super::write_set::too_large;
 use crate::{SqlError, transaction_too_large};
-use ddb_model::{FOURTH_EDITION, IndexState, ScriptStep, Table, Write};
+use ddb_model::{
+    FOURTH_EDITION, Failure, IndexState, MAX_TRANSACTION_BYTES, Reason, Refusal, ScriptStep, Table, Write, WriteCost,
+};
 
 /// The most memory for the draft, or for the new rows, of a small transaction.
 const SMALL_BYTES: usize = 64 << 20;
@@ -37,14 +39,25 @@ impl Executor<'_> {
         if is_exceeded { Err(too_large()) } else { Ok(()) }
     }
 
-    /// Refuses a draft that the nodes could not apply. They do not check that themselves.
+    /// Refuses a draft beyond the limits of SQL. The draft itself enforces those of all writes.
     pub(super) fn check_draft_size(&self) -> Result<(), SqlError> {
-        match self.steps.large {
-            Some(LargeLimits { bytes, .. }) if self.draft.apply_bytes() > bytes => {
-                Err(transaction_too_large(bytes).into())
+        let (cost, limits) = self.draft.cost();
+        let checked = match self.steps.large {
+            Some(LargeLimits { bytes, .. }) if cost.memory() > bytes as u64 => {
+                return Err(transaction_too_large(bytes).into());
             }
-            _ => self.check_small(self.draft.bytes()),
-        }
+            // Its pieces are stored as well.
+            Some(_) => {
+                limits.check(cost + WriteCost { pages: self.steps.staged_bytes() as u64, ..WriteCost::default() })
+            }
+            // Only a low `transaction_mb` gets here.
+            None if cost.old_rows > limits.memory.max(MAX_TRANSACTION_BYTES as u64) => {
+                Err(Reason::ExceedsMemory { mib: limits.memory >> 20 })
+            }
+            None => Ok(()),
+        };
+        checked.map_err(|reason| Failure::from(Refusal::from(reason)))?;
+        self.check_small(self.draft.bytes())
     }
 
     /// Builds all new indexes of a table and checks its rows. The draft does it in steps, between which limits apply.

@@ -182,6 +182,11 @@ impl WriteSet {
         later.map(|(table, _)| table).chain(in_tail).cloned().collect()
     }
 
+    /// About the size of its pieces, if it is large.
+    pub(super) fn staged_bytes(&self) -> usize {
+        self.bytes + self.tail.len()
+    }
+
     pub(super) fn has_effect(&self) -> bool {
         self.effects > 0
     }

@@ -120,6 +120,12 @@ impl LogTail {
         (self.end() - self.begin) as usize
     }
 
+    /// The space that its large chunks will leave unused in their pages, whose sizes are powers of two.
+    pub(super) fn padding_bytes(&self) -> usize {
+        let padding = |bytes: usize| if bytes > CHUNK_BYTES { bytes.next_power_of_two() - bytes } else { 0 };
+        self.look(|chunks| chunks.iter().map(|chunk| padding(chunk.records.len())).sum())
+    }
+
     /// Appends records that begin with the revision `first`.
     pub(crate) fn push(&self, first: u64, records: Bytes) {
         let chunk = Chunk { first, is_continuation: false, offset: self.end(), records: records.clone() };

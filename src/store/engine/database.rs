@@ -125,7 +125,7 @@ impl Database {
     /// database, which is durable on return. A format unknown to this release is not changed.
     pub(crate) fn open(file: &str, backend: Arc<dyn StorageBackend>) -> Result<Database, StoreError> {
         let new = backend.len().map_err(|error| StoreError::io(file, error))? == 0;
-        let opened = open_database(file, &backend)?;
+        let opened = open_database(file, WriteToken::new(&backend))?;
         let disk = Database { file: file.into(), backend, opened };
         if new {
             disk.write(|pairs| pairs.put(&keys::format(), &[*FORMATS.end()]))?;
@@ -137,8 +137,7 @@ impl Database {
 
     /// Reopens the database after a failed write. It is at its last commit, or at the one that failed.
     pub(crate) fn reopen(&mut self) -> Result<(), StoreError> {
-        self.opened.lease.end();
-        self.opened = open_database(&self.file, &self.backend)?;
+        self.opened = open_database(&self.file, self.opened.lease.successor())?;
         Ok(())
     }
 
@@ -202,8 +201,7 @@ fn read_used(file: &str, table: &impl ReadableTable<(), u64>) -> Result<u64, Sto
     Ok(used.map_or(0, |used| used.value()))
 }
 
-fn open_database(file: &str, backend: &Arc<dyn StorageBackend>) -> Result<Arc<Opened>, StoreError> {
-    let lease = WriteToken::new(backend);
+fn open_database(file: &str, lease: WriteToken) -> Result<Arc<Opened>, StoreError> {
     let db = guarded(file, || {
         redb::Database::builder()
             .set_cache_size(CACHE_BYTES)

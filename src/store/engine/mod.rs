@@ -11,6 +11,7 @@ pub(super) mod backend;
 pub(super) mod base_scan;
 pub(super) mod change_log;
 pub(super) mod database;
+mod free_space;
 pub(super) mod memory_budget;
 pub(super) mod memtable;
 pub(super) mod page_cache;

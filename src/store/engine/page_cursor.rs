@@ -61,9 +61,9 @@ impl PageTree {
         Ok(wide(definition, 10).filter(|_| fits).map(|root| PageTree { root, ..tables }))
     }
 
-    /// Whether no other database has opened the file since.
+    /// Whether no other database has written to the file since.
     pub(crate) fn is_current(&self) -> bool {
-        self.file.check().is_ok()
+        self.file.check_readable().is_ok()
     }
 
     /// A cursor before the first key from `from` on, or after it if `after` is set. It ends before `to`. The read
@@ -120,7 +120,7 @@ impl PageTree {
         buffer.resize((extent.end - extent.start) as usize, 0);
         self.file.read(extent.start, &mut buffer)?;
         // Another database may have changed the pages since it opened the file.
-        self.file.check().map(|()| buffer.freeze())
+        self.file.check_readable().map(|()| buffer.freeze())
     }
 }
 

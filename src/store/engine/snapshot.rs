@@ -14,7 +14,7 @@ use crate::tables::keys;
 use crate::tables::records::{CommitState, decode_table};
 use crate::tables::users;
 use ddb_disk::{check_may_block, is_nonblocking};
-use ddb_model::{AccessControl, Table};
+use ddb_model::{AccessControl, Table, WriteLimits};
 
 /// All tables, by name.
 pub(crate) type Schemas = rpds::RedBlackTreeMapSync<String, Arc<Table>>;
@@ -51,6 +51,8 @@ pub(crate) struct Snapshot {
     pub(crate) summary: CatalogSummary,
     /// Users, tokens and their rights at that batch.
     pub(crate) access: Arc<AccessControl>,
+    /// What this node expects the leader to allow. Only drafts and trials use it.
+    pub(crate) write_limits: WriteLimits,
 }
 
 impl Snapshot {
@@ -84,6 +86,7 @@ impl Snapshot {
             tip,
             schemas,
             access,
+            write_limits: WriteLimits::NONE,
         })
     }
 

@@ -20,12 +20,9 @@ use crate::handle::new_file_for;
 use crate::tables::catalog::Finished;
 use crate::tables::keys;
 use ddb_disk::fail_point;
-use ddb_model::{AccessControl, AuthMode};
+use ddb_model::{AccessControl, AuthMode, WriteLimits};
 use ddb_mutants::{Mutant, on};
 use ddb_world::{is_throttled, stop_throttling, throttle};
-
-/// The space that must be free on the disk, in addition to the bytes in memory, before a checkpoint is tried.
-const SPARE_BYTES: u64 = 1 << 20;
 
 /// Removes garbage from the file; returns whether there is more.
 pub(crate) type CollectGarbage = fn(&mut Pairs) -> Result<bool, StoreError>;
@@ -50,9 +47,7 @@ const LEAVES: usize = 128 << 20;
 #[derive(PartialEq, Eq)]
 enum Health {
     Good,
-    /// The disk was full, and the database could not be reopened yet.
-    Closed,
-    /// A checkpoint failed in another way, or an install failed half way. It is unknown what a restart will find: after
+    /// A checkpoint failed although there was space, or an install failed half way. It is unknown what a restart will find: after
     /// a failed sync, the system may show data that is not on disk. So nothing can be called durable.
     Unknown,
 }
@@ -80,6 +75,8 @@ pub(crate) struct Engine {
     waiting: AtomicUsize,
     /// Whether the next checkpoint has work even without new writes.
     untidy: AtomicBool,
+    /// Whether a write has found no space. redb must then be reopened for the next one; views still read its pages.
+    is_closed: AtomicBool,
     memory_bytes: AtomicUsize,
     /// Whether the batch in progress commits a large transaction.
     pub(crate) is_batch_large: AtomicBool,
@@ -106,9 +103,19 @@ impl Engine {
         let disk = Mutex::new(Writable { disk, health, has_garbage: true, began, dense, tried: None });
         let (waiting, untidy) = (AtomicUsize::new(0), AtomicBool::new(false));
         let (writing, present) = (Mutex::new(()), RwLock::new(Arc::new(present)));
-        let (memory_bytes, is_batch_large) = Default::default();
-        let engine =
-            Engine { path, collect_garbage, disk, waiting, untidy, memory_bytes, is_batch_large, writing, present };
+        let (is_closed, memory_bytes, is_batch_large) = Default::default();
+        let engine = Engine {
+            path,
+            collect_garbage,
+            disk,
+            waiting,
+            untidy,
+            is_closed,
+            memory_bytes,
+            is_batch_large,
+            writing,
+            present,
+        };
         engine.set_memory(DEFAULT_BYTES);
         Ok(engine)
     }
@@ -116,6 +123,14 @@ impl Engine {
     pub(crate) fn set_memory(&self, bytes: usize) {
         self.memory_bytes.store(bytes, Ordering::Relaxed);
         self.snapshot().base.resize_cache(self.budget().page_cache());
+    }
+
+    pub(crate) fn set_write_limits(&self, limits: WriteLimits) {
+        self.change_present(|present| present.write_limits = limits);
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Relaxed)
     }
 
     pub(crate) fn budget(&self) -> MemoryBudget {
@@ -218,8 +233,8 @@ impl Engine {
     pub(crate) fn checkpoint_and_keep(&self, keep: usize) -> Result<(), StoreError> {
         let mut disk = self.lock_disk();
         match disk.health {
+            Health::Good if self.is_closed() => return Err(StoreError::NoSpace { file: disk.disk.file().into() }),
             Health::Good => {}
-            Health::Closed => self.reopen(&mut disk)?,
             Health::Unknown => return Err(StoreError::Io { file: disk.disk.file().into(), source: failed_before() }),
         }
         let before = std::mem::replace(&mut disk.began, Instant::now());
@@ -320,7 +335,7 @@ impl Engine {
             return Ok(());
         }
         let bytes = sealed.as_ref().map_or(0, |sealed| sealed.bytes());
-        self.check_space(own.disk.file(), self.snapshot().sealed_bytes())?;
+        self.check_flush_space(own.disk.file())?;
         let apart = sealed.as_ref().filter(|_| on(Mutant::AppliedApart));
         let apart = apart.map_or(Ok(()), |sealed| own.disk.write(|pairs| write_mark(sealed, pairs)));
         let written = apart.and_then(|()| {
@@ -367,9 +382,7 @@ impl Engine {
                 Ok(())
             }
             Err(full @ StoreError::NoSpace { .. }) => {
-                own.health = Health::Closed;
-                // Reads fail until the file is reopened. If this fails, the next checkpoint tries again.
-                let _ = self.reopen(own);
+                self.is_closed.store(true, Ordering::Relaxed);
                 Err(full)
             }
             Err(error) => {
@@ -403,24 +416,15 @@ impl Engine {
     }
 
     /// Reopens the file after a write found no space. The immutable memtable stays, and will be flushed again.
-    fn reopen(&self, own: &mut Writable) -> Result<(), StoreError> {
+    pub(crate) fn reopen(&self) -> Result<(), StoreError> {
+        let mut own = self.lock_disk();
+        self.check_flush_space(own.disk.file())?;
         own.disk.reopen()?;
         let base = own.disk.base()?;
-        own.health = Health::Good;
+        self.is_closed.store(false, Ordering::Relaxed);
         self.move_cache_to(&base);
         self.change_present(|present| present.base = base);
         Ok(())
-    }
-
-    /// Refuses early if the disk is certainly too full, because after a failed write the file has to be reopened.
-    fn check_space(&self, file: &str, bytes: usize) -> Result<(), StoreError> {
-        let Some(directory) = self.path.as_ref().and_then(|path| path.parent()) else { return Ok(()) };
-        match rustix::fs::statvfs(directory) {
-            Ok(disk) if disk.f_bavail.saturating_mul(disk.f_frsize) < bytes as u64 + SPARE_BYTES => {
-                Err(StoreError::NoSpace { file: file.into() })
-            }
-            _ => Ok(()),
-        }
     }
 
     /// Replaces everything by the result of `replace`. No batch may be in progress.
@@ -432,7 +436,9 @@ impl Engine {
         let _writing = lock(&self.writing);
         own.health = Health::Unknown;
         replace(&mut own.disk)?;
-        let present = Snapshot::of(own.disk.base()?, self.snapshot().seq)?;
+        let Snapshot { seq, write_limits, .. } = *self.snapshot();
+        let present = Snapshot { write_limits, ..Snapshot::of(own.disk.base()?, seq)? };
+        self.is_closed.store(false, Ordering::Relaxed);
         own.health = Health::Good;
         (own.has_garbage, own.dense) = (true, false);
         self.move_cache_to(&present.base);

@@ -5,7 +5,7 @@
 //! of a node that does not start, is not changed.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use redb::StorageBackend;
@@ -23,12 +23,35 @@ struct Rights {
     held: AtomicBool,
     waiting: Mutex<Vec<(u64, Vec<u8>)>>,
     ended: AtomicBool,
+    /// How often the file was reopened before this token, and the same for the last token that has begun to write.
+    generation: u64,
+    writing_generation: Arc<AtomicU64>,
 }
 
 impl WriteToken {
     /// A token that holds writes in memory until `begin`.
     pub(crate) fn new(backend: &Arc<dyn StorageBackend>) -> WriteToken {
-        let rights = Rights { held: true.into(), waiting: Mutex::default(), ended: false.into() };
+        WriteToken::of_generation(backend, 0, Arc::default())
+    }
+
+    /// Revokes it, and returns the token of the next database.
+    pub(crate) fn successor(&self) -> WriteToken {
+        self.end();
+        WriteToken::of_generation(&self.backend, self.rights.generation + 1, self.rights.writing_generation.clone())
+    }
+
+    fn of_generation(
+        backend: &Arc<dyn StorageBackend>,
+        generation: u64,
+        writing_generation: Arc<AtomicU64>,
+    ) -> WriteToken {
+        let rights = Rights {
+            held: true.into(),
+            waiting: Mutex::default(),
+            ended: false.into(),
+            generation,
+            writing_generation,
+        };
         WriteToken { backend: backend.clone(), rights: Arc::new(rights) }
     }
 
@@ -37,6 +60,7 @@ impl WriteToken {
         if !self.is_held() {
             return Ok(());
         }
+        self.rights.writing_generation.fetch_max(self.rights.generation, Ordering::SeqCst);
         let mut waiting = self.waiting();
         for (offset, data) in waiting.drain(..) {
             self.backend.write(offset, &data)?;
@@ -55,6 +79,15 @@ impl WriteToken {
     pub(crate) fn check(&self) -> io::Result<()> {
         let ended = self.rights.ended.load(Ordering::Acquire);
         if ended { Err(io::Error::other("the file was opened anew")) } else { Ok(()) }
+    }
+
+    /// Fails once a later database writes to the file, and so may reuse the pages that this one's readers need.
+    pub(crate) fn check_readable(&self) -> io::Result<()> {
+        if self.rights.writing_generation.load(Ordering::SeqCst) > self.rights.generation {
+            self.check()
+        } else {
+            Ok(())
+        }
     }
 
     fn is_held(&self) -> bool {

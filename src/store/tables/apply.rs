@@ -34,6 +34,11 @@ pub(crate) enum ApplyError {
 }
 
 impl ApplyError {
+    /// Whether it is a refusal because of the data, as opposed to the budget or this node.
+    pub(super) fn is_of_data(&self) -> bool {
+        matches!(self, ApplyError::Rejected(refusal) if !refusal.reason().is_over_budget())
+    }
+
     /// Adds the part of the write that a refusal concerns.
     pub(crate) fn of(self, part: Part) -> ApplyError {
         match self {
@@ -94,15 +99,18 @@ pub(crate) fn apply(
         }
         return Ok(Err(Refusal::from(reason).into()));
     }
+    if catalog.meter.is_entry_full() {
+        return Ok(Err(Refusal::from(Reason::Postponed {}).into()));
+    }
     let outcome = apply_write(catalog, batch, &proposal.write)?;
     if outcome.is_ok() {
         shard_catalog::raise_version(catalog, batch, &proposal.write, &names)?;
     }
     let Some(key) = &proposal.key else { return Ok(outcome.map_err(|refusal| catalog.failure(&refusal))) };
     if let Err(refusal) = &outcome
-        && refusal.is_conflict()
+        && (refusal.is_conflict() || refusal.reason().is_over_budget())
     {
-        // The node runs the script again and proposes it with the same key.
+        // Another attempt with the same key may succeed.
         return Ok(outcome.map_err(Failure::from));
     }
     idempotency::remember(catalog, batch, key, outcome, &names)

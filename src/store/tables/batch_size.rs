@@ -1,15 +1,26 @@
-//! Sizes the batches of bulk changes by the actions of their foreign keys.
+//! Sizes the batches of bulk changes by their cost, and by the actions of their foreign keys.
 //!
-//! Apply limits the actions of each row, but not their sum. So a batch is tried on a view before it is proposed.
+//! The input tells neither, so a batch that may be costly is tried on a view before it is proposed.
 
 use std::sync::Arc;
 
-use super::apply::{ApplyError, WriteExecutor};
+use super::apply::{ApplyError, WriteExecutor, apply_write};
 use super::batch::Batch;
 use super::catalog::Catalog;
 use super::existing_keys::ExistingKeyCache;
 use crate::{StoreError, View};
-use ddb_model::{Action, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Precondition, Reason, Table, Thresholds, Write};
+use ddb_model::{
+    Action, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Precondition, Reason, Refusal, Table, Thresholds, Write, WriteCost,
+    WriteLimits,
+};
+
+/// The memory at which a batch ends.
+const BATCH_MEMORY: u64 = 12 << 20;
+
+/// Whether a batch of this cost should take no more rows.
+pub(crate) fn fills_batch(cost: WriteCost, limits: WriteLimits) -> bool {
+    cost.memory() > BATCH_MEMORY || cost.disk() > limits.disk / 2
+}
 
 /// The progress of a batch that is being tried.
 #[derive(Clone, Copy, Default)]
@@ -47,11 +58,15 @@ impl WriteExecutor<'_, '_> {
     pub(super) fn advance_trial(&mut self) -> Result<(), ApplyError> {
         let Some(mut trial) = self.catalog.key_work.trial else { return Ok(()) };
         trial.add_actions(self.catalog.key_work.rows, self.catalog.key_work.bytes);
-        trial.is_cut = trial.is_full() && self.keys_hold()?;
+        trial.is_cut = (trial.is_full() || self.is_batch_full()) && self.keys_hold()?;
         trial.rows += usize::from(!trial.is_cut);
         self.catalog.key_work.trial = Some(trial);
         // Any refusal stops the write.
         if trial.is_cut { Err(Reason::ReadChanged {}.into()) } else { Ok(()) }
+    }
+
+    fn is_batch_full(&self) -> bool {
+        fills_batch(self.catalog.meter.write, self.batch.snapshot.write_limits)
     }
 
     /// Whether the pending checks pass. Those that do are not made again.
@@ -73,6 +88,32 @@ impl View {
     pub fn has_actions(&self, table: &Arc<Table>, is_deletion: bool) -> Result<bool, StoreError> {
         let links = self.links(table)?.children;
         Ok(links.iter().any(|link| !matches!(link.action(is_deletion), Action::NoAction | Action::Restrict)))
+    }
+
+    /// What this node expects that a write may cost.
+    #[doc(hidden)]
+    pub fn write_limits(&self) -> WriteLimits {
+        self.snapshot().write_limits
+    }
+
+    /// Whether a batch of the usual size may cost too much for a table, apart from actions.
+    #[doc(hidden)]
+    pub fn has_costly_batches(&self, table: &Table) -> bool {
+        table.amplifies_writes() || self.write_limits().disk < 2 * BATCH_MEMORY
+    }
+
+    /// Tries a write, and returns its refusal if that is for its cost or for the size of a row.
+    #[doc(hidden)]
+    pub fn cost_refusal(&self, write: &Write, now_ms: u64) -> Result<Option<Refusal>, StoreError> {
+        let mut tables = Vec::new();
+        write.each_table(|_, table| tables.push(table));
+        self.with_executor("", now_ms, |executor| {
+            tables.iter().try_for_each(|table| executor.catalog.load_table(self.snapshot(), table))?;
+            let is_of_size = |reason: &Reason| reason.is_over_budget() || matches!(reason, Reason::RowTooLarge { .. });
+            Ok(apply_write(executor.catalog, executor.batch, write)?
+                .err()
+                .filter(|refusal| is_of_size(refusal.reason())))
+        })
     }
 
     /// After how many rows a batch of a bulk change or an import should end; `None` to propose it whole.
@@ -98,13 +139,14 @@ impl View {
                         plan.deletable.push(row_id);
                         trial.add_actions(executor.catalog.key_work.rows, executor.catalog.key_work.bytes);
                     }
-                    Err(ApplyError::Rejected(refusal)) => {
-                        plan.oversized
-                            .extend(matches!(refusal.reason(), Reason::ActionsTooLarge { .. }).then_some(row_id));
-                    }
+                    Err(ApplyError::Rejected(refusal)) => match refusal.reason() {
+                        reason if reason.is_over_budget() && !plan.deletable.is_empty() => break,
+                        Reason::ActionsTooLarge { .. } | Reason::ExceedsMemory { .. } => plan.oversized.push(row_id),
+                        _ => {}
+                    },
                     Err(ApplyError::Fatal(error)) => return Err(error),
                 }
-                if trial.is_full() {
+                if trial.is_full() || executor.is_batch_full() {
                     break;
                 }
             }

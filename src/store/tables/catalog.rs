@@ -7,11 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::local_shard::LocalShard;
-use ddb_model::{AccessControl, Failure, History, Principal, Refusal, RowKey, Table, hidden_parts, is_hidden};
+use ddb_model::{
+    AccessControl, Failure, History, Principal, Refusal, RowKey, Table, WriteCost, hidden_parts, is_hidden,
+};
 
 use super::batch::Batch;
 use super::catalog_summary::CatalogSummary;
 use super::child_index::ChildIndexes;
+use super::cost_meter::CostMeter;
 use super::foreign_keys::KeyWork;
 use super::keys;
 use super::links::Links;
@@ -55,6 +58,7 @@ pub(crate) struct Catalog {
     pub(super) links: BTreeMap<u32, Option<Arc<Links>>>,
     /// What foreign keys still have to do for the current write.
     pub(crate) key_work: KeyWork,
+    pub(crate) meter: CostMeter,
     pub(super) child_indexes: ChildIndexes,
     /// The tables whose schemas this batch may have changed.
     schemas_changed: Vec<String>,
@@ -78,6 +82,7 @@ struct Undo {
     log: Mark,
     touched: usize,
     key_checks: usize,
+    cost: WriteCost,
     /// The old state of changed tables, the latest change last; `None` for a new table.
     tables: Vec<(String, Option<Entry>)>,
 }
@@ -127,6 +132,7 @@ impl Catalog {
             shard: snapshot.tip.shard.clone(),
             links: BTreeMap::new(),
             key_work: KeyWork::default(),
+            meter: CostMeter::new(snapshot.write_limits, snapshot.tip.disk_total),
             child_indexes: ChildIndexes::default(),
             schemas_changed,
             touched,
@@ -143,6 +149,7 @@ impl Catalog {
             log: self.log.mark(),
             touched,
             key_checks: self.key_work.checks.len(),
+            cost: self.meter.write,
             tables: Vec::new(),
         });
     }
@@ -154,9 +161,9 @@ impl Catalog {
 
     /// Undoes the changes since the savepoint.
     pub(crate) fn roll_back(&mut self) {
-        let Some(Undo { counters, log, touched, key_checks, tables }) = self.undo.take() else { return };
+        let Some(Undo { counters, log, touched, key_checks, cost, tables }) = self.undo.take() else { return };
         self.log.go_back(log);
-        self.counters = counters;
+        (self.counters, self.meter.write) = (counters, cost);
         self.touched.truncate(touched);
         self.key_work.checks.truncate(key_checks);
         self.child_indexes.roll_back();
@@ -294,6 +301,10 @@ impl Catalog {
         if let Some(checksum) = self.checksum {
             batch.put(keys::checksum(), encode(batch.file(), &checksum)?);
         }
+        let disk_total = self.meter.disk_total;
+        if disk_total != batch.snapshot.tip.disk_total {
+            batch.put(keys::disk_total(), encode(batch.file(), &disk_total)?);
+        }
         let mut all = batch.snapshot.tip.marks.clone();
         if let Some(applied) = marks.applied {
             batch.put(keys::applied(), applied.clone());
@@ -333,6 +344,7 @@ impl Catalog {
                 history,
                 marks: all,
                 shard: self.shard.clone(),
+                disk_total,
             },
             schemas,
             summary,

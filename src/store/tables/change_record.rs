@@ -7,6 +7,8 @@
 //! Since edition 3, marks may precede the changes, and a large record is stored in parts: records of the same revision,
 //! of which all but the first are marked as continuations.
 
+use std::ops::Range;
+
 use crate::error::StoreError;
 
 /// The size of the length field.
@@ -96,7 +98,7 @@ pub(crate) fn put_number(out: &mut Vec<u8>, mut number: u64) {
     out.push(number as u8);
 }
 
-fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+pub(super) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_number(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
@@ -119,7 +121,8 @@ pub(crate) fn finish(out: &mut [u8], start: usize) {
     out[start..start + LENGTH].copy_from_slice(&length.to_le_bytes());
 }
 
-pub(crate) fn put_row(out: &mut Vec<u8>, row: LoggedRow<'_>) {
+/// Writes the part of a row's change that precedes its images.
+pub(super) fn put_row_head(out: &mut Vec<u8>, row: LoggedRow<'_>) {
     let flag = |there: bool, flag: u8| if there { flag } else { 0 };
     let images = flag(row.before.is_some(), HAS_BEFORE) | flag(row.after.is_some(), HAS_AFTER);
     out.push(images | flag(row.tombstone.is_some(), HAS_TOMBSTONE) | flag(row.expired, EXPIRED));
@@ -128,6 +131,10 @@ pub(crate) fn put_row(out: &mut Vec<u8>, row: LoggedRow<'_>) {
     if let Some(tombstone) = row.tombstone {
         put_number(out, tombstone);
     }
+}
+
+pub(crate) fn put_row(out: &mut Vec<u8>, row: LoggedRow<'_>) {
+    put_row_head(out, row);
     for image in [row.before, row.after].into_iter().flatten() {
         put_bytes(out, image);
     }
@@ -146,6 +153,7 @@ pub(crate) fn put_table(out: &mut Vec<u8>, table: u32, change: TableChange, sche
     put_bytes(out, schema);
 }
 
+#[cfg(test)]
 pub(crate) fn put_change(out: &mut Vec<u8>, change: Logged<'_>) {
     match change {
         Logged::Row(row) => put_row(out, row),
@@ -200,6 +208,15 @@ impl<'r> Record<'r> {
         Ok(changes)
     }
 
+    /// Its changes with their positions in `bytes`, up to the first invalid one.
+    pub(super) fn spans(&self) -> impl Iterator<Item = (Range<usize>, Logged<'r>)> + use<'r> {
+        let (length, mut rest) = (self.bytes.len(), self.changes);
+        std::iter::from_fn(move || {
+            let start = length - rest.len();
+            take_change(&mut rest).map(|change| (start..length - rest.len(), change))
+        })
+    }
+
     /// Calls `each` for its changes, in order.
     pub(crate) fn for_each(
         &self,
@@ -214,7 +231,7 @@ impl<'r> Record<'r> {
     }
 }
 
-fn take_change<'r>(bytes: &mut &'r [u8]) -> Option<Logged<'r>> {
+pub(super) fn take_change<'r>(bytes: &mut &'r [u8]) -> Option<Logged<'r>> {
     let (kind, rest) = bytes.split_first()?;
     *bytes = rest;
     let table = take_number(bytes)?.try_into().ok()?;

@@ -4,10 +4,11 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Reason, RowKey, Table, TriggerEvent, Value, is_hidden};
+use ddb_model::{Reason, RowKey, Table, TriggerEvent, Value, WriteCost, is_hidden};
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::change_record::LoggedRow;
+use super::cost_meter::cost_of;
 use super::keys;
 use super::limits;
 use super::records::{RowRecord, decode, encode, encode_row, row_revision};
@@ -19,10 +20,6 @@ pub(crate) enum Wanted {
     Revision,
     Values,
 }
-
-/// About what a change takes in the change log besides its values, and what a tombstone takes.
-const CHANGE_BYTES: usize = 24;
-const TOMBSTONE_BYTES: usize = 96;
 
 /// What a write would make of a row, before any constraint is checked.
 pub struct IntendedRow {
@@ -96,7 +93,7 @@ impl WriteExecutor<'_, '_> {
             return Ok(());
         }
         self.check_triggers(table, TriggerEvent::of(before.is_some(), after.is_some()))?;
-        let after = after.map(|values| table.with_generated(key, values)).transpose()?;
+        let after = after.map(|values| self.with_generated(table, key, values)).transpose()?;
         let after = after.as_deref();
         let Some(links) = self.links(table)? else { return self.write_row(table, key, before, after) };
         self.all_or_nothing(|step| {
@@ -139,6 +136,12 @@ impl WriteExecutor<'_, '_> {
         }
         let entries = self.index_changes(table, key, before.map(|before| before.values.as_slice()), after)?;
         self.catalog.child_indexes.note_row(table, key);
+        // A draft records nothing, but the write that it prepares will.
+        let is_logged = self.catalog.key_work.is_draft || self.logs(table);
+        let cost = |bytes: Option<usize>| {
+            let change = is_logged.then(|| WriteCost::change(before.map_or(0, |row| row.bytes), bytes));
+            WriteCost::pair(place.len() + bytes.unwrap_or(0)) + cost_of(&entries) + change.unwrap_or_default()
+        };
         match after {
             Some(values) => {
                 table.check_nulls(values)?;
@@ -148,11 +151,13 @@ impl WriteExecutor<'_, '_> {
                     let (table, row_id) = (table.name.clone(), key.text(table));
                     return Err(Reason::RowTooLarge { table, row_id, bytes, most }.into());
                 }
+                self.catalog.meter.charge(cost(Some(record.len())))?;
                 self.log_row(table, key, before, Some(&record))?;
                 self.batch.put(place, record);
                 self.keep_number(table, values)?;
             }
             None => {
+                self.catalog.meter.charge(cost(None))?;
                 self.log_row(table, key, before, None)?;
                 self.batch.delete(place);
             }
@@ -177,10 +182,6 @@ impl WriteExecutor<'_, '_> {
         before: Option<&Found>,
         after: Option<&[u8]>,
     ) -> Result<(), StoreError> {
-        if self.catalog.key_work.is_draft {
-            self.catalog.key_work.record_bytes +=
-                CHANGE_BYTES + before.map_or(0, |row| row.bytes) + after.map_or(TOMBSTONE_BYTES, <[u8]>::len);
-        }
         if !self.logs(table) {
             return Ok(());
         }

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::apply::{ApplyError, WriteExecutor};
+use super::cost_meter::cost_of;
 use super::local_shard::LocalShard;
 use super::records::{RowRecord, decode_table};
 use super::{idempotency, keys, shard_catalog};
-use ddb_model::{Move, Piece, Reason, RowKey, Table, TablePiece, hidden_name, move_restore};
+use ddb_model::{Move, Piece, Reason, RowKey, Table, TablePiece, WriteCost, hidden_name, move_restore};
 use ddb_mutants::{Mutant, on};
 
 impl WriteExecutor<'_, '_> {
@@ -72,6 +73,7 @@ impl WriteExecutor<'_, '_> {
             let values = RowRecord::read(self.batch.file(), table, record)?.values;
             self.change_entries(table, &key, None, Some(&values))?;
         }
+        self.catalog.meter.charge(WriteCost::pair(key.0.len() + record.len()))?;
         self.batch.put(keys::row(table.id, &key), record.to_vec());
         self.catalog.count(&table.name, &key, true);
         Ok(())
@@ -85,6 +87,7 @@ impl WriteExecutor<'_, '_> {
         after: Option<&[ddb_model::Value]>,
     ) -> Result<(), ApplyError> {
         let entries = self.index_changes(table, key, before, after)?;
+        self.catalog.meter.charge(cost_of(&entries))?;
         self.batch.change_all(entries);
         Ok(())
     }

@@ -29,8 +29,9 @@ impl WriteExecutor<'_, '_> {
             match expire_row(self, row_id) {
                 Ok(deleted) => rows += deleted,
                 // A row that a foreign key holds stays until it can go.
-                Err(ApplyError::Rejected(_)) => {}
-                Err(fatal) => return Err(fatal),
+                Err(error) if error.is_of_data() => {}
+                Err(ApplyError::Rejected(_)) if rows > 0 => break,
+                Err(error) => return Err(error),
             }
         }
         Ok(Effect::Changed { rows, through: None, last: true })

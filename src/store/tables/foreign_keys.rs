@@ -48,8 +48,6 @@ pub(crate) struct KeyWork {
     pub(crate) delegated: Vec<ParentChange>,
     /// If set, rows do not change, and are collected here.
     pub(crate) intended: Option<Vec<super::change_row::IntendedRow>>,
-    /// In a draft, about the size that its change record will have.
-    pub(crate) record_bytes: usize,
     /// In a draft, the tables through which actions may have reached further tables, by id.
     pub(crate) intermediate: BTreeMap<u32, Arc<Table>>,
 }
@@ -133,23 +131,22 @@ pub(crate) struct KeyWorkMark {
     mode: KeyMode,
     checks: usize,
     handles_triggers: bool,
-    record_bytes: usize,
     rows: usize,
     bytes: usize,
 }
 
 impl KeyWork {
     pub(crate) fn mark(&self) -> KeyWorkMark {
-        let KeyWork { mode, rows, bytes, handles_triggers, record_bytes, .. } = *self;
-        KeyWorkMark { mode, checks: self.checks.len(), rows, bytes, handles_triggers, record_bytes }
+        let KeyWork { mode, rows, bytes, handles_triggers, .. } = *self;
+        KeyWorkMark { mode, checks: self.checks.len(), rows, bytes, handles_triggers }
     }
 
     /// The work as it was at the mark.
     pub(crate) fn rolled_back(self, mark: KeyWorkMark) -> KeyWork {
         let KeyWork { mut checks, is_draft, max_bytes, .. } = self;
-        let KeyWorkMark { mode, rows, bytes, handles_triggers, record_bytes, .. } = mark;
+        let KeyWorkMark { mode, rows, bytes, handles_triggers, .. } = mark;
         checks.truncate(mark.checks);
-        KeyWork { mode, is_draft, checks, rows, bytes, max_bytes, handles_triggers, record_bytes, ..KeyWork::default() }
+        KeyWork { mode, is_draft, checks, rows, bytes, max_bytes, handles_triggers, ..KeyWork::default() }
     }
 
     /// Forgets the previous write.
@@ -253,6 +250,7 @@ impl WriteExecutor<'_, '_> {
             // Other refusals name rows.
             Err(ApplyError::Rejected(refusal))
                 if !self.catalog.may_see(&link.child.name)
+                    && !refusal.reason().is_over_budget()
                     && !matches!(refusal.reason(), Reason::ActionsTooLarge { .. } | Reason::TriggersNotRun {}) =>
             {
                 Err(link.violation(None, true).into())
@@ -320,7 +318,7 @@ impl WriteExecutor<'_, '_> {
             return self.change_row(table, key, Some(before), Some(values));
         }
         self.check_triggers(table, ddb_model::TriggerEvent::Update)?;
-        let values = &*table.with_generated(new_key, values)?;
+        let values = &*self.with_generated(table, new_key, values)?;
         if self.batch.has(&keys::row(table.id, new_key))? {
             return Err(Reason::RowExists { table: table.name.clone(), row_id: new_key.text(table) }.into());
         }

@@ -2,7 +2,9 @@
 //!
 //! Records before its beginning stay in the file until a checkpoint removes them, and are never read.
 
-use ddb_model::{Applied, Effect, History, HistoryLimits, Need, Principal, THIRD_EDITION, Table, TableRight};
+use ddb_model::{
+    Applied, Effect, History, HistoryLimits, Need, Principal, THIRD_EDITION, Table, TableRight, WriteCost,
+};
 
 use super::apply::{Outcome, WriteExecutor};
 use super::batch::Batch;
@@ -129,7 +131,9 @@ impl WriteExecutor<'_, '_> {
         if let Some(before) = before.filter(|_| !is_kept) {
             self.batch.put_aside(key, encode_table(file, before)?);
         }
-        self.catalog.log.table(table.id, change, &encode_table(file, table)?);
+        let schema = encode_table(file, table)?;
+        self.catalog.meter.write += WriteCost::change(0, Some(schema.len()));
+        self.catalog.log.table(table.id, change, &schema);
         Ok(())
     }
 }

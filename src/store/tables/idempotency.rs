@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 use ddb_model::{
     Answer, CopiedAnswer, Failure, IdempotencyKey, Principal, Reason, Refusal, SECOND_EDITION, THIRD_EDITION,
-    placement_key,
+    WriteCost, placement_key,
 };
 
 use super::apply::Outcome;
@@ -129,6 +129,7 @@ fn append(
     record: Vec<u8>,
 ) -> Result<(), StoreError> {
     let number = catalog.counters.next_answer;
+    catalog.meter.write += WriteCost::pair(arrival.key.len() + record.len());
     batch.put(place(catalog, number, &arrival.key), record);
     let order = match names {
         Some(names) => encode(batch.file(), &(arrival, names))?,

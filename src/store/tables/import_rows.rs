@@ -41,7 +41,11 @@ impl WriteExecutor<'_, '_> {
                 break;
             }
             self.catalog.key_work.part = Some(Part::Line(row.line));
-            way.overwrites().then(|| self.begin_row()).transpose()?;
+            if way.overwrites() {
+                self.begin_row()?
+            } else {
+                self.advance_trial()?
+            }
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
             let row_id = match row.row_id.is_empty().then(|| text_ids.next()).flatten() {
                 Some(_) if let Some(computed) = table.computed_id(row.named_cells(names))? => computed,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ddb_model::{
     Effect, Entry, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, SECOND_EDITION, THIRD_EDITION, Table,
-    Value,
+    Value, WriteCost,
 };
 
 use super::apply::{ApplyError, WriteExecutor};
@@ -229,7 +229,10 @@ impl WriteExecutor<'_, '_> {
                 Err(refusal) => Err(refusal),
             };
             match entered {
-                Ok(pair) => pair.into_iter().for_each(|(place, value)| self.batch.put(place, value)),
+                Ok(pair) => pair.into_iter().for_each(|(place, value)| {
+                    self.catalog.meter.write += WriteCost::pair(place.len() + value.len());
+                    self.batch.put(place, value);
+                }),
                 Err(refusal) => {
                     let state = self.refused(refusal);
                     return self.end_building(&table, index.id, state);

@@ -92,6 +92,11 @@ pub(crate) fn checksum() -> Vec<u8> {
     vec![META, b's']
 }
 
+/// The disk cost of all writes that had a budget; absent before edition 5.
+pub(crate) fn disk_total() -> Vec<u8> {
+    vec![META, b'w']
+}
+
 /// The state of this shard; absent in a cluster without shards.
 pub(crate) fn shard() -> Vec<u8> {
     vec![META, b'p']

@@ -24,13 +24,14 @@ impl WriteExecutor<'_, '_> {
         let wanted =
             if mode != PutMode::Update && !self.needs_values(&table)? { Wanted::Revision } else { Wanted::Values };
         let (file, logs) = (self.batch.file(), self.logs(&table));
-        let before = if wanted == Wanted::Revision && when == Precondition::Always && !logs {
-            self.batch.has(&place)?.then(Found::default)
-        } else {
-            let before = self.batch.look(&place, |record| Found::read(file, &table, wanted, logs, record))?;
-            limits::check_when(when, name, row_id, before.as_ref().map(|before| before.revision))?;
-            before
-        };
+        let before =
+            if wanted == Wanted::Revision && when == Precondition::Always && !logs && !self.catalog.key_work.is_draft {
+                self.batch.has(&place)?.then(Found::default)
+            } else {
+                let before = self.batch.look(&place, |record| Found::read(file, &table, wanted, logs, record))?;
+                limits::check_when(when, name, row_id, before.as_ref().map(|before| before.revision))?;
+                before
+            };
         let mut values = match (mode, &before) {
             (PutMode::Insert, Some(_)) => {
                 return Err(Reason::RowExists { table: name.into(), row_id: row_id.into() }.into());

@@ -1,13 +1,12 @@
 //! Writes the change log: the changes of a write become one record, unless the write is refused.
 
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::change_record::{
-    Head, Logged, LoggedRow, TableChange, finish, put_change, put_head, put_row, put_table, take,
-};
+use super::change_record::{Head, LoggedRow, TableChange, finish, put_head, put_row, put_table};
+use super::record_layout::{merge_changes, split_into_parts};
 use ddb_model::{HistoryLimits, THIRD_EDITION, Thresholds};
 
 /// The size limit of a record in edition 2, which has to fit into a frame of a snapshot. After a larger write the history
@@ -163,7 +162,7 @@ impl Recorder {
         finish(&mut self.records, start);
         // Beyond that size, its length field is wrong.
         if changes > 1 && u32::try_from(self.records.len() - start).is_ok() {
-            self.merge(start);
+            merge_changes(&mut self.records, start);
         }
         add_to_checksum(checksum, &self.records[start..]);
         let (bytes, part_bytes) = (self.records.len() - start, PART_BYTES.min(Thresholds::current().record_bytes));
@@ -171,23 +170,16 @@ impl Recorder {
             self.records.truncate(start);
             return false;
         }
-        if edition >= THIRD_EDITION
-            && bytes > part_bytes
-            && let Some(parts) = divided(&self.records[start..], part_bytes)
-        {
-            self.records.truncate(start);
-            self.records.extend_from_slice(&parts);
+        if edition >= THIRD_EDITION && bytes > part_bytes {
+            split_into_parts(&mut self.records, start, part_bytes);
         }
         self.first.get_or_insert(revision);
         true
     }
 
-    /// Merges repeated changes of a row into one, from before the write to after it.
-    fn merge(&mut self, start: usize) {
-        if let Some(merged) = merged(&self.records[start..]) {
-            self.records.truncate(start);
-            self.records.extend_from_slice(&merged);
-        }
+    /// Reserves address space, so that large records are not copied as they grow. Without it, they still can.
+    pub(crate) fn reserve(&mut self, bytes: u64) {
+        let _ = self.records.try_reserve_exact(bytes as usize);
     }
 
     /// The records, and the revision of the first.
@@ -212,68 +204,9 @@ pub(crate) fn add_to_checksum(checksum: &mut Option<u64>, bytes: &[u8]) {
     *checksum = checksum.map(|seed| xxh3_64_with_seed(bytes, seed));
 }
 
-/// Identifies the row of a change.
-fn place<'r>(change: &Logged<'r>) -> Option<(u32, &'r [u8])> {
-    match change {
-        Logged::Row(row) => Some((row.table, row.key)),
-        Logged::Table { .. } => None,
-    }
-}
-
-/// The record with one change per row; `None` if that is already so.
-fn merged(record: &[u8]) -> Option<Vec<u8>> {
-    // The record was just written, so it can be decoded.
-    let record = take("", &mut &*record).ok()??;
-    let changes = record.changes("").ok()?;
-    let mut places: Vec<_> = changes.iter().filter_map(place).collect();
-    // Imports are mostly in order.
-    if !places.is_sorted() {
-        places.sort_unstable();
-    }
-    if places.windows(2).all(|pair| pair[0] != pair[1]) {
-        return None;
-    }
-    let (mut known, mut kept) = (BTreeMap::new(), Vec::<Logged<'_>>::new());
-    for change in changes {
-        let there = place(&change).and_then(|place| known.insert(place, kept.len()));
-        match (change, there.map(|at| &mut kept[at])) {
-            (Logged::Row(last), Some(Logged::Row(first))) => {
-                *first = LoggedRow { before: first.before, tombstone: first.tombstone.or(last.tombstone), ..last };
-            }
-            _ => kept.push(change),
-        }
-        if let (Some(place), Some(at)) = (place(&change), there) {
-            known.insert(place, at);
-        }
-    }
-    let mut out = Vec::with_capacity(record.bytes.len());
-    put_head(&mut out, record.head);
-    for change in kept {
-        put_change(&mut out, change);
-    }
-    finish(&mut out, 0);
-    Some(out)
-}
-
-/// The record in parts, each of which ends with the change that makes it longer than `part_bytes`.
-fn divided(record: &[u8], part_bytes: usize) -> Option<Vec<u8>> {
-    let record = take("", &mut &*record).ok()??;
-    let (mut out, mut start) = (Vec::with_capacity(record.bytes.len() + 1_024), 0);
-    put_head(&mut out, record.head);
-    for change in record.changes("").ok()? {
-        if out.len() - start > part_bytes {
-            finish(&mut out, start);
-            start = out.len();
-            put_head(&mut out, Head { is_continuation: true, ..record.head });
-        }
-        put_change(&mut out, change);
-    }
-    finish(&mut out, start);
-    Some(out)
-}
-
 #[cfg(test)]
 mod tests {
+    use super::super::change_record::{Logged, take};
     use super::*;
 
     /// The key of a row, and its records before and after a write.

@@ -35,11 +35,20 @@ pub(crate) struct CommitState {
     pub(crate) history: Option<History>,
     pub(crate) marks: RaftMetadata,
     pub(crate) shard: Option<Arc<LocalShard>>,
+    /// The disk cost of all writes that had a budget.
+    pub(crate) disk_total: u64,
 }
 
 impl Default for CommitState {
     fn default() -> CommitState {
-        CommitState { revision: 0, edition: FIRST_EDITION, history: None, marks: RaftMetadata::default(), shard: None }
+        CommitState {
+            revision: 0,
+            edition: FIRST_EDITION,
+            history: None,
+            marks: RaftMetadata::default(),
+            shard: None,
+            disk_total: 0,
+        }
     }
 }
 
@@ -54,7 +63,8 @@ impl CommitState {
         let history = get(&keys::history())?.map(|own| decode(file, &own)).transpose()?;
         let marks = RaftMetadata { applied: get(&keys::applied())?, membership: get(&keys::membership())? };
         let shard = get(&keys::shard())?.map(|own| decode(file, &own).map(Arc::new)).transpose()?;
-        Ok(CommitState { revision: counters.revision, edition, history, marks, shard })
+        let disk_total = get(&keys::disk_total())?.map_or(Ok(0), |own| decode(file, &own))?;
+        Ok(CommitState { revision: counters.revision, edition, history, marks, shard, disk_total })
     }
 }
 

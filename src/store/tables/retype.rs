@@ -7,9 +7,12 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Awaited, Effect, Reason, Retype, RowKey, THIRD_EDITION, Table, Thresholds, Unfit, Value};
+use ddb_model::{
+    Awaited, Effect, FIFTH_EDITION, Reason, Retype, RowKey, THIRD_EDITION, Table, Thresholds, Unfit, Value,
+};
 
 use super::apply::{ApplyError, WriteExecutor};
+use super::cost_meter::cost_of;
 use super::index::STEP_BYTES;
 use super::keys;
 use super::records::{Progress, RowRecord, decode, encode};
@@ -17,6 +20,9 @@ use crate::engine::memtable::Change;
 
 /// The most rows checked within the write that changes a type. All replicas must use the same number.
 const FIRST_ROWS: usize = 1_000;
+
+/// Since edition 5, a step ends after this many bytes of index entries.
+const STEP_ENTRY_BYTES: u64 = 8 << 20;
 
 impl WriteExecutor<'_, '_> {
     /// Gives a table another schema as soon as all its rows fit it.
@@ -75,8 +81,15 @@ impl WriteExecutor<'_, '_> {
         let prefix = keys::rows(table.id);
         let from = progress.after.as_ref().map_or(prefix.clone(), |last| [keys::row(table.id, last), vec![0]].concat());
         let found = self.batch.range(&from, &keys::end(&prefix), rows, STEP_BYTES)?;
-        let is_last = found.len() < rows && found.iter().map(|(_, record)| record.len()).sum::<usize>() < STEP_BYTES;
+        let mut is_last =
+            found.len() < rows && found.iter().map(|(_, record)| record.len()).sum::<usize>() < STEP_BYTES;
+        let pairs_before = self.catalog.meter.write.pairs;
         for (place, record) in found {
+            if self.catalog.edition >= FIFTH_EDITION && self.catalog.meter.write.pairs - pairs_before > STEP_ENTRY_BYTES
+            {
+                is_last = false;
+                break;
+            }
             let key = keys::row_key(&place);
             let values = RowRecord::read(file, table, &record)?.values;
             let fitted = next.values(table, &values).map_err(|Unfit { column, kind, value }| Reason::RowUnfit {
@@ -86,12 +99,9 @@ impl WriteExecutor<'_, '_> {
                 kind,
                 value,
             })?;
-            for (place, value) in self.new_entries(table, next, &key, None, Some(&fitted))? {
-                match value {
-                    Some(value) => self.batch.put(place, value),
-                    None => self.batch.delete(place),
-                }
-            }
+            let entries = self.new_entries(table, next, &key, None, Some(&fitted))?;
+            self.catalog.meter.write += cost_of(&entries);
+            self.batch.change_all(entries);
             progress.rows += 1;
             progress.after = Some(key);
         }

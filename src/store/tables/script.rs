@@ -7,6 +7,7 @@ use ddb_model::{
 };
 
 use super::apply::{ApplyError, WriteExecutor};
+use super::cost_meter::answer_cost;
 use ddb_mutants::{Mutant, on};
 
 impl WriteExecutor<'_, '_> {
@@ -43,9 +44,11 @@ impl WriteExecutor<'_, '_> {
     fn write_steps(&mut self, script: &Script, filters: Option<&[Filter]>) -> Result<Effect, ApplyError> {
         let choice = self.choose(script, filters)?;
         let steps = choice.map_or(&script.steps, |(_, choice)| &choice.steps);
-        match self.all_or_nothing(|step| steps.iter().try_for_each(|write| step.execute(write).map(drop))) {
+        match self.all_or_nothing(|step| {
+            steps.iter().try_for_each(|write| step.execute(write).and_then(|_| step.catalog.meter.check()))
+        }) {
             // These writes succeeded when the script ran, so something else has changed.
-            Err(ApplyError::Rejected(_)) => return Err(Reason::ReadChanged {}.into()),
+            Err(error) if error.is_of_data() => return Err(Reason::ReadChanged {}.into()),
             done => done?,
         }
         if let Some(answer) = script.header().and_then(|header| header.answer.clone()) {
@@ -159,6 +162,7 @@ impl WriteExecutor<'_, '_> {
                         before
                     }
                 };
+                step.catalog.meter.charge(answer_cost(&row.values))?;
                 let names = table.columns.iter().map(|column| column.name.clone());
                 taken.push(ReadRow { id: row.id, data: names.zip(row.values).collect(), revision: row.revision });
             }

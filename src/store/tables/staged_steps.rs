@@ -11,7 +11,8 @@ use ddb_model::{
     ColumnSpec, ColumnType, Effect, Reason, RightSet, RowKey, ScriptStep, StagedSteps, Table, Thresholds, Value, Write,
 };
 
-const PIECE_BYTES: usize = 256 << 10;
+/// With its key, a piece fits into a page of 256 KiB.
+const PIECE_BYTES: usize = 255 << 10;
 
 /// Makes the pieces of one transaction.
 #[derive(Debug, Default)]

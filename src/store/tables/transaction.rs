@@ -6,6 +6,7 @@ use ddb_model::{
 };
 
 use super::apply::{ApplyError, WriteExecutor};
+use super::cost_meter::answer_cost;
 use super::keys;
 use super::limits;
 use super::records::RowRecord;
@@ -149,6 +150,7 @@ impl WriteExecutor<'_, '_> {
                     return Ok(OperationEffect::Read(None));
                 };
                 *read += bytes;
+                self.catalog.meter.charge(answer_cost(&row.values))?;
                 let names = table.columns.iter().map(|column| column.name.clone());
                 let data = names.zip(row.values).collect();
                 OperationEffect::Read(Some(ReadRow { id: row.id, data, revision: row.revision }))

@@ -33,6 +33,7 @@ impl WriteExecutor<'_, '_> {
             let table = self.table(name)?;
             if let Some(index) = table.indexes.iter().find(is_new) {
                 self.build_index(name, &index.name, MAX_ROWS_AT_ONCE as u32)?;
+                self.catalog.meter.check()?;
             } else if table.unchecked().next().is_some() {
                 self.validate_rows(&table, MAX_ROWS_AT_ONCE as usize)?;
             } else {

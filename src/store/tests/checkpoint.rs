@@ -164,7 +164,9 @@ fn a_full_disk_loses_nothing_and_needs_no_restart() {
         }
         assert!(matches!(failed, Err(StoreError::NoSpace { .. })), "{failed:?}");
         assert_eq!((store.marks(), store.durable_marks()), (applied(501), applied(201)));
+        assert_eq!((contents(&early)[0].1, &contents(&store.view())), (300, &all), "reads go on");
         assert!(store.checkpoint().is_err());
+        assert_eq!(contents(&store.view()), all);
         disk.heal();
         // An older view may report the failure, but never shows different data.
         assert!(early.tables().is_err() || contents(&early)[0].1 == 300);

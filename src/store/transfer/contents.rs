@@ -166,7 +166,7 @@ impl Contents {
         Ok(table)
     }
 
-    /// Returns its decoded size.
+    /// Returns its decoded size, with its index entries.
     fn row(&mut self, key: &[u8], record: &[u8], held: &mut Vec<Held>) -> Result<usize, StoreError> {
         let known = keys::table_id(key).and_then(|id| self.tables.get_mut(&id));
         let Some((table, count, _)) = known else { return Err(bad("a row belongs to no table")) };
@@ -185,7 +185,8 @@ impl Contents {
         let unchecked =
             |place: &usize| table.unchecked().any(|part| *part == Unchecked::Column(table.columns[*place].id));
         (0..table.columns.len()).rev().filter(unchecked).for_each(|place| drop(values.remove(place)));
-        let (bytes, row) = (values.iter().map(Value::size).sum(), (id, values));
+        let (bytes, row) =
+            (values.iter().map(Value::size).sum::<usize>() + table.index_bytes(Some(&values)), (id, values));
         *count += 1;
         match held.last_mut() {
             Some(Held::Rows(of, rows)) if of.id == table.id && rows.len() < ROWS => rows.push(row),

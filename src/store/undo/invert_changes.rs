@@ -42,6 +42,12 @@ impl Revert {
         let size = |values: Option<&Vec<Value>>| values.into_iter().flatten().map(Value::size).sum();
         (size(self.current.as_ref().map(|row| &row.values)), size(self.target.as_ref()))
     }
+
+    /// About the size of the index entries that it may change.
+    pub(super) fn index_bytes(&self) -> usize {
+        let rows = self.current.iter().map(|row| &row.values).chain(&self.target);
+        rows.map(|values| self.table.index_bytes(Some(values))).sum()
+    }
 }
 
 /// What an undo does to a row.

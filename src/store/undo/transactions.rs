@@ -33,6 +33,9 @@ pub struct Reverts {
 const KEYED_ROWS: usize = 20_000;
 const KEYED_BYTES: usize = 4 * MAX_TRANSACTION_BYTES;
 
+/// The size of index entries after which a transaction ends, where it can.
+const INDEX_BYTES: usize = 8 << 20;
+
 /// About the memory to apply a row, besides its values.
 const ROW_BYTES: usize = 512;
 
@@ -89,7 +92,9 @@ impl Reverts {
         let (earlier_rows, mut old_bytes, mut new_bytes) = std::mem::take(&mut self.earlier);
         let (part_rows, part_end) =
             (KEYED_ROWS.min(Thresholds::current().script_rows), new_bytes + MAX_TRANSACTION_BYTES);
+        let mut index_bytes = 0;
         while let Some(group) = self.peek()? {
+            index_bytes += group.iter().map(Revert::index_bytes).sum::<usize>();
             let (rows, so_far) =
                 (earlier_rows + checks.len() + group.len(), (earlier_rows + checks.len(), old_bytes, new_bytes));
             for (old, new) in group.iter().map(Revert::sizes) {
@@ -97,10 +102,12 @@ impl Reverts {
             }
             let begins_segment = std::mem::replace(&mut self.segment, self.walk.segments_left()) != self.segment;
             let is_full = if self.has_constraints {
-                begins_segment && (rows > KEYED_ROWS || old_bytes + new_bytes > KEYED_BYTES / 2)
+                begins_segment
+                    && (rows > KEYED_ROWS || index_bytes > INDEX_BYTES || old_bytes + new_bytes > KEYED_BYTES / 2)
                     || !in_parts && new_bytes > KEYED_BYTES
             } else {
                 rows > MAX_OPERATIONS.min(Thresholds::current().batch_rows)
+                    || index_bytes > INDEX_BYTES
                     || new_bytes > MAX_TRANSACTION_BYTES / 2
                     || old_bytes + new_bytes > MAX_TRANSACTION_BYTES
             };

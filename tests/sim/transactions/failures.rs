@@ -187,7 +187,7 @@ fn a_revocation_stops_open_transactions_and_denies_no_commit() {
 fn revocation_releases_the_write_lock() {
     // It is left with no right to write, or with none on its table.
     for (other_right, next) in
-        [("read:a", "SELECT * FROM a"), ("write:b", "SELECT * FROM b"), ("write:b", "SAVEPOINT s")]
+        [("read:a", "SELECT * FROM b; SELECT * FROM a"), ("write:b", "SELECT * FROM b"), ("write:b", "SAVEPOINT s")]
     {
         scenario(async move |cluster| {
             let mut writer = Stream::new(cluster, 0);

@@ -1,5 +1,5 @@
 //! Open transactions over Hrana: law L9 under random faults, and scenarios for their locks, failures and shards.
-//! `triggers` has law L12, and large transactions.
+//! `triggers` has their law, and large transactions.
 
 pub(crate) mod failures;
 mod locks;

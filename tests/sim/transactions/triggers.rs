@@ -1,4 +1,5 @@
-//! Law L12 under the faults of `random`. In odd seeds most transactions are large, and none may leave pieces behind.
+//! The law of triggers under the faults of `random`.
+//! In odd seeds most transactions are large, and none may leave pieces behind.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -41,7 +41,10 @@ impl Stop {
             SqlError::Refused(failure) if !failure.retryable && failure.code != Code::Forbidden => failure,
             error => return Stop::Failed(error),
         };
-        let reason = failure.reason().filter(|_| !is_of_trigger || failure.needs_large_transaction()).cloned();
+        let reason = failure
+            .reason()
+            .filter(|reason| !is_of_trigger || failure.needs_large_transaction() || reason.is_over_budget())
+            .cloned();
         // Clients take `row_exists` for the command's own row.
         let code = if failure.code == Code::RowExists { Code::UniqueViolation } else { failure.code };
         let failure = Box::new(Failure { code, detail: None, position: None, ..failure });
@@ -70,7 +73,9 @@ pub fn run_with_triggers(
         let mut runner = Runner { executor, command, done: 0, overdue: Vec::new(), has_generated_id: false };
         match runner.run(write).and_then(|effect| runner.check_keys().map(|()| effect)) {
             Err(Stop::Failed(error)) => Err(error),
-            Err(Stop::Refused(refusal)) if refusal.is_conflict() => Err(Failure::from(refusal).into()),
+            Err(Stop::Refused(refusal)) if refusal.is_conflict() || refusal.reason().is_over_budget() => {
+                Err(Failure::from(refusal).into())
+            }
             Err(Stop::Refused(refusal)) => Ok((Err(refusal), runner.overdue)),
             Ok(effect) => Ok((Ok(effect), runner.overdue)),
         }
@@ -277,6 +282,9 @@ impl<'e> Runner<'_, 'e> {
 
     /// Does one row of a batch, all or nothing. `None` if the batch has to end before it.
     fn if_room<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T, Stop>) -> Result<Option<T>, Stop> {
+        if self.done > 0 && self.with(|executor| Ok(executor.draft.is_full_batch()?))? {
+            return Ok(None);
+        }
         let (draft, steps) = (self.executor.draft.mark(), self.executor.steps.mark());
         let refusal = match work(self) {
             Err(Stop::Refused(refusal)) => refusal,
@@ -286,7 +294,7 @@ impl<'e> Runner<'_, 'e> {
         if !self.with(|executor| Ok(executor.draft.roll_back(&draft)?))? {
             return Err(Stop::Failed(Failure::from(refusal).into()));
         }
-        if self.done > 0 && matches!(refusal.reason(), Reason::ScriptTooLarge { .. }) {
+        if self.done > 0 && matches!(refusal.reason(), Reason::ScriptTooLarge { .. } | Reason::ExceedsMemory { .. }) {
             Ok(None)
         } else {
             Err(refusal.into())

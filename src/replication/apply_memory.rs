@@ -1,0 +1,74 @@
+//! Finds the memory for applying the log, which this node cannot refuse. Nothing here changes a result.
+
+use std::io;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::log::io_error;
+use ddb_memory::{Reservation, release_free_memory};
+use ddb_model::Thresholds;
+use ddb_store::{BatchMemory, Store, StoreError};
+use ddb_world::spawn_blocking;
+
+/// The most memory of an ordinary batch. A log entry that needs more is applied alone, as a large one.
+const BATCH_BYTES: u64 = 24 << 20;
+
+/// How long a large entry waits for requests to return their memory, and how often it looks.
+const MAX_WAIT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The pause between two checkpoints that find no space.
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
+
+/// The memory of an ordinary batch.
+pub(crate) fn ordinary() -> BatchMemory {
+    BatchMemory {
+        max: Some(BATCH_BYTES.min((Thresholds::current().record_bytes as u64).saturating_mul(16))),
+        expected: 0,
+    }
+}
+
+/// All memory that is free now.
+pub(crate) fn available() -> BatchMemory {
+    let Some(budget) = ddb_memory::budget() else { return BatchMemory::default() };
+    BatchMemory { max: Some(budget.available() as u64), expected: budget.limit() as u64 / 2 }
+}
+
+/// Writes a checkpoint; false if the disk is full.
+pub(crate) async fn checkpoint(store: &Store) -> io::Result<bool> {
+    let store = store.clone();
+    match spawn_blocking(move || store.checkpoint().map(|_| release_free_memory())).await.map_err(io_error)? {
+        Err(StoreError::NoSpace { .. }) => Ok(false),
+        result => result.map(|()| true).map_err(io_error),
+    }
+}
+
+/// Waits for a checkpoint if unwritten changes leave no memory for another batch. A few bytes of log can cause any
+/// amount of them, and no other task writes checkpoints while the node starts.
+pub(crate) async fn drain_backlog(store: &Store) -> io::Result<()> {
+    let is_short = || match ddb_memory::budget() {
+        Some(budget) => store.pending_bytes() as u64 > BATCH_BYTES && (budget.available() as u64) < 2 * BATCH_BYTES,
+        None => store.is_overloaded(),
+    };
+    let mut has_warned = false;
+    while is_short() && !checkpoint(store).await? {
+        if !std::mem::replace(&mut has_warned, true) {
+            tracing::error!("the disk and the memory are full: this node applies no writes until there is disk space");
+        }
+        sleep(FULL_DISK_PAUSE).await;
+    }
+    Ok(())
+}
+
+/// Keeps new requests from `bytes` of memory, and waits a while for running ones to return it.
+pub(crate) async fn claim(bytes: u64) -> Reservation<'static> {
+    let Some(budget) = ddb_memory::budget() else { return Reservation::default() };
+    let (bytes, until) = (bytes.min(budget.limit() as u64 / 2) as usize, Instant::now() + MAX_WAIT);
+    let reservation = budget.force_reserve(bytes);
+    while budget.available() < bytes && Instant::now() < until {
+        release_free_memory();
+        sleep(POLL_INTERVAL).await;
+    }
+    reservation
+}

@@ -1,0 +1,132 @@
+//! Writes just within and beyond the memory and the disks of a cluster.
+
+use futures::future::join_all;
+use serde_json::{Value, json};
+
+use crate::harness::{Answer, Cluster, eventually};
+use crate::repeat;
+use crate::resources::{Cgroup, leave_free, mount_disk};
+
+async fn run(cluster: &Cluster, query: &str) -> Answer {
+    crate::sql(cluster, query, json!([]), "19s").await
+}
+
+async fn totals(cluster: &Cluster, node: u64) -> Value {
+    let query = json!({"query": "SELECT count(*), sum(n) FROM d"});
+    cluster.post(node, "/v1/sql?timeout=19s", query).await.expect(200).json["rows"][0].take()
+}
+
+async fn fill(cluster: &Cluster, rows: usize, bytes: usize) {
+    cluster.led_by(1).await;
+    let table =
+        format!("CREATE TABLE d (id INTEGER PRIMARY KEY, n INT DEFAULT 0, b TEXT DEFAULT '{}')", "x".repeat(bytes));
+    run(cluster, &table).await.expect(200);
+    // In steps that any release can take.
+    for first in (0..rows).step_by(100) {
+        run(cluster, &format!("INSERT INTO d (id) VALUES {}", repeat(&format!("({first} + #)"), 100, ",")))
+            .await
+            .expect(200);
+    }
+}
+
+fn prepare(nodes: u64) -> Cluster {
+    let mut cluster = Cluster::prepare(nodes, json!({"election_timeout_ms": 3_000}));
+    cluster.log_level = "info";
+    cluster
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn smallest_member_limits_a_delete_of_wide_rows() {
+    let _cgroup;
+    let mut cluster = prepare(3);
+    (1..=2).for_each(|id| cluster.spawn(id));
+    let Some(cgroup) = Cgroup::around(&mut cluster) else { return };
+    _cgroup = cgroup;
+    cluster.spawn(3);
+    fill(&cluster, 8_500, 20_000).await;
+    let refused = run(&cluster, "DELETE FROM d WHERE n = 0").await.expect(413).text;
+    assert!(refused.contains("104 MiB") && refused.contains("ddb delete --where"), "{refused}");
+    assert_eq!(totals(&cluster, 3).await, json!([8_500, 0]));
+    // It replays these few entries at once.
+    cluster.kill(3);
+    run(&cluster, "DELETE FROM d WHERE id > 3500").await.expect(200);
+    for _ in 0..3 {
+        run(&cluster, "UPDATE d SET n = n + 1 WHERE id <= 1200").await.expect(200);
+    }
+    cluster.spawn(3);
+    cluster.type_in("wait --for nodes=all --timeout 2m", 0);
+    assert_eq!(totals(&cluster, 3).await, json!([3_500, 3_600]));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn concurrent_small_writes_to_wide_rows_all_succeed() {
+    let _cgroup;
+    let mut cluster = prepare(1);
+    let Some(cgroup) = Cgroup::around(&mut cluster) else { return };
+    _cgroup = cgroup;
+    cluster.spawn(1);
+    cluster.leader().await;
+    let columns = repeat("g# TEXT AS (s || s || s || s)", 200, ",");
+    run(&cluster, &format!("CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, s TEXT, {columns})")).await.expect(200);
+    let put = async |id: usize, bytes| {
+        let row = json!({"data": {"n": 1, "s": "x".repeat(bytes)}});
+        cluster.request(1, "PUT", &format!("/v1/tables/d/rows/{id}?timeout=2m"), Some(row)).await.status
+    };
+    assert_eq!(put(0, 900_000).await, 413);
+    assert_eq!(join_all((0..150).map(|id| put(id, 1_200))).await, [201; 150]);
+    assert_eq!(totals(&cluster, 1).await, json!([150, 150]));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn update_beyond_the_disks_of_a_majority_is_refused() {
+    let mut cluster = prepare(3);
+    if (2..=3).any(|id| mount_disk(&mut cluster, id, 400).is_none()) {
+        return;
+    }
+    (1..=3).for_each(|id| cluster.spawn(id));
+    fill(&cluster, 1_000, 50_000).await;
+    (2..=3).for_each(|id| leave_free(&cluster, id, 130));
+    let refused = run(&cluster, "UPDATE d SET n = n + 1").await.expect(507);
+    assert_eq!((refused.code(), &refused.json["error"]["outcome"]), ("disk_full", &json!("not_applied")));
+    run(&cluster, "UPDATE d SET n = n + 1 WHERE id <= 50").await.expect(200);
+    for id in 1..=3 {
+        assert_eq!(totals(&cluster, id).await, json!([1_000, 50]));
+        assert!(!cluster.log(id).contains("cannot checkpoint"));
+    }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn failing_checkpoint_raises_an_alarm_while_reads_go_on() {
+    let mut cluster = prepare(1);
+    let Some(()) = mount_disk(&mut cluster, 1, 400) else { return };
+    cluster.spawn(1);
+    fill(&cluster, 20_000, 1_000).await;
+    run(&cluster, "CREATE TABLE other AS SELECT 1 AS a").await.expect(200);
+    cluster.terminate(1);
+    cluster.spawn(1);
+    cluster.leader().await;
+    // Each row is on another page, so the checkpoint needs more space than it expects.
+    run(&cluster, "UPDATE d SET n = 1 WHERE id % 10 = 0").await.expect(200);
+    leave_free(&cluster, 1, 9);
+    let has_alarm = async |expected: bool| {
+        assert_eq!(totals(&cluster, 1).await, json!([20_000, 2_000]));
+        (cluster.get(1, "/v1/status").await.text.contains("no room for a checkpoint") == expected).then_some(())
+    };
+    eventually("the alarm is raised", async || has_alarm(true).await).await;
+    cluster.type_in("status --check", 6);
+    leave_free(&cluster, 1, 400);
+    eventually("the alarm ends", async || has_alarm(false).await).await;
+    assert_eq!(cluster.log(1).matches("cannot checkpoint").count(), 1);
+
+    leave_free(&cluster, 1, 40);
+    eventually("the disk is full", async || (cluster.get(1, "/readyz").await.status == 503).then_some(())).await;
+    assert!(run(&cluster, "DELETE FROM d WHERE id > 100").await.expect(507).text.contains("ddb delete --where"));
+    cluster.type_in("delete d --where id.le=1000 --yes", 0);
+    let dropped = cluster.type_in("table drop other --yes -o table", 0);
+    assert!(dropped.contains("will be purged") && !dropped.contains("ddb undo"), "{dropped}");
+    assert_eq!(cluster.terminate(1), Some(143));
+}
