@@ -72,9 +72,10 @@ export class Cluster {
    * Starts a server, and prints its log if it fails.
    * @param {string} program
    * @param {string[]} args
+   * @param {string} [cwd]
    */
-  spawn(program, args) {
-    const child = spawn(program, args, { env: this.env, stdio: ['pipe', 'ignore', 'pipe'] });
+  spawn(program, args, cwd) {
+    const child = spawn(program, args, { cwd, env: this.env, stdio: ['pipe', 'ignore', 'pipe'] });
     let log = '';
     child.stderr.on('data', (chunk) => (log += chunk));
     child.on('close', () => {
@@ -106,17 +107,23 @@ export class Cluster {
   async startLoadBalancer() {
     const [address] = await freeAddresses(1);
     const path = join(this.directory, 'haproxy.cfg');
-    const config = manualBlocks('haproxy')[0].replace(/bind \S+/, `bind ${address}`);
+    let config = manualBlocks('haproxy')[0].replace(/bind \S+/, `bind ${address}`);
+    if (this.urls[0].startsWith('http:')) config = config.replace(' ssl ca-file cluster.crt', '');
     writeFileSync(path, config.replace(/db(\d):8080/g, (_, id) => new URL(this.urls[id - 1]).host));
-    this.spawn(HAPROXY, ['-db', '-f', path]);
-    await waitFor('haproxy', () => fetch(`http://${address}/v3`).then((response) => response.ok, () => false));
+    this.spawn(HAPROXY, ['-db', '-f', path], this.directory);
+    await waitFor('haproxy', () => fetch(`http://${address}/livez`).then((response) => response.ok, () => false));
     return `http://${address}`;
   }
 
+  /** The process of the leader. */
+  async leader() {
+    let id = 0;
+    await waitFor('a leader', async () => Boolean((id = JSON.parse(await this.ddb('status', '-o', 'json')).leader?.id)));
+    return this.processes[id - 1];
+  }
+
   async killLeader() {
-    let leader = 0;
-    await waitFor('a leader', async () => Boolean((leader = (await (await fetch(`${this.urls[0]}/v1/status`)).json()).leader?.id)));
-    const node = this.processes[leader - 1];
+    const node = await this.leader();
     node.kill('SIGKILL');
     await once(node, 'exit');
   }

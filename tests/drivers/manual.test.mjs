@@ -1,9 +1,10 @@
-// Runs the examples of docs/drivers.md on a cluster with TLS and logins, also with wrong tokens and certificates.
+// Runs the examples of docs/drivers.md on a cluster with TLS and logins, also with wrong tokens and certificates,
+// and through its load balancer.
 
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { Cluster, manualBlocks, PYTHON } from './cluster.mjs';
+import { Cluster, HAPROXY, manualBlocks, PYTHON } from './cluster.mjs';
 
 const cluster = await Cluster.start('https');
 after(() => cluster.stop());
@@ -12,6 +13,8 @@ const writer = await cluster.ddb('token', 'create', 'web', 'write:accounts', '--
 const reader = await cluster.ddb('token', 'create', 'report', 'read:accounts', '--user', 'shop');
 const revoked = await cluster.ddb('token', 'create', 'old', 'write:accounts', '--user', 'shop');
 await cluster.ddb('token', 'revoke', 'old', '--user', 'shop');
+const loadBalancer = HAPROXY && (await cluster.startLoadBalancer());
+const resetAccounts = () => cluster.ddb('sql', '--write', '--yes', `DROP TABLE IF EXISTS accounts; ${manualBlocks('sql')[0]}`);
 
 const examples = [
   ...manualBlocks('js').map((code) => ({ code, program: process.execPath, flags: ['--input-type=module', '-e'], caVariable: 'NODE_EXTRA_CA_CERTS' })),
@@ -20,8 +23,11 @@ const examples = [
 assert.equal(examples.length, 4);
 
 for (const { code, program, flags, caVariable } of examples) {
-  test(`example with ${code.match(/[@\w/]*(libsql|turso)[\w/]*/)?.[0]}`, { skip: !program }, async () => {
-    await cluster.ddb('sql', '--write', '--yes', `DROP TABLE IF EXISTS accounts; ${manualBlocks('sql')[0]}`);
+  const driver = code.match(/[@\w/]*(libsql|turso)[\w/]*/)?.[0];
+  const output = code.match(/(?:\/\/|#) prints (.*)/)?.[1];
+
+  test(`example with ${driver}`, { skip: !program }, async () => {
+    await resetAccounts();
     const certificate = { [caVariable]: join(cluster.directory, 'cluster.crt') };
     const run = (/** @type {string} */ token, trust = certificate) =>
       cluster.run(program, [...flags, code], { DATABASE_URL: cluster.urls[1], DDB_TOKEN: token, ...trust });
@@ -30,6 +36,11 @@ for (const { code, program, flags, caVariable } of examples) {
     await assert.rejects(run(''), { stderr: /\b401\b|SQLITE_AUTH/ });
     await assert.rejects(run(revoked), { stderr: /\b401\b|SQLITE_AUTH/ });
     await assert.rejects(run(reader), { stderr: /SQLITE_AUTH|OperationalError: .*write/ });
-    assert.equal(await run(writer), code.match(/(?:\/\/|#) prints (.*)/)?.[1]);
+    assert.equal(await run(writer), output);
+  });
+
+  test(`example with ${driver} through the load balancer`, { skip: !program || !loadBalancer }, async () => {
+    await resetAccounts();
+    assert.equal(await cluster.run(program, [...flags, code], { DATABASE_URL: loadBalancer, DDB_TOKEN: writer }), output);
   });
 }
