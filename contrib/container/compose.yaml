@@ -5,6 +5,8 @@ x-node: &node
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 90s
+  # A node keeps to this limit, which also decides how large a transaction can be: see docs/containers.md.
+  mem_limit: ${DDB_MEMORY_LIMIT:-1g}
   read_only: true
   tmpfs: [/tmp]
   cap_drop: [ALL]

@@ -84,12 +84,17 @@ spec:
             failureThreshold: 900
           livenessProbe:
             httpGet: {scheme: HTTPS, port: https, path: /livez}
+            periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 6
+            # A frozen node does not react to SIGTERM, and its clients wait until it is killed.
+            terminationGracePeriodSeconds: 5
           readinessProbe:
             httpGet: {scheme: HTTPS, port: https, path: "/readyz?for=reads"}
             periodSeconds: 2
             timeoutSeconds: 2
+            # Three failures take longer than an election, during which no node passes.
+            failureThreshold: 3
           resources:
             requests: {cpu: 500m, memory: 1Gi}
             limits: {memory: 1Gi}
