@@ -67,6 +67,19 @@ eventually() {
 inside() { podman exec -i -e DDB_TIMEOUT "$1" ddb --local "${@:2}"; }
 remove_containers() { podman rm --all --force --time 0; }
 
+# A bridge takes the lowest MAC address of its ports. If that changes, containers lose DNS until their ARP entry expires.
+# This gives the bridge of network $1 an address of its own.
+pin_bridge_address() {
+    local pid
+    ip link set "$(podman network inspect "$1" --format '{{.NetworkInterface}}')" address 02:00:00:00:00:01
+    for pid in $(podman ps --format '{{.Pid}}'); do nsenter -t "$pid" -n ip neighbour flush all; done
+}
+
+# Prints the configuration of Compose's proxy for nodes with TLS, whose certificate is /cluster.crt.
+compose_config_with_tls() {
+    sed 's|default-server check|& check-ssl ca-file /cluster.crt|' "$repository/contrib/container/haproxy.cfg"
+}
+
 # Tries everything that the tests need of the machine, without ddb: images, volumes, limits, ports, names and exec.
 probe() {
     local programs

@@ -40,19 +40,10 @@ stop_node() {
 
 # Starts the proxy of compose.yaml, with a health check of the path $1 over TLS.
 start_proxy() {
-    sed "s|GET /readyz.*|GET $1|; s|default-server check|& check-ssl ca-file /cluster.crt|" \
-        "$repository/contrib/container/haproxy.cfg" > haproxy.cfg
+    compose_config_with_tls | sed "s|GET /readyz.*|GET $1|" > haproxy.cfg
     podman run -d --name proxy --network test -p 127.0.0.1:8080:8080 -v "$DDB_CA:/cluster.crt:ro" \
         -v ./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro proxy
     eventually requires_login
-}
-
-# A bridge takes the lowest MAC address of its ports. If that changes, containers lose DNS until their ARP entry expires.
-pin_bridge_address() {
-    local bridge pid
-    bridge=$(podman network inspect test --format '{{.NetworkInterface}}')
-    ip link set "$bridge" address 02:00:00:00:00:01
-    for pid in "${node_pids[@]}"; do nsenter -t "$pid" -n ip neighbour flush all; done
 }
 
 requires_login() { [ "$(curl -s -m 5 --cacert "$DDB_CA" -o /dev/null -w '%{http_code}' "$DDB_ENDPOINTS/v1/tables")" = 401 ]; }
@@ -67,7 +58,7 @@ start_old_cluster() {
     ln usr/local/bin/ddb bin/ddb
     configure main 1 2 3
     for id in 1 2 3; do start_node $id old; done
-    pin_bridge_address
+    pin_bridge_address test
     start_proxy /readyz
     inside main1 user create operator admin --no-password
     DDB_TOKEN=$(inside main1 token create soak admin --user operator)
