@@ -204,48 +204,76 @@ fn cyclic(mut imports: BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
     imports.into_keys().collect()
 }
 
+fn identifiers(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty())
+}
+
+/// The file that defines the item `name` of `module`, following the re-exports of folders.
+fn defining_module(modules: &BTreeMap<String, String>, module: String, name: &str) -> String {
+    let child = format!("{module}::{name}");
+    if modules.contains_key(&child) {
+        return child;
+    }
+    let Some(root) = modules.get(&format!("{module}::mod")) else { return module };
+    let mut re_exports = root.split(';').filter_map(|statement| statement.split_once(" use ")?.1.split_once("::"));
+    match re_exports.find(|(_, names)| identifiers(names).any(|exported| exported == name)) {
+        Some((child, _)) => defining_module(modules, format!("{module}::{child}"), name),
+        None => child,
+    }
+}
+
 #[test]
 fn the_service_has_no_import_cycle() {
-    let (mut files, mut directories) = (BTreeMap::new(), BTreeMap::<String, BTreeSet<String>>::new());
-    for (name, text) in product_code("src/service").into_iter().filter(|(name, _)| !is_module_root(Path::new(name))) {
-        let module = name.trim_start_matches("src/service/").trim_end_matches(".rs").replace('/', "::");
-        let parent = module.rsplit_once("::").map_or(String::new(), |(parent, _)| format!("{parent}::"));
-        let text = text.replace("super::", &format!("crate::{parent}"));
-        let used = text.split("crate::").skip(1).map(|path| {
-            let is_module = |word: &&str| word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
-            let words: Vec<&str> = path.split("::").take_while(is_module).collect();
-            assert!(!words.is_empty(), "{name} must name the file that it imports from");
-            words.join("::")
-        });
-        let used: BTreeSet<String> = used.collect();
-        let top = |module: &String| module.split("::").next().unwrap().to_string();
-        directories
-            .entry(top(&module))
-            .or_default()
-            .extend(used.iter().map(top).filter(|other| *other != top(&module)));
-        files.insert(module, used);
+    let module_of = |file: String| file.replace("src/service", "crate").replace(".rs", "").replace('/', "::");
+    let modules: BTreeMap<_, _> =
+        product_code("src/service").into_iter().map(|(file, text)| (module_of(file), text)).collect();
+    let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
+    for (module, text) in modules.iter().filter(|(module, _)| !module.ends_with("::mod") && *module != "crate::lib") {
+        let text = text.replace("super::", &format!("{}::", module.rsplit_once("::").unwrap().0));
+        for rest in text.split("crate::").skip(1) {
+            let (path, rest) = rest.split_at(rest.find(|c: char| !c.is_alphanumeric() && !"_:".contains(c)).unwrap());
+            let group = rest.strip_prefix('{').map_or("self", |rest| rest.split('}').next().unwrap());
+            for item in group.split(',').filter(|item| !item.trim().is_empty()) {
+                let names = identifiers(path).chain(identifiers(item));
+                let file = names.fold("crate".into(), |module, name| {
+                    if module == "crate" { format!("crate::{name}") } else { defining_module(&modules, module, name) }
+                });
+                assert!(modules.contains_key(&file), "{module}: no file defines {path}{item}");
+                imports.entry(module.clone()).or_default().insert(file);
+            }
+        }
     }
-    assert!(files["transaction"].contains("session"), "imports are found");
-    assert_eq!((cyclic(files), cyclic(directories)), (Vec::new(), Vec::new()));
+    assert!(imports["crate::transactions::transaction"].contains("crate::session"), "imports are found");
+    // `state` and `session` have a field for most folders, which in turn add methods to them.
+    let folder = |module: &String| module.split("::").nth(1).unwrap().to_string();
+    let mut folders = BTreeMap::<String, BTreeSet<String>>::new();
+    for (module, used) in imports.iter().filter(|(module, _)| !matches!(&*folder(module), "state" | "session")) {
+        folders
+            .entry(folder(module))
+            .or_default()
+            .extend(used.iter().map(folder).filter(|other| *other != folder(module)));
+    }
+    assert_eq!((cyclic(imports), cyclic(folders)), (Vec::new(), Vec::new()));
 }
 
 #[test]
 fn only_the_model_looks_into_the_message_of_a_failure() {
-    for (name, text) in product_code("src").into_iter().filter(|(name, _)| !name.starts_with("src/model/failure")) {
+    for (name, text) in product_code("src").into_iter().filter(|(name, _)| !name.starts_with("src/model/error/failure"))
+    {
         let text: String = text.split_whitespace().collect();
         let searches =
             ["contains", "starts_with", "ends_with", "find", "rfind", "split", "rsplit", "strip", "replace", "trim"];
         for call in searches.map(|search| format!("failure.message.{search}")) {
             assert!(!text.contains(&call), "{name}: {call}");
         }
-        assert!(name == "src/model/part.rs" || !text.contains("Part::of_message"), "{name}: Part::of_message");
+        assert!(name == "src/model/error/part.rs" || !text.contains("Part::of_message"), "{name}: Part::of_message");
     }
 }
 
 /// SQLite requires unsafe traits for virtual tables, and C functions for its allocator; nothing else here is unsafe.
 #[test]
 fn only_the_interfaces_to_sqlite_are_unsafe() {
-    let own = ["sql/vtab.rs", "sql/catalog/vtab.rs", "sql/cursor.rs", "sql/allocator.rs"];
+    let own = ["sql/vtab/vtab.rs", "sql/catalog/vtab.rs", "sql/vtab/cursor.rs", "sql/limits/allocator.rs"];
     let unsafe_word = |line: &&str| line.contains("unsafe ") || line.contains("unsafe_code");
     let mut wrong = Vec::new();
     for (path, text) in sources("src").into_iter().filter(|(path, _)| !own.iter().any(|own| path.ends_with(own))) {
@@ -262,7 +290,7 @@ const CHANCE: [(&str, &[&str]); 8] = [
     ("rand::", &[]),
     ("uuid::", &[]),
     // SQL queries are not part of simulations, and wait for their reader.
-    ("task::spawn_blocking", &["src/service/sql.rs"]),
+    ("task::spawn_blocking", &["src/service/sql/sql.rs"]),
     // The log's writer, which is a task in a simulation.
     ("thread::Builder", &["src/replication/log/group_commit.rs"]),
     ("thread::spawn", &[]),

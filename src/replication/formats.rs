@@ -25,15 +25,14 @@ use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMa
 use openraft::{EntryPayload, RaftLogReader as _};
 
 use self::writes::{checked_writes, constraint_writes, history_writes};
-use super::applier::Applier;
-use super::consistency::hashes::ReplicaHashes;
-use super::encoding::Encoded;
-use super::hold_writes::HoldStep;
+use super::consistency::ReplicaHashes;
+use super::locks::{HoldScope, HoldStep, LockOwner, LockRequest, LockState};
 use super::log::LogStore;
-use super::members::join::Invitation;
-use super::peer::wire::{FrameReader, ReadIndex, Refusal, Request, Response, encode};
-use super::types::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
-use super::write_gate::{HoldScope, LockOwner, LockRequest, LockState};
+use super::members::Invitation;
+use super::peer::{FrameReader, ReadIndex, Refusal, Request, Response, encode};
+use super::raft::encoding::Encoded;
+use super::raft::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
+use super::write::Applier;
 use ddb_disk::{Disk as _, RealDisk};
 use ddb_model::{
     Actor, Applied, Cell, Change, Choice, Code, ColumnSpec, ColumnType, Configured, Detail, Effect, Failure, Filter,

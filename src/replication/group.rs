@@ -8,11 +8,11 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::barrier::{Barrier, ReadIndexError};
-use super::batcher::Batcher;
 use super::group_state::{GroupState, Health};
-use super::members::disk_ids::node_of;
-use super::peer::dial::{Dialer, Greeted};
+use super::members::node_of;
+use super::peer::{Dialer, Greeted};
+use super::read::{Barrier, ReadIndexError};
+use super::write::Batcher;
 use ddb_config::Config;
 use ddb_model::{AccessControl, AccessStep, Actor, AuthMode, Code, Failure, Level, Requester, Write};
 use ddb_mutants::{Mutant, on};
@@ -335,7 +335,7 @@ impl Group {
         io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         ending: watch::Receiver<bool>,
     ) {
-        super::peer::server::serve(self.core.clone(), self.local.clone(), peer, Box::new(io), ending).await;
+        super::peer::serve(self.core.clone(), self.local.clone(), peer, Box::new(io), ending).await;
     }
 
     /// Checks the identity of a peer by the headers of its request.
@@ -488,7 +488,7 @@ impl Group {
         let Some(target) = target else { return };
         tracing::info!("handing leadership to node {}", node_of(target));
         if self.core.raft().trigger().transfer_leader(target).await.is_ok() {
-            let moved = |m: &super::types::RaftMetrics| m.current_leader.is_some_and(|leader| leader != m.id);
+            let moved = |m: &super::raft::RaftMetrics| m.current_leader.is_some_and(|leader| leader != m.id);
             let wait = self.core.raft().wait(Some(self.core.lease() * 2));
             if let Err(e) = wait.metrics(moved, "leadership handed over").await {
                 tracing::warn!("nobody took leadership over: {e}");

@@ -14,28 +14,19 @@ use openraft::type_config::async_runtime::WatchReceiver;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-use super::alarms::Alarms;
-use super::ask_nodes::Responder;
-use super::batcher::InFlightPermit;
-use super::capacity::Capacities;
-use super::clock_skew::Clocks;
-use super::consistency::differences::Differences;
-use super::consistency::hashes::ReplicaHashes;
-use super::directory::Directory;
-use super::disk_space::{DiskSpace, SpaceLeft, frees};
-use super::disk_stats;
+use super::consistency::{Differences, ReplicaHashes};
+use super::directory::{Directory, DiskSpace, SpaceLeft, disk_stats, frees};
 use super::health::monitor::Findings;
+use super::health::{Alarms, Clocks};
 use super::leadership::failure_detector::DeadLeader;
 use super::leadership::formation::Obstacles;
+use super::locks::{LockClient, WriteGate};
 use super::log::LogStore;
-use super::members::disk_ids::node_of;
 use super::members::follow::StoredMembers;
-use super::peer::addresses::NonMember;
-use super::peer::network::Network;
-use super::peer::wire::Refusal;
-use super::types::{Answers, Batch, Item, Raft, RaftMetrics};
-use super::write_gate::WriteGate;
-use super::write_lock::LockClient;
+use super::members::node_of;
+use super::peer::{Network, NonMember, Refusal, Responder};
+use super::raft::{Answers, Batch, Item, Raft, RaftMetrics};
+use super::write::{Capacities, InFlightPermit};
 use ddb_config::Config;
 use ddb_disk::fail_point;
 use ddb_model::{Code, Configured, Failure, NodeStatus, Role, editions_up_to};
@@ -124,7 +115,7 @@ pub(crate) struct GroupState {
     /// Answers other nodes' questions to the layers above.
     pub(crate) responder: OnceLock<Responder>,
     /// Runs the writes that followers delegate to this node.
-    pub(crate) delegate: OnceLock<super::delegation::Delegate>,
+    pub(crate) delegate: OnceLock<super::write::Delegate>,
 }
 
 impl GroupState {

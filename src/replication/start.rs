@@ -11,26 +11,19 @@ use openraft::{EntryPayload, RaftLogReader as _, SnapshotPolicy};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-use super::alarms::Alarms;
-use super::applier::Applier;
-use super::barrier::Barrier;
-use super::batcher::Batcher;
-use super::clock_skew::Clocks;
-use super::consistency::differences::Differences;
-use super::consistency::hashes::ReplicaHashes;
-use super::directory::{Directory, DirectoryError};
-use super::disk_space::DiskSpace;
+use super::consistency::{Differences, ReplicaHashes};
+use super::directory::{Directory, DirectoryError, DiskSpace};
 use super::group::Group;
 use super::group_state::{GroupState, Health, MOST_FORWARDED, OwnRaft};
 use super::health::monitor::Findings;
+use super::health::{Alarms, Clocks};
+use super::locks::WriteGate;
 use super::log::LogStore;
-use super::peer::dial::Dialer;
-use super::peer::handshake::Knows;
-use super::peer::network::{Factory, Network};
-use super::recovery::check_not_interrupted;
-use super::snapshot::read_marks;
-use super::types::{Entry, Raft};
-use super::write_gate::WriteGate;
+use super::members::check_not_interrupted;
+use super::peer::{Dialer, Factory, Knows, Network};
+use super::raft::{Entry, Raft, read_marks};
+use super::read::Barrier;
+use super::write::{Applier, Batcher};
 use ddb_config::Config;
 use ddb_disk::Disk;
 use ddb_model::{NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
@@ -180,10 +173,10 @@ impl Group {
         } else {
             tokio::spawn(super::leadership::elect_and_hand_back::run(core.clone()));
         }
-        tokio::spawn(super::checkpoint_timer::run(core.clone()));
+        tokio::spawn(super::directory::checkpoint_timer::run(core.clone()));
         tokio::spawn(super::members::follow::run(core.clone()));
         tokio::spawn(super::members::steps::run(core.clone()));
-        tokio::spawn(super::members::join::find_members(core.clone()));
+        tokio::spawn(super::members::find_members(core.clone()));
         let (here, there, round) = (core.clone(), core.clone(), core.clone());
         let local = Batcher::start(false, move |batch, _, place| here.clone().propose_here(batch, place));
         let remote = Batcher::start(true, move |batch, count, place| there.clone().forward(batch, count, place));
@@ -293,8 +286,8 @@ mod tests {
     use openraft::entry::RaftEntry as _;
     use openraft::storage::RaftLogStorageExt as _;
 
-    use super::super::types::{Item, LogId};
     use super::*;
+    use crate::raft::{Item, LogId};
 
     /// All files below a directory.
     fn files(path: &Path) -> BTreeMap<std::path::PathBuf, Vec<u8>> {

@@ -165,7 +165,6 @@ impl App {
             Box::pin(session.limit_to_shard(shard, deadline)).await?;
         }
         let headers = std::mem::take(&mut request.headers);
-        let upgrade = request.upgrade.take();
         let context = RequestContext {
             table,
             row_id,
@@ -175,7 +174,7 @@ impl App {
             refusal: received.refusal.clone(),
             deadline,
             transport: request.connection.transport,
-            upgrade,
+            upgrade: request.upgrade.take(),
         };
         let (method, path, query) = (&request.method, request.path.as_str(), &request.query);
         let head = session.is_sharded().then_some(|headers: &HeaderMap| forward::head(method, path, query, headers));

@@ -6,13 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::audit_log::{AuditEvent, AuditLevel, auth_method};
-use super::auth::Credentials;
-use super::blocking::store_failure;
-use super::operation::Operation;
-use super::route::{Destination, Route};
+use super::access::Credentials;
+use super::observe::{AuditEvent, AuditLevel, Operation, Trace, Wait, auth_method};
+use super::request::{Destination, Route, store_failure};
 use super::state::Service;
-use super::trace::{Trace, Wait};
 use ddb_model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Requester, ShardId, Token, Write};
 use ddb_replication::{Group, ReadWant};
 use ddb_secrets::digest_of;

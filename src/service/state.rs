@@ -8,18 +8,14 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
-use super::answer_limits::AnswerLimits;
-use super::audit_log::AuditLevel;
-use super::auth::Authenticator;
-use super::blocking::{blocking, read_error};
-use super::contention::Contention;
-use super::inline_sql::Behaviors;
+use super::access::Authenticator;
+use super::driver::OpenStreams;
 use super::jobs::run_jobs;
-use super::open_streams::OpenStreams;
-use super::open_transactions::OpenTransactions;
-use super::slow_log::SlowLog;
-use super::table_locks::TableLocks;
-use super::table_sizes::SizeCache;
+use super::observe::{AuditLevel, SlowLog};
+use super::request::{AnswerLimits, blocking, read_error};
+use super::sql::Behaviors;
+use super::tables::SizeCache;
+use super::transactions::{Contention, OpenTransactions, TableLocks};
 use ddb_config::Config;
 use ddb_model::{
     Answer, AuthMode, Code, ColumnType, Detail, Failure, IdempotencyKey, Requester, SECOND_EDITION, Write,
@@ -213,7 +209,6 @@ impl Service {
     /// The result that a write would have on the tables in `view`.
     pub(super) async fn dry_run(&self, view: View, write: Write) -> Answer {
         let (group, now_ms) = (self.group.clone(), self.group.leaders_time_ms());
-        blocking(move || crate::trigger_expansion::dry_run_write(&view, &write, now_ms).map_err(read_error(&group)))
-            .await?
+        blocking(move || crate::rows::dry_run_write(&view, &write, now_ms).map_err(read_error(&group))).await?
     }
 }

@@ -270,7 +270,7 @@ async fn a_write_that_is_too_slow_for_its_thread_takes_effect_once() {
     let text = "WITH c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 500000)
                 UPDATE accounts SET balance = balance + (SELECT min(x) FROM c) WHERE id = 1";
     execute(&node.root, text).await.unwrap();
-    let hash = inline_sql::TextHash::of(&query(text)).unwrap();
-    assert_eq!(node.service.behaviors.get(hash), Some(inline_sql::Behavior::Slow));
+    let hash = sql::TextHash::of(&query(text)).unwrap();
+    assert_eq!(node.service.behaviors.get(hash), Some(sql::Behavior::Slow));
     assert_eq!(node.balances().await, [101, 100]);
 }

@@ -1,5 +1,5 @@
 //! Tells whether main's catalog descends from that of a shard. Versions alone cannot: an older copy of main counts
-//! through the same numbers again. So each version has an id (`store/tables/shard_lineage`).
+//! through the same numbers again. So each version has an id (`store/tables/shards/shard_lineage`).
 
 use std::collections::BTreeMap;
 

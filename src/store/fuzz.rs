@@ -4,7 +4,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a violated property must panic")]
 
-use super::transfer::stream::{FrameWriter, end_frame, parse};
+use super::transfer::{FrameWriter, end_frame, parse};
 use super::{RaftMetadata, Store, StoreError, View};
 use ddb_model::{Cell, ColumnSpec, IndexSpec, Precondition, Proposal, PutMode, RowKey, Write};
 
@@ -62,9 +62,7 @@ pub fn stream(bytes: &[u8]) {
 pub fn contents() -> Vec<Vec<u8>> {
     let mut bytes = Vec::new();
     let stream = streams().swap_remove(0);
-    let Ok(Some((super::transfer::stream::Frame::Pairs(pairs), _))) = parse(&stream) else {
-        panic!("no frame of pairs")
-    };
+    let Ok(Some((super::transfer::Frame::Pairs(pairs), _))) = parse(&stream) else { panic!("no frame of pairs") };
     for (key, value) in pairs {
         bytes.extend((key.len() as u16).to_le_bytes());
         bytes.extend((value.len() as u16).to_le_bytes());

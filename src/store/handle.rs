@@ -15,19 +15,10 @@ use ddb_model::{
 };
 
 use super::StoreError;
-use super::engine::backend::Backend;
-use super::engine::database::Database;
-use super::engine::page_checksums::ChecksummedFile;
-use super::engine::storage_engine::{Engine, lock};
-use super::tables::apply::apply;
-use super::tables::batch::Batch;
-use super::tables::catalog::Catalog;
-use super::tables::existing_keys::ExistingKeyCache;
-use super::tables::garbage_collection;
-use super::tables::keys;
-use super::tables::records::RaftMetadata;
-use super::transfer::receive::{Received, Receiver, Temporary, directory};
-use super::view::View;
+use super::engine::{Backend, ChecksummedFile, Database, Engine, lock};
+use super::read::View;
+use super::tables::{Batch, Catalog, ExistingKeyCache, RaftMetadata, apply, garbage_collection, keys};
+use super::transfer::{Received, Receiver, Temporary, directory};
 
 /// The suffix of a file that is being created.
 const NEW: &str = ".new";
@@ -359,7 +350,7 @@ impl Store {
 
     /// The pairs below the tables, for tests.
     #[cfg(test)]
-    pub(super) fn snapshot(&self) -> Arc<super::engine::snapshot::Snapshot> {
+    pub(super) fn snapshot(&self) -> Arc<super::engine::Snapshot> {
         self.inner.engine.snapshot()
     }
 

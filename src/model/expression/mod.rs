@@ -14,6 +14,7 @@ mod pattern;
 mod print;
 mod tree;
 
-pub(crate) use error::EvaluationError;
 pub use print::{quote_if_needed, sql_literal};
 pub use tree::{Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule};
+
+pub(crate) use error::EvaluationError;

@@ -4,7 +4,8 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use super::tree::{Affinity, Collation, Rule};
-use crate::{ColumnType, Decimal, Value, ValueRef, compare_numbers, instant, utc, value_from_text};
+use crate::value::value_from_text;
+use crate::{ColumnType, Decimal, Value, ValueRef, compare_numbers, instant, utc};
 
 /// A value in an expression.
 #[derive(Clone, Debug, PartialEq)]

@@ -73,7 +73,7 @@ impl Alteration {
                 | Constraint::AllowOrdinaryId
                 | Constraint::Temporary
                 | Constraint::OnConflict(..)
-                | Constraint::SetDefault(_, super::ColumnDefault::Computed(_)),
+                | Constraint::SetDefault(_, super::not_null_and_defaults::ColumnDefault::Computed(_)),
             ) => crate::FOURTH_EDITION,
             Alteration::Constrain(Constraint::AddStamped(spec, _)) => spec.kind.edition().max(THIRD_EDITION),
             Alteration::Constrain(Constraint::AddCheck(check)) => check.expression.needs(),
@@ -188,7 +188,7 @@ impl Table {
             self.check_new(to, naming)?;
             check_id_column(self, &ColumnSpec::plain(to, self.columns[place].kind))?;
             self.columns[place].name = to.into();
-            self.edit_source(super::TableSource::discard_texts);
+            self.edit_source(super::source::TableSource::discard_texts);
         }
         Ok(())
     }

@@ -4,8 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::compare::shown;
-use crate::value::Misfit;
+use crate::value::{Misfit, shown};
 use crate::{Action, Cell, Code, ColumnType, Failure, NowForm, Value, excerpt, new_name, normalize_name};
 
 /// A column as declared in a request.

@@ -47,10 +47,10 @@ pub enum Constraint {
     /// Enforces all foreign keys.
     Enforce,
     /// Gives a new table its flags; an existing one ignores it. Since edition 4.
-    SetFlags(super::TableFlags),
+    SetFlags(super::flags::TableFlags),
     /// Makes a new column generated. Since edition 4, as are the following.
     #[doc(hidden)]
-    Generate(super::GeneratedColumn),
+    Generate(super::generated::GeneratedColumn),
     /// Lets a table without a column `id` get an ordinary one.
     #[doc(hidden)]
     AllowOrdinaryId,
@@ -59,7 +59,7 @@ pub enum Constraint {
     Temporary,
     /// Sets the `ON CONFLICT` of the unique index with this name, or else of the row id.
     #[doc(hidden)]
-    OnConflict(Option<String>, super::Resolution),
+    OnConflict(Option<String>, super::options::Resolution),
 }
 
 impl Table {

@@ -3,9 +3,8 @@
 //! Only the spelling may be lost: a value that the other type cannot represent does not fit. Texts are parsed as in
 //! files (`value_from_text`): ` 3.0` is an int, `yes` a bool, `2001-02-03` a timestamp.
 
-use crate::compare::shown;
-use crate::value::{Misfit, exact_float};
-use crate::{ColumnType, Decimal, Value, json, value_from_text};
+use crate::value::{Misfit, exact_float, json, shown, value_from_text};
+use crate::{ColumnType, Decimal, Value};
 
 impl Value {
     /// Converts the value of a column of type `from` to type `to`.
@@ -35,7 +34,7 @@ impl Value {
                     Value::Text(text) if from == ColumnType::Json => {
                         Ok(Value::Text(serde_json::json!(text).to_string()))
                     }
-                    value => crate::variant::with_affinity(value),
+                    value => crate::value::with_affinity(value),
                 };
             }
             ColumnType::Json if from == ColumnType::Variant && text.is_some() => {

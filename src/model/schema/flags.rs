@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Alteration, Constraint, Table, TableOption};
+use super::alter::Alteration;
+use super::constrain::Constraint;
+use super::options::TableOption;
+use super::table::Table;
 use crate::Naming;
 
 /// The properties of a table. One that has them, even all unset, may have `MAX_INDEXES` indexes.

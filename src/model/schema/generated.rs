@@ -5,7 +5,9 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ColumnType, Table, TableOption};
+use super::column_type::ColumnType;
+use super::options::TableOption;
+use super::table::Table;
 use crate::{Cell, Decimal, Expression, Misfit, Reason, Refusal, RowKey, Value};
 
 /// The limit of a whole row, which its generated values cannot exceed either.
@@ -81,7 +83,7 @@ fn convert(value: Value, kind: ColumnType) -> Result<Value, Misfit> {
     let cell = match (kind, value) {
         (ColumnType::Bool, Value::Int(number @ (0 | 1))) => Cell::Exact(Value::Bool(number == 1)),
         (ColumnType::Int | ColumnType::Float, value @ Value::Text(_)) | (ColumnType::Int, value @ Value::Float(_)) => {
-            Cell::Exact(crate::variant::with_affinity(value)?)
+            Cell::Exact(crate::value::with_affinity(value)?)
         }
         (ColumnType::Text, value @ (Value::Int(_) | Value::Float(_))) => {
             let mut text = String::new();

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::index::encode_value;
+use super::indexes::encode_value;
 use crate::{
     Action, ColumnType, ForeignKey, Ids, Index, IndexState, Names, Reason, Refusal, RowKey, Table, Unchecked, Value,
 };

@@ -9,16 +9,17 @@ mod convert_type;
 mod flags;
 mod foreign_key;
 mod generated;
-pub(super) mod index;
-mod index_decode;
-mod index_expression;
+mod indexes;
 mod link;
+mod name;
 mod not_null_and_defaults;
 mod options;
 mod retype;
+mod row_migration;
 mod source;
 mod table;
 mod trigger;
+mod user_version;
 
 pub use alter::{AlterContext, Alteration};
 pub use column::{Column, ColumnOptions, ColumnSpec};
@@ -26,15 +27,20 @@ pub use column_type::ColumnType;
 pub use constrain::Constraint;
 pub use flags::TableFlags;
 pub use foreign_key::{Action, ForeignKey};
-pub use index::{Entry, Index, IndexSpec, IndexState, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES};
-pub use index_decode::{covered_columns, decode_indexed};
-pub use index_expression::{IndexExpression, IndexTerm};
+pub use generated::GeneratedColumn;
+pub use indexes::{
+    Entry, Index, IndexExpression, IndexSpec, IndexState, IndexTerm, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES,
+    covered_columns, decode_indexed,
+};
 pub use link::{Link, Lookup};
+pub use name::{Naming, check_name, excerpt, io_message, new_name, normalize_name};
 pub use not_null_and_defaults::{ColumnDefault, NowForm};
 pub use options::{CheckConstraint, Resolution, TableOption, Unchecked, ViewDefinition};
 pub use retype::{Awaited, Retype, Unfit};
+pub use row_migration::{MigrationError, RowMigration};
 pub use source::{IndexSource, TableSource};
 pub use table::{MAX_COLUMNS, Table};
-
-pub use generated::GeneratedColumn;
 pub use trigger::{Trigger, TriggerEvent};
+pub use user_version::USER_VERSION;
+
+pub(crate) use indexes::{NULL, NUMBER, TEXT, begin_text, encode_value};

@@ -29,15 +29,15 @@ pub enum TableOption {
     /// Existing rows are still being checked for this part. If one fails, it is removed.
     Unchecked(Unchecked),
     /// Its properties. Since edition 4.
-    Flags(super::TableFlags),
+    Flags(super::flags::TableFlags),
     /// Its declaration in SQL. Since edition 4.
-    Source(std::sync::Arc<super::TableSource>),
+    Source(std::sync::Arc<super::source::TableSource>),
     /// A trigger. Since edition 4.
     #[doc(hidden)]
-    Trigger(std::sync::Arc<super::Trigger>),
+    Trigger(std::sync::Arc<super::trigger::Trigger>),
     /// A generated column. Since edition 4.
     #[doc(hidden)]
-    Generated(super::GeneratedColumn),
+    Generated(super::generated::GeneratedColumn),
     /// It exists only in the draft of a transaction. This is never stored.
     #[doc(hidden)]
     Temporary,

@@ -312,7 +312,7 @@ impl Table {
         let ttl = if let Waits::ForWithTtl(_, ttl) = self.retype.waits { ttl } else { self.ttl };
         let ttl = ttl.filter(|id| table.place_of(*id).is_some());
         let mut table = table.with_keys_after(&conversions);
-        table.edit_source(super::TableSource::discard_texts);
+        table.edit_source(super::source::TableSource::discard_texts);
         Some(Table { revision, retype: Retype { conversions, waits: Waits::No, ..self.retype }, ttl, ..table })
     }
 

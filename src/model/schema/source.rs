@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Index, Table, TableOption};
+use super::indexes::Index;
+use super::options::TableOption;
+use super::table::Table;
 
 /// The declaration of a table or view.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

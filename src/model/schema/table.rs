@@ -2,9 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::value::increment;
 use crate::{
     Cell, Column, ColumnDefault, ColumnOptions, ColumnSpec, ColumnType, Ids, Index, IndexSpec, Naming, Reason, Refusal,
-    Retype, TableOption, Value, excerpt, increment, instant, nearest,
+    Retype, TableOption, Value, excerpt, instant, nearest,
 };
 
 /// The most columns a table may have.
@@ -70,7 +71,7 @@ impl Table {
         specs: &[ColumnSpec],
         revision: u64,
         naming: Naming,
-        flags: Option<super::TableFlags>,
+        flags: Option<super::flags::TableFlags>,
     ) -> Result<Table, Refusal> {
         naming.check("table", name)?;
         if specs.is_empty() || specs.len() > MAX_COLUMNS {

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::alarms::Cause;
 use crate::group_state::GroupState;
+use crate::health::Cause;
 use ddb_model::{NodeStatus, REPLICAS_DIFFER};
 
 impl GroupState {

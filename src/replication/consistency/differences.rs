@@ -6,11 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-use crate::checksummed_json::write_json;
-use crate::directory::{Directory, DirectoryError, read_json};
+use crate::directory::{Directory, DirectoryError, read_json, write_json};
 use crate::group_state::GroupState;
-use crate::members::disk_ids::node_of;
-use crate::read_index::missing;
+use crate::members::node_of;
+use crate::read::missing;
 use ddb_model::THIRD_EDITION;
 
 /// It exists once a difference was found.

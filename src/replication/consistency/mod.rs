@@ -8,8 +8,12 @@
 //! Deliberately missing: repair, and any judgement of who is right. A majority can have lost the same writes.
 
 mod alarm;
-pub(super) mod differences;
-pub(super) mod hashes;
-pub(super) mod monitor;
-pub(super) mod rollback;
+mod differences;
+mod hashes;
+pub(crate) mod monitor;
+mod rollback;
 mod verify;
+
+pub(crate) use differences::Differences;
+pub(crate) use hashes::ReplicaHashes;
+pub(crate) use rollback::Acknowledged;

@@ -11,13 +11,12 @@ use tokio::time::{Instant, sleep};
 
 use super::differences::{Comparison, HashKind};
 use super::hashes::{DigestJob, Priority};
-use crate::checksummed_json::write_json;
-use crate::directory::read_json;
+use crate::directory::{read_json, write_json};
 use crate::group::Group;
 use crate::group_state::GroupState;
-use crate::peer::wire::{Request, Response};
-use crate::read_index::missing;
-use crate::types::Item;
+use crate::peer::{Request, Response};
+use crate::raft::Item;
+use crate::read::missing;
 use ddb_model::{Failure, THIRD_EDITION, WriteOutcome};
 
 /// The pause between two rounds, and the timeout of a peer's answer.

@@ -11,10 +11,10 @@ use openraft::type_config::async_runtime::WatchReceiver as _;
 
 use super::monitor::ask_peers;
 use crate::group_state::GroupState;
-use crate::members::disk_ids::node_of;
-use crate::peer::wire::{Request, Response};
-use crate::read_index::missing;
-use crate::types::{LogId, Vote};
+use crate::members::node_of;
+use crate::peer::{Request, Response};
+use crate::raft::{LogId, Vote};
+use crate::read::missing;
 use ddb_model::{NodeStatus, Role};
 
 /// How long the answer to an outdated leader waits for the terms of the other nodes.

@@ -10,9 +10,9 @@ use super::differences::{Comparison, HashKind};
 use super::hashes::{DigestJob, Priority};
 use crate::group::Group;
 use crate::group_state::GroupState;
-use crate::members::disk_ids::node_of;
-use crate::peer::wire::{Request, Response};
-use crate::types::Item;
+use crate::members::node_of;
+use crate::peer::{Request, Response};
+use crate::raft::Item;
 use ddb_model::{Code, Failure, NodeDigest, REPLICAS_DIFFER, VerifyReport, WriteOutcome};
 
 /// The pause between two requests for a digest that is being computed.

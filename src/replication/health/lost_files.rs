@@ -6,9 +6,9 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use crate::alarms::Cause;
 use crate::directory::STAMP;
 use crate::group_state::GroupState;
+use crate::health::alarms::Cause;
 use crate::start::{LOG, STORE};
 use ddb_model::FILES_LOST;
 

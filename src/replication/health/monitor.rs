@@ -8,9 +8,9 @@ use tokio::time::{Instant, sleep};
 
 use super::catch_up::CatchUp;
 use super::progress::{Progress, STALL_TIMEOUT};
-use crate::alarms::{Cause, DISK_FULL, KEY_UNUSABLE};
 use crate::group::Group;
 use crate::group_state::GroupState;
+use crate::health::alarms::{Cause, DISK_FULL, KEY_UNUSABLE};
 use ddb_model::{Code, EXPIRY_OVERDUE, Failure, Impairment, MAIN};
 
 /// The pause between two checks.

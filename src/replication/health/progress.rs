@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::alarms::Cause;
 use crate::group_state::GroupState;
-use crate::members::disk_ids::node_of;
-use crate::types::RaftMetrics;
+use crate::health::alarms::Cause;
+use crate::members::node_of;
+use crate::raft::RaftMetrics;
 use ddb_model::{Impairment, NodeStatus, Role};
 
 /// How long a follower may take no entry, or no heartbeat, before it no longer counts.

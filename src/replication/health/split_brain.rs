@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use crate::alarms::Cause;
 use crate::group_state::GroupState;
-use crate::peer::addresses::NonMember;
-use crate::read_index::missing;
+use crate::health::alarms::Cause;
+use crate::peer::NonMember;
+use crate::read::missing;
 use ddb_model::{Code, Contact, Failure, MAIN, OTHER_CLUSTER};
 
 impl GroupState {

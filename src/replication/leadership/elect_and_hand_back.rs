@@ -16,8 +16,8 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::group_state::{GroupState, Health};
-use crate::members::disk_ids::node_of;
-use crate::types::RaftMetrics;
+use crate::members::node_of;
+use crate::raft::RaftMetrics;
 
 /// The interval of the task.
 const TICK: Duration = Duration::from_millis(20);

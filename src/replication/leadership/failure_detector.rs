@@ -15,8 +15,8 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::group_state::GroupState;
-use crate::members::disk_ids::node_of;
-use crate::types::{RaftInstant, RaftState, Vote};
+use crate::members::node_of;
+use crate::raft::{RaftInstant, RaftState, Vote};
 use ddb_world::Network;
 
 /// The timeout of a check, however long the lease is.

@@ -17,8 +17,8 @@ use openraft::raft::VoteRequest;
 use tokio::time::{Instant, MissedTickBehavior, interval, interval_at};
 
 use crate::group_state::GroupState;
-use crate::peer::wire::{Request, Response};
-use crate::types::TypeConfig;
+use crate::peer::{Request, Response};
+use crate::raft::TypeConfig;
 use ddb_model::FIRST_EDITION;
 use ddb_mutants::{Mutant, on};
 

@@ -32,7 +32,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::is_newer;
+use crate::raft::is_newer;
 use ddb_store::StoreError;
 
 /// The length of a header, and the alignment of batches.

@@ -11,8 +11,8 @@ use super::append_and_sync::Sizes;
 use super::format::{Batch, BatchStatus, Head, Kind, encode_with_crc, read_batch};
 use super::recover;
 use super::recover::Recovered;
-use crate::encoding::Encoded;
-use crate::types::{Entry, LogId, Vote};
+use crate::raft::encoding::Encoded;
+use crate::raft::{Entry, LogId, Vote};
 use ddb_disk::{Disk as _, SimDisk};
 
 const KINDS: [Kind; 6] = [Kind::Entry, Kind::Vote, Kind::Committed, Kind::Purged, Kind::Truncate, Kind::Head];
@@ -142,8 +142,8 @@ fn state(found: &Recovered) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::format::decode_with_crc;
     use super::*;
+    use crate::log::format::decode_with_crc;
     use ddb_testing::fuzz::altered;
 
     #[test]

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use super::append_and_sync::{ActiveSegment, AppendError, Marks, name};
 use super::format::{Batch, Kind, io_error};
 use super::state::{EntryLocation, Shared, State};
-use crate::types::TypeConfig;
+use crate::raft::TypeConfig;
 use ddb_disk::fail_point;
 use ddb_world::{random_u64, simulated};
 

@@ -8,14 +8,22 @@
 
 mod append_and_sync;
 mod format;
-#[cfg(any(test, feature = "fuzzing"))]
-pub(super) mod fuzz;
 mod group_commit;
+mod log_compaction;
 mod recover;
 mod state;
 mod store;
+
+#[cfg(any(test, feature = "fuzzing"))]
+mod fuzz;
+#[cfg(test)]
+mod openraft_suite;
 #[cfg(test)]
 mod tests;
 
-pub(super) use format::io_error;
-pub(super) use store::LogStore;
+pub(crate) use format::io_error;
+pub(crate) use log_compaction::{compact_log, purge_first_entry};
+pub(crate) use store::LogStore;
+
+#[cfg(any(test, feature = "fuzzing"))]
+pub use fuzz::{log, records, segment, segments};

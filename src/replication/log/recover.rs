@@ -10,8 +10,8 @@ use super::format::{
     BatchStatus, Head, Kind, ParsedBatch, Record, align, damaged, decode_with_crc, io_error, met_at, newer, read_batch,
 };
 use super::state::{EntryLocation, Places, State};
-use crate::encoding::Encoded;
-use crate::types::{Entry, LogId, Vote};
+use crate::raft::encoding::Encoded;
+use crate::raft::{Entry, LogId, Vote};
 use ddb_disk::{Disk, File};
 
 /// The contents of the log.

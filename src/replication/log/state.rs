@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::format::{damaged, decode_with_crc};
-use crate::disk_stats::FsyncLatency;
-use crate::encoding::Encoded;
-use crate::types::{Entry, LogId, Vote};
+use crate::directory::disk_stats::FsyncLatency;
+use crate::raft::encoding::Encoded;
+use crate::raft::{Entry, LogId, Vote};
 use ddb_disk::File;
 
 /// How many bytes of durable entries the cache keeps.

@@ -14,12 +14,11 @@ use tokio::sync::oneshot;
 
 use super::append_and_sync::Sizes;
 use super::format::{encode_with_crc, io_error, seal_of};
-use super::group_commit;
 use super::group_commit::Job;
-use super::recover;
 use super::state::Shared;
-use crate::encoding::Encoded;
-use crate::types::{Entry, LogId, TypeConfig, Vote, entry_size};
+use super::{group_commit, recover};
+use crate::raft::encoding::Encoded;
+use crate::raft::{Entry, LogId, TypeConfig, Vote, entry_size};
 use ddb_disk::{Disk, fail_point};
 use ddb_mutants::{Mutant, on};
 use ddb_world::{simulated, spawn_blocking};

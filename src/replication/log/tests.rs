@@ -11,8 +11,9 @@ use openraft::type_config::TypeConfigExt;
 
 use super::append_and_sync::Sizes;
 use super::state::Shared;
-use super::{LogStore, format, recover};
-use crate::types::{Entry, LogId, TypeConfig, Vote};
+use super::store::LogStore;
+use super::{format, recover};
+use crate::raft::{Entry, LogId, TypeConfig, Vote};
 use ddb_disk::{Disk, RealDisk, SimDisk};
 
 /// Small enough for several segments, and for batches longer than a segment.

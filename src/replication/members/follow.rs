@@ -10,7 +10,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::disk_ids::node_of;
 use crate::group_state::GroupState;
 use crate::peer::round_trips;
-use crate::types::LogId;
+use crate::raft::LogId;
 use ddb_model::Members;
 
 /// How often a node checks whether the members have changed.

@@ -8,16 +8,11 @@ use openraft::AnyError;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::disk_ids::node_of;
-use crate::applier::Applier;
 use crate::group_state::{GroupState, OwnRaft};
-use crate::peer::client::ask_once;
-use crate::peer::copies::PROBE_TIMEOUT;
-use crate::peer::dial::{Dialer, upgraded};
-use crate::peer::handshake::Hello;
-use crate::peer::network::Factory;
-use crate::peer::wire::{Request, Response};
+use crate::peer::{Dialer, Factory, Hello, PROBE_TIMEOUT, Request, Response, ask_once, upgraded};
+use crate::raft::Raft;
 use crate::start::raft_config;
-use crate::types::Raft;
+use crate::write::Applier;
 use ddb_model::{Code, Failure};
 use ddb_mutants::{Mutant, on};
 

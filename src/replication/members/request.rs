@@ -12,8 +12,7 @@ use super::steps;
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::leadership::elect_and_hand_back::is_well;
-use crate::peer::client::CallError;
-use crate::peer::wire::{Request, Response};
+use crate::peer::{CallError, Request, Response};
 use ddb_model::{Code, EndedChange, Failure, Member, MembersAnswer, MembersRequest, NodeStatus, Role, SECOND_EDITION};
 use ddb_mutants::{Mutant, on};
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::members::disk_ids::node_of;
+use crate::members::node_of;
 use ddb_model::{Contact, Members};
 
 /// How long a waiting node is remembered after its last request to join, which it repeats all the time.
@@ -280,7 +280,7 @@ impl AddressBook {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::members::disk_ids::disk_of;
+    use crate::members::disk_of;
 
     fn book() -> AddressBook {
         AddressBook::new([(1, "http://a:1".into()), (2, "http://b:1".into()), (3, "http://c:1".into())].into())

@@ -11,7 +11,7 @@ use http::HeaderMap;
 use super::addresses::NonMember;
 use super::dial::{Dialer, Greeted};
 use super::handshake::{FIRST_PROTOCOL, Hello};
-use crate::members::disk_ids::node_of;
+use crate::members::node_of;
 use ddb_model::{Code, Failure};
 use ddb_mutants::{Mutant, on};
 

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout_at};
 use super::dial::{Dialer, PeerIo};
 use super::handshake::Knows;
 use super::wire::{FrameReader, Request, Response, encode, encode_sized};
-use crate::members::disk_ids::node_of;
+use crate::members::node_of;
 
 /// How many encoded bytes are combined into one write.
 const WRITE_BYTES: usize = 256 << 10;

@@ -13,10 +13,9 @@ use tokio::time::timeout;
 use super::addresses::NonMember;
 use super::dial::Dialer;
 use super::handshake::Hello;
-use crate::alarms::{Cause, NODE_COPIED};
-use crate::checksummed_json::write_json;
-use crate::directory::DirectoryError;
-use crate::members::disk_ids::node_of;
+use crate::directory::{DirectoryError, write_json};
+use crate::health::{Cause, NODE_COPIED};
+use crate::members::node_of;
 use ddb_model::{Code, Contact, Failure};
 
 /// The hint by which a copy recognizes its refusal.

@@ -19,7 +19,7 @@ use super::admission::{FORMED_ANEW, RECOVERED, RECOVERS, TAKES_IN};
 use super::copies::IS_COPY;
 use super::handshake::{FIRST_PROTOCOL, Hello, Knows};
 use crate::directory::Directory;
-use crate::members::disk_ids::node_of;
+use crate::members::node_of;
 use ddb_model::{Code, Failure, SECOND_EDITION, io_message};
 use ddb_world::Network;
 

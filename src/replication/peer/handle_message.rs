@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::wire::{Refusal, Request, Response};
-use crate::batcher::Batcher;
-use crate::disk_space::SpaceLeft;
+use crate::directory::SpaceLeft;
 use crate::group_state::GroupState;
 use crate::leadership::formation;
+use crate::write::Batcher;
 use ddb_model::Code;
 
 impl GroupState {

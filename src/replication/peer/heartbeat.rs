@@ -14,7 +14,7 @@ use openraft::raft::{AppendEntriesResponse, StreamAppendResult};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use crate::types::{LogId, TypeConfig};
+use crate::raft::{LogId, TypeConfig};
 
 type Answer = Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>>;
 

@@ -1,17 +1,39 @@
 //! The connections between nodes: how a peer is reached and recognised, the messages, and the stream of log entries.
 
-pub(super) mod addresses;
+mod addresses;
 mod admission;
-pub(super) mod client;
-pub(super) mod copies;
-pub(super) mod dial;
+mod ask_nodes;
+mod client;
+mod copies;
+mod deprecated;
+mod dial;
 mod handle_message;
-pub(super) mod handshake;
-pub(super) mod heartbeat;
-pub(super) mod network;
-pub(super) mod pipeline;
-pub(super) mod round_trips;
+mod handshake;
+mod heartbeat;
+mod network;
+mod pipeline;
+pub(crate) mod round_trips;
 mod send_snapshot;
-pub(super) mod server;
+mod server;
 mod startup_probe;
-pub(super) mod wire;
+mod wire;
+
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzz;
+
+pub use ask_nodes::Responder;
+pub use deprecated::PEER_HEADER;
+pub use dial::Greeted;
+pub use wire::{DetailedFailure, Refusal};
+
+pub(crate) use addresses::NonMember;
+pub(crate) use client::{CallError, ask_once};
+pub(crate) use copies::{COPY_FILE, PROBE_TIMEOUT};
+pub(crate) use dial::{Dialer, upgraded};
+pub(crate) use handshake::{FIRST_PROTOCOL, Hello, Knows};
+pub(crate) use network::{Factory, Network};
+pub(crate) use server::serve;
+pub(crate) use wire::{ReadIndex, Request, Response};
+
+#[cfg(test)]
+pub(crate) use wire::{FrameReader, encode};

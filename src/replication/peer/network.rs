@@ -26,9 +26,8 @@ use super::pipeline;
 use super::round_trips::RoundTrips;
 use super::send_snapshot::send_snapshot;
 use super::wire::{Request, Response};
-use crate::consistency::rollback::Acknowledged;
-use crate::snapshot::SnapshotData;
-use crate::types::{TypeConfig, Vote};
+use crate::consistency::Acknowledged;
+use crate::raft::{SnapshotData, TypeConfig, Vote};
 use ddb_mutants::{Mutant, on};
 
 /// How long a peer may be silent while it receives a snapshot, before the transfer starts over.

@@ -17,8 +17,8 @@ use tokio::sync::Notify;
 use tokio::task::yield_now;
 
 use super::network::Peer;
-use crate::timer::Timer;
-use crate::types::{TypeConfig, entry_size};
+use crate::raft::{TypeConfig, entry_size};
+use crate::write::Timer;
 
 /// The most requests in flight to a follower.
 const MAX_IN_FLIGHT: usize = 8;
@@ -85,7 +85,7 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::types::{Entry, LogId, Vote};
+    use crate::raft::{Entry, LogId, Vote};
 
     /// A request with the commit index `commit` and this many entries.
     fn request(commit: u64, entries: u64) -> Append {

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::group_state::GroupState;
-use crate::members::disk_ids::node_of;
+use crate::members::node_of;
 use ddb_config::timings_for;
 
 /// The interval of the requests.

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::client::PeerClient;
 use super::network::{Network, odd, rpc_error};
 use super::wire::{Request, Response};
-use crate::types::{TypeConfig, Vote};
+use crate::raft::{TypeConfig, Vote};
 use ddb_store::Export;
 use ddb_world::spawn_blocking;
 

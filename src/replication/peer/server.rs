@@ -13,12 +13,11 @@ use super::client::drain_frames;
 use super::dial::Greeted;
 use super::send_snapshot::PIECES_IN_FLIGHT;
 use super::wire::{FrameReader, Request, Response, encode};
-use crate::batcher::Batcher;
 use crate::consistency::monitor::compare_checksums;
 use crate::group_state::GroupState;
 use crate::leadership::failure_detector;
-use crate::snapshot::received_snapshot;
-use crate::types::Vote;
+use crate::raft::{Vote, received_snapshot};
+use crate::write::Batcher;
 use ddb_store::{Receiver, StoreError};
 
 /// The most concurrent requests of a connection; further ones wait in the socket.

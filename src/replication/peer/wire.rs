@@ -14,11 +14,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::encoding;
-use crate::hold_writes::HoldStep;
-use crate::members::join::Invitation;
-use crate::types::{Answers, Batch, Entry, TypeConfig, Vote, entry_size};
-use crate::write_gate::{HoldScope, LockRequest, LockState};
+use crate::locks::{HoldScope, HoldStep, LockRequest, LockState};
+use crate::members::Invitation;
+use crate::raft::{Answers, Batch, Entry, TypeConfig, Vote, encoding, entry_size};
 use ddb_model::{Applied, Failure, NodeDigest, NodeStatus, Position, StoredFailure};
 
 /// The largest frame that is accepted.

@@ -7,8 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::earlier_attempt::first_batches;
-use crate::blocking::{blocking, store_failure};
-use crate::request_options::RequestOptions;
+use crate::request::{RequestOptions, blocking, store_failure};
 use crate::session::Session;
 use ddb_model::{Answer, Code, Effect, Failure, IdempotencyKey, SECOND_EDITION, ShardId, Write};
 use ddb_mutants::{Mutant, on};

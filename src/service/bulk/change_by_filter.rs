@@ -7,12 +7,8 @@
 use std::sync::Arc;
 
 use super::batch_writer::{BatchWriter, BulkError};
-use crate::blocking::store_failure;
-use crate::request_options::RequestOptions;
-use crate::search::access_path::{AccessPath, bind_filters};
-use crate::search::matching_rows::MatchingRows;
-use crate::search::numeric_ids::IdBounds;
-use crate::search::text_dates::text_date_refusal;
+use crate::request::{RequestOptions, store_failure};
+use crate::search::{AccessPath, IdBounds, MatchingRows, bind_filters, text_date_refusal};
 use crate::session::Session;
 use ddb_model::spelling::normalize_filters;
 use ddb_model::{

@@ -3,10 +3,8 @@
 
 use tokio::time::Instant;
 
-use crate::blocking::store_failure;
-use crate::request_options::RequestOptions;
-use crate::routing::resolve::HasAnswer;
-use crate::routing::target::Target;
+use crate::request::{RequestOptions, store_failure};
+use crate::routing::{HasAnswer, Target};
 use crate::session::Session;
 use ddb_model::{Code, Failure, MAX_SHARD, ShardId, Table, WriteOutcome};
 use ddb_store::View;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tokio::time::Instant;
 
-use crate::request_options::RequestOptions;
+use crate::request::RequestOptions;
 use crate::session::Session;
 use ddb_model::{
     AuthMode, ClusterStatus, Code, Failure, LeaderRequest, MembersAnswer, MembersRequest, NodeStatus, Upgrade,

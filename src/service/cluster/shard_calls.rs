@@ -4,17 +4,15 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::shard_reports::ListTables;
-use crate::bulk::UndoPart;
-use crate::cluster_catalog::ListSchemas;
-use crate::driver::connection::CallStream;
-use crate::drop_table::ListDrops;
-use crate::interactive::messages::CallTransaction;
-use crate::remote_sql::ExecuteSql;
-use crate::routing::resolve::HasAnswer;
+use crate::bulk::{OpenTables, UndoPart};
+use crate::driver::CallStream;
+use crate::routing::HasAnswer;
 use crate::rows::GetRow;
 use crate::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, SearchRows};
 use crate::session::Session;
-use crate::table_snapshot::OpenTables;
+use crate::sql::ListSchemas;
+use crate::tables::ListDrops;
+use crate::transactions::{CallTransaction, ExecuteSql};
 use ddb_model::{Code, Failure, Level};
 use ddb_shards::{Call, DryRun, PING, Propose, WITHIN_GROUP, is_batch_of, serve, serve_batch};
 

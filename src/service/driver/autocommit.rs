@@ -5,13 +5,10 @@ use std::sync::Arc;
 use futures::{StreamExt as _, stream};
 use tokio::time::Instant;
 
-use crate::commit::Committed;
-use crate::fenced_commit::wait_for_leader;
-use crate::interactive::messages::STATEMENT_TIMEOUT;
-use crate::output::{Payload, Revisioned};
-use crate::request_options::RequestOptions;
+use crate::request::{Payload, RequestOptions, Revisioned};
 use crate::session::Session;
 use crate::sql::RowEncoder;
+use crate::transactions::{Committed, STATEMENT_TIMEOUT, wait_for_leader};
 use ddb_model::{Code, Failure, SqlColumn, SqlContext, SqlQuery, Value, WriteOutcome};
 use ddb_sql::{DriverStatement, Statements};
 

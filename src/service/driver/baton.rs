@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::interactive::messages::TransactionId;
+use crate::transactions::TransactionId;
 use ddb_model::{Code, Failure, SqlContext, decode_base64, encode_base64};
 use ddb_shards::NodeId;
 

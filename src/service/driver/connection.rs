@@ -10,11 +10,11 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use super::baton::{Attachment, Baton, StreamId};
-use crate::answer_limits::ReservedMemory;
-use crate::fenced_commit::new_secret;
-use crate::open_streams::{StoredSql, StreamReply, StreamRequest, stored_bytes};
+use crate::driver::open_streams::{StoredSql, StreamReply, StreamRequest, stored_bytes};
+use crate::observe::Trace;
+use crate::request::ReservedMemory;
 use crate::session::Session;
-use crate::trace::Trace;
+use crate::transactions::new_secret;
 use ddb_memory::{Priority, admit, scaled, with_guard};
 use ddb_model::{Actor, AuthMode, Code, Failure};
 use ddb_shards::calls;

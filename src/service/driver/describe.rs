@@ -5,15 +5,11 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::connection::Connection;
-use crate::fenced_commit::with_leader;
-use crate::interactive::messages::Request;
-use crate::request_options::RequestOptions;
-use crate::route::Destination;
-use crate::routing::dispatch::Dispatch;
-use crate::routing::target::Target;
+use crate::request::{Destination, RequestOptions};
+use crate::routing::{Dispatch, Target};
 use crate::session::Session;
 use crate::sql::sql_failure;
-use crate::transaction::run_blocking;
+use crate::transactions::{Request, run_blocking, with_leader};
 use ddb_model::{Failure, SqlColumn, SqlContext, SqlQuery, StatementDescription, TransactionMode, Value, WriteOutcome};
 use ddb_sql::{Control, DriverStatement, Setting, in_sqlite_words};
 use ddb_store::View;

@@ -6,13 +6,12 @@ use tokio::time::Instant;
 
 use super::baton::{Attachment, Baton};
 use super::connection::Connection;
-use crate::interactive::messages::{
-    Reply, Request, STATEMENT_TIMEOUT, TransactionId, already_committed, outcome_unknown, wrong_state,
-};
-use crate::open_transactions::lost;
-use crate::output::Payload;
+use crate::request::Payload;
 use crate::session::{Outcome, Session};
 use crate::sql::RowEncoder;
+use crate::transactions::{
+    Reply, Request, STATEMENT_TIMEOUT, TransactionId, already_committed, lost, outcome_unknown, wrong_state,
+};
 use ddb_model::{Code, ColumnType, Failure, SqlColumn, SqlResult, TransactionMode, Value, WriteOutcome};
 use ddb_mutants::{Mutant, on};
 use ddb_sql::{Control, DriverStatement, Setting, Statements, in_sqlite_words};

@@ -5,6 +5,13 @@
 
 mod autocommit;
 mod baton;
-pub(crate) mod connection;
+mod connection;
 mod describe;
-pub(crate) mod execute;
+mod execute;
+mod open_streams;
+
+pub use connection::Connection;
+pub use execute::{DriverQuery, StatementOutput};
+
+pub(crate) use connection::CallStream;
+pub(crate) use open_streams::OpenStreams;

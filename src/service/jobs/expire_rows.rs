@@ -1,7 +1,7 @@
 //! Finds expired rows on the leader, by its clock, and proposes their deletion. While its clock differs from most
 //! voters', nothing expires.
 
-use crate::trigger_expansion::expand;
+use crate::rows::expand;
 use ddb_sql::{CommandOutput, SqlError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

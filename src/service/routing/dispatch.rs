@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::target::Target;
-use crate::route::{Destination, Route};
+use crate::request::{Destination, Route};
 use crate::session::Session;
 use ddb_model::{Code, Detail, Failure, MAIN, Reason, ShardId, WriteOutcome};
 

@@ -7,11 +7,11 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::resolve::{HasAnswer, Needed, split};
 use super::target::{TableUse, Target};
-use crate::commit::is_stored_error;
-use crate::route::{Route, redirect_to};
+use crate::request::{Route, redirect_to};
 use crate::session::Session;
 use ddb_model::{
-    Code, Distribution, Failure, Filter, IdempotencyKey, Reason, Refusal, ShardId, ShardMap, Write, not_for_hashed,
+    Applied, Code, Distribution, Effect, Failure, Filter, IdempotencyKey, Reason, Refusal, ShardId, ShardMap, Write,
+    not_for_hashed,
 };
 use ddb_mutants::{Mutant, on};
 use ddb_shards::Propose;
@@ -195,4 +195,9 @@ impl Session {
             _ => return refuse(not_for_hashed(table, "such requests")),
         })
     }
+}
+
+/// Whether this is the answer to a transaction that has only stored the error of its statements.
+pub(crate) fn is_stored_error(applied: &Applied) -> bool {
+    matches!(applied.effect, Effect::Scripted { answer: Some(Err(_)), .. })
 }

@@ -3,9 +3,15 @@
 //! A front end states a `target`, `resolve` and `hashed` turn it into a route, and `dispatch` runs the request by it. Rows
 //! and SQL reach other shards by typed calls; `forwarding` passes on everything else.
 
-pub(super) mod dispatch;
+mod dispatch;
 mod forwarding;
 mod hashed;
 mod owners;
-pub(super) mod resolve;
-pub(super) mod target;
+mod resolve;
+mod target;
+
+pub use dispatch::{Dispatch, MAX_HOPS};
+pub use target::{TableUse, Target};
+
+pub(crate) use hashed::is_stored_error;
+pub(crate) use resolve::{HasAnswer, expand_views};

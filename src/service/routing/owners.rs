@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use crate::route::Route;
+use crate::request::Route;
 use crate::session::Session;
 use ddb_model::{Code, Failure};
 use ddb_protocol::TableInfo;

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::owners::needs_owners;
 use super::target::Target;
-use crate::route::{Destination, Route};
+use crate::request::{Destination, Route};
 use crate::session::Session;
 use ddb_model::{
     AuthMode, Code, Distribution, Failure, MAIN, MapChange, Need, Reason, Refusal, ShardId, ShardMap, TableRight,

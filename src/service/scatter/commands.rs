@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures::future::try_join_all;
 
 use crate::history::{PageRequest, add_changes};
-use crate::request_options::RequestOptions;
+use crate::request::RequestOptions;
 use crate::session::Session;
 use ddb_model::{Actor, Code, Failure};
 use ddb_protocol::{Command, CommandList, Moment};

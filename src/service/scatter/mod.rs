@@ -9,7 +9,7 @@ mod query;
 mod search;
 mod tables;
 
-pub(super) use commands::ListCommands;
-pub(super) use part_rows::{FetchRows, SearchRows};
-pub(super) use query::AggregateRows;
-pub(super) use tables::{DescribeParts, merge_parts};
+pub(crate) use commands::ListCommands;
+pub(crate) use part_rows::{FetchRows, SearchRows};
+pub(crate) use query::AggregateRows;
+pub(crate) use tables::{DescribeParts, merge_parts};

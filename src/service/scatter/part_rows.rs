@@ -6,12 +6,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::blocking::{blocking, store_failure};
-use crate::search::Search;
-use crate::search::matching_rows::MatchingRows;
-use crate::search::merged_rows::{RowChunk, SentRow};
+use crate::request::{TimeSlice, blocking, store_failure};
+use crate::search::{MatchingRows, RowChunk, Search, SentRow};
 use crate::session::Session;
-use crate::time_slice::TimeSlice;
 use ddb_model::{Actor, Failure, Filter, Order, Requester, Value};
 use ddb_protocol::RowShape;
 use ddb_shards::calls;

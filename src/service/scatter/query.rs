@@ -8,9 +8,8 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::part_rows::{FetchRows, PartSearch, SearchRows, Source};
-use crate::blocking::{blocking, store_failure};
-use crate::request_options::RequestOptions;
-use crate::search::merged_rows::MergedRows;
+use crate::request::{RequestOptions, blocking, store_failure};
+use crate::search::MergedRows;
 use crate::session::Session;
 use crate::sql::{CancelOnDrop, sql_failure};
 use ddb_model::{Actor, Failure, RowIdPlan, SqlParams, SqlQuery, Table, Value};

@@ -6,12 +6,8 @@ use futures::future::try_join_all;
 use tokio::time::timeout_at;
 
 use super::part_rows::{PartSearch, SearchRows, Source};
-use crate::blocking::{store_failure, timed_out};
-use crate::request_options::RequestOptions;
-use crate::search::Search;
-use crate::search::merged_rows::MergedRows;
-use crate::search::numeric_ids::IdBounds;
-use crate::search::scan::Plan;
+use crate::request::{RequestOptions, store_failure, timed_out};
+use crate::search::{IdBounds, MergedRows, Plan, Search};
 use crate::session::Session;
 use ddb_model::{Failure, Order};
 use ddb_shards::ChunkReader;

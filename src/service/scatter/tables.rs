@@ -7,9 +7,7 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
-use crate::blocking::store_failure;
-use crate::output::Revisioned;
-use crate::request_options::RequestOptions;
+use crate::request::{RequestOptions, Revisioned, store_failure};
 use crate::session::Session;
 use crate::tables::describe;
 use ddb_model::{Actor, Code, Failure, Filter, IndexState, Need, Refusal, ShardMap, Table, TableRight, placement_key};

@@ -6,9 +6,8 @@
 use std::sync::Arc;
 
 use super::matching_rows::Rows;
-use crate::blocking::read_error;
+use crate::request::{read_error, run_slice};
 use crate::state::Service;
-use crate::time_slice::run_slice;
 use ddb_model::{Condition, Failure, Filter, IndexPlan, KeyRange, Order, RowIdPlan, RowKey, Table};
 use ddb_replication::Group;
 use ddb_sql::search_index;

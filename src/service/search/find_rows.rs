@@ -14,15 +14,13 @@ use super::numeric_ids::IdBounds;
 use super::scan::{Encoding, Plan, RowSource, Scan};
 use super::sort::Sort;
 use super::text_dates::text_date_refusal;
-use crate::answer_limits::AnswerLimits;
-use crate::blocking::{check_deadline, timed_out};
-use crate::output::{ByteStream, CHUNK_BYTES, Payload, Revisioned};
-use crate::request_options::RequestOptions;
-use crate::route::Destination;
+use crate::history::Scope;
+use crate::observe::Trace;
+use crate::request::{
+    AnswerLimits, ByteStream, CHUNK_BYTES, Destination, Payload, RequestOptions, Revisioned, check_deadline, run_slice,
+    timed_out,
+};
 use crate::session::Session;
-use crate::time_slice::run_slice;
-use crate::time_travel::Scope;
-use crate::trace::Trace;
 use ddb_model::{Code, Failure, Filter, Order, RowKey, SortPosition, Table};
 use ddb_protocol::{RowShape, decode_cursor, decode_ordered_cursor};
 use ddb_store::{View, try_nonblocking};

@@ -7,9 +7,8 @@ use tokio::time::Instant;
 use super::access_path::{AccessPath, index_rows};
 use super::matching_rows::MatchingRows;
 use super::sort::Sort;
-use crate::blocking::check_deadline;
+use crate::request::{check_deadline, run_slice};
 use crate::state::Service;
-use crate::time_slice::run_slice;
 use ddb_model::{Condition, Failure, Order, Table};
 use ddb_store::View;
 

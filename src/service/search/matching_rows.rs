@@ -5,9 +5,8 @@ use std::task::Poll;
 
 use tokio::time::Instant;
 
-use crate::blocking::{check_deadline, store_failure};
+use crate::request::{TimeSlice, check_deadline, run_slice, store_failure};
 use crate::state::Service;
-use crate::time_slice::{TimeSlice, run_slice};
 use ddb_model::{Condition, Failure, Row, RowKey, Table};
 use ddb_store::{Examined, StoreError};
 

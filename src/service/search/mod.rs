@@ -1,17 +1,24 @@
 //! Searches by filters: finding rows, reading them in time slices, and sorting them.
 
-pub(super) mod access_path;
+mod access_path;
 mod export;
 mod find_rows;
 mod first_rows;
-pub(super) mod matching_rows;
-pub(super) mod merged_rows;
-pub(super) mod numeric_ids;
-pub(super) mod scan;
+mod matching_rows;
+mod merged_rows;
+mod numeric_ids;
+mod scan;
 mod sort;
 mod take_rows;
-pub(super) mod text_dates;
+mod text_dates;
 
 pub use export::ExportFormat;
 pub use find_rows::Search;
 pub use take_rows::Take;
+
+pub(crate) use access_path::{AccessPath, bind_filters};
+pub(crate) use matching_rows::MatchingRows;
+pub(crate) use merged_rows::{MergedRows, RowChunk, SentRow};
+pub(crate) use numeric_ids::IdBounds;
+pub(crate) use scan::Plan;
+pub(crate) use text_dates::text_date_refusal;

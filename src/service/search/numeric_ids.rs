@@ -7,9 +7,8 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::matching_rows::Rows;
-use crate::blocking::{check_deadline, store_failure};
+use crate::request::{TimeSlice, check_deadline, run_slice, store_failure};
 use crate::state::Service;
-use crate::time_slice::{TimeSlice, run_slice};
 use ddb_model::{Code, Condition, Failure, Filter, KeyRange, NumericIdBound, Table, ValueRef, is_integer_id};
 use ddb_store::{StoreError, View};
 

@@ -6,9 +6,8 @@ use std::task::Poll;
 use super::export::ExportFormat;
 use super::matching_rows::MatchingRows;
 use super::merged_rows::{MergedRows, Placed};
-use crate::output::CHUNK_BYTES;
-use crate::time_slice::TimeSlice;
-use crate::trace::Trace;
+use crate::observe::Trace;
+use crate::request::{CHUNK_BYTES, TimeSlice};
 use ddb_model::{Failure, Order, Table};
 use ddb_protocol::{Explain, RowShape, append_warnings, encode_cursor, encode_ordered_cursor, write_row};
 
@@ -161,7 +160,7 @@ impl Scan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::time_slice::INLINE_LIMIT;
+    use crate::request::INLINE_LIMIT;
     use ddb_model::{ColumnSpec, Filter, Row, RowKey, Value};
     use ddb_protocol::{Page, decode, decode_cursor};
     use ddb_store::{Examined, StoreError};

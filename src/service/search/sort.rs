@@ -6,7 +6,7 @@ use std::collections::BinaryHeap;
 use std::task::Poll;
 
 use super::matching_rows::MatchingRows;
-use crate::time_slice::TimeSlice;
+use crate::request::TimeSlice;
 use ddb_memory::{Priority, admit};
 use ddb_model::{Code, Failure, Order, RowKey, SortPosition};
 

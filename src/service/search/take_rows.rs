@@ -9,10 +9,8 @@ use super::access_path::bind_filters;
 use super::first_rows::first_rows;
 use super::numeric_ids::IdBounds;
 use super::text_dates::text_date_refusal;
-use crate::output::Revisioned;
-use crate::request_options::RequestOptions;
+use crate::request::{RequestOptions, Revisioned, history_lost};
 use crate::session::Session;
-use crate::warnings::history_lost;
 use ddb_model::spelling::normalize_filters;
 use ddb_model::{Applied, Change, Code, Effect, Failure, Filter, Order, ReadRow, Write};
 

@@ -8,10 +8,10 @@ use ddb_model::{
     sql_literal,
 };
 
-use crate::dump::shell_text::{is_mangled, without_affinity};
-use crate::script::{NOT_ROW_ID, strict_name};
-use crate::views::create_view;
-use crate::write_sqlite_file::declared;
+use crate::ddl::strict_name;
+use crate::files::{declared, is_mangled, without_affinity};
+use crate::parse::parse_ddl::NOT_ROW_ID;
+use crate::query::create_view;
 
 /// How a table is written.
 #[derive(Clone, Copy)]

@@ -5,13 +5,19 @@
 //! one that `generate` writes. A database for each table keeps the time linear in their number.
 
 pub(crate) mod generate;
-pub(crate) mod pragma;
-pub(crate) mod relation;
+mod pragma;
+mod relation;
 mod rows;
-pub(crate) mod scope;
-pub(crate) mod scratch;
-#[cfg(test)]
-mod tests;
+mod scope;
+mod scratch;
 pub(crate) mod vtab;
 
+#[cfg(test)]
+mod tests;
+
 pub use scope::ClusterCatalog;
+
+pub(crate) use pragma::{Pragma, select_for};
+pub(crate) use relation::{Kind, RELATIONS, Relation, with_module_names, without_module_names};
+pub(crate) use scope::Scope;
+pub(crate) use scratch::Scratch;

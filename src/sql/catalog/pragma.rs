@@ -4,8 +4,8 @@ use ddb_model::{SqlContext, Value, sql_literal};
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_EQ, TK_LP, TK_MINUS, TK_PLUS, TK_PRAGMA, TK_RP, TK_SEMI};
 
 use super::relation::{Kind, Relation};
-use crate::lexer::{lex, unquote};
-use crate::script::Setting;
+use crate::text::{lex, unquote};
+use crate::transaction::Setting;
 
 /// No PRAGMA has more tokens.
 const MAX_TOKENS: usize = 8;

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_FROM, TK_ID, TK_JOIN, TK_STRING};
 
-use crate::lexer::{lex, unquote};
+use crate::text::{lex, unquote};
 
 /// No virtual table can hide these tables of SQLite, so they get other names. The same length keeps errors in place.
 const RENAMED: [&str; 4] = ["sqlite_master", "sqlite_schema", "sqlite_temp_master", "sqlite_temp_schema"];

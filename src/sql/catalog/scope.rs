@@ -8,7 +8,7 @@ use ddb_model::{Distribution, Index, KeyRange, Row, Table, USER_VERSION, Value};
 use ddb_store::{StoreError, View, VisibleSchemas};
 
 use super::generate::{free_index_name, has_autoincrement, separate_indexes};
-use crate::notes::Notes;
+use crate::query::Notes;
 
 /// The readable tables of all shards, each with its row in `sqlite_sequence`.
 #[derive(Default)]

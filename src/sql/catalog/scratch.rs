@@ -5,11 +5,9 @@ use std::sync::Arc;
 use ddb_model::Value;
 use rusqlite::{Connection, ErrorCode, config::DbConfig};
 
-use crate::cancellation::QueryCancellation;
-use crate::error::{SqlError, ended};
-use crate::memory::Budget;
-use crate::watchdog::supervise;
-use crate::{authorizer, value};
+use crate::errors::{SqlError, ended};
+use crate::limits::{Budget, QueryCancellation, authorizer, supervise};
+use crate::values::value;
 
 pub(crate) struct Scratch(Connection);
 

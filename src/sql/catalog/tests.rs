@@ -3,8 +3,9 @@
 use ddb_model::{Alteration, Code, ColumnSpec, ColumnType, Value, Write};
 use rusqlite::Connection;
 
-use crate::script::tests::Tables;
-use crate::{each_statement, value};
+use crate::each_statement;
+use crate::transaction::Tables;
+use crate::values::value;
 
 const SCHEMA: &str = r#"
     create table IF NOT EXISTS users ( id integer primary key autoincrement, -- the key
@@ -38,7 +39,7 @@ struct Both {
 
 impl Both {
     fn new(schema: &str) -> Both {
-        let both = Both { ddb: Tables::with("SELECT 1"), sqlite: crate::authorizer::open().unwrap() };
+        let both = Both { ddb: Tables::with("SELECT 1"), sqlite: crate::limits::authorizer::open().unwrap() };
         both.compare(schema);
         both
     }

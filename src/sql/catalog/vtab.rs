@@ -13,10 +13,10 @@ use rusqlite::{Connection, Error, Result};
 
 use super::relation::{Kind, Relation};
 use super::rows::{Arguments, Reader, Rows};
-use crate::connection::Shared;
-use crate::cursor::catch_panic;
-use crate::error::SqlError;
-use crate::value;
+use crate::errors::SqlError;
+use crate::query::Shared;
+use crate::values::value;
+use crate::vtab::catch_panic;
 
 type Registration = (Arc<Shared>, &'static Relation);
 

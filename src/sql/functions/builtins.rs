@@ -7,9 +7,8 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Result, ToSql, ffi, params_from_iter};
 
-use crate::authorizer;
-use crate::cancellation::QueryCancellation;
-use crate::error::stopped;
+use crate::errors::stopped;
+use crate::limits::{QueryCancellation, authorizer};
 
 /// The flags of a function whose result depends only on its arguments.
 pub(crate) const PURE: FunctionFlags = FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);

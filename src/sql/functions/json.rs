@@ -8,7 +8,7 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Result, ffi};
 
 use super::builtins::{Builtins, Output, PURE};
-use crate::error::stopped;
+use crate::errors::stopped;
 
 /// Functions that take any number of paths.
 pub(super) const WITH_PATHS: [&str; 12] = [

@@ -18,8 +18,8 @@ mod text;
 #[cfg(test)]
 mod tests;
 
-pub(super) use builtins::{Output, PURE};
-pub(super) use decimal_sum::PARTIAL_SUM;
-pub(super) use math::names as math_names;
-pub(super) use pattern::has_slow_pattern;
-pub(super) use registry::Functions;
+pub(crate) use builtins::{Output, PURE};
+pub(crate) use decimal_sum::PARTIAL_SUM;
+pub(crate) use math::names;
+pub(crate) use pattern::has_slow_pattern;
+pub(crate) use registry::Functions;

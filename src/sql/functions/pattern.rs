@@ -9,8 +9,8 @@ use rusqlite::functions::Context;
 use rusqlite::{Connection, Error, Result};
 
 use super::builtins::{Builtins, PURE, until_nul};
-use crate::authorizer::PATTERN;
-use crate::parameters::any_text;
+use crate::limits::authorizer::PATTERN;
+use crate::text::any_text;
 use ddb_model::SqlParams;
 
 pub(super) const NAMES: [&str; 2] = ["like", "glob"];

@@ -8,8 +8,8 @@ use sqlite3_parser::dialect::TokenType::{TK_COLLATE, TK_CONCAT, TK_DOT, TK_LIKE_
 
 use super::builtins::Builtins;
 use super::{base64, decimal_sum, json, math, pattern, text};
-use crate::cancellation::QueryCancellation;
-use crate::lexer::Tokens;
+use crate::limits::QueryCancellation;
+use crate::text::Tokens;
 use ddb_model::{ColumnType, Table};
 
 /// The functions of a connection.

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use crate::tests::{ask, oracle, same};
+use crate::query::{ask, oracle, same};
 use ddb_model::{Code, Value};
 use ddb_store::Store;
 

@@ -9,8 +9,8 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Result, ffi};
 
 use super::builtins::{Builtins, Output, PURE, until_nul};
-use crate::authorizer::LENGTH;
-use crate::error::stopped;
+use crate::errors::stopped;
+use crate::limits::authorizer::LENGTH;
 
 pub(super) const NAMES: [&str; 6] = ["instr", "replace", "trim", "ltrim", "rtrim", "unhex"];
 

@@ -13,9 +13,7 @@ use super::base_scan::BaseScan;
 use super::database::{Pairs, ReadTransaction};
 use super::snapshot::Snapshot;
 use crate::error::StoreError;
-use crate::tables::change_record::take;
-use crate::tables::keys;
-use crate::tables::recorder::PART_BYTES;
+use crate::tables::{PART_BYTES, keys, take};
 use ddb_model::Thresholds;
 
 /// The most bytes of a chunk in the file, unless a single batch has more: with its key it fills 16 pages.

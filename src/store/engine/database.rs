@@ -21,8 +21,7 @@ use super::base_scan::BaseScan;
 use super::page_cursor::{PageCursor, PageTree};
 use super::write_token::WriteToken;
 use crate::error::StoreError;
-use crate::tables::keys;
-use crate::tables::records::CommitState;
+use crate::tables::{CommitState, keys};
 use ddb_disk::check_may_block;
 use ddb_model::NEWEST_EDITION;
 

@@ -5,19 +5,34 @@
 //! A crash loses the batches since the last checkpoint, each as a whole. The caller's Raft metadata says from where to
 //! replay the log.
 
-pub(super) mod absent_range;
-pub(super) mod arena;
-pub(super) mod backend;
-pub(super) mod base_scan;
-pub(super) mod change_log;
-pub(super) mod database;
+mod absent_range;
+mod arena;
+mod backend;
+mod base_scan;
+mod change_log;
+mod database;
 mod free_space;
-pub(super) mod memory_budget;
-pub(super) mod memtable;
-pub(super) mod page_cache;
-pub(super) mod page_checksums;
-pub(super) mod page_cursor;
-pub(super) mod shrink;
-pub(super) mod snapshot;
-pub(super) mod storage_engine;
-pub(super) mod write_token;
+mod memory_budget;
+mod memtable;
+mod page_cache;
+mod page_checksums;
+mod page_cursor;
+mod shrink;
+mod snapshot;
+mod storage_engine;
+mod write_token;
+
+#[cfg(test)]
+mod tests;
+
+pub(crate) use absent_range::AbsentRange;
+pub(crate) use arena::{Arena, ArenaOffset};
+pub(crate) use backend::Backend;
+pub(crate) use base_scan::Pair;
+pub(crate) use change_log::{Chunk, ChunkScan};
+pub(crate) use database::{Database, Pairs, Transaction, check_edition, check_format, unchecked};
+pub(crate) use memtable::{Change, Hashed, MemTable, MemTableScan, whole};
+pub(crate) use page_checksums::ChecksummedFile;
+pub(crate) use page_cursor::PageCursor;
+pub(crate) use snapshot::{Merge, Schemas, Snapshot};
+pub(crate) use storage_engine::{Engine, lock};

@@ -9,10 +9,7 @@ use super::change_log::LogTail;
 use super::database::ReadTransaction;
 use super::memtable::{MemTable, MemTableScan};
 use crate::error::StoreError;
-use crate::tables::catalog_summary::CatalogSummary;
-use crate::tables::keys;
-use crate::tables::records::{CommitState, decode_table};
-use crate::tables::users;
+use crate::tables::{CatalogSummary, CommitState, decode_table, keys, users};
 use ddb_disk::{check_may_block, is_nonblocking};
 use ddb_model::{AccessControl, Table, WriteLimits};
 

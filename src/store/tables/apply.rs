@@ -12,16 +12,12 @@ use ddb_model::{
 
 use super::batch::Batch;
 use super::catalog::Catalog;
-use super::child_index::ChildIndexes;
-use super::history;
-use super::idempotency;
-use super::keys;
-use super::limits;
-use super::recorder::add_to_checksum;
+use super::change_log::{add_to_checksum, history};
 use super::records::{decode, encode};
-use super::restore;
-use super::shard_catalog;
-use super::users;
+use super::rows::ChildIndexes;
+use super::schema::restore;
+use super::shards::shard_catalog;
+use super::{idempotency, keys, limits, users};
 use crate::error::StoreError;
 use ddb_mutants::{Mutant, on};
 

@@ -7,9 +7,7 @@ use std::ops::Bound::{Excluded, Included};
 use hashbrown::HashTable;
 
 use super::existing_keys::ExistingKeyCache;
-use crate::engine::absent_range::AbsentRange;
-use crate::engine::memtable::Hashed;
-use crate::engine::snapshot::Snapshot;
+use crate::engine::{AbsentRange, Hashed, Snapshot};
 use crate::error::StoreError;
 
 /// Reading this many bytes counts as the work of one more row.

@@ -6,21 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::local_shard::LocalShard;
+use super::shards::LocalShard;
 use ddb_model::{
     AccessControl, Failure, History, Principal, Refusal, RowKey, Table, WriteCost, hidden_parts, is_hidden,
 };
 
 use super::batch::Batch;
 use super::catalog_summary::CatalogSummary;
-use super::child_index::ChildIndexes;
+use super::change_log::{Mark, Recorder};
 use super::cost_meter::CostMeter;
-use super::foreign_keys::KeyWork;
 use super::keys;
-use super::links::Links;
-use super::recorder::{Mark, Recorder};
 use super::records::{CommitState, Counters, RaftMetadata, decode, encode};
-use crate::engine::snapshot::{Schemas, Snapshot};
+use super::rows::{ChildIndexes, KeyWork, Links};
+use crate::engine::{Schemas, Snapshot};
 use crate::error::StoreError;
 
 /// A table in the catalog.

@@ -4,7 +4,7 @@
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::engine::snapshot::Schemas;
+use crate::engine::Schemas;
 use ddb_model::{StagedSteps, Table, is_hidden};
 
 /// Facts about the tables at one batch. Clones are cheap.

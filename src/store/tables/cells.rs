@@ -193,8 +193,8 @@ pub fn read_value<'r>(record: &'r [u8], at: &mut usize) -> Option<ValueRef<'r>> 
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::records::encode;
     use super::*;
+    use crate::tables::records::encode;
     use ddb_model::Value;
 
     fn value() -> impl Strategy<Value = Value> {

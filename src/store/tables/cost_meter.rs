@@ -7,7 +7,7 @@ use std::io;
 
 use super::apply::{ApplyError, WriteExecutor};
 use crate::StoreError;
-use crate::engine::memtable::Change;
+use crate::engine::Change;
 use ddb_model::{Reason, Refusal, RowKey, Table, Value, WriteBudget, WriteCost, WriteLimits};
 
 /// Changes of schemas up to this size need no budget, so that a table can be dropped from a full disk.

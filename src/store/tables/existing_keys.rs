@@ -6,8 +6,7 @@
 
 use hashbrown::HashTable;
 
-use crate::engine::arena::{Arena, ArenaOffset};
-use crate::engine::memtable::whole;
+use crate::engine::{Arena, ArenaOffset, whole};
 
 /// The most bytes of keys; the hash table for 200,000 of them takes half as much.
 const MOST_BYTES: usize = 4 << 20;
@@ -55,7 +54,7 @@ impl ExistingKeyCache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::memtable::MemTable;
+    use crate::engine::MemTable;
 
     #[test]
     fn what_was_added_is_there_until_it_is_removed_or_room_is_short() {

@@ -3,11 +3,10 @@
 //!
 //! It is local to a node: replicas may differ in their progress, but no read shows it.
 
-use super::change_record::{Logged, take};
+use super::change_log::{Logged, take};
 use super::keys;
 use super::records::decode;
-use crate::engine::change_log::Chunk;
-use crate::engine::database::Pairs;
+use crate::engine::{Chunk, Pairs};
 use crate::error::StoreError;
 use ddb_model::History;
 

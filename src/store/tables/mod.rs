@@ -1,51 +1,44 @@
 //! Tables, rows and indexes in the key space, and the effect of each write on them. These files use get, range, put and
 //! delete, and never the file itself.
 
-mod alter_table;
-pub(super) mod apply;
-mod auto_numbers;
-pub(super) mod batch;
-pub(super) mod batch_size;
-pub(super) mod catalog;
-pub(super) mod catalog_summary;
-pub(super) mod cells;
-pub(super) mod change_record;
-pub(super) mod change_row;
-mod child_index;
-mod copy_piece;
+mod apply;
+mod batch;
+mod catalog;
+mod catalog_summary;
+mod cells;
+mod change_log;
 mod cost_meter;
-pub(super) mod covering_scan;
-mod create_drop_table;
-pub(super) mod delete_expired;
-pub(super) mod detect_conflicts;
-mod detect_range_conflicts;
-pub(super) mod existing_keys;
-pub(crate) mod foreign_keys;
-pub(super) mod garbage_collection;
-mod hashed_parts;
-pub(super) mod history;
-pub(super) mod idempotency;
-mod import_rows;
-pub(super) mod index;
-pub(super) mod keys;
-pub(super) mod limits;
-pub(super) mod links;
-pub(super) mod local_shard;
-pub(super) mod new_ids;
-mod put_delete_row;
-mod record_layout;
-pub(super) mod recorder;
-pub(super) mod records;
-pub(super) mod restore;
-mod retained_tables;
-pub(super) mod retype;
-pub(super) mod reverse_index_scan;
-pub(super) mod script;
-mod shard_catalog;
-mod shard_lineage;
-mod shard_recovery;
-pub(crate) mod staged_steps;
-pub(super) mod transaction;
-mod trigger_guard;
-pub(super) mod users;
-mod validate_rows;
+mod existing_keys;
+pub(crate) mod garbage_collection;
+pub(crate) mod idempotency;
+mod indexes;
+pub(crate) mod keys;
+pub(crate) mod limits;
+mod records;
+mod rows;
+mod schema;
+mod scripts;
+mod shards;
+pub(crate) mod users;
+
+#[cfg(test)]
+mod tests;
+
+pub use cells::{read_value, write_value};
+pub use records::RaftMetadata;
+pub use rows::{ExpiryPlan, IntendedRow, ParentChange};
+pub use scripts::PieceWriter;
+pub use shards::LocalShard;
+
+pub(crate) use apply::{ApplyError, WriteExecutor, apply, apply_write};
+pub(crate) use batch::Batch;
+pub(crate) use catalog::{Catalog, Finished, read_checksum, read_count};
+pub(crate) use catalog_summary::CatalogSummary;
+pub(crate) use cells::{CellPosition, find};
+pub(crate) use change_log::{Head, Logged, LoggedRow, PART_BYTES, Record, TableChange, max_record_bytes, take};
+pub(crate) use existing_keys::ExistingKeyCache;
+pub(crate) use indexes::{CoveringScan, ReverseIndexScan, row_of};
+pub(crate) use records::{
+    CommitState, Progress, RowRecord, decode, decode_table, digest_if_later, encode, encode_table, row_revision,
+};
+pub(crate) use rows::{KeyWorkMark, Links, fills_batch};

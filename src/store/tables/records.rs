@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::local_shard::LocalShard;
+use super::shards::LocalShard;
 use ddb_model::{Answer, Applied, FIRST_EDITION, Failure, History, Refusal, Row, RowKey, Table, Value};
 
 use super::keys;

@@ -1,31 +1,10 @@
 //! Tests of the store through its handle.
 
-mod cascades;
-mod changes;
-mod checkpoint;
-mod child_index;
 mod common;
-mod copy;
-mod crash;
-mod cursor;
-mod damage;
-mod existing_keys;
-mod files;
-mod garbage_collection;
-mod goldens;
-mod imports;
-mod indexes;
-mod limits;
-mod map;
 mod newer;
-mod pages;
-mod reader;
-mod refusals;
-mod restore;
-mod retained;
-mod retype;
-mod runs;
-mod shrink;
+
+#[cfg(test)]
+pub(crate) use common::{applied, apply, contents, create, delete, drop_table, keyed, on, plain, put, try_on};
 
 use super::*;
 use ddb_model::RowKey;

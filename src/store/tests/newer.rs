@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use super::common::{apply, create, plain};
-use crate::engine::database::Database;
+use crate::engine::Database;
 use crate::handle::pages;
 use crate::tables::keys;
-use crate::transfer::stream::FrameWriter;
+use crate::transfer::FrameWriter;
 use crate::{RaftMetadata, Store, StoreError};
 use ddb_disk::RealFile;
 use ddb_model::{NEWEST_EDITION, Write};

@@ -7,8 +7,7 @@ use ddb_model::{AccessControl, Ids, RestoreStep, RowKey, Table, Unchecked, Value
 
 use super::stream::{Frame, bad, parse};
 use crate::error::StoreError;
-use crate::tables::records::{RowRecord, decode, decode_table};
-use crate::tables::{keys, users};
+use crate::tables::{RowRecord, decode, decode_table, keys, users};
 
 /// The name of the file in messages.
 const BACKUP: &str = "the backup";

@@ -5,12 +5,10 @@ use std::iter;
 use std::sync::Arc;
 
 use super::stream::{FrameWriter, end_frame};
-use crate::engine::base_scan::Pair;
-use crate::engine::snapshot::Snapshot;
+use crate::engine::{Pair, Snapshot};
 use crate::error::StoreError;
-use crate::retained::retained_tables;
-use crate::tables::keys;
-use crate::tables::records::decode;
+use crate::history::retained_tables;
+use crate::tables::{decode, keys};
 use ddb_model::{History, Table};
 use ddb_mutants::{Mutant, on};
 use ddb_world::throttle;

@@ -4,8 +4,7 @@ use std::collections::VecDeque;
 
 use super::stream::{Frame, FrameWriter, bad, end_frame, parse};
 use crate::error::StoreError;
-use crate::tables::keys;
-use crate::tables::records::{decode, encode};
+use crate::tables::{decode, encode, keys};
 
 /// The name of an input in messages.
 const PART: &str = "the part of a shard";

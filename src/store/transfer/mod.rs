@@ -1,7 +1,23 @@
-//! Copying a store as a stream: to a follower that is far behind, and for backups.
+//! Copying a store as a stream: to a follower that is far behind, for backups, and to another shard.
 
-pub(super) mod contents;
-pub(super) mod export;
-pub(super) mod merge;
-pub(super) mod receive;
-pub(super) mod stream;
+mod contents;
+mod export;
+mod merge;
+mod read_piece;
+mod receive;
+mod stream;
+
+#[cfg(test)]
+mod tests;
+
+pub use contents::{Contents, Held};
+pub use export::Export;
+pub use merge::{FrameMerger, Merged};
+pub use receive::{Received, Receiver};
+pub use stream::LONGEST_FRAME;
+
+pub(crate) use export::ReplicatedPairs;
+pub(crate) use receive::{Temporary, directory};
+
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) use stream::{Frame, FrameWriter, end_frame, parse};

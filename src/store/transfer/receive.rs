@@ -5,11 +5,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::stream::{Frame, bad, parse};
-use crate::engine::database::{Database, Transaction, check_edition, check_format};
-use crate::engine::snapshot::Snapshot;
+use crate::engine::{Database, Snapshot, Transaction, check_edition, check_format};
 use crate::error::StoreError;
-use crate::tables::keys;
-use crate::tables::records::{CommitState, RaftMetadata, decode};
+use crate::tables::{CommitState, RaftMetadata, decode, keys};
 use ddb_disk::fail_point;
 
 /// A temporary file, which is removed unless it is renamed to the store's.

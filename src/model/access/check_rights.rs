@@ -1,0 +1,138 @@
+//! Decides whether a user or a token has the right for a read or a write.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use super::access_control::{DEEPEST, roles};
+use crate::{
+    AccessControl, AccessStep, Actor, FOURTH_EDITION, Need, Principal, Reason, Right, THIRD_EDITION, TableRight, Write,
+};
+
+impl AccessControl {
+    /// Whether there is any table, existing or not, that `who` may write to.
+    #[doc(hidden)]
+    pub fn may_write_any(&self, who: &Principal) -> bool {
+        let mut rights = who.user().map(|user| self.rights_of(user)).unwrap_or_default();
+        if let Principal::Token(token) = who {
+            rights.extend(token.rights.iter().flat_map(|right| match right {
+                Right::As(other) => self.rights_of(other),
+                right => [right.clone()].into(),
+            }));
+        }
+        let patterns =
+            rights.iter().filter_map(|right| if let Right::Table(_, name) = right { Some(&**name) } else { None });
+        patterns.chain(["%"]).any(|name| self.allows(who, Need::Table(TableRight::Insert, name)))
+    }
+
+    /// Whether a principal has the right for `need`.
+    pub fn allows(&self, who: &Principal, need: Need<'_>) -> bool {
+        match (who, need) {
+            (Principal::Trusted, _) => true,
+            (Principal::User(user), Need::Own(own)) if user == own => true,
+            // Otherwise a token with only some rights of its user could grant itself the others.
+            (Principal::Token(token), Need::Own(own)) if token.user == own => {
+                token.rights.contains(&Right::As(own.into()))
+                    || self.edition >= FOURTH_EDITION && self.allows(who, Need::Admin)
+            }
+            (_, Need::Own(_)) => self.allows(who, Need::Admin),
+            (Principal::User(user), _) => self.user_may(user, need, 0),
+            (Principal::Token(token), _) => {
+                // Before edition 3 the token's own `as:` counted, so a login lacked the end of the longest chain.
+                let depth = usize::from(self.edition < THIRD_EDITION);
+                let covers = |right: &Right| match right {
+                    Right::As(other) => self.user_may(other, need, depth),
+                    right => right.covers(need),
+                };
+                self.user_may(&token.user, need, 0) && token.rights.iter().any(covers)
+            }
+        }
+    }
+
+    pub(super) fn user_may(&self, user: &str, need: Need<'_>, depth: usize) -> bool {
+        self.any_right(user, depth, |right| right.covers(need))
+    }
+
+    /// Whether a right of a user or its roles passes a test. Each role is visited once, by its shortest chain.
+    pub(super) fn any_right(&self, user: &str, depth: usize, mut test: impl FnMut(&Right) -> bool) -> bool {
+        let (mut first, mut queue, mut seen) = (Some((user, depth)), VecDeque::new(), BTreeSet::new());
+        while let Some((name, depth)) = first.take().or_else(|| queue.pop_front()) {
+            let Some(user) = self.users.get(name) else { continue };
+            if user.rights.iter().any(|right| !matches!(right, Right::As(_)) && test(right)) {
+                return true;
+            }
+            let unseen = roles(&user.rights).filter(|role| depth < DEEPEST && seen.insert(*role));
+            queue.extend(unseen.map(|role| (role.as_str(), depth + 1)));
+        }
+        false
+    }
+
+    /// Checks that an actor has a right, even if logins are off.
+    ///
+    /// # Errors
+    /// The login is missing or invalid, or a right is missing.
+    pub fn check(&self, actor: &Actor, need: Need<'_>) -> Result<(), Reason> {
+        let Some(who) = self.principal(actor) else { return Err(Reason::unknown(actor)) };
+        self.check_for(&who, need)
+    }
+
+    /// The same for an identified actor.
+    ///
+    /// # Errors
+    /// A right is missing.
+    pub fn check_for(&self, who: &Principal, need: Need<'_>) -> Result<(), Reason> {
+        if self.allows(who, need) {
+            return Ok(());
+        }
+        let right = need.to_string();
+        Err(match who {
+            Principal::Token(token) if self.user_may(&token.user, need, 0) => {
+                Reason::TokenLacks { token: token.name.clone(), right }
+            }
+            who => Reason::UserLacks { user: who.user().unwrap_or_default().into(), right },
+        })
+    }
+
+    /// Checks that an actor has all rights for a write, even if logins are off.
+    ///
+    /// # Errors
+    /// As for `check`.
+    pub fn check_write(&self, actor: &Actor, write: &Write) -> Result<(), Reason> {
+        let Some(who) = self.principal(actor) else { return Err(Reason::unknown(actor)) };
+        if let (Write::Access(AccessStep::EndToken { digest }), Actor::Token(own)) = (write, actor)
+            && digest == own
+        {
+            return Ok(());
+        }
+        self.check_write_for(&who, write)
+    }
+
+    /// The same for an identified actor.
+    ///
+    /// # Errors
+    /// A right is missing.
+    pub fn check_write_for(&self, who: &Principal, write: &Write) -> Result<(), Reason> {
+        if *who == Principal::Trusted {
+            return Ok(());
+        }
+        if let Some(header) = write.script().and_then(crate::Script::header) {
+            return header.rights.needs().try_for_each(|need| self.check_for(who, need));
+        }
+        let mut last = None;
+        write.each_need(&mut |need| {
+            if last == Some(need) {
+                return Ok(());
+            }
+            last = Some(need);
+            self.check_for(who, need)
+        })
+    }
+
+    /// Whether an actor may read a table, as everybody may while logins are not required.
+    pub fn may_read(&self, actor: &Actor, table: &str) -> bool {
+        !self.is_on() || self.principal(actor).is_some_and(|who| self.may_see(&who, table))
+    }
+
+    /// Whether a principal may know that a table exists.
+    pub fn may_see(&self, who: &Principal, table: &str) -> bool {
+        self.allows(who, Need::Table(TableRight::Read, table))
+    }
+}

@@ -1,0 +1,255 @@
+//! Rights: their syntax, and the rights that requests need.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Code, Failure, check_name, excerpt, nearest};
+
+/// The wildcard at the end of a table's name.
+const ANY: &str = "%";
+
+/// The longest name of a user or a token, in bytes.
+const LONGEST_NAME: usize = 64;
+
+/// The rights for a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum TableRight {
+    /// Read rows and the schema, search, export, watch and query.
+    Read,
+    /// Only add new rows.
+    Insert,
+    /// Read, insert, change, delete and import rows.
+    Write,
+    /// Write, and also create, alter, index and drop tables.
+    Schema,
+}
+
+impl TableRight {
+    pub(crate) const NAMES: [(&str, TableRight); 4] = [
+        ("read", TableRight::Read),
+        ("insert", TableRight::Insert),
+        ("write", TableRight::Write),
+        ("schema", TableRight::Schema),
+    ];
+
+    /// The name of the right.
+    pub fn as_str(self) -> &'static str {
+        TableRight::NAMES[self as usize].0
+    }
+
+    /// Whether this right includes the other one.
+    fn covers(self, other: TableRight) -> bool {
+        match self {
+            TableRight::Read | TableRight::Insert => self == other,
+            TableRight::Write => other != TableRight::Schema,
+            TableRight::Schema => true,
+        }
+    }
+}
+
+/// A right of a user or a token.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Right {
+    /// For tables with this name; a final `%` matches any rest.
+    Table(TableRight, String),
+    /// See metrics, slow requests and comparisons of the nodes.
+    Monitor,
+    /// Take backups.
+    Backup,
+    /// Everything.
+    Admin,
+    /// All rights of another user.
+    As(String),
+}
+
+/// The right that a request needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need<'a> {
+    /// This right for this table.
+    Table(TableRight, &'a str),
+    /// `monitor`.
+    Monitor,
+    /// `backup`.
+    Backup,
+    /// `admin`.
+    Admin,
+    /// To be this user, or `admin`.
+    Own(&'a str),
+}
+
+impl Right {
+    /// Whether it is sufficient for `need`, without considering rights as other users.
+    pub(super) fn covers(&self, need: Need<'_>) -> bool {
+        match (self, need) {
+            (Right::Admin, _) | (Right::Monitor, Need::Monitor) | (Right::Backup, Need::Backup) => true,
+            (Right::Table(right, names), Need::Table(wanted, table)) => {
+                right.covers(wanted) && names.strip_suffix(ANY).map_or(names == table, |head| table.starts_with(head))
+            }
+            _ => false,
+        }
+    }
+
+    /// Parses one argument: `read`, `write:students,log_%`, `as:staff`. It may contain several rights.
+    fn parse(word: &str) -> Result<Vec<Right>, Failure> {
+        let (kind, names) = word.split_once(':').map_or((word, None), |(kind, names)| (kind, Some(names)));
+        let table = TableRight::NAMES.iter().find(|(name, _)| *name == kind).map(|(_, right)| *right);
+        match (kind, table, names) {
+            (_, Some(right), None) => Ok(vec![Right::Table(right, ANY.into())]),
+            (_, Some(right), Some(names)) => {
+                let table = |name: &str| {
+                    let head = name.strip_suffix(ANY).unwrap_or(name);
+                    if !(head.is_empty() && name == ANY) {
+                        check_name("table", head).map_err(|why| bad(word, &why.to_string()))?;
+                    }
+                    Ok(Right::Table(right, name.into()))
+                };
+                names.split(',').map(table).collect()
+            }
+            ("monitor", None, None) => Ok(vec![Right::Monitor]),
+            ("backup", None, None) => Ok(vec![Right::Backup]),
+            ("admin", None, None) => Ok(vec![Right::Admin]),
+            ("as", None, Some(user)) => {
+                check_account("user", user)?;
+                Ok(vec![Right::As(user.into())])
+            }
+            _ => Err(unknown(word, kind)),
+        }
+    }
+
+    /// Parses a list of rights.
+    ///
+    /// # Errors
+    /// `bad_right` for the first invalid one.
+    pub fn parse_all<W: AsRef<str>>(words: &[W]) -> Result<BTreeSet<Right>, Failure> {
+        let mut rights = BTreeSet::new();
+        for word in words {
+            rights.extend(Right::parse(word.as_ref())?);
+        }
+        Ok(rights)
+    }
+
+    /// Formats rights: those of one kind for several tables are combined.
+    pub fn words(rights: &BTreeSet<Right>) -> Vec<String> {
+        let mut words: Vec<String> = Vec::new();
+        let mut last = None;
+        for right in rights {
+            match right {
+                Right::Table(kind, names) if names != ANY => match words.last_mut() {
+                    Some(word) if last == Some(*kind) => *word += &format!(",{names}"),
+                    _ => words.push(right.to_string()),
+                },
+                _ => words.push(right.to_string()),
+            }
+            last = if let Right::Table(kind, names) = right { Some(*kind).filter(|_| names != ANY) } else { None };
+        }
+        words
+    }
+}
+
+fn bad(word: &str, why: &str) -> Failure {
+    Failure::new(Code::BadRight, format!("\"{}\" is not a right: {why}", excerpt(word, 80)))
+}
+
+fn unknown(word: &str, kind: &str) -> Failure {
+    const KINDS: [&str; 8] = ["read", "insert", "write", "schema", "monitor", "backup", "admin", "as"];
+    let hint = match nearest(kind, KINDS) {
+        Some("as") => "write as:USER".into(),
+        Some(near) if near != kind => format!("did you mean \"{near}\"?"),
+        _ => "rights are read, insert, write and schema, each also for some tables (read:a,log_%), monitor, backup, \
+              admin and as:USER"
+            .to_string(),
+    };
+    Failure::new(Code::BadRight, format!("\"{}\" is not a right", excerpt(word, 80))).hint(hint)
+}
+
+/// Checks the name of a user or a token (`what`): letters, digits, `.`, `_`, `-` and `@`.
+///
+/// # Errors
+/// `bad_name`.
+pub fn check_account(what: &str, name: &str) -> Result<(), Failure> {
+    let good = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-' | b'@');
+    let begins = name.bytes().next().is_some_and(|b| b.is_ascii_alphanumeric());
+    if begins && name.len() <= LONGEST_NAME && name.bytes().all(good) {
+        return Ok(());
+    }
+    Err(Failure::new(Code::BadName, format!("\"{}\" is not a valid name for a {what}", excerpt(name, 80)))
+        .hint("it is 1 to 64 letters, digits, \".\", \"_\", \"-\" and \"@\", and begins with a letter or a digit"))
+}
+
+impl fmt::Display for Right {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Right::Table(right, names) if names == ANY => f.write_str(right.as_str()),
+            Right::Table(right, names) => write!(f, "{}:{names}", right.as_str()),
+            Right::Monitor => f.write_str("monitor"),
+            Right::Backup => f.write_str("backup"),
+            Right::Admin => f.write_str("admin"),
+            Right::As(user) => write!(f, "as:{user}"),
+        }
+    }
+}
+
+impl fmt::Display for Need<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Need::Table(right, table) => write!(f, "{}:{}", right.as_str(), excerpt(table, 80)),
+            Need::Monitor => f.write_str("monitor"),
+            Need::Backup => f.write_str("backup"),
+            Need::Admin | Need::Own(_) => f.write_str("admin"),
+        }
+    }
+}
+
+impl Need<'_> {
+    /// The right `schema` on all tables.
+    #[doc(hidden)]
+    pub const ALL_SCHEMAS: Need<'static> = Need::Table(TableRight::Schema, "%");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rights_are_words_and_come_back_as_such() {
+        let words = |words: &[&str]| Right::parse_all(words).map(|rights| Right::words(&rights)).map_err(|f| f.code);
+        let back = |given: &[&str], wanted: &[&str]| {
+            assert_eq!(words(given), Ok(wanted.iter().map(ToString::to_string).collect()), "{given:?}");
+        };
+        back(&["write:orders,carts", "read"], &["read", "write:carts,orders"]);
+        back(&["read:b", "read:a", "read", "insert:log_%"], &["read", "read:a,b", "insert:log_%"]);
+        back(&["as:sara", "admin", "backup", "monitor", "read:%"], &["read", "monitor", "backup", "admin", "as:sara"]);
+        for bad in ["", "raed", "read:", "read:a/b", "read:a,", "admin:a", "as", "read:a%b", "read:%a", "write:_ddb_x"]
+        {
+            assert_eq!(words(&[bad]), Err(Code::BadRight), "{bad}");
+        }
+        let hint = Right::parse_all(&["raed:a"]).unwrap_err().hint;
+        assert_eq!(hint.as_deref(), Some("did you mean \"read\"?"));
+        assert_eq!(words(&["as:a b"]), Err(Code::BadName));
+    }
+
+    #[test]
+    fn a_right_covers_what_it_says() {
+        let covers = |word: &str, need| Right::parse_all(&[word]).unwrap().iter().any(|right| right.covers(need));
+        use TableRight::{Insert, Read, Schema, Write};
+        for (word, table, allowed) in [
+            ("read", "t", &[Read][..]),
+            ("insert:t", "t", &[Insert]),
+            ("write:t", "t", &[Read, Insert, Write]),
+            ("schema:t", "t", &[Read, Insert, Write, Schema]),
+            ("schema:t", "tt", &[]),
+            ("read:log_%", "log_", &[Read]),
+            ("read:log_%", "log", &[]),
+            ("admin", "t", &[Read, Insert, Write, Schema]),
+            ("monitor", "t", &[]),
+        ] {
+            for right in [Read, Insert, Write, Schema] {
+                let need = Need::Table(right, table);
+                assert_eq!(covers(word, need), allowed.contains(&right), "{word} {need}");
+            }
+        }
+        assert!(covers("backup", Need::Backup) && !covers("backup", Need::Admin) && !covers("monitor", Need::Backup));
+    }
+}

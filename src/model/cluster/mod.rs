@@ -1,0 +1,19 @@
+//! The nodes of a cluster: their addresses, status, membership and upgrades.
+
+mod address;
+mod cluster;
+mod member;
+mod reload;
+mod upgrade;
+
+pub use address::{parse_address, parse_site, without_scheme};
+pub use cluster::{
+    Alarm, ClusterStatus, Configured, Contact, EXPIRY_OVERDUE, FILES_LOST, HistoryStatus, Impairment, Leader,
+    LockHolder, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
+};
+pub use member::{
+    AddedNode, EndedChange, JoiningNode, LeaderRequest, Member, MemberChange, Members, MembersAnswer, MembersRequest,
+    ReplacedNode, SetNode, Voters,
+};
+pub use reload::{ConfigChange, Reloaded};
+pub use upgrade::{Upgrade, UpgradeNode, editions_up_to};

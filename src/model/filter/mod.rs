@@ -1,0 +1,17 @@
+//! Filters and sort orders, and the row ids and index entries that they select.
+
+mod condition;
+mod filter;
+mod numeric_ids;
+mod order;
+mod relative_bound;
+mod row_id_plan;
+mod search_index_plan;
+
+pub use condition::Condition;
+pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op};
+pub use numeric_ids::{NumericIdBound, is_integer_id};
+pub use order::{Order, SortPosition, Walk};
+pub use relative_bound::TimeBounds;
+pub use row_id_plan::{KeyRange, RowIdPlan};
+pub use search_index_plan::{IndexPlan, equality_range};

@@ -1,0 +1,24 @@
+//! Values and row ids: their types, spellings and order.
+
+mod base64;
+mod compare;
+mod decimal;
+pub(crate) mod increment;
+pub(crate) mod json;
+mod row_id;
+pub mod spelling;
+mod time;
+mod value;
+pub mod value_from_text;
+mod variant;
+
+pub use base64::{decode_base64, encode_base64};
+pub use compare::compare_numbers;
+pub use decimal::{Decimal, Precision};
+pub use row_id::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
+pub use time::{instant, is_date, relative_time, span_ms, utc, utc_ms};
+pub use value::{Cell, Misfit, Value, ValueRef};
+
+pub(crate) use compare::{Literal, Number, SortKey, TextOrder, shown};
+pub(crate) use value::exact_float;
+pub(crate) use variant::with_affinity;

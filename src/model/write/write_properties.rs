@@ -1,0 +1,96 @@
+//! What nodes have to know of a write before they apply it.
+
+use crate::Write;
+
+impl Write {
+    /// Whether it only stores an answer, and changes no table.
+    pub fn changes_nothing(&self) -> bool {
+        match self {
+            Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
+                let has_plain_header = script.header().is_some_and(|header| header.answer.is_none());
+                script.steps.len() == usize::from(has_plain_header) && script.choices.is_empty()
+            }
+            Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
+            Write::ReserveIds { .. } | Write::StagePiece { .. } | Write::PurgeRetained { .. } => true,
+            Write::CreateTable { .. }
+            | Write::DropTable { .. }
+            | Write::Put { .. }
+            | Write::Delete { .. }
+            | Write::PutRows { .. }
+            | Write::AppendRows { .. }
+            | Write::Transaction { .. }
+            | Write::ChangeRows { .. }
+            | Write::AlterTable { .. }
+            | Write::CreateIndex { .. }
+            | Write::Define(_)
+            | Write::Step(_)
+            | Write::Shard(_)
+            | Write::DropIndex { .. }
+            | Write::BuildIndex { .. }
+            | Write::RaiseEdition { .. }
+            | Write::FitRows { .. }
+            | Write::Restore(_)
+            | Write::SetMembers { .. }
+            | Write::TrimHistory { .. }
+            | Write::LimitHistory(_)
+            | Write::Continue { .. }
+            | Write::Access(_)
+            | Write::CreateExpiring { .. }
+            | Write::Expire { .. }
+            | Write::CreateKeyless { .. }
+            | Write::Revert { .. }
+            | Write::Undrop(_)
+            | Write::PurgeTable { .. }
+            | Write::InsertNew { .. } => false,
+            #[cfg(feature = "next-edition")]
+            Write::Truncate { .. } => false,
+        }
+    }
+
+    /// Whether its log entry must be the first of a store batch. Nodes group entries differently, so a write that can
+    /// tell the changes of its batch from earlier ones would have another result on each.
+    pub fn starts_batch(&self) -> bool {
+        match self {
+            // Any change of the batch within a range that the script read is a conflict.
+            Write::Script(_) | Write::TakeNext { .. } | Write::CheckedScript { .. } => true,
+            // Generated ids follow those of rows that the batch deleted. Edition 1 does not store such ids.
+            Write::RaiseEdition { .. } => true,
+            // It reads the time of the last change that it drops.
+            Write::TrimHistory { .. } => true,
+            Write::Continue { write, .. } => write.starts_batch(),
+            Write::CreateTable { .. }
+            | Write::DropTable { .. }
+            | Write::Put { .. }
+            | Write::Delete { .. }
+            | Write::PutRows { .. }
+            | Write::AppendRows { .. }
+            | Write::Transaction { .. }
+            | Write::ChangeRows { .. }
+            | Write::AlterTable { .. }
+            | Write::CreateIndex { .. }
+            | Write::Define(_)
+            | Write::Step(_)
+            | Write::Shard(_)
+            | Write::DropIndex { .. }
+            | Write::BuildIndex { .. }
+            | Write::FitRows { .. }
+            | Write::Restore(_)
+            | Write::SetMembers { .. }
+            | Write::Revert { .. }
+            | Write::LimitHistory(_)
+            | Write::Access(_)
+            | Write::CreateExpiring { .. }
+            | Write::Expire { .. }
+            | Write::CreateKeyless { .. }
+            | Write::InsertNew { .. }
+            | Write::TakeRows { .. }
+            | Write::Undrop(_)
+            | Write::PurgeTable { .. }
+            | Write::PurgeRetained { .. }
+            | Write::StagePiece { .. }
+            | Write::ReserveIds { .. } => false,
+            #[cfg(feature = "next-edition")]
+            Write::Truncate { .. } => false,
+        }
+    }
+}

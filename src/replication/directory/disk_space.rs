@@ -1,0 +1,462 @@
+//! The disk space of a node: how much must stay free, and for which writes the rest is reserved.
+//!
+//! As a disk fills up, first the writes of clients are refused, then writes that only free space, and finally the
+//! leader's entries. So a full cluster can still be repaired by deleting, and a follower with a full disk can still
+//! catch up. Only the leader refuses writes. It checks its own disk, and whether a majority has space, which an
+//! acknowledged write needs. Before its own disk is full it hands over to a node with clearly more space, so that one
+//! full disk stops nobody.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::group::Group;
+use crate::members::node_of;
+use crate::raft::Item;
+use crate::write::reached_by_majority;
+use ddb_disk::Disk;
+use ddb_model::{Change, NodeStatus, Operation, RestoreStep, ShardStep, Write};
+
+/// The space that must stay free on a disk, unless it is small.
+pub const LEAST_FREE: u64 = 64 << 20;
+/// The part that must stay free on a small disk, as a divisor.
+const LEAST_FREE_DIVISOR: u64 = 8;
+/// With less free space than this, or than a quarter of a small disk, there is an alarm.
+const LOW_SPACE: u64 = 4 << 30;
+
+/// Thresholds in eighths of the space that must stay free. With less, in this order: a leader accepts nothing at all;
+/// it hands over; another node cannot take over from it; the preferred leader does not get leadership back. They are
+/// far enough apart that leadership does not oscillate.
+const TAKES_NOTHING: u64 = 5;
+const HANDS_OVER: u64 = 9;
+const TAKES_OVER: u64 = 12;
+const RETURNS: u64 = 16;
+
+/// What a leader can append to its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SpaceLeft {
+    /// Nothing: the free space is for entries that were accepted before.
+    Nothing,
+    /// Only writes that free space.
+    Reserve,
+    /// Any write.
+    Enough,
+}
+
+/// Whether an item only frees space, apart from its log entry.
+pub(crate) fn frees(item: &Item) -> bool {
+    item.proposal().is_some_and(|proposal| write_frees(&proposal.write))
+}
+
+fn write_frees(write: &Write) -> bool {
+    match write {
+        Write::Delete { .. }
+        | Write::DropTable { .. }
+        | Write::DropIndex { .. }
+        | Write::PurgeTable { .. }
+        | Write::PurgeRetained { .. }
+        | Write::TrimHistory { .. }
+        | Write::Expire { .. } => true,
+        #[cfg(feature = "next-edition")]
+        Write::Truncate { .. } => true,
+        // A shard with a full disk still follows the catalog, so that its tables can move away.
+        Write::Shard(step) => !matches!(step, ShardStep::Copy(_)),
+        Write::Step(step) => step.table().is_none() || matches!(step, ddb_model::ScriptStep::ExpireRow { .. }),
+        Write::Restore(step) => matches!(step, RestoreStep::Abandon { .. }),
+        Write::ChangeRows { change, .. } | Write::TakeRows { change, .. } => *change == Change::Delete,
+        Write::Continue { write, .. } => write_frees(write),
+        Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
+            let mut steps = script.writes().peekable();
+            steps.peek().is_some() && steps.all(write_frees)
+        }
+        Write::Transaction { operations, .. } | Write::Revert { operations, .. } => {
+            !operations.iter().any(|o| matches!(o, Operation::Put { .. }))
+        }
+        Write::CreateTable { .. }
+        | Write::Put { .. }
+        | Write::PutRows { .. }
+        | Write::AppendRows { .. }
+        | Write::AlterTable { .. }
+        | Write::CreateIndex { .. }
+        | Write::Define(_)
+        | Write::Undrop(_)
+        | Write::StagePiece { .. }
+        | Write::BuildIndex { .. }
+        | Write::RaiseEdition { .. }
+        | Write::FitRows { .. }
+        | Write::SetMembers { .. }
+        | Write::LimitHistory(_)
+        | Write::Access(_)
+        | Write::CreateExpiring { .. }
+        | Write::CreateKeyless { .. }
+        | Write::InsertNew { .. }
+        | Write::ReserveIds { .. } => false,
+    }
+}
+
+/// The space that must stay free on a disk of `size` bytes; with less, writes are refused.
+pub fn least_free(size: u64) -> u64 {
+    LEAST_FREE.min(size / LEAST_FREE_DIVISOR)
+}
+
+fn low_space(size: u64) -> u64 {
+    LOW_SPACE.min(size / 4)
+}
+
+impl Group {
+    /// The most bytes of dropped tables and history together; `None` while no disk is low on space.
+    #[doc(hidden)]
+    pub fn retention_room(&self) -> Option<u64> {
+        self.core.disk_space.retention_room()
+    }
+}
+
+/// The free space on this node's disk at the last check, and on its peers' disks according to their last reports.
+pub(crate) struct DiskSpace {
+    disk: Arc<dyn Disk>,
+    /// The space that must stay free.
+    least: u64,
+    size: u64,
+    /// The size of each other node's disk, by the node's id, if its release reports that.
+    peer_sizes: Mutex<BTreeMap<u64, Option<u64>>>,
+    free: AtomicU64,
+    /// Whether the last checkpoint has found no space.
+    is_checkpoint_failing: AtomicBool,
+    /// The free space of each peer; `None` if it did not answer.
+    peers: Mutex<BTreeMap<u64, Option<u64>>>,
+    /// The free space available on every disk of the best majority that includes this node, `scaled`.
+    majority: AtomicU64,
+}
+
+impl DiskSpace {
+    /// The space on `disk`.
+    pub(crate) fn new(disk: Arc<dyn Disk>) -> DiskSpace {
+        let size = disk.size().unwrap_or(u64::MAX);
+        let (least, peers, peer_sizes) = (least_free(size), Mutex::default(), Mutex::default());
+        let [free, majority] = [u64::MAX; 2].map(AtomicU64::new);
+        let space =
+            DiskSpace { disk, least, size, peer_sizes, free, is_checkpoint_failing: false.into(), peers, majority };
+        space.check();
+        space
+    }
+
+    /// The space that must stay free.
+    pub(crate) fn least(&self) -> u64 {
+        self.least
+    }
+
+    pub(crate) fn set_peer_size(&self, node: u64, size: Option<u64>) {
+        self.peer_sizes.lock().unwrap_or_else(PoisonError::into_inner).insert(node, size);
+    }
+
+    /// The size of a node's disk. One that is not reported is taken to be like this node's.
+    pub(crate) fn size_of(&self, node: u64) -> u64 {
+        let sizes = self.peer_sizes.lock().unwrap_or_else(PoisonError::into_inner);
+        sizes.get(&node).copied().flatten().unwrap_or(self.size)
+    }
+
+    /// The space that must stay free on a node's disk.
+    pub(crate) fn least_of(&self, node: u64) -> u64 {
+        least_free(self.size_of(node))
+    }
+
+    /// With less free space than this on a node's disk there is an alarm.
+    pub(crate) fn low_of(&self, node: u64) -> u64 {
+        low_space(self.size_of(node))
+    }
+
+    /// The free space at which this node's disk would be as near to its thresholds as the peer's is with `free`.
+    fn scaled(&self, peer: u64, free: u64) -> u64 {
+        let scaled = (u128::from(free) * u128::from(self.least)).checked_div(self.least_of(node_of(peer)).into());
+        scaled.and_then(|scaled| u64::try_from(scaled).ok()).unwrap_or(u64::MAX)
+    }
+
+    /// Checks the disk, and logs when it becomes full or has space again.
+    pub(crate) fn check(&self) {
+        let Some(free) = self.free() else { return };
+        metrics::gauge!("ddb_disk_free_bytes").set(free as f64);
+        let was_full = self.is_full();
+        self.free.store(free, Ordering::Relaxed);
+        match (was_full, self.is_full()) {
+            (false, true) => {
+                tracing::error!("the disk is nearly full: while this node leads, writes are refused, but for deletions")
+            }
+            (true, false) => tracing::info!("the disk has room again: writes resume"),
+            _ => {}
+        }
+    }
+
+    /// The current free space in bytes, if the disk reports it. Changes that do not fit claim all but the reserve.
+    pub(crate) fn free(&self) -> Option<u64> {
+        let most = if self.is_checkpoint_failing() { self.eighths(TAKES_NOTHING) } else { u64::MAX };
+        self.disk.free_space().ok().map(|free| free.min(most))
+    }
+
+    pub(crate) fn is_checkpoint_failing(&self) -> bool {
+        self.is_checkpoint_failing.load(Ordering::Relaxed)
+    }
+
+    /// Returns the previous value.
+    pub(crate) fn set_checkpoint_failing(&self, is_failing: bool) -> bool {
+        self.is_checkpoint_failing.swap(is_failing, Ordering::Relaxed)
+    }
+
+    /// The space that the next checkpoint may take, if the store's file has `reusable` bytes. Writes leave enough for
+    /// deletions, which get a part of whatever is left.
+    pub(crate) fn checkpoint_room(&self, reusable: u64) -> u64 {
+        let free = self.free.load(Ordering::Relaxed);
+        let room = free.saturating_sub(self.eighths(TAKES_NOTHING + 1)).max(free / 8 * (8 - TAKES_NOTHING));
+        if self.is_checkpoint_failing() { 0 } else { room.saturating_add(reusable) }
+    }
+
+    /// Records the free space of a peer, or that it did not answer; `voters` are the sets of voters.
+    pub(crate) fn heard(&self, peer: u64, free: Option<u64>, voters: &[BTreeSet<u64>]) {
+        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        peers.insert(peer, free);
+        // This node, which is checked separately, and peers that were not asked yet are assumed to have space.
+        let free = |id: &u64| peers.get(id).map_or(u64::MAX, |free| self.scaled(*id, free.unwrap_or(0)));
+        let majority = |voters: &BTreeSet<u64>| reached_by_majority(voters.iter().map(free));
+        // If no disk is full, the majority is not missing for lack of space.
+        let is_full = peers.iter().any(|(id, free)| free.is_some_and(|free| free < self.least_of(node_of(*id))));
+        let majority = voters.iter().filter_map(majority).min().filter(|_| is_full);
+        self.majority.store(majority.unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
+    /// Forgets a peer that is no longer a member.
+    pub(crate) fn forget(&self, peer: u64) {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner).remove(&peer);
+    }
+
+    /// What this node can accept as the leader.
+    pub(crate) fn left(&self) -> SpaceLeft {
+        match self.free.load(Ordering::Relaxed).min(self.majority.load(Ordering::Relaxed)) {
+            free if free >= self.least => SpaceLeft::Enough,
+            free if free >= self.eighths(TAKES_NOTHING) => SpaceLeft::Reserve,
+            _ => SpaceLeft::Nothing,
+        }
+    }
+
+    fn eighths(&self, eighths: u64) -> u64 {
+        self.least / 8 * eighths
+    }
+
+    /// Whether a node with more space should lead instead of this one.
+    pub(crate) fn should_hand_over(&self) -> bool {
+        self.free.load(Ordering::Relaxed) < self.eighths(HANDS_OVER)
+    }
+
+    /// Whether a peer has enough space to take over from this leader.
+    pub(crate) fn may_take_over(&self, peer: u64) -> bool {
+        self.has(peer, TAKES_OVER)
+    }
+
+    /// Whether the preferred leader has enough space to lead again.
+    pub(crate) fn may_return(&self, peer: u64) -> bool {
+        self.has(peer, RETURNS)
+    }
+
+    /// The free space that a peer has reported; `None` before that, or if it has not answered.
+    pub(crate) fn reported_by(&self, peer: u64) -> Option<u64> {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied().flatten()
+    }
+
+    fn has(&self, peer: u64, eighths: u64) -> bool {
+        self.reported_by(peer).is_some_and(|free| self.scaled(peer, free) >= self.eighths(eighths))
+    }
+
+    /// Whether there is too little space to accept writes.
+    pub(crate) fn is_full(&self) -> bool {
+        self.free.load(Ordering::Relaxed) < self.least
+    }
+
+    /// The size of the log at which a compaction is due. It is smaller when the disk is getting full, so that it
+    /// happens before writes are refused.
+    pub(crate) fn log_growth(&self) -> u64 {
+        if self.is_short() { self.least / 8 } else { self.least / 2 }
+    }
+
+    /// How many bytes of compacted log to keep for followers that are behind, beside a store of `store` bytes. A
+    /// follower that lacks more gets a snapshot, which is then hardly larger. Little is kept when the disk is getting
+    /// full, and nothing once it is full.
+    pub(crate) fn log_kept(&self, store: u64) -> u64 {
+        match (self.is_gone(), self.is_short()) {
+            (true, _) => 0,
+            (_, true) => self.least / 4,
+            _ => (self.least / 4).max(store / 2),
+        }
+    }
+
+    /// Whether little is left before writes are refused.
+    pub(crate) fn is_short(&self) -> bool {
+        self.free.load(Ordering::Relaxed) / 2 < self.least
+    }
+
+    /// The most bytes of history that leave room for writes on the fullest disk that answers. The store reuses the space
+    /// of dropped changes, but needs some for those that it has not removed yet.
+    pub(crate) fn history_room(&self) -> u64 {
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let room = |free: u64, least: u64| (free.saturating_sub(least) / 3).max(least / 4);
+        let others = peers.iter().filter_map(|(id, free)| Some(room((*free)?, self.least_of(node_of(*id)))));
+        others.fold(room(self.free.load(Ordering::Relaxed), self.least), u64::min)
+    }
+
+    /// The most bytes of dropped tables and history together; `None` while no disk that answers is low on space.
+    fn retention_room(&self) -> Option<u64> {
+        let room =
+            |free: u64, size: u64| (free < low_space(size)).then(|| free.saturating_sub(2 * least_free(size)) / 3);
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let others = peers.iter().filter_map(|(id, free)| room((*free)?, self.size_of(node_of(*id))));
+        others.chain(room(self.free.load(Ordering::Relaxed), self.size)).min()
+    }
+
+    /// Whether there is not even space for entries from the leader.
+    pub(crate) fn is_gone(&self) -> bool {
+        self.free.load(Ordering::Relaxed) < self.least / 2
+    }
+
+    /// The problems of nodes with full disks.
+    pub(crate) fn problems(&self, nodes: &[NodeStatus]) -> impl Iterator<Item = String> {
+        let disks = nodes.iter().filter_map(|node| Some((node.id, node.disk_free?, self.least_of(node.id))));
+        disks.filter(|(_, free, least)| free < least).map(|(id, free, least)| {
+            format!("the disk of node {id} is nearly full: {} MiB are free, writes need {}", free >> 20, least >> 20)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ddb_disk::SimDisk;
+    use ddb_model::{Configured, Script};
+
+    #[test]
+    fn a_small_disk_keeps_an_eighth_free() {
+        assert_eq!(least_free(64 << 20), 8 << 20);
+        assert_eq!(least_free(512 << 20), 64 << 20);
+        assert_eq!(least_free(u64::MAX), 64 << 20);
+    }
+
+    #[test]
+    fn only_what_frees_space_is_taken_on_the_reserve() {
+        let operation = |puts| match puts {
+            true => Operation::Put {
+                table: "t".into(),
+                row_id: "1".into(),
+                cells: vec![],
+                mode: ddb_model::PutMode::Replace,
+            },
+            false => Operation::Delete { table: "t".into(), row_id: "1".into(), if_exists: true },
+        };
+        let transaction = |puts: &[bool]| Write::Transaction {
+            checks: vec![],
+            operations: puts.iter().map(|puts| operation(*puts)).collect(),
+        };
+        let change = |change| Write::ChangeRows {
+            table: "t".into(),
+            row_ids: vec!["1".into()],
+            filters: vec![],
+            change,
+            last: true,
+        };
+        let delete = Write::Delete { table: "t".into(), row_id: "1".into(), when: ddb_model::Precondition::Always };
+        let script = |steps: &[&Write]| {
+            let steps = steps.iter().copied().cloned().collect();
+            Write::Script(Box::new(Script { revision: 1, seen: vec![], steps, choices: vec![], answer: None }))
+        };
+        let create = Write::CreateTable { name: "t".into(), columns: vec![] };
+        for (write, freeing) in [
+            (script(&[&delete]), true),
+            (script(&[&delete, &create]), false),
+            (script(&[]), false),
+            (Write::Continue { command: 1, write: Box::new(change(Change::Delete)) }, true),
+            (delete, true),
+            (Write::DropTable { name: "t".into() }, true),
+            (Write::DropIndex { table: "t".into(), index: "i".into() }, true),
+            (create, false),
+            (transaction(&[false, false]), true),
+            (transaction(&[false, true]), false),
+            (change(Change::Delete), true),
+            (change(Change::Update(vec![])), false),
+        ] {
+            let item = Item::Write(ddb_model::Proposal { write, key: None, at_ms: 0 });
+            assert_eq!(frees(&item), freeing, "{item:?}");
+        }
+    }
+
+    #[test]
+    fn a_leader_needs_room_on_its_disk_and_on_those_of_a_majority() {
+        const MIB: u64 = 1 << 20;
+        let disk = SimDisk::new();
+        let space = DiskSpace::new(Arc::new(disk.clone()));
+        for (free, left, should_hand_over) in [
+            (200, SpaceLeft::Enough, false),
+            (72, SpaceLeft::Enough, false),
+            (71, SpaceLeft::Enough, true),
+            (63, SpaceLeft::Reserve, true),
+            (40, SpaceLeft::Reserve, true),
+            (39, SpaceLeft::Nothing, true),
+        ] {
+            disk.set_capacity(Some(free * MIB));
+            space.check();
+            assert_eq!((space.left(), space.should_hand_over()), (left, should_hand_over), "{free} MiB free");
+        }
+        disk.set_capacity(None);
+        space.check();
+        let three = [BTreeSet::from([1, 2, 3])];
+        for (second, third, left) in [
+            (Some(63), Some(200), SpaceLeft::Enough),
+            (Some(63), Some(50), SpaceLeft::Reserve),
+            (Some(39), Some(63), SpaceLeft::Reserve),
+            (Some(39), Some(30), SpaceLeft::Nothing),
+            // One disk is full, and the other node is down.
+            (Some(63), None, SpaceLeft::Reserve),
+            (Some(64), None, SpaceLeft::Enough),
+            // Others report that.
+            (None, None, SpaceLeft::Enough),
+        ] {
+            space.heard(2, second.map(|free| free * MIB), &three);
+            space.heard(3, third.map(|free| free * MIB), &three);
+            assert_eq!(space.left(), left, "{second:?} {third:?}");
+        }
+        for (free, takes_over, returns) in [(95, false, false), (96, true, false), (128, true, true)] {
+            space.heard(2, Some(free * MIB), &three);
+            assert_eq!((space.may_take_over(2), space.may_return(2)), (takes_over, returns), "{free} MiB free");
+        }
+        assert!(!space.may_take_over(4), "it has never told");
+    }
+
+    #[test]
+    fn each_disk_is_judged_by_its_own_size() {
+        let disk = SimDisk::new();
+        disk.set_capacity(Some(100 << 30));
+        let (space, voters) = (DiskSpace::new(Arc::new(disk)), [BTreeSet::from([1, 2])]);
+        for (size, low, left) in [(Some(64 << 20), 16 << 20, SpaceLeft::Enough), (None, 4 << 30, SpaceLeft::Nothing)] {
+            space.set_peer_size(2, size);
+            space.heard(2, Some(20 << 20), &voters);
+            assert_eq!((space.low_of(2), space.left(), space.may_take_over(2)), (low, left, size.is_some()));
+        }
+    }
+
+    #[test]
+    fn a_full_disk_is_named() {
+        let disk = SimDisk::new();
+        disk.set_capacity(Some(64 << 20));
+        let space = DiskSpace::new(Arc::new(disk.clone()));
+        assert!(!space.is_full(), "an empty disk of 64 MiB has room");
+        let node = |id, free| NodeStatus {
+            disk_free: free,
+            ..NodeStatus::silent(id, format!("http://node{id}"), Configured::Slave, None)
+        };
+        let nodes = [node(1, Some(8 << 20)), node(2, Some((8 << 20) - 1)), node(3, None)];
+        let said: Vec<String> = space.problems(&nodes).collect();
+        assert_eq!(said, ["the disk of node 2 is nearly full: 7 MiB are free, writes need 8"]);
+        disk.set_capacity(Some(5 << 20));
+        assert!(space.log_kept(0) > 0);
+        space.check();
+        assert!(space.is_full() && !space.is_gone());
+        assert_eq!(space.log_kept(1 << 30), 2 << 20, "most of what is kept for others is given up");
+        disk.set_capacity(Some(3 << 20));
+        space.check();
+        assert!(space.is_gone());
+    }
+}

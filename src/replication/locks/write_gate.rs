@@ -1,0 +1,392 @@
+//! Holds back the writes that this node proposes to some tables, so that a transaction can run without conflicts.
+//!
+//! Writes and holds are served in the order of their arrival: a write waits for the earlier holds of its tables, and a
+//! hold for the earlier writes and holds. A hold is a lease, which ends unless it is renewed. No guarantee depends on
+//! it except progress, as conflicts are still detected.
+//!
+//! The lock of an open transaction is a hold whose tables are not known in advance, so no other hold runs beside it. It may
+//! last for minutes, so the holds behind it stop no writes. The writes that it has stopped pass before the next lock.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
+
+use ddb_model::{Code, Failure, Need, RestoreStep, TableRight, Write};
+
+/// How long a hold lasts after its last renewal. Losing a lock may fail its transaction, so that lasts longer.
+const LEASE: Duration = Duration::from_secs(1);
+const LOCK_LEASE: Duration = Duration::from_secs(2);
+
+tokio::task_local! {
+    /// How the writes of the current task pass the gate, if not as usual.
+    pub(super) static WRITER: Writer;
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Writer {
+    /// It has a hold, and waits for nothing.
+    Holder,
+    /// It has the lock, and only waits for snapshots.
+    LockHolder,
+    /// It waits for an open transaction until then.
+    BusyDeadline(Instant),
+}
+
+pub(super) fn current_writer() -> Option<Writer> {
+    WRITER.try_with(|writer| *writer).ok()
+}
+
+/// The writes that are held back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HoldScope {
+    /// Those to the tables with these names, in lower case.
+    Tables(BTreeSet<String>),
+    /// All.
+    All,
+    /// All, for a moment in which shards take a snapshot. It never waits for an open transaction. Since protocol 6.
+    Snapshot,
+}
+
+impl HoldScope {
+    /// The tables that a write changes.
+    fn of(write: &Write) -> HoldScope {
+        if let Write::Restore(RestoreStep::Show { replace: true, .. } | RestoreStep::ShowAll { replace: true, .. }) =
+            write
+        {
+            return HoldScope::All;
+        }
+        let mut tables = BTreeSet::new();
+        if let Write::Expire { table, .. } | Write::BuildIndex { table, .. } | Write::FitRows { table, .. } = write {
+            tables.insert(table.to_lowercase());
+        }
+        // It refuses nothing.
+        let _ = write.each_need(&mut |need| {
+            if let Need::Table(right, table) = need
+                && right != TableRight::Read
+                && !tables.contains(table)
+            {
+                tables.insert(table.to_lowercase());
+            }
+            Ok(())
+        });
+        HoldScope::Tables(tables)
+    }
+
+    fn overlaps(&self, other: &HoldScope) -> bool {
+        match (self, other) {
+            (HoldScope::Tables(own), HoldScope::Tables(other)) => !own.is_disjoint(other),
+            _ => true,
+        }
+    }
+}
+
+/// Whose transaction has the lock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LockOwner {
+    /// The node on which it runs.
+    pub(crate) node: u64,
+    /// `None` without logins.
+    pub(crate) user: Option<String>,
+}
+
+/// Queues for the lock or renews it, and adds these tables to it once it is first.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct LockRequest {
+    pub(crate) token: u64,
+    pub(crate) owner: LockOwner,
+    pub(crate) tables: BTreeSet<String>,
+    /// How long the node may wait for the grant before it answers.
+    pub(crate) wait: Duration,
+    /// The token of a cached lease, whose place it takes.
+    pub(crate) replaces: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum LockState {
+    /// Another lock or hold is ahead.
+    Queued,
+    /// It is first, and writes to its tables are still in flight.
+    Draining,
+    Granted {
+        has_waiters: bool,
+    },
+}
+
+/// The writes in flight and the holds of one node.
+#[derive(Default)]
+pub(crate) struct WriteGate {
+    queue: Mutex<Queue>,
+    /// Wake the waiting writes, and the waiting holds.
+    for_writes: Notify,
+    for_holds: Notify,
+}
+
+/// Writes and holds, by their positions in the order of arrival.
+#[derive(Default)]
+struct Queue {
+    last: u64,
+    in_flight: BTreeMap<u64, HoldScope>,
+    waiting: BTreeMap<u64, (HoldScope, Option<Writer>)>,
+    holds: BTreeMap<u64, Hold>,
+}
+
+struct Hold {
+    token: u64,
+    scope: HoldScope,
+    until: Instant,
+    lock: Option<Lock>,
+}
+
+struct Lock {
+    owner: LockOwner,
+    granted_at: Option<Instant>,
+    /// Only the first of many waiting locks is woken.
+    wake: Arc<Notify>,
+}
+
+impl Hold {
+    fn is_snapshot(&self) -> bool {
+        self.scope == HoldScope::Snapshot
+    }
+}
+
+impl Queue {
+    /// The holds and locks that take turns.
+    fn turns(&self) -> impl Iterator<Item = (&u64, &Hold)> {
+        self.holds.iter().filter(|(_, hold)| !hold.is_snapshot())
+    }
+
+    fn first_lock(&self) -> Option<(u64, &Hold)> {
+        self.holds.iter().find(|(_, hold)| hold.lock.is_some()).map(|(position, hold)| (*position, hold))
+    }
+
+    fn is_locked(&self, scope: &HoldScope) -> bool {
+        self.first_lock().is_some_and(|(_, lock)| lock.scope.overlaps(scope))
+    }
+
+    /// Whether an earlier hold that is not behind a lock overlaps `scope`.
+    fn is_held(&self, position: u64, scope: &HoldScope) -> bool {
+        let mut ahead = self.holds.range(..position).map(|(_, hold)| hold).take_while(|hold| hold.lock.is_none());
+        ahead.any(|hold| hold.scope.overlaps(scope)) || self.follows_snapshot(position)
+    }
+
+    fn follows_snapshot(&self, position: u64) -> bool {
+        self.holds.range(..position).any(|(_, hold)| hold.is_snapshot())
+    }
+
+    fn blocks_write(&self, position: u64, scope: &HoldScope, writer: Option<Writer>) -> bool {
+        match writer {
+            Some(Writer::LockHolder) => self.follows_snapshot(position),
+            _ => self.is_locked(scope) || self.is_held(position, scope),
+        }
+    }
+
+    fn is_in_flight(&self, scope: &HoldScope) -> bool {
+        self.in_flight.values().any(|write| write.overlaps(scope))
+    }
+
+    fn blocks_hold(&self, position: u64, scope: &HoldScope) -> bool {
+        let follows_lock = self.first_lock().is_some_and(|(lock, _)| lock < position);
+        let follows_write = || self.waiting.range(..position).any(|(_, (write, _))| write.overlaps(scope));
+        self.is_held(position, scope)
+            || self.is_in_flight(scope)
+            || *scope != HoldScope::Snapshot && (follows_lock || follows_write())
+    }
+
+    fn renew(&mut self, token: u64) -> Option<u64> {
+        let (position, hold) = self.holds.iter_mut().find(|(_, hold)| hold.token == token)?;
+        hold.until = Instant::now() + if hold.lock.is_some() { LOCK_LEASE } else { LEASE };
+        Some(*position)
+    }
+
+    /// The position of the hold with this token, which is renewed or added.
+    fn enter(&mut self, token: u64, scope: &HoldScope, lock: Option<Lock>) -> u64 {
+        if !self.holds.values().any(|hold| hold.token == token) {
+            self.last += 1;
+            self.holds.insert(self.last, Hold { token, scope: scope.clone(), until: Instant::now(), lock });
+        }
+        self.renew(token).unwrap_or(self.last)
+    }
+
+    /// Moves `tables` into the lock at `position`, if its turn has come.
+    fn try_lock(&mut self, position: u64, tables: &mut BTreeSet<String>) -> LockState {
+        let is_first = self.turns().next().is_some_and(|(first, _)| *first == position);
+        let Some(Hold { scope: HoldScope::Tables(locked), lock: Some(lock), .. }) =
+            self.holds.get_mut(&position).filter(|_| is_first)
+        else {
+            return LockState::Queued;
+        };
+        locked.append(tables);
+        lock.granted_at.get_or_insert_with(Instant::now);
+        let scope = &self.holds[&position].scope;
+        if self.is_in_flight(scope) {
+            return LockState::Draining;
+        }
+        let has_waiters =
+            self.turns().nth(1).is_some() || self.waiting.values().any(|(write, _)| write.overlaps(scope));
+        LockState::Granted { has_waiters }
+    }
+}
+
+/// A write that waits or is in flight, until this is dropped.
+pub(crate) struct WritePermit<'a> {
+    gate: &'a WriteGate,
+    position: u64,
+}
+
+impl Drop for WritePermit<'_> {
+    fn drop(&mut self) {
+        let mut queue = self.gate.queue();
+        queue.in_flight.remove(&self.position);
+        queue.waiting.remove(&self.position);
+        if !queue.holds.is_empty() {
+            self.gate.wake_holds(&queue);
+        }
+    }
+}
+
+impl WriteGate {
+    /// The queue, without expired holds.
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        if !queue.holds.is_empty() {
+            let now = Instant::now();
+            self.remove_holds(&mut queue, |hold| hold.until <= now);
+        }
+        queue
+    }
+
+    fn remove_holds(&self, queue: &mut Queue, is_removed: impl Fn(&Hold) -> bool) {
+        if queue.holds.extract_if(.., |_, hold| is_removed(hold)).count() > 0 {
+            self.admit_waiting(queue);
+        }
+    }
+
+    /// Admits the writes that nothing stops any more, before the next lock can stop them again.
+    fn admit_waiting(&self, queue: &mut Queue) {
+        for (position, (scope, writer)) in std::mem::take(&mut queue.waiting) {
+            if queue.blocks_write(position, &scope, writer) {
+                queue.waiting.insert(position, (scope, writer));
+            } else {
+                queue.in_flight.insert(position, scope);
+            }
+        }
+        self.for_writes.notify_waiters();
+        self.wake_holds(queue);
+    }
+
+    fn wake_holds(&self, queue: &Queue) {
+        self.for_holds.notify_waiters();
+        queue.first_lock().iter().flat_map(|(_, hold)| &hold.lock).for_each(|lock| lock.wake.notify_waiters());
+    }
+
+    /// Waits until no earlier hold concerns this write.
+    ///
+    /// # Errors
+    /// `timeout`.
+    pub(crate) async fn admit(&self, write: &Write, deadline: Instant) -> Result<WritePermit<'_>, Failure> {
+        let (scope, writer) = (HoldScope::of(write), current_writer());
+        let (position, deadline) = {
+            let mut queue = self.queue();
+            queue.last += 1;
+            let position = queue.last;
+            if !queue.blocks_write(position, &scope, writer) {
+                queue.in_flight.insert(position, scope);
+                return Ok(WritePermit { gate: self, position });
+            }
+            let deadline = match writer {
+                Some(Writer::BusyDeadline(busy)) if queue.is_locked(&scope) => deadline.min(busy),
+                _ => deadline,
+            };
+            queue.waiting.insert(position, (scope, writer));
+            (position, deadline)
+        };
+        let permit = WritePermit { gate: self, position };
+        let is_admitted = |queue: &mut Queue| queue.in_flight.contains_key(&position);
+        // Boxed, because it would make the future of every write larger.
+        if !Box::pin(self.wait(&self.for_writes, is_admitted, deadline)).await {
+            let message = "a long transaction held back this write until the time was up; nothing was written";
+            return Err(Failure::new(Code::Timeout, message).hint("send it again, or give it more time: --timeout 30s"));
+        }
+        Ok(permit)
+    }
+
+    /// Begins or renews the hold with this token, and returns whether all that came before it has ended by the deadline.
+    pub(super) async fn acquire(&self, token: u64, scope: &HoldScope, deadline: Instant) -> bool {
+        let position = self.queue().enter(token, scope, None);
+        self.wait(&self.for_holds, |queue| !queue.blocks_hold(position, scope), deadline).await
+    }
+
+    pub(crate) async fn lock(&self, request: LockRequest) -> LockState {
+        let LockRequest { token, owner, mut tables, wait, replaces } = request;
+        let (position, wake) = {
+            let (mut queue, lock) = (self.queue(), Lock { owner, granted_at: None, wake: Arc::default() });
+            let mut lock = Some(lock);
+            if let Some(hold) = queue.holds.values_mut().find(|hold| Some(hold.token) == replaces) {
+                (hold.token, hold.scope, hold.lock) = (token, HoldScope::Tables(tables.clone()), lock.take());
+                self.admit_waiting(&mut queue);
+            }
+            let position = queue.enter(token, &HoldScope::Tables(BTreeSet::new()), lock);
+            (position, queue.holds[&position].lock.as_ref().map(|lock| lock.wake.clone()).unwrap_or_default())
+        };
+        let mut state = LockState::Queued;
+        let is_granted = |queue: &mut Queue| {
+            state = queue.try_lock(position, &mut tables);
+            matches!(state, LockState::Granted { .. })
+        };
+        self.wait(&wake, is_granted, Instant::now() + wait.min(LEASE)).await;
+        state
+    }
+
+    pub(super) fn is_any_locked(&self, tables: &[String]) -> bool {
+        self.queue()
+            .first_lock()
+            .is_some_and(|(_, lock)| lock.scope.overlaps(&HoldScope::Tables(tables.iter().cloned().collect())))
+    }
+
+    pub(crate) fn lock_holder(&self) -> Option<(LockOwner, Duration)> {
+        let queue = self.queue();
+        let lock = queue.first_lock()?.1.lock.as_ref()?;
+        Some((lock.owner.clone(), lock.granted_at?.elapsed()))
+    }
+
+    pub(crate) fn renew(&self, token: u64) {
+        self.queue().renew(token);
+    }
+
+    /// Returns whether nothing was waiting, except for locks of the same node.
+    pub(crate) fn release(&self, token: u64) -> bool {
+        let (mut queue, node_of) = (self.queue(), |hold: &Hold| hold.lock.as_ref().map(|lock| lock.owner.node));
+        let node = queue.holds.values().find(|hold| hold.token == token).map(node_of);
+        let is_uncontended =
+            node.is_none_or(|node| queue.waiting.is_empty() && queue.turns().all(|(_, hold)| node_of(hold) == node));
+        self.remove_holds(&mut queue, |hold| hold.token == token);
+        is_uncontended
+    }
+
+    /// Waits until `is_done`. False at the deadline.
+    async fn wait(&self, wake: &Notify, mut is_done: impl FnMut(&mut Queue) -> bool, deadline: Instant) -> bool {
+        loop {
+            let woken = wake.notified();
+            let next_expiry = {
+                let mut queue = self.queue();
+                if is_done(&mut queue) {
+                    return true;
+                }
+                queue.holds.values().map(|hold| hold.until).fold(deadline, Instant::min)
+            };
+            if Instant::now() >= deadline {
+                return false;
+            }
+            // Either way there is a reason to look again.
+            let _ = timeout_at(next_expiry, woken).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

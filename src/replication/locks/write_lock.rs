@@ -1,0 +1,349 @@
+//! The write lock of an open transaction: a lease in the `write_gate` of every node, which grows with the tables that the
+//! transaction uses.
+//!
+//! Transactions queue at the reachable node with the lowest id, and the first one then asks all nodes at once. While nodes
+//! fail or return, two may be first in different queues. They then queue at every node in turn, which cannot deadlock.
+//!
+//! The lock only gives progress. A commit is checked against its read set whether or not the lock has held.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+
+use futures::future::join_all;
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout_at};
+
+use super::hold_writes::{HoldStep, INTERVAL};
+use super::lease_cache::{CachedGrant, IDLE_TIMEOUT, LeaseCache, MAX_AGE, PeerGrant};
+use super::write_gate::{LockOwner, LockRequest, LockState, WRITER, Writer};
+use crate::group::Group;
+use crate::group_state::GroupState;
+use crate::peer::{Request, Response};
+use ddb_model::LockHolder;
+use ddb_world::random_u64;
+
+/// The most transactions of one node in the queue; others wait for a place. Each takes a request slot of a peer connection.
+const MAX_CONTENDERS: usize = 128;
+
+/// A node that has not answered by then is skipped until it answers a probe.
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// What all transactions of a node share when they ask for the lock.
+pub(crate) struct LockClient {
+    contenders: Arc<Semaphore>,
+    /// By disk.
+    unreachable: Mutex<BTreeSet<u64>>,
+    cache: Mutex<LeaseCache>,
+}
+
+impl Default for LockClient {
+    fn default() -> LockClient {
+        LockClient {
+            contenders: Arc::new(Semaphore::new(MAX_CONTENDERS)),
+            unreachable: Mutex::default(),
+            cache: Mutex::default(),
+        }
+    }
+}
+
+/// The write lock of this shard, until it is dropped.
+pub struct WriteLock {
+    lease: Arc<Lease>,
+    /// Its end tells the renewing task to release the lock.
+    _release: oneshot::Sender<()>,
+    _contender: OwnedSemaphorePermit,
+}
+
+struct Lease {
+    core: Arc<GroupState>,
+    token: u64,
+    owner: LockOwner,
+    status: Mutex<Status>,
+    /// Tells the renewing task that it has a cached grant, whose other tables must be freed soon.
+    cache_hit: Notify,
+}
+
+#[derive(Default)]
+struct Status {
+    is_held: bool,
+    /// Whether all nodes have granted it. Until then, the release of the previous holder may still be on its way to some.
+    is_established: bool,
+    /// In lower case.
+    tables: BTreeSet<String>,
+    has_waiters: bool,
+    /// What the peers hold for it; `None` while they are being asked.
+    grant: Option<PeerGrant>,
+    /// Until when the grant can be used without asking, and be cached.
+    grant_expires: Option<Instant>,
+    /// The token of the cached grant that it took, until the peers have replaced that.
+    replaces: Option<u64>,
+    /// Whether it has ended, and left its grant in the cache.
+    is_cached: bool,
+}
+
+impl Group {
+    /// Takes the write lock, without tables; `None` if others have it until the deadline.
+    #[doc(hidden)]
+    pub async fn write_lock(&self, user: Option<String>, deadline: Instant) -> Option<WriteLock> {
+        let core = self.core.clone();
+        let _contender = timeout_at(deadline, core.lock_client.contenders.clone().acquire_owned()).await.ok()?.ok()?;
+        let owner = LockOwner { node: core.id, user };
+        let lease =
+            Arc::new(Lease { core, token: random_u64(), owner, status: Mutex::default(), cache_hit: Notify::new() });
+        let (_release, released) = oneshot::channel();
+        tokio::spawn(lease.clone().renew_until(released));
+        let write_lock = WriteLock { lease, _release, _contender };
+        write_lock.lease.queue(1, deadline).await.then_some(write_lock)
+    }
+
+    /// Whether writes to one of these tables, in lower case, would wait for the write lock.
+    #[doc(hidden)]
+    pub fn is_any_locked(&self, tables: &[String]) -> bool {
+        self.core.write_gate.is_any_locked(tables)
+    }
+
+    /// The term in which this node leads with a quorum, if it does.
+    #[doc(hidden)]
+    pub fn leader_term(&self) -> Option<u64> {
+        let is_serving = self.core.health.borrow().serving() == Some(self.core.disk());
+        is_serving
+            .then(|| self.core.metrics())
+            .filter(|metrics| metrics.state.is_leader())
+            .map(|metrics| metrics.current_term)
+    }
+
+    /// The transaction that has the write lock, and for how long it has had it.
+    #[doc(hidden)]
+    pub fn lock_holder(&self) -> Option<LockHolder> {
+        let (LockOwner { node, user }, age) = self.core.write_gate.lock_holder()?;
+        Some(LockHolder { node, user, seconds: age.as_secs() })
+    }
+}
+
+impl Drop for WriteLock {
+    fn drop(&mut self) {
+        self.lease.cache_grant();
+        self.lease.core.write_gate.release(self.lease.token);
+    }
+}
+
+impl WriteLock {
+    /// Whether it was still held at the last renewal.
+    pub fn is_held(&self) -> bool {
+        lock(&self.lease.status).is_held
+    }
+
+    /// Whether others were waiting for it at the last renewal.
+    pub fn has_waiters(&self) -> bool {
+        lock(&self.lease.status).has_waiters
+    }
+
+    /// Holds back writes to these tables as well, and waits for those in flight. False if it was lost, or at the deadline.
+    pub async fn extend(&self, tables: impl Iterator<Item = &String>, deadline: Instant) -> bool {
+        let lease = &self.lease;
+        let is_established = lock(&lease.status).is_established;
+        lock(&lease.status).tables.extend(tables.map(|name| name.to_lowercase()));
+        loop {
+            let is_granted = lock(&lease.status).is_granted_by_peers();
+            let states = match is_granted {
+                true => Vec::from_iter(lease.ask(lease.core.disk(), INTERVAL).await),
+                false => lease.ask_all(INTERVAL).await,
+            };
+            if is_established && is_outvoted(&states) {
+                return false;
+            } else if !is_established && states.contains(&LockState::Queued) {
+                let Status { tables, replaces, .. } = std::mem::take(&mut *lock(&lease.status));
+                // If this is cancelled, the renewing task has to release it.
+                lock(&lease.status).replaces = replaces;
+                lease.release(replaces).await;
+                if !lease.queue(usize::MAX, deadline).await {
+                    return false;
+                }
+                lock(&lease.status).tables = tables;
+            } else if !states.contains(&LockState::Draining) {
+                let mut status = lock(&lease.status);
+                (status.is_held, status.is_established) = (true, true);
+                if !is_granted {
+                    status.grant = Some(PeerGrant { token: lease.token, tables: status.tables.clone() });
+                }
+                return true;
+            }
+            if Instant::now() >= deadline {
+                return false;
+            }
+        }
+    }
+
+    /// Runs the commit, whose write passes the lock.
+    pub async fn pass<T>(&self, commit: impl Future<Output = T>) -> T {
+        WRITER.scope(Writer::LockHolder, commit).await
+    }
+}
+
+/// Whether another transaction is ahead at half of the nodes. A single node may have restarted and forgotten the holder.
+fn is_outvoted(states: &[LockState]) -> bool {
+    2 * states.iter().filter(|state| **state == LockState::Queued).count() >= states.len()
+}
+
+impl Status {
+    fn is_granted_by_peers(&self) -> bool {
+        self.grant_expires.is_some_and(|end| Instant::now() < end)
+            && self.grant.as_ref().is_some_and(|grant| self.tables.is_subset(&grant.tables))
+    }
+}
+
+impl Lease {
+    fn take_cached_grant(&self, status: &mut Status) {
+        let cached = lock(&self.core.lock_client.cache).take();
+        status.grant_expires = Some(cached.as_ref().map_or(Instant::now() + MAX_AGE, |cached| cached.expires));
+        if let Some(CachedGrant { grant, .. }) = cached {
+            (status.replaces, status.grant) = (Some(grant.token), Some(grant));
+            self.cache_hit.notify_one();
+        }
+    }
+
+    fn cache_grant(&self) {
+        let mut status = lock(&self.status);
+        // No renewal may follow.
+        if std::mem::take(&mut status.is_held)
+            && let (Some(grant), Some(expires)) = (status.grant.take(), status.grant_expires)
+        {
+            let entry = CachedGrant { grant, expires, last_user: self.token };
+            status.is_cached = lock(&self.core.lock_client.cache).insert(entry);
+        }
+    }
+
+    fn reachable(&self) -> Vec<u64> {
+        let mut disks = self.core.disks_in_order();
+        disks.retain(|disk| !lock(&self.core.lock_client.unreachable).contains(disk));
+        disks
+    }
+
+    /// Waits until it is first in the queues of the first `count` reachable nodes.
+    async fn queue(&self, count: usize, deadline: Instant) -> bool {
+        let mut previous = Vec::new();
+        loop {
+            let disks: Vec<u64> = self.reachable().into_iter().take(count).collect();
+            // A node that has returned comes before those at which this one has its place.
+            if !previous.is_empty() && previous != disks {
+                self.release(None).await;
+            }
+            let mut state = None;
+            for disk in &disks {
+                // Even without patience, the release of the previous holder must have time to arrive.
+                let wait = deadline.saturating_duration_since(Instant::now()).clamp(INTERVAL / 10, INTERVAL);
+                state = self.ask(*disk, wait).await;
+                if !matches!(state, Some(LockState::Granted { .. })) {
+                    break;
+                }
+            }
+            match state {
+                Some(LockState::Granted { .. }) => {
+                    let mut status = lock(&self.status);
+                    status.is_held = true;
+                    if disks == [self.core.disk()] {
+                        self.take_cached_grant(&mut status);
+                    }
+                    return true;
+                }
+                Some(_) if Instant::now() >= deadline => return false,
+                _ => previous = disks,
+            }
+        }
+    }
+
+    async fn renew_until(self: Arc<Self>, mut released: oneshot::Receiver<()>) {
+        let mut ticks = interval_at(Instant::now() + INTERVAL, INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        // A silent node must not delay the renewals at the others.
+        let mut renewals = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                biased;
+                _ = &mut released => break,
+                Some(()) = renewals.next() => {}
+                () = self.cache_hit.notified() => ticks.reset_after(MAX_AGE),
+                _ = ticks.tick() => renewals.push(self.renew()),
+            }
+        }
+        drop(renewals);
+        let Status { is_cached, replaces, .. } = *lock(&self.status);
+        if is_cached {
+            sleep(IDLE_TIMEOUT).await;
+        }
+        if !is_cached || lock(&self.core.lock_client.cache).evict(self.token) {
+            self.release(replaces).await;
+        }
+    }
+
+    async fn renew(&self) {
+        let (is_held, is_established) = {
+            let mut status = lock(&self.status);
+            // A renewal in flight could bring back a lease that the next transaction has replaced.
+            status.grant_expires = None;
+            (status.is_held, status.is_established)
+        };
+        if is_held {
+            let states = self.ask_all(Duration::ZERO).await;
+            let mut status = lock(&self.status);
+            status.has_waiters = states.contains(&LockState::Granted { has_waiters: true });
+            status.is_held &= !(is_established && is_outvoted(&states));
+        }
+    }
+
+    /// Releases its own leases, and those of a cached grant.
+    async fn release(&self, replaces: Option<u64>) {
+        let (core, disks) = (&self.core, self.reachable());
+        let mut requests = Vec::new();
+        for token in replaces.into_iter().chain([self.token]) {
+            requests.extend(disks.iter().map(|disk| core.ask_to_hold(*disk, token, &HoldStep::Release)));
+        }
+        if join_all(requests).await.contains(&Some(false)) {
+            lock(&core.lock_client.cache).back_off();
+        }
+    }
+
+    async fn ask_all(&self, wait: Duration) -> Vec<LockState> {
+        lock(&self.status).grant = None;
+        let states = join_all(self.reachable().into_iter().map(|disk| self.ask(disk, wait))).await;
+        lock(&self.status).replaces = None;
+        states.into_iter().flatten().collect()
+    }
+
+    /// `None` if the node does not answer.
+    async fn ask(&self, disk: u64, wait: Duration) -> Option<LockState> {
+        let (core, tables) = (&self.core, lock(&self.status).tables.clone());
+        let replaces = lock(&self.status).replaces;
+        let request = LockRequest { token: self.token, owner: self.owner.clone(), tables, wait, replaces };
+        if disk == core.disk() {
+            return Some(core.write_gate.lock(request).await);
+        }
+        match core.network.service(disk).call(&Request::Lock(request), core.within(CALL_TIMEOUT + wait, disk)).await {
+            Ok(Response::Locked(state)) => Some(state),
+            _ => {
+                if lock(&core.lock_client.unreachable).insert(disk) {
+                    tokio::spawn(probe(Arc::downgrade(core), disk));
+                }
+                None
+            }
+        }
+    }
+}
+
+/// Takes a node off the list of unreachable ones once it answers, or has left the cluster.
+async fn probe(core: Weak<GroupState>, disk: u64) {
+    loop {
+        sleep(INTERVAL / 2).await;
+        let Some(core) = core.upgrade() else { return };
+        if !core.disks_in_order().contains(&disk) || core.ask_to_hold(disk, 0, &HoldStep::Renew).await.is_some() {
+            lock(&core.lock_client.unreachable).remove(&disk);
+            return;
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! What openraft needs from ddb: its types and their encoding, its runtime, and snapshots.
+
+pub(crate) mod encoding;
+mod runtime;
+mod snapshot;
+mod types;
+
+pub use types::{Answers, Batch};
+
+pub(crate) use snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, received_snapshot, snapshot_of};
+pub(crate) use types::{
+    Entry, Item, LogId, Membership, Raft, RaftInstant, RaftMetrics, RaftState, SnapshotMeta, TypeConfig, Vote,
+    entry_size, is_newer,
+};

@@ -1,0 +1,81 @@
+//! Raft's snapshots: builds one as a checkpoint of the store, and installs one that the leader has sent.
+
+use std::io;
+
+use openraft::storage::RaftSnapshotBuilder;
+
+use super::encoding::Encoded;
+use super::types::{LogId, Membership, SnapshotMeta, TypeConfig};
+use crate::log::io_error;
+use ddb_store::{RaftMetadata, Received, Store, StoreError, View};
+
+/// openraft's snapshot: a view to be sent, or a snapshot that was received.
+pub(crate) enum SnapshotData {
+    /// A consistent view of this node's store.
+    View(View),
+    /// A complete snapshot from the leader, not yet installed.
+    Received(Received),
+}
+
+pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
+
+/// The log id and membership in a store's Raft metadata.
+pub(crate) fn read_marks(marks: &RaftMetadata) -> io::Result<(Option<LogId>, Membership)> {
+    let applied = marks.applied.as_deref().map(postcard::from_bytes::<Encoded<LogId>>).transpose();
+    let membership = marks.membership.as_deref().map(serde_json::from_slice::<Encoded<Membership>>).transpose();
+    let (applied, membership) = (applied.map_err(io_error)?, membership.map_err(io_error)?);
+    Ok((applied.map(|Encoded(id)| id), membership.map(|Encoded(members)| members).unwrap_or_default()))
+}
+
+fn snapshot_meta(marks: &RaftMetadata) -> io::Result<SnapshotMeta> {
+    let (last_log_id, last_membership) = read_marks(marks)?;
+    Ok(SnapshotMeta { last_log_id, last_membership })
+}
+
+pub(crate) fn snapshot_of(view: View) -> io::Result<Snapshot> {
+    Ok(Snapshot { meta: snapshot_meta(&view.marks())?, snapshot: SnapshotData::View(view) })
+}
+
+/// Converts a received snapshot for openraft.
+pub(crate) fn received_snapshot(received: Received) -> io::Result<Snapshot> {
+    Ok(Snapshot { meta: snapshot_meta(received.marks())?, snapshot: SnapshotData::Received(received) })
+}
+
+pub(crate) fn install(store: &Store, snapshot: SnapshotData) -> Result<(), StoreError> {
+    let received = match snapshot {
+        SnapshotData::Received(received) => received,
+        SnapshotData::View(view) => {
+            let mut receiver = store.receive()?;
+            for chunk in view.export() {
+                receiver.write(&chunk?)?;
+            }
+            receiver.finish()?
+        }
+    };
+    store.install(received)
+}
+
+/// openraft's snapshot builder: makes the store durable, so that the log can be purged up to that point.
+pub(crate) struct Checkpointer(pub(crate) Store);
+
+impl RaftSnapshotBuilder<TypeConfig> for Checkpointer {
+    type SnapshotData = SnapshotData;
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        let store = self.0.clone();
+        let marks = match ddb_world::spawn_low_priority(move || store.checkpoint()).await.map_err(io_error)? {
+            Ok(marks) => marks,
+            // A full disk is not fatal: the log cannot be purged until there is space.
+            Err(full @ StoreError::NoSpace { .. }) => {
+                tracing::debug!("the log is not purged: {full}");
+                self.0.durable_marks()
+            }
+            Err(e) => return Err(io_error(e)),
+        };
+        let meta = snapshot_meta(&marks)?;
+        tracing::debug!("the store is on disk up to log index {}", meta.last_log_id.map_or(0, |id| id.index));
+        // The view may be newer than the metadata, which only says how far the log may be purged;
+        // `get_current_snapshot` makes the snapshots for peers.
+        Ok(Snapshot { meta, snapshot: SnapshotData::View(self.0.view()) })
+    }
+}

@@ -1,0 +1,181 @@
+//! How much memory and disk space the members have for writes, and the budget that follows from it.
+//!
+//! Every member must apply a write, so the least memory counts. Only a majority must store it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use crate::Group;
+use crate::group_state::GroupState;
+use crate::members::node_of;
+use ddb_config::Config;
+use ddb_model::{Actor, FIFTH_EDITION, Failure, IdempotencyKey, Thresholds, Write, WriteBudget, WriteLimits};
+use ddb_store::View;
+
+/// The memory after which a log entry takes no further writes.
+const ENTRY_MEMORY: u64 = 8 << 20;
+
+/// A checkpoint is due once unwritten changes take this part of the disk room, as a divisor. One write may take the rest.
+const UNWRITTEN_SHARE: u64 = 8;
+
+/// So few rows cannot exceed the memory of a write, unless their table amplifies them.
+const FEW_ROWS: usize = 4;
+
+/// What a node reports about itself, in bytes. Older releases leave out what they do not know.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct Capacity {
+    /// Its `transaction_mb`.
+    transaction_bytes: Option<u64>,
+    /// Its memory for one write.
+    write_bytes: Option<u64>,
+    /// The disk space that it can spare for one write.
+    disk_room: Option<u64>,
+    /// The disk cost of all writes up to its last checkpoint, plus the room for the next one.
+    disk_window: Option<u64>,
+}
+
+/// The last known capacity of each node, and the budget for them.
+#[derive(Default)]
+pub(crate) struct Capacities {
+    nodes: BTreeMap<u64, Capacity>,
+    budget: Option<WriteBudget>,
+}
+
+impl Capacities {
+    /// The highest value that node `own` and a majority of each set of voters reach.
+    fn of_majority(&self, own: u64, voters: &[BTreeSet<u64>], field: fn(&Capacity) -> Option<u64>) -> u64 {
+        let value = |node: &u64| self.nodes.get(node).and_then(field).unwrap_or(u64::MAX);
+        voters.iter().filter_map(|voters| reached_by_majority(voters.iter().map(value))).fold(value(&own), u64::min)
+    }
+}
+
+/// The highest value that more than half of these reach.
+pub(crate) fn reached_by_majority(values: impl Iterator<Item = u64>) -> Option<u64> {
+    let mut values: Vec<u64> = values.collect();
+    values.sort_unstable();
+    values.get(values.len().saturating_sub(1) / 2).copied()
+}
+
+impl GroupState {
+    fn capacities(&self) -> MutexGuard<'_, Capacities> {
+        self.capacities.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn capacity_of(&self, node: u64) -> Capacity {
+        self.capacities().nodes.get(&node).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn record_capacity(&self, node: u64, capacity: Capacity) {
+        self.capacities().nodes.insert(node, capacity);
+    }
+
+    /// The budget of the next log entry, if the edition has one.
+    pub(crate) fn budget(&self) -> Option<WriteBudget> {
+        (self.directory.edition() >= FIFTH_EDITION && !self.lags_behind_edition()).then(|| self.capacities().budget)?
+    }
+
+    /// Whether unwritten changes take so much of this disk's room, or of the window, that a checkpoint is due.
+    pub(crate) fn is_disk_tight(&self) -> bool {
+        let room = self.capacity_of(self.id).disk_room.unwrap_or(u64::MAX).min(self.store.view().write_limits().disk);
+        self.store.disk_cost().1 > room / UNWRITTEN_SHARE
+    }
+
+    /// Measures this node's disk, and computes the budget again.
+    pub(crate) fn update_budget(&self) {
+        // In this order, a checkpoint that ends meanwhile does not widen the window.
+        let (durable_cost, reusable) = (self.store.disk_cost().0, self.store.reusable_bytes());
+        self.disk_space.check();
+        let room = self.disk_space.checkpoint_room(reusable);
+        let (members, voters, is_leader) =
+            (self.network.book().nodes(), self.voting_nodes(), self.metrics().state.is_leader());
+        let leader = self.health.borrow().leader.filter(|_| !is_leader).map_or(self.id, node_of);
+        let mut all = self.capacities();
+        let own = all.nodes.entry(self.id).or_default();
+        (own.disk_room, own.disk_window) =
+            (Some(room - room / UNWRITTEN_SHARE), Some(durable_cost.saturating_add(room)));
+        // A member that is down counts too, as it will apply the write later. Release 0.4 survives half more than it reports.
+        let memory = members.keys().chain([&self.id]).filter_map(|node| all.nodes.get(node));
+        let memory =
+            memory.filter_map(|node| node.write_bytes.or(node.transaction_bytes.map(|bytes| bytes / 2 * 3))).min();
+        let limits = WriteLimits {
+            memory: memory.unwrap_or(u64::MAX),
+            disk: all.of_majority(leader, &voters, |node| node.disk_room),
+        };
+        let entry_memory = ENTRY_MEMORY.min(Thresholds::current().record_bytes as u64);
+        all.budget = Some(WriteBudget {
+            limits,
+            entry_memory,
+            disk_window: all.of_majority(leader, &voters, |node| node.disk_window),
+        });
+        drop(all);
+        // Without a window, changes that wait for a checkpoint have to be subtracted.
+        let unwritten = if self.budget().is_some() { 0 } else { self.store.pending_bytes() as u64 };
+        self.store.set_write_limits(WriteLimits {
+            disk: limits.disk.saturating_sub(unwritten).max(limits.disk / 4),
+            ..limits
+        });
+    }
+}
+
+/// Whether a write may cost much more than its size. Scripts and the batches of commands were sized by their makers.
+fn may_be_costly(view: &View, write: &Write) -> bool {
+    let rows = match write {
+        Write::Continue { write, .. } => return may_be_costly(view, write),
+        Write::Transaction { operations, .. } | Write::Revert { operations, .. } => operations.len(),
+        Write::TakeRows { most, .. } => *most as usize,
+        Write::Put { .. }
+        | Write::InsertNew { .. }
+        | Write::PutRows { .. }
+        | Write::AppendRows { .. }
+        | Write::ChangeRows { .. } => 0,
+        _ => return false,
+    };
+    let mut is_amplified = false;
+    write.each_table(|_, name| {
+        is_amplified |= view.schema_for_write(name).is_some_and(|table| table.generated_columns().next().is_some())
+    });
+    rows > FEW_ROWS || is_amplified
+}
+
+#[doc(hidden)]
+impl Group {
+    /// The lowest limit in the shard, in bytes. A node that is down counts too, as it will apply the transaction later.
+    #[crate::boxed]
+    pub async fn transaction_limit(&self) -> usize {
+        let nodes = self.ask_nodes().await.0.into_iter().map(|node| node.id).chain([self.id()]);
+        let lowest = nodes.filter_map(|node| self.core.capacity_of(node).transaction_bytes).min();
+        self.core.update_budget();
+        usize::try_from(lowest.unwrap_or(0)).unwrap_or(usize::MAX)
+    }
+
+    /// Sets the limits of this node.
+    pub fn set_memory_limits(&self, config: &Config) {
+        let (transaction_bytes, write_bytes) = (Some(config.transaction_bytes()), Some(config.write_bytes()));
+        self.core.record_capacity(
+            self.id(),
+            Capacity { transaction_bytes, write_bytes, ..self.core.capacity_of(self.id()) },
+        );
+        self.core.update_budget();
+    }
+
+    /// Tries a write on this node's tables, for editions in which apply cannot refuse it for its cost.
+    pub(crate) async fn check_cost(
+        &self,
+        actor: &Actor,
+        write: &Write,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<(), Failure> {
+        let (view, now_ms) = (self.local(), self.leaders_time_ms());
+        if !may_be_costly(&view, write) || view.access().is_on() && view.access().check_write(actor, write).is_err() {
+            return Ok(());
+        }
+        let (write, key) = (write.clone(), key.map(|key| key.key.clone()));
+        let trial = self.read_blocking(move || {
+            let is_answered = view.stored_digests(key)?.iter().any(Option::is_some);
+            if is_answered { Ok(None) } else { view.cost_refusal(&write, now_ms) }
+        });
+        trial.await?.map_or(Ok(()), |refusal| Err(refusal.into()))
+    }
+}

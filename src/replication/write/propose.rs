@@ -1,0 +1,195 @@
+//! Proposes writes, here or through the leader, and waits for their answers.
+//!
+//! No path may break this rule: an error says *not applied* only if the write is in no log. A node that does not lead
+//! refuses a write before it appends anything. Every failure after a proposal was sent is *unknown*.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::directory::SpaceLeft;
+use crate::group::{Group, LEADER_CHECK_INTERVAL, LEADER_WAIT};
+use crate::locks::is_holder;
+use crate::peer::Refusal;
+use crate::raft::Item;
+use ddb_disk::fail_point;
+use ddb_model::{
+    Actor, Answer, Code, FIFTH_EDITION, FIRST_EDITION, Failure, IdempotencyKey, Reason, ShardStep, Write, WriteOutcome,
+};
+use ddb_mutants::{Mutant, on};
+
+/// How long a proposed write still waits after the quorum seems lost, because a change of leader looks the same at
+/// first.
+const QUORUM_WAIT: Duration = Duration::from_millis(400);
+
+/// The longest pause before a postponed write is proposed again.
+const MAX_POSTPONEMENT: Duration = Duration::from_secs(1);
+
+impl Group {
+    /// Replicates a write of `actor`, and returns its result once a majority has it on disk.
+    ///
+    /// # Errors
+    /// The store refused the write, it was not proposed, or its outcome is unknown.
+    pub async fn propose(&self, actor: &Actor, write: Write, key: Option<IdempotencyKey>, deadline: Instant) -> Answer {
+        self.propose_borrowed(actor, &write, key.as_ref(), deadline).await
+    }
+
+    /// As `propose`, for a caller that may need the write again.
+    #[doc(hidden)]
+    #[crate::boxed]
+    pub async fn propose_borrowed(
+        &self,
+        actor: &Actor,
+        write: &Write,
+        key: Option<&IdempotencyKey>,
+        deadline: Instant,
+    ) -> Answer {
+        let needs = write.needs();
+        if needs > FIRST_EDITION && needs > self.core.store.view().edition() && !on(Mutant::LetThrough) {
+            self.await_edition(needs, deadline).await?;
+        }
+        if self.core.directory.edition() < FIFTH_EDITION {
+            Box::pin(self.check_cost(actor, write, key)).await?;
+        }
+        // The second round of a snapshot is what its hold waits for.
+        let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
+        let _permit = if passes { None } else { Some(self.core.write_gate.admit(write, deadline).await?) };
+        let repeatable = key.is_some_and(|key| !key.is_for_fence());
+        let proposal = (write, key, self.core.world.clock.now_ms());
+        let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.store.view().edition() };
+        self.propose_encoded(Item::encode_write(actor, proposal, edition), repeatable, deadline).await
+    }
+
+    /// Lets a batch that is ready leave first, so that it is replicated while the caller prepares its write.
+    #[doc(hidden)]
+    pub async fn yield_to_batch(&self) {
+        self.local.yield_to_batch().await;
+    }
+
+    /// Proposes an item until there is an answer or the deadline has passed. Tries again only if the item is certainly
+    /// in no log, or may be repeated.
+    pub(crate) async fn propose_item(&self, item: Item, repeatable: bool, deadline: Instant) -> Answer {
+        self.propose_encoded(item.encode(), repeatable, deadline).await
+    }
+
+    async fn propose_encoded(&self, item: postcard::Result<Bytes>, repeatable: bool, deadline: Instant) -> Answer {
+        self.core.check_accepts_writes()?;
+        self.core.check_split(true)?;
+        fail_point("propose").map_err(|e| Failure::internal(format!("{e}; nothing was written")))?;
+        let bytes = match item {
+            Ok(bytes) => bytes,
+            Err(e) => return Err(Failure::new(Code::Internal, format!("cannot encode the write: {e}"))),
+        };
+        let (began, mut leader_until) = (Instant::now(), self.leader_until(deadline));
+        // The error to return if no later attempt settles the outcome.
+        let mut open: Option<Failure> = None;
+        // Until when to try again at nodes that seem to lead, but answer that they do not.
+        let mut refused_until: Option<Instant> = None;
+        loop {
+            let leader = match refused_until {
+                Some(until) if until <= Instant::now() => None,
+                _ => self.leader(leader_until).await,
+            };
+            let Some(leader) = leader else {
+                return Err(match open {
+                    Some(failure) => failure,
+                    None if self.core.has_no_room() => self.core.disk_full(),
+                    None => self.no_leader("nothing was written").await,
+                });
+            };
+            match self.attempt(leader, bytes.clone(), deadline).await {
+                Ok(Err(failure))
+                    if matches!(failure.reason(), Some(Reason::Postponed {})) && back_off(began, deadline).await =>
+                {
+                    (leader_until, refused_until) = (self.leader_until(deadline), None);
+                    continue;
+                }
+                // The leader or its budget refused this write, though perhaps not the whole batch.
+                Ok(Err(failure))
+                    if failure.code == Code::DiskFull || failure.reason().is_some_and(Reason::is_over_budget) =>
+                {
+                    return Err(open.unwrap_or(Failure { fate: WriteOutcome::NotApplied, ..failure }));
+                }
+                // Apply checks the rights before it looks for the idempotency key.
+                Ok(Err(failure))
+                    if open.is_some() && matches!(failure.code, Code::Forbidden | Code::Unauthenticated) =>
+                {
+                    return Err(failure.after_unknown_outcome());
+                }
+                Ok(answer) => return answer,
+                Err(Refusal::NotLeader(_)) => {
+                    refused_until.get_or_insert(Instant::now() + LEADER_WAIT);
+                }
+                Err(Refusal::Refused(failure)) => return Err(open.unwrap_or(failure)),
+                Err(Refusal::Unknown(why)) => {
+                    let late = Instant::now() >= deadline;
+                    let message = format!("the write was proposed, but its outcome is unknown: {why}");
+                    let code = if late { Code::Timeout } else { Code::NoLeader };
+                    let failure = Failure::new(code, message).unknown();
+                    if late || !repeatable {
+                        return Err(failure);
+                    }
+                    open = Some(failure);
+                }
+            }
+            if Instant::now() >= deadline {
+                let message = "no leader took the write in time; nothing was written";
+                return Err(open.unwrap_or_else(|| Failure::new(Code::Timeout, message)));
+            }
+            self.leadership_moved(deadline.min(Instant::now() + LEADER_CHECK_INTERVAL)).await;
+        }
+    }
+
+    /// One attempt through `leader`.
+    async fn attempt(&self, leader: u64, item: Bytes, deadline: Instant) -> Result<Answer, Refusal> {
+        let way = if leader == self.core.disk() {
+            self.core.takes(SpaceLeft::Reserve).map_err(Refusal::Refused)?;
+            &self.local
+        } else {
+            &self.remote
+        };
+        let unknown = |why: &str| Err(Refusal::Unknown(why.into()));
+        tokio::select! {
+            biased;
+            answers = timeout_at(deadline, way.submit(item, 1)) => match answers {
+                Ok(Ok(mut answers)) => answers.0.pop().map_or_else(|| unknown("the answer is missing"), Ok),
+                Ok(Err(refusal)) => Err(refusal),
+                Err(_) => unknown("no answer came in time"),
+            },
+            () = self.quorum_lost() => unknown("the quorum was lost meanwhile"),
+        }
+    }
+
+    /// Waits for a leader that has a quorum.
+    pub(crate) async fn leader(&self, until: Instant) -> Option<u64> {
+        if self.core.is_fenced() {
+            return None;
+        }
+        let mut health = self.core.health.subscribe();
+        let found = timeout_at(until, health.wait_for(|health| health.fresh && health.leader.is_some())).await;
+        found.ok()?.ok()?.leader
+    }
+
+    /// Resolves once there has been no leader with a quorum for a while.
+    pub(super) async fn quorum_lost(&self) {
+        let mut health = self.core.health.subscribe();
+        // The sender lives as long as this group.
+        while health.wait_for(|health| !health.fresh).await.is_ok() {
+            let back = timeout_at(Instant::now() + QUORUM_WAIT, health.wait_for(|health| health.fresh));
+            if back.await.is_err() {
+                return;
+            }
+        }
+    }
+}
+
+/// Pauses before a postponed write is proposed again, unless too little time would be left for it.
+async fn back_off(began: Instant, deadline: Instant) -> bool {
+    let pause = (began.elapsed() / 2).min(MAX_POSTPONEMENT);
+    let has_time = Instant::now() + 2 * pause < deadline;
+    if has_time {
+        sleep(pause).await;
+    }
+    has_time
+}

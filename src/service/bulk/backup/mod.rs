@@ -1,0 +1,15 @@
+//! Makes backups and dumps, and restores backups.
+
+mod backup;
+mod backup_file;
+mod restore;
+mod restore_options;
+mod restore_plan;
+mod restore_staging;
+mod restored_triggers;
+mod table_snapshot;
+
+pub use restore_options::RestoreOptions;
+
+pub(crate) use restored_triggers::{local_tables_with_triggers, trigger_warnings};
+pub(crate) use table_snapshot::OpenTables;

@@ -1,0 +1,247 @@
+//! Restores a backup: the whole file is received and checked before anything changes. Then its rows go into hidden
+//! tables, and one write makes them visible.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT, receive};
+use super::restore_options::RestoreOptions;
+use super::restore_plan::Plan;
+use super::restore_staging::Staging;
+use crate::bulk::upload::Upload;
+use crate::request::{RequestOptions, already_expired, read_error};
+use crate::session::Session;
+use ddb_backup::Held;
+use ddb_model::{
+    AccessControl, AccessStep, Applied, BackupHeader, Distribution, Effect, Failure, IdempotencyKey, MAIN, RestoreStep,
+    Restored, RestoredFrom, SECOND_EDITION, ShardId, THIRD_EDITION, TableRows, Token, User, Write,
+};
+use ddb_protocol::idempotency_key;
+use ddb_shards::no_shard;
+
+impl Session {
+    /// Restores the tables of a backup, whose next chunk may take `idle_timeout`. Returns what was restored, and warnings.
+    #[doc(hidden)]
+    pub async fn restore(
+        &self,
+        options: &RestoreOptions,
+        upload: &mut Upload<'_>,
+        idle_timeout: Duration,
+        request: &RequestOptions<'_>,
+    ) -> Result<(Restored, Vec<String>), Failure> {
+        let (group, key) = (self.group(), request.key);
+        group
+            .await_edition(if options.users { THIRD_EDITION } else { SECOND_EDITION }, request.step_deadline())
+            .await?;
+        if key.is_none() {
+            // This avoids sending a whole file that will be refused. With an idempotency key, the tables may exist because
+            // of an earlier attempt, whose answer is returned later.
+            options.check(&self.read_latest(request.step_deadline()).await?)?;
+        }
+        let (file, header) = receive(group, upload, idle_timeout).await?;
+        let tables = options.tables(&header)?;
+        let key = key.map(|key| commit_key(key, options, &tables)).transpose()?;
+        let (Loaded { revision, with_users, expired }, mut warnings) =
+            self.restore_file(file, (&header, &tables), options, key, request).await?;
+        let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
+        warnings.extend((expired > 0).then(|| already_expired(expired, remedy)));
+        let BackupHeader { cluster, revision: at, time, users, .. } = header;
+        let (users, users_left_out) = match &options.table {
+            None if with_users => (users, 0),
+            None => (0, users),
+            Some(_) => (0, 0),
+        };
+        if options.users && users > 0 {
+            warnings.push(format!("tokens that were revoked since the backup of {time} are valid again"));
+        }
+        let rows = tables.iter().map(|table| table.rows).sum();
+        let from = RestoredFrom { cluster, revision: at, time };
+        let restored = Restored { tables, rows, users, users_left_out, revision, from };
+        Ok((restored, warnings))
+    }
+
+    /// Restores `tables` from a file that was received and checked. Also returns the warnings about triggers.
+    async fn restore_file(
+        &self,
+        file: BackupFile,
+        (header, tables): (&BackupHeader, &[TableRows]),
+        options: &RestoreOptions,
+        key: Option<IdempotencyKey>,
+        request: &RequestOptions<'_>,
+    ) -> Result<(Loaded, Vec<String>), Failure> {
+        let latest = || self.read_latest(request.step_deadline());
+        let (file, schemas) = file.schemas().await?;
+        let plan = match options.shards.and_then(|shards| shards.shards().last()) {
+            _ if self.is_sharded() => {
+                let plan = Box::pin(self.plan_restore(&schemas, header, options, request.step_deadline())).await;
+                // After the plan: an attempt that commits later does so where this one would, or a move outdates the plan.
+                if let Some(key) = key.as_ref().filter(|_| !request.dry_run)
+                    && let Some(answer) = Box::pin(self.stored_restore(key, tables, request.step_deadline())).await?
+                {
+                    let loaded = Box::pin(self.resume_restore(answer, file, (options, header), key)).await?;
+                    return Ok((loaded, options.trigger_warnings(&schemas, &[])));
+                }
+                plan?
+            }
+            Some(shard) if shard != MAIN => return Err(no_shard(shard)),
+            _ => Plan::default(),
+        };
+        let existing = Box::pin(self.tables_with_triggers(plan.shards(), request.step_deadline())).await?;
+        let warnings = options.trigger_warnings(&schemas, &existing);
+        if request.dry_run {
+            let view = latest().await?;
+            options.check(&view)?;
+            let with_users = options.users || options.table.is_none() && view.access().users.is_empty();
+            return Ok((Loaded { revision: view.revision(), with_users, expired: 0 }, warnings));
+        }
+        if let Some(key) = key.as_ref().filter(|_| header.partial) {
+            // Apply only requires an empty cluster for a backup of all tables.
+            let view = latest().await?;
+            if view.revision_under(&key.key).map_err(read_error(self.group()))?.is_none() {
+                options.check(&view)?;
+            }
+        }
+        let count = tables.len() as u64 + if options.table.is_none() { header.views } else { 0 };
+        if !plan.targets.is_empty() {
+            Box::pin(self.claim_names(&plan)).await?;
+        }
+        Ok((self.load(file, (&plan, options, header), count, key).await?, warnings))
+    }
+
+    /// Writes this many tables and views into their shards, and makes them visible.
+    async fn load(
+        &self,
+        file: BackupFile,
+        (plan, options, header): (&Plan, &RestoreOptions, &BackupHeader),
+        tables: u64,
+        key: Option<IdempotencyKey>,
+    ) -> Result<Loaded, Failure> {
+        let (is_whole, least) = (options.is_whole(header), options.least_revision(header, self.group().now_ms()));
+        let mut staging = Staging::begin(self, plan, is_whole).await?;
+        let (mut revisions, mut users, mut expired) = (BTreeMap::new(), None, 0);
+        for shard in plan.shards() {
+            revisions.insert(shard, staging.stage(shard, RestoreStep::Begin { least }).await?);
+        }
+        // The parts of a hashed table need the same.
+        let highest = revisions.values().copied().max().unwrap_or(0);
+        let mut next = file.next().await?;
+        while let Some((rest, parts)) = next {
+            // The next piece is read while this one is written.
+            let reading = tokio::spawn(rest.next());
+            for part in parts {
+                if let Held::Users(access) = &part {
+                    users = Some(access.clone()).filter(|_| is_whole);
+                }
+                let Some(name) = part.table().and_then(|table| options.name(&table.name)).map(String::from) else {
+                    continue;
+                };
+                let shards = plan.targets.get(&name).copied().unwrap_or_default();
+                expired += options.count_expired(&part, self.group().leaders_time_ms());
+                let revision = if shards.is_hashed() { highest } else { revisions[&shards.first()] };
+                for (shard, part) in split(part, shards) {
+                    if let Some(step) = options.step(part, (&staging.restore, &name), revision) {
+                        staging.stage(shard, step).await?;
+                    }
+                }
+            }
+            next =
+                reading.await.map_err(|error| Failure::internal(format!("the restore was interrupted: {error}")))??;
+        }
+        let (restore, replace, users_key) = (staging.restore.clone(), options.replace, key.as_ref().map(users_key));
+        let show = match users.clone() {
+            Some(access) => RestoreStep::ShowAll { restore, tables, replace, access },
+            None => RestoreStep::Show { restore, tables, whole: is_whole, replace },
+        };
+        let Applied { revision, effect } = staging.commit(show, key).await?;
+        if is_whole {
+            tracing::warn!("all tables of a backup were restored: the history begins anew after revision {revision}");
+        }
+        // In one shard, the commit has restored the users if there were none.
+        let mut with_users = matches!(effect, Effect::Inserted(_));
+        let needs_users = if plan.is_local() { options.users } else { self.restores_users(options) };
+        if let Some(access) = users.filter(|_| needs_users && !with_users) {
+            self.restore_users(access, users_key).await?;
+            with_users = true;
+        }
+        Ok(Loaded { revision, with_users, expired })
+    }
+
+    /// Finishes a restore whose tables are in place. The earlier attempt may have ended before the users.
+    async fn resume_restore(
+        &self,
+        answer: Applied,
+        mut file: BackupFile,
+        (options, header): (&RestoreOptions, &BackupHeader),
+        key: &IdempotencyKey,
+    ) -> Result<Loaded, Failure> {
+        let mut with_users = matches!(answer.effect, Effect::Inserted(_));
+        let needs_users = options.is_whole(header) && header.users > 0 && self.restores_users(options);
+        while needs_users
+            && !with_users
+            && let Some((rest, parts)) = file.next().await?
+        {
+            file = rest;
+            if let Some(Held::Users(access)) = parts.into_iter().find(|part| matches!(part, Held::Users(_))) {
+                self.restore_users(access, Some(users_key(key))).await?;
+                with_users = true;
+            }
+        }
+        Ok(Loaded { revision: answer.revision, with_users, expired: 0 })
+    }
+
+    fn restores_users(&self, options: &RestoreOptions) -> bool {
+        options.users || self.group().access().users.is_empty()
+    }
+
+    /// The users and the mode of logins go in one write: either alone would leave the cluster open, or lock everyone out.
+    async fn restore_users(&self, access: Arc<AccessControl>, key: Option<IdempotencyKey>) -> Result<(), Failure> {
+        let own = self.group().access();
+        let step = if access.switch.mode.is_some() && own.users.is_empty() && !own.is_on() {
+            AccessStep::Restore {
+                switch: access.switch,
+                users: access.users.iter().map(|(name, user)| (name.clone(), User::clone(user))).collect(),
+                tokens: access.tokens.iter().map(|(digest, token)| (*digest, Token::clone(token))).collect(),
+            }
+        } else {
+            AccessStep::Merge(access)
+        };
+        self.propose(Write::Access(step), key, Instant::now() + STEP_TIMEOUT).await.map(drop).map_err(|failure| {
+            let message = format!("the tables were restored, but not the users: {}", failure.message);
+            Failure { message, ..failure }.unknown()
+        })
+    }
+}
+
+/// The idempotency key of the final write, so that a repeated request takes effect once.
+fn commit_key(key: &str, options: &RestoreOptions, tables: &[TableRows]) -> Result<IdempotencyKey, Failure> {
+    let names: Vec<&str> = tables.iter().map(|table| table.table.as_str()).collect();
+    let step = RestoreStep::Show {
+        restore: names.join(","),
+        tables: tables.iter().map(|table| table.rows).sum(),
+        whole: options.table.is_none(),
+        replace: options.replace,
+    };
+    idempotency_key(key.as_bytes(), &Write::Restore(step))
+}
+
+/// The idempotency key of the write that restores the users.
+fn users_key(key: &IdempotencyKey) -> IdempotencyKey {
+    IdempotencyKey { key: format!("{}#users", key.key), digest: key.digest }
+}
+
+/// What each shard of a table gets of a part of the file.
+fn split(part: Held, shards: Distribution) -> Vec<(ShardId, Held)> {
+    match part {
+        part if !shards.is_hashed() => vec![(shards.first(), part)],
+        Held::Rows(table, rows) => {
+            let mut by_shard = BTreeMap::<ShardId, Vec<_>>::new();
+            rows.into_iter()
+                .for_each(|row| by_shard.entry(shards.shard_of(&row.0.text(&table))).or_default().push(row));
+            by_shard.into_iter().map(|(shard, rows)| (shard, Held::Rows(table.clone(), rows))).collect()
+        }
+        part => shards.shards().map(|shard| (shard, part.clone())).collect(),
+    }
+}

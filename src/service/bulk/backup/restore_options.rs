@@ -1,0 +1,98 @@
+//! Which tables of a backup are restored, and how.
+
+use std::sync::Arc;
+
+use ddb_backup::Held;
+use ddb_model::{BackupHeader, Distribution, Failure, Reason, Refusal, RestoreStep, Table, TableRows};
+use ddb_store::View;
+
+/// The options of a restore.
+pub struct RestoreOptions {
+    /// The only tables to restore, separated by commas, and the same again or the new name of a single one.
+    pub table: Option<(String, String)>,
+    /// Whether existing tables are replaced.
+    pub replace: bool,
+    /// Whether the restored tables have no expiry.
+    pub no_ttl: bool,
+    /// Whether the backup's users are added to those of the cluster.
+    pub users: bool,
+    /// Whether the cluster may have other tables, whose history goes on. Users are not restored then.
+    pub beside: bool,
+    /// The shard for all tables, instead of those that they were in.
+    pub shards: Option<Distribution>,
+}
+
+impl RestoreOptions {
+    /// Whether the history and the idempotency keys begin anew. A backup of some tables leaves those of the others alone.
+    pub(super) fn is_whole(&self, header: &BackupHeader) -> bool {
+        self.table.is_none() && !header.partial && !self.beside
+    }
+
+    /// The least revision of the restored rows: old ones, known to clients of the previous cluster, must not match them.
+    pub(super) fn least_revision(&self, header: &BackupHeader, now_ms: u64) -> u64 {
+        if self.table.is_none() && !self.beside { (header.revision + 1).max(now_ms * 1_000) } else { 0 }
+    }
+
+    /// Refuses a restore that conflicts with the current tables.
+    pub(crate) fn check(&self, view: &View) -> Result<(), Failure> {
+        // This shard may still have its part of a lost table.
+        let is_lost = |name: &str| view.shard().is_some_and(|local| local.map.is_lost(name));
+        let existing = view.table_count() as u64;
+        let reason = match &self.table {
+            _ if self.replace => return Ok(()),
+            None if existing > 0 && !self.beside => Reason::ClusterNotEmpty { tables: existing },
+            Some((_, names))
+                if let Some(name) = names.split(',').find(|name| view.table(name).is_ok() && !is_lost(name)) =>
+            {
+                Reason::RestoredExists { table: name.into() }
+            }
+            _ => return Ok(()),
+        };
+        Err(Refusal::from(reason).into())
+    }
+
+    /// The new name of a table in the backup; `None` if it is not restored.
+    pub(crate) fn name<'a>(&'a self, table: &'a str) -> Option<&'a str> {
+        match &self.table {
+            None => Some(table),
+            Some((sources, names)) => {
+                sources.split(',').zip(names.split(',')).find(|(source, _)| *source == table).map(|(_, name)| name)
+            }
+        }
+    }
+
+    /// The schema with which a table is restored. A copy has no triggers, as they name the original.
+    pub(super) fn schema(&self, table: &Arc<Table>) -> Arc<Table> {
+        if self.name(&table.name) == Some(&table.name) { table.clone() } else { Arc::new(table.with_triggers(&[])) }
+    }
+
+    /// The tables that will be restored.
+    pub(crate) fn tables(&self, header: &BackupHeader) -> Result<Vec<TableRows>, Failure> {
+        self.table
+            .iter()
+            .flat_map(|(sources, _)| sources.split(','))
+            .try_for_each(|source| header.check_table(source))?;
+        let named = |saved: &TableRows| Some(TableRows { table: self.name(&saved.table)?.into(), rows: saved.rows });
+        Ok(header.tables.iter().filter_map(named).collect())
+    }
+
+    /// How many rows of a part expire as soon as they are restored.
+    pub(super) fn count_expired(&self, part: &Held, now_ms: u64) -> u64 {
+        match part {
+            Held::Rows(table, rows) if !self.no_ttl => {
+                rows.iter().filter(|(_, values)| table.is_expired(values, now_ms)).count() as u64
+            }
+            _ => 0,
+        }
+    }
+
+    /// The step that writes a part to the hidden table for `name`, which was created at `revision`.
+    pub(super) fn step(&self, part: Held, (restore, name): (&str, &str), revision: u64) -> Option<RestoreStep> {
+        let part = if let Held::Table(table) = &part { Held::Table(self.schema(table)) } else { part };
+        let mut step = part.step(restore, name, revision)?;
+        if let (RestoreStep::Finish { ttl, .. }, true) = (&mut step, self.no_ttl) {
+            *ttl = None;
+        }
+        Some(step)
+    }
+}

@@ -1,0 +1,10 @@
+//! Writes the transactions of an undo, which the store plans.
+
+mod large_revert;
+mod undo;
+mod undo_in_shards;
+mod undrop;
+
+pub use undo::UndoOutcome;
+
+pub(crate) use undo_in_shards::UndoPart;

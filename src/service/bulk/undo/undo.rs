@@ -1,0 +1,270 @@
+//! Undo: proposes the transactions that the store has planned, and reports how far it has come.
+//!
+//! Each transaction has an idempotency key of its own. A repeated request counts those that took effect, and plans the
+//! rest anew, as does one whose tables change meanwhile.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::large_revert::{Revert, next_revert};
+use crate::bulk::batch_writer::BatchWriter;
+use crate::request::{RequestOptions, already_expired, blocking, store_failure};
+use crate::session::Session;
+use ddb_model::{
+    Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, SECOND_EDITION, Script, ScriptHeader, ShardId,
+    Write,
+};
+use ddb_protocol::{Undo, UndoProgress, Undone, idempotency_key};
+use ddb_store::{SelectedCommand, UndoError, UndoPlan, UndoScope, View};
+
+/// How often a request plans at most.
+const MAX_PLANS: u32 = 5;
+
+/// The name of the last transaction in its key, which shows that none is left. The others have numbers.
+pub(super) const LAST: &str = "last";
+
+/// The end of an undo: what it has done, and the tables that it has brought back and its warnings, or the reason why it
+/// stopped.
+pub type UndoOutcome = (Undone, Result<(Vec<String>, Vec<String>), Failure>);
+
+impl Session {
+    /// Returns the work of an undo, which can outlive the session, and its progress.
+    #[doc(hidden)]
+    pub async fn undo(
+        &self,
+        undo: Undo,
+        options: &RequestOptions<'_>,
+    ) -> Result<(impl Future<Output = UndoOutcome> + use<>, watch::Receiver<UndoProgress>), Failure> {
+        self.require_history(options.deadline).await?;
+        if self.is_sharded() {
+            // It may be one of another shard.
+            self.service.shards.catch_up(undo.revision.or(undo.from).unwrap_or(0), options.deadline).await?;
+        }
+        let task = UndoTask::new(BatchWriter::new(self, options, SECOND_EDITION), undo);
+        let reported = task.progress.subscribe();
+        Ok((task.run(), reported))
+    }
+}
+
+/// What a plan has found besides the rows to revert.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Findings {
+    pub(super) expired: Option<(u64, String)>,
+    pub(super) conflicts: u64,
+    pub(super) cut: Option<String>,
+    pub(super) refusal: Option<Failure>,
+    pub(super) shards: BTreeSet<ShardId>,
+    /// The number of rows that were left to revert.
+    pub(super) rows: u64,
+}
+
+impl Findings {
+    fn warnings(self) -> Vec<String> {
+        let warning = |(rows, table): (u64, String)| {
+            already_expired(rows, &format!("to keep them, undo after: ddb table alter {table} no-ttl"))
+        };
+        let skipped = match self.conflicts {
+            0 => None,
+            1 => Some("1 row has a conflict, and is left as it is".to_string()),
+            rows => Some(format!("{rows} rows have a conflict, and are left as they are")),
+        };
+        [self.cut, skipped, self.expired.map(warning)].into_iter().flatten().collect()
+    }
+}
+
+/// An undo in progress.
+pub(super) struct UndoTask {
+    pub(super) writer: BatchWriter,
+    pub(super) undo: Undo,
+    /// Set if it is the part of one shard.
+    pub(super) part: Option<SelectedCommand>,
+    /// Whether it ends after its plan.
+    pub(super) only_plans: bool,
+    request_hash: u64,
+    pub(super) done: Undone,
+    /// The tables that it has brought back, and the warnings about them.
+    pub(super) tables: Vec<String>,
+    pub(super) warnings: Vec<String>,
+    pub(super) progress: watch::Sender<UndoProgress>,
+}
+
+impl UndoTask {
+    pub(super) fn new(writer: BatchWriter, undo: Undo) -> UndoTask {
+        let (request_hash, progress) = (xxh3_64(&serde_json::to_vec(&undo).unwrap_or_default()), Default::default());
+        let done = Undone { rows: 0, transactions: 0, revision: 0 };
+        UndoTask {
+            writer,
+            undo,
+            part: None,
+            only_plans: false,
+            request_hash,
+            done,
+            tables: Vec::new(),
+            warnings: Vec::new(),
+            progress,
+        }
+    }
+
+    async fn run(mut self) -> UndoOutcome {
+        let result = self.revert().await.map_err(|mut failure| {
+            if self.done.rows > 0 && !self.undo.dry_run {
+                failure = failure.with_consequence(&format!("{} rows were reverted before", self.done.rows)).unknown();
+                if failure.code == Code::TableMoved {
+                    failure.hint =
+                        Some("an undo cannot continue once its table has moved; a backup may have the rest".into());
+                }
+                failure.hint.get_or_insert("run it again to continue".into());
+            }
+            failure
+        });
+        (self.done, result.map(|findings| (self.tables, [self.warnings, findings.warnings()].concat())))
+    }
+
+    pub(super) async fn revert(&mut self) -> Result<Findings, Failure> {
+        let mut plans = 1;
+        loop {
+            match self.attempt().await {
+                Ok(findings) => return Ok(findings),
+                Err(Stop::Outdated(_)) if plans < MAX_PLANS => plans += 1,
+                Err(Stop::Outdated(failure) | Stop::Failed(failure)) => return Err(self.after_move(failure)?),
+                Err(Stop::Spread(command, shards)) => return self.revert_in_shards(command, shards).await,
+            }
+        }
+    }
+
+    /// Plans what is left, and writes it.
+    async fn attempt(&mut self) -> Result<Findings, Stop> {
+        let view = self.writer.session.read_latest(self.writer.deadline()).await?;
+        if !self.undo.dry_run && self.recall(&view)? {
+            return Ok(Findings::default());
+        }
+        let Undo { revision, from, to, table, by, on_conflict, dry_run } = self.undo.clone();
+        let (skips_conflicts, part) = (on_conflict.as_deref() == Some("skip"), self.part.clone());
+        let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts, part };
+        if Box::pin(self.undrop(&view, &scope)).await? {
+            return Ok(Findings::default());
+        }
+        let (now_ms, mut done) =
+            (self.writer.session.group().leaders_time_ms(), Undone { revision: view.revision(), ..self.done });
+        let plan = blocking(move || Ok(view.plan_undo(&scope, now_ms))).await?;
+        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts, triggers } = plan?;
+        // `Findings` is a part of a frozen call, and has room for one such warning.
+        let unfired = (!triggers.is_empty())
+            .then(|| format!("undo does not fire triggers: {}", Vec::from_iter(triggers).join(", ")));
+        let cut = cut.into_iter().chain(unfired).reduce(|cut, unfired| format!("{cut}; {unfired}"));
+        let findings = Findings { expired, conflicts, cut, refusal, shards, rows };
+        if self.only_plans {
+            return Ok(findings);
+        }
+        let total = done.rows + rows;
+        self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
+        let session = self.writer.session.clone();
+        let next_write = |reverts| next_revert(&session, reverts);
+        let mut next = next_write(reverts).await?;
+        while let Some((write, rows, reverts)) = next {
+            (done.rows, done.transactions) = (done.rows + rows, done.transactions + 1);
+            if dry_run {
+                next = next_write(reverts).await?;
+                continue;
+            }
+            // The next transaction is read while this one is written.
+            let (written, read) =
+                futures::join!(self.propose_revert(write, rows, done.rows == total), next_write(reverts));
+            done.revision = written?;
+            self.done = done;
+            self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
+            next = read?;
+        }
+        self.done = done;
+        Ok(findings)
+    }
+
+    /// Counts the transactions that took effect under the request's key. Returns whether those were all.
+    fn recall(&mut self, view: &View) -> Result<bool, Failure> {
+        let mut stored =
+            view.stored_answers((0_u64..).map(|number| self.writer.key_of(number))).map_err(store_failure)?;
+        let last = view.stored_answers([self.writer.key_of(LAST)]).map_err(store_failure)?;
+        let is_complete = !last.is_empty();
+        stored.extend(last);
+        (self.done.rows, self.done.transactions) = (0, 0);
+        for (digest, answer) in stored {
+            if (digest >> 64) as u64 != self.request_hash {
+                return Err(Refusal::from(Reason::KeyReused { key: self.writer.key.clone() }).into());
+            }
+            let Applied { revision, effect } = answer?;
+            let rows = match effect {
+                Effect::Changed { rows, .. } => rows,
+                Effect::Transacted(results) => results.len() as u64,
+                Effect::Undropped { tables, rows } => {
+                    self.tables = tables;
+                    rows
+                }
+                _ => 0,
+            };
+            self.done = Undone { rows: self.done.rows + rows, transactions: self.done.transactions + 1, revision };
+            self.writer.command.get_or_insert(revision);
+        }
+        Ok(is_complete)
+    }
+
+    /// Proposes the next transaction, and returns its revision.
+    pub(super) async fn propose(&mut self, write: Write, is_last: bool) -> Result<u64, Stop> {
+        // The digest tells another request from this one, and another plan's transaction from this one's.
+        let digest = u128::from(self.request_hash) << 64 | idempotency_key(b"-", &write)?.digest >> 64;
+        let batch = if is_last { LAST.into() } else { self.done.transactions.to_string() };
+        match self.writer.write(batch, digest, write).await {
+            Ok(applied) => Ok(applied.revision),
+            Err(failure) if matches!(failure.code, Code::Conflict | Code::IdempotencyKeyReused) => {
+                Err(Stop::Outdated(failure))
+            }
+            Err(failure) => Err(Stop::Failed(failure)),
+        }
+    }
+
+    /// As `propose`, for a transaction of any size.
+    async fn propose_revert(&mut self, revert: Revert, rows: u64, is_last: bool) -> Result<u64, Stop> {
+        let mut pieces = match revert {
+            Revert::Small(write) => return self.propose(write, is_last).await,
+            Revert::Large(pieces) => pieces,
+        };
+        let (staged, answer) = (pieces.seal(), Some(Ok(Effect::Changed { rows, through: None, last: true })));
+        let mut header = ScriptHeader { command: self.writer.command, answer, ..ScriptHeader::default() };
+        staged.iter().for_each(|step| header.rights.add_write(step));
+        self.writer.timeout = self.writer.timeout.max(self.writer.session.large_timeout.unwrap_or(LARGE_TIMEOUT));
+        let _staging = self.writer.session.stage(pieces, self.writer.deadline()).await?;
+        let steps = [header.into_step()].into_iter().chain(staged).collect();
+        self.propose(
+            Script::of_steps(self.writer.session.group().local().revision(), steps).into_write(Vec::new()),
+            is_last,
+        )
+        .await
+    }
+}
+
+/// Why an attempt stopped.
+pub(super) enum Stop {
+    /// A schema has changed, or the same request is running elsewhere: a new plan may succeed.
+    Outdated(Failure),
+    Failed(Failure),
+    /// These shards have to revert the command together.
+    Spread(SelectedCommand, BTreeSet<ShardId>),
+}
+
+impl From<Failure> for Stop {
+    fn from(failure: Failure) -> Stop {
+        Stop::Failed(failure)
+    }
+}
+
+impl From<UndoError> for Stop {
+    fn from(error: UndoError) -> Stop {
+        match error {
+            UndoError::Refused(failure) => Stop::Failed(failure),
+            UndoError::Spread(command, shards) => Stop::Spread(command, shards),
+            UndoError::Store(error) => Stop::Failed(store_failure(error)),
+        }
+    }
+}

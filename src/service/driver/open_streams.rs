@@ -1,0 +1,146 @@
+//! The driver connections that have state on this node: their stored SQL, and the nonce that makes each baton work once.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+use crate::transactions::{IDLE_TIMEOUT, lock};
+use ddb_memory::scaled;
+use ddb_model::{Actor, Code, Failure};
+
+const MAX_STREAMS: usize = 1_000;
+
+/// The most stored SQL of one stream, and of all.
+const MAX_STREAM_BYTES: usize = 8 << 20;
+const MAX_TOTAL_BYTES: usize = 64 << 20;
+
+/// The memory for a stored text.
+pub(crate) fn stored_bytes(text: &str) -> usize {
+    256 + text.len()
+}
+
+/// Stored texts by id. In a checkout, `None` is one that was not asked for; in an update, one that is removed.
+pub(crate) type StoredSql = BTreeMap<i32, Option<Arc<str>>>;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum StreamRequest {
+    /// Replaces the nonce, and fetches texts.
+    CheckOut {
+        next_nonce: u128,
+        wanted: BTreeSet<i32>,
+    },
+    Update(StoredSql),
+    Close,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum StreamReply {
+    /// With how many more bytes it may store.
+    Open {
+        stored: StoredSql,
+        room: usize,
+    },
+    Missing,
+    Reused,
+    OtherLogin,
+}
+
+struct Stream {
+    owner: Actor,
+    nonce: u128,
+    last_request: Instant,
+    /// Each text with its share of the node's bytes.
+    stored: BTreeMap<i32, (Arc<str>, OwnedSemaphorePermit)>,
+    _slot: OwnedSemaphorePermit,
+}
+
+pub(crate) struct OpenStreams {
+    streams: Mutex<BTreeMap<u64, Stream>>,
+    slots: Arc<Semaphore>,
+    bytes: Arc<Semaphore>,
+}
+
+impl OpenStreams {
+    pub(crate) fn new() -> OpenStreams {
+        let [slots, bytes] = [MAX_STREAMS, scaled(MAX_TOTAL_BYTES)].map(|permits| Arc::new(Semaphore::new(permits)));
+        OpenStreams { streams: Mutex::default(), slots, bytes }
+    }
+
+    /// The place for a new stream.
+    pub(crate) fn reserve(&self) -> Result<OwnedSemaphorePermit, Failure> {
+        self.slots.clone().try_acquire_owned().map_err(|_| {
+            let message =
+                format!("too many streams with a transaction or stored SQL on this node (limit {MAX_STREAMS})");
+            Failure::new(Code::Overloaded, message).hint("close connections that are no longer needed")
+        })
+    }
+
+    /// How many more bytes a stream may store that has `used` some.
+    pub(crate) fn room(&self, used: usize) -> usize {
+        MAX_STREAM_BYTES.saturating_sub(used).min(self.bytes.available_permits())
+    }
+
+    pub(crate) fn insert(&self, id: u64, nonce: u128, owner: Actor, _slot: OwnedSemaphorePermit) {
+        lock(&self.streams)
+            .insert(id, Stream { owner, nonce, last_request: Instant::now(), stored: BTreeMap::new(), _slot });
+    }
+
+    pub(crate) fn serve(&self, (id, nonce): (u64, u128), actor: &Actor, request: StreamRequest) -> StreamReply {
+        let mut streams = lock(&self.streams);
+        let stream = match streams.get_mut(&id) {
+            None => return StreamReply::Missing,
+            Some(stream) if stream.owner != *actor => return StreamReply::OtherLogin,
+            Some(stream) if stream.nonce != nonce => return StreamReply::Reused,
+            Some(stream) => stream,
+        };
+        let mut stored = StoredSql::new();
+        match request {
+            StreamRequest::CheckOut { next_nonce, wanted } => {
+                stream.nonce = next_nonce;
+                stored.extend(
+                    stream.stored.iter().map(|(id, (text, _))| (*id, wanted.contains(id).then(|| text.clone()))),
+                );
+            }
+            StreamRequest::Update(changes) => {
+                stream.stored.retain(|id, _| !changes.contains_key(id));
+                // If other streams have taken the room meanwhile, the text is lost, and its next use fails.
+                stream.stored.extend(changes.into_iter().filter_map(|(id, text)| {
+                    let bytes = u32::try_from(stored_bytes(text.as_ref()?)).ok()?;
+                    Some((id, (text?, self.bytes.clone().try_acquire_many_owned(bytes).ok()?)))
+                }));
+            }
+            StreamRequest::Close => {
+                streams.remove(&id);
+                return StreamReply::Missing;
+            }
+        }
+        stream.last_request = Instant::now();
+        StreamReply::Open {
+            stored,
+            room: self.room(stream.stored.values().map(|(_, bytes)| bytes.num_permits()).sum()),
+        }
+    }
+
+    /// Forgets idle streams, somewhat later than their transactions, and those whose login has ended.
+    pub(crate) fn expire(&self, is_valid: impl Fn(&Actor) -> bool) {
+        let timeout = IDLE_TIMEOUT + IDLE_TIMEOUT / 5;
+        lock(&self.streams).retain(|_, stream| stream.last_request.elapsed() < timeout && is_valid(&stream.owner));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn streams_of_an_ended_login_free_their_slots() {
+        let streams = OpenStreams::new();
+        streams.insert(1, 0, Actor::Trusted, streams.reserve().unwrap());
+        streams.insert(2, 0, Actor::Anonymous, streams.reserve().unwrap());
+        streams.expire(|owner| *owner == Actor::Trusted);
+        assert_eq!(streams.slots.available_permits(), MAX_STREAMS - 1);
+    }
+}

@@ -1,0 +1,244 @@
+//! The history: the commands that changed a table, the versions of a row, and how much of it is kept.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use crate::request::{Destination, RequestOptions, Revisioned, blocking, check_deadline, read_error};
+use crate::session::Session;
+use ddb_model::{Changed, Code, Failure, HistoryLimits, RowKey, SchemaChange, Write, utc_ms};
+use ddb_protocol::{Command, CommandList, HistoryInfo, write_version};
+use ddb_store::{StoreError, VersionCursor, View};
+
+/// A page of versions ends after this many bytes.
+const PAGE_BYTES: usize = 4 << 20;
+
+/// How many of the last bytes of the history are searched first; each further search covers four times as many.
+const FIRST_SEARCH_BYTES: u64 = 1 << 20;
+
+/// A page of the history, newest first.
+pub struct PageRequest<'a, Cursor> {
+    /// The revision or time after which entries are listed.
+    pub since: Option<&'a str>,
+    /// The most entries of the page.
+    pub limit: u64,
+    /// Where the previous page ended.
+    pub cursor: Option<Cursor>,
+}
+
+impl Session {
+    /// The commands that changed a table.
+    #[doc(hidden)]
+    pub async fn table_history(
+        &self,
+        table: &str,
+        page: PageRequest<'_, u64>,
+        options: &RequestOptions<'_>,
+    ) -> Result<CommandList, Failure> {
+        self.require_history(options.deadline).await?;
+        let mut list = if self.destination() == Destination::Scattered {
+            Box::pin(self.list_scattered_commands(table, &page, options)).await?
+        } else {
+            let view = self.read(self.consistency, options.deadline).await?;
+            if let Err(failure) = view.table(table) {
+                return Err(Box::pin(self.suggest_undo(&view, table, 0, failure)).await);
+            }
+            let since = page.since.map(|since| self.revision_of(&view, since)).transpose()?;
+            self.list_commands(view, table, since, (page.limit, page.cursor)).await?
+        };
+        let has_more = list.commands.len() as u64 > page.limit;
+        list.commands.truncate(page.limit as usize);
+        list.cursor = list.commands.last().filter(|_| has_more).map(|last| last.revision.to_string());
+        Ok(list)
+    }
+
+    /// The commands of a page in one view, and one more if there is any.
+    pub(crate) async fn list_commands(
+        &self,
+        view: View,
+        table: &str,
+        since: Option<u64>,
+        (limit, cursor): (u64, Option<u64>),
+    ) -> Result<CommandList, Failure> {
+        let hidden = view.unreadable_through(0, |name| name == table).map_err(read_error(self.group()))?;
+        // The table that a revision restored has replaced the one that it dropped.
+        let oldest = hidden.map_or(view.oldest(), |dropped| dropped - 1).max(view.moved_at(table));
+        let (group, name, revision) = (self.group().clone(), table.to_string(), view.revision());
+        let (from, before) = (since.unwrap_or(oldest).max(oldest), cursor.unwrap_or(u64::MAX));
+        let find = move || last_commands(&view, &name, (oldest, from), before, limit + 1).map_err(read_error(&group));
+        let (commands, is_exhausted) = blocking(find).await?;
+        Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision })
+    }
+
+    /// The versions of a row, as JSON.
+    #[doc(hidden)]
+    pub async fn row_history(
+        &self,
+        table: &str,
+        row_id: &str,
+        PageRequest { since, limit, cursor }: PageRequest<'_, &str>,
+        deadline: Instant,
+    ) -> Result<Revisioned<Bytes>, Failure> {
+        let before = cursor.map(version_cursor).transpose()?;
+        self.require_history(deadline).await?;
+        let view = self.read(self.consistency, deadline).await?;
+        let (revision, table) = (view.revision(), view.table(table)?);
+        let key = RowKey::new(&table, row_id)?;
+        let since = since.map(|since| self.revision_of(&view, since)).transpose()?;
+        let (group, is_part) = (self.group().clone(), since.is_some() || before.is_some());
+        self.service.answers.check()?;
+        let body = blocking(move || {
+            let mut out = b"{\"versions\":[".to_vec();
+            let mut versions = view.versions(&table, &key, before).map_err(read_error(&group))?;
+            let (mut count, mut last, mut has_more) = (0, None, true);
+            while count < limit
+                && out.len() < PAGE_BYTES
+                && let Some(version) = versions.next().transpose().map_err(read_error(&group))?
+            {
+                check_deadline(deadline)?;
+                if since.is_some_and(|since| version.revision <= since) {
+                    has_more = false;
+                    break;
+                }
+                if count > 0 {
+                    out.push(b',');
+                }
+                let op = match (&version.row, version.had_before) {
+                    (None, _) => "delete",
+                    (_, false) => "insert",
+                    _ => "update",
+                };
+                write_version(
+                    &mut out,
+                    version.revision,
+                    &utc_ms(version.at_ms),
+                    op,
+                    &version.table,
+                    version.row.as_ref(),
+                );
+                (count, last) = (count + 1, Some(version.revision));
+            }
+            let cursor = match (last.filter(|_| has_more && versions.has_more()), versions.last_deletion()) {
+                (None, _) => "null".into(),
+                (Some(last), 0) => format!("\"{last}\""),
+                (Some(last), deleted) => format!("\"{last}.{deleted}\""),
+            };
+            let complete = !versions.is_cut;
+            out.extend_from_slice(
+                format!("],\"cursor\":{cursor},\"complete\":{complete},\"revision\":{revision}}}").as_bytes(),
+            );
+            Ok((count > 0 || is_part).then_some(out))
+        })
+        .await?;
+        let missing = || format!("the history has no version of row \"{}\"", row_id.escape_debug());
+        let body = body.ok_or_else(|| Failure::new(Code::RowNotFound, missing()))?;
+        Ok(Revisioned { value: self.hold(body)?, revision })
+    }
+
+    /// The size and the limits of the history, and the revision and time of the moment in `options`.
+    #[doc(hidden)]
+    pub async fn history_info(&self, options: &RequestOptions<'_>) -> Result<Revisioned<HistoryInfo>, Failure> {
+        self.require_history(options.deadline).await?;
+        let view = self.read(self.consistency, options.deadline).await?;
+        let revision = options.as_of.map_or(Ok(view.revision()), |moment| self.revision_of(&view, moment))?;
+        let (group, limits) = (self.group().clone(), view.history().map(|history| history.limits).unwrap_or_default());
+        let info = blocking(move || {
+            let oldest = view.history().map_or(view.revision(), |history| history.oldest);
+            let size = view.history_size().map_err(read_error(&group))?;
+            let at_ms = view.time_of(revision).map_err(read_error(&group))?;
+            let identity = view.last_change_time(revision).map_err(read_error(&group))?.map(utc_ms);
+            Ok(HistoryInfo {
+                identity,
+                ..HistoryInfo::new(limits, oldest, size.since_ms, size.bytes).at(revision, at_ms)
+            })
+        });
+        Ok(Revisioned { value: info.await?, revision })
+    }
+
+    /// Changes how much history is kept.
+    #[doc(hidden)]
+    pub async fn limit_history(
+        &self,
+        change: impl FnOnce(HistoryLimits) -> Result<HistoryLimits, Failure>,
+        options: &RequestOptions<'_>,
+    ) -> Result<Revisioned<HistoryLimits>, Failure> {
+        let view = self.read_latest(options.deadline).await?;
+        let limits = change(view.history().map(|history| history.limits).unwrap_or_default())?;
+        Ok(Revisioned { value: limits, revision: self.write(Write::LimitHistory(limits), options).await?.revision })
+    }
+}
+
+/// The last commands after `from` and before `before`, newest first, and whether all of the available history was
+/// searched.
+fn last_commands(
+    view: &View,
+    table: &str,
+    (oldest, from): (u64, u64),
+    before: u64,
+    limit: u64,
+) -> Result<(Vec<Command>, bool), StoreError> {
+    let (mut search_bytes, is_first_shard) = (FIRST_SEARCH_BYTES, view.distribution(table).first() == view.shard_id());
+    loop {
+        let start = view.revision_before_last(search_bytes)?.unwrap_or(from).max(from);
+        let mut found: BTreeMap<(u64, Option<String>), Command> = BTreeMap::new();
+        let name = table.to_string();
+        for revision in view.changes(start, move |table| table == name)?.without_values() {
+            let revision = revision?;
+            // A command that began earlier may have changed rows there, unless that is no longer in the history.
+            let is_earlier = revision.command <= start && start > oldest;
+            // Each shard of a hashed table has changed its schema, and the first one tells that.
+            let is_told =
+                !is_first_shard && revision.changes.iter().all(|change| matches!(change, Changed::Schema(..)));
+            if revision.changes.is_empty() || revision.command >= before || is_earlier || is_told {
+                continue;
+            }
+            let by = Some(revision.by).filter(|by| !by.is_empty());
+            let key = (revision.command, by.clone());
+            let new =
+                || Command { revision: revision.command, time: utc_ms(revision.at_ms), by, op: String::new(), rows: 0 };
+            let command = found.entry(key).or_insert_with(new);
+            for change in &revision.changes {
+                add_changes(command, operation(change), u64::from(matches!(change, Changed::Row(_))));
+            }
+        }
+        if found.len() as u64 >= limit || start == from {
+            return Ok((found.into_values().rev().take(limit as usize).collect(), start == from));
+        }
+        search_bytes *= 4;
+    }
+}
+
+/// Counts further changes of a command.
+pub(crate) fn add_changes(command: &mut Command, op: &str, rows: u64) {
+    if command.op.is_empty() || op == "replace" {
+        command.op = op.into();
+    } else if command.op != op && command.op != "replace" {
+        command.op = "change".into();
+    }
+    command.rows += rows;
+}
+
+fn operation(change: &Changed) -> &'static str {
+    match change {
+        Changed::Row(row) if row.expired => "expire",
+        Changed::Row(row) => match (&row.before, &row.after) {
+            (None, _) => "insert",
+            (_, None) => "delete",
+            _ => "update",
+        },
+        Changed::Schema(_, SchemaChange::Created) => "create",
+        Changed::Schema(_, SchemaChange::Altered) => "alter",
+        Changed::Schema(_, SchemaChange::Dropped) => "drop",
+        Changed::Schema(_, SchemaChange::Replaced) => "replace",
+    }
+}
+
+/// Parses `REVISION`, or `REVISION.DELETION`.
+fn version_cursor(text: &str) -> Result<VersionCursor, Failure> {
+    let invalid = |_| Failure::new(Code::BadRequest, "parameter \"cursor\" is not one that a page ended with");
+    let number = |text: &str| text.parse().map_err(invalid);
+    let (revision, deleted) =
+        text.split_once('.').map_or((text, None), |(revision, deleted)| (revision, Some(deleted)));
+    Ok(VersionCursor { revision: number(revision)?, deleted: deleted.map(number).transpose()? })
+}

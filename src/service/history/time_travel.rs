@@ -1,0 +1,126 @@
+//! Reads as of a past revision or time (`--at`).
+
+use std::collections::BTreeSet;
+
+use tokio::time::Instant;
+
+use crate::request::{RequestOptions, blocking, read_error};
+use crate::session::Session;
+use ddb_model::{Code, Failure, RowKey, SECOND_EDITION};
+use ddb_protocol::Moment;
+use ddb_store::{PastScope, View};
+
+/// What a read needs of the past; only that is reconstructed.
+#[derive(Clone, Copy)]
+pub(crate) enum Scope<'a> {
+    /// A table and a row id.
+    Row(&'a str, &'a str),
+    Table(&'a str),
+    /// The tables that this SQL may name.
+    Query(&'a str),
+}
+
+impl Session {
+    /// The tables as fresh as the session requires, or as of the moment in `options`.
+    pub(crate) async fn snapshot(&self, scope: Scope<'_>, options: &RequestOptions<'_>) -> Result<View, Failure> {
+        if let (Some(Ok(Moment::Revision(revision))), true) =
+            (options.as_of.map(Moment::parse), self.route.catalog_version > 0)
+        {
+            Box::pin(self.service.shards.catch_up(revision, options.deadline)).await?;
+        }
+        let view = self.read_unfiltered(self.consistency, options.deadline).await?;
+        self.filter_shard(match options.as_of {
+            Some(moment) => Box::pin(self.rewind(view, moment, scope, options.deadline)).await?,
+            None => view,
+        })
+    }
+
+    /// Refuses a request about the past while the cluster keeps no history.
+    ///
+    /// # Errors
+    /// `needs_upgrade` in edition 1.
+    pub(crate) async fn require_history(&self, deadline: Instant) -> Result<(), Failure> {
+        self.group().await_edition(SECOND_EDITION, deadline).await
+    }
+
+    /// The revision of a moment, in `view`.
+    ///
+    /// # Errors
+    /// `bad_request` for a revision that does not exist yet; `compacted` for a time before the history.
+    pub(crate) fn revision_of(&self, view: &View, moment: &str) -> Result<u64, Failure> {
+        let moment = Moment::parse(moment)?;
+        let now_ms = self.group().leaders_time_ms();
+        let Some(at_ms) = moment.time(now_ms) else {
+            return match moment {
+                Moment::Revision(revision) if revision <= view.revision() => Ok(revision),
+                _ => {
+                    let message = format!("the last revision is {}: this one does not exist yet", view.revision());
+                    Err(Failure::new(Code::BadRequest, message))
+                }
+            };
+        };
+        let found = view.revision_at(at_ms, now_ms).map_err(read_error(self.group()))?;
+        found.ok_or_else(|| {
+            let oldest = view.history().map_or(view.revision(), |history| history.oldest);
+            Failure::new(Code::Compacted, "the history does not reach back to that time")
+                .hint(format!("it begins after revision {oldest}; a backup may have it: ddb restore --table"))
+        })
+    }
+
+    async fn rewind(&self, view: View, moment: &str, scope: Scope<'_>, deadline: Instant) -> Result<View, Failure> {
+        self.require_history(deadline).await?;
+        let table = match scope {
+            Scope::Row(table, _) | Scope::Table(table) => Some(table),
+            Scope::Query(_) => None,
+        };
+        // Who may not read a table is refused whether it exists or not.
+        if let Some(Err(failure)) = table.map(|table| view.table(table))
+            && failure.code == Code::Forbidden
+        {
+            return Err(failure);
+        }
+        let revision = self.revision_of(&view, moment)?;
+        self.route.tables.iter().try_for_each(|table| view.check_not_moved(table, revision))?;
+        let (group, scope, reserve) = (self.group().clone(), past_scope(&view, scope), self.service.answers.reserver());
+        let current = view.clone();
+        let past = blocking(move || view.at(revision, &scope, reserve).map_err(read_error(&group))?).await?;
+        if let Some(name) = table.filter(|name| past.table(name).is_err()) {
+            let message = format!("table \"{name}\" does not exist as of revision {revision}");
+            let hint = "tables that were dropped or replaced since are not available; a backup may have it: ddb restore \
+                        --table";
+            let failure = Failure::new(Code::TableNotFound, message).hint(hint);
+            return Err(Box::pin(self.suggest_undo(&current, name, revision, failure)).await);
+        }
+        Ok(past)
+    }
+}
+
+fn past_scope(view: &View, scope: Scope<'_>) -> PastScope {
+    match scope {
+        Scope::Query(text) => {
+            let mut words = BTreeSet::new();
+            let mut texts = vec![text.to_string()];
+            while let Some(text) = texts.pop() {
+                let own = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').map(str::to_ascii_lowercase);
+                let known = words.len();
+                words.extend(own);
+                // The tables of the views that it may name.
+                let is_named = |name: &str| {
+                    words.contains(&name.to_ascii_lowercase())
+                        || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+                };
+                let views = view.all_views().filter(|own| words.len() > known && is_named(&own.name));
+                texts.extend(
+                    Some(views.filter_map(|own| Some(own.view()?.select.as_str())).collect::<Vec<_>>().join(" "))
+                        .filter(|text| !text.is_empty()),
+                );
+            }
+            PastScope::Named(words)
+        }
+        Scope::Table(name) => PastScope::Table(name.into()),
+        Scope::Row(name, row_id) => match view.table(name).ok().and_then(|table| RowKey::new(&table, row_id).ok()) {
+            Some(key) => PastScope::Row(name.into(), key),
+            None => PastScope::Table(name.into()),
+        },
+    }
+}

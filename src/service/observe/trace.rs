@@ -1,0 +1,276 @@
+//! What becomes known about an operation while it runs: where its time goes, and what it has read or changed.
+//!
+//! An operation is traced until all work for it is done, also that of making the chunks of its answer. Waiting for the
+//! client does not count. Then it goes into the slow log if it took long.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use tokio::time::Instant;
+
+use super::audit_log::AuditNotes;
+use super::operation::Operation;
+use super::slow_log::SlowLog;
+use ddb_model::{Filter, Table, utc};
+use ddb_protocol::SlowRequest;
+use ddb_sql::Scan;
+
+/// What a request waits for besides its own work.
+#[derive(Clone, Copy)]
+pub(crate) enum Wait {
+    /// The arrival of its body.
+    Body,
+    /// A majority's confirmation that the data is current.
+    Quorum,
+    /// A write: a majority has it on disk, and this node knows its result.
+    Write,
+}
+
+/// How a search, an export or a bulk change reads its rows.
+struct Search {
+    /// `None` for SQL, whose tables are in `Trace::table`.
+    table: Option<Arc<Table>>,
+    columns: Vec<String>,
+    access: String,
+}
+
+/// The measurements of a request.
+pub(crate) struct Trace {
+    log: Arc<SlowLog>,
+    pub(crate) operation: Operation,
+    pub(crate) audit: AuditNotes,
+    pub(crate) began: Instant,
+    /// In microseconds, by `Wait`.
+    waited: [AtomicU64; 3],
+    /// How long work was paused because the client had not read the answer, in microseconds.
+    paused: AtomicU64,
+    /// When the current pause began, in microseconds since the request began; 0 if there is none.
+    idle: AtomicU64,
+    /// The status of the answer; 0 before there is one.
+    status: AtomicU16,
+    table: OnceLock<String>,
+    search: OnceLock<Search>,
+    examined: AtomicU64,
+    returned: AtomicU64,
+    /// Whether a write of the operation has taken effect.
+    has_written: AtomicBool,
+}
+
+impl Trace {
+    pub(crate) fn begin(log: &Arc<SlowLog>, operation: Operation, began: Instant) -> Arc<Trace> {
+        Arc::new(Trace {
+            log: log.clone(),
+            operation,
+            audit: AuditNotes::default(),
+            began,
+            waited: Default::default(),
+            paused: AtomicU64::new(0),
+            idle: AtomicU64::new(0),
+            status: AtomicU16::new(0),
+            table: OnceLock::new(),
+            search: OnceLock::new(),
+            examined: AtomicU64::new(0),
+            returned: AtomicU64::new(0),
+            has_written: AtomicBool::new(false),
+        })
+    }
+
+    pub(crate) fn record_write(&self) {
+        self.has_written.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_written(&self) -> bool {
+        self.has_written.load(Ordering::Relaxed)
+    }
+
+    /// Measures the duration of `wait`.
+    pub(crate) fn measure<T>(&self, what: Wait, wait: impl Future<Output = T>) -> impl Future<Output = T> {
+        let since = Instant::now();
+        // An async function would be twice as large as `wait`.
+        wait.inspect(move |_| _ = self.waited[what as usize].fetch_add(micros(since.elapsed()), Ordering::Relaxed))
+    }
+
+    /// Records the status of the answer.
+    pub(crate) fn record_status(&self, status: u16) {
+        self.status.store(status, Ordering::Relaxed);
+        // From now on only the code that makes further chunks counts; if it has paused before, that pause continues.
+        let now = micros(self.began.elapsed()).max(1);
+        let _ = self.idle.compare_exchange(0, now, Ordering::Relaxed, Ordering::Relaxed);
+    }
+
+    /// Records the table that the operation concerns. It does nothing unless that is already slow, so that it costs
+    /// nothing otherwise.
+    pub(crate) fn record_table(&self, table: impl FnOnce() -> Option<String>) {
+        if self.log.is_slow(self.began.elapsed())
+            && let Some(table) = table()
+        {
+            // The first value stays.
+            let _ = self.table.set(table);
+        }
+    }
+
+    /// Records how the rows that pass `filters` are read.
+    pub(crate) fn record_search(&self, table: &Arc<Table>, filters: &[Filter], access: String) {
+        let columns = filters.iter().map(|filter| filter.column.clone()).collect();
+        // A request searches only once.
+        let _ = self.search.set(Search { table: Some(table.clone()), columns, access });
+    }
+
+    /// Records what an SQL query has read, by table.
+    pub(crate) fn record_scans(&self, scans: &BTreeMap<String, Scan>) {
+        self.add_rows(scans.values().map(|scan| scan.rows).sum(), 0);
+        // With several tables, each column and access path is shown with its table.
+        let name = |table: &str, mark: &str| if scans.len() > 1 { format!("{table}{mark}") } else { String::new() };
+        let columns = |(table, scan): (&String, &Scan)| {
+            scan.columns.iter().map(|column| name(table, ".") + column).collect::<Vec<_>>()
+        };
+        let access = |(table, scan): (&String, &Scan)| {
+            scan.access.iter().map(|access| name(table, ": ") + access).collect::<Vec<_>>()
+        };
+        let (columns, access) = (scans.iter().flat_map(columns).collect(), scans.iter().flat_map(access));
+        let access: Vec<String> = access.collect();
+        if !scans.is_empty() {
+            // The first value stays, also if the statements run again.
+            let _ = self.table.set(scans.keys().cloned().collect::<Vec<_>>().join(", "));
+            let _ = self.search.set(Search { table: None, columns, access: access.join(", ") });
+        }
+    }
+
+    /// Sets the number of rows read and returned so far.
+    pub(crate) fn set_rows(&self, examined: u64, returned: u64) {
+        self.examined.store(examined, Ordering::Relaxed);
+        self.returned.store(returned, Ordering::Relaxed);
+    }
+
+    pub(crate) fn rows_examined(&self) -> u64 {
+        self.examined.load(Ordering::Relaxed)
+    }
+
+    /// Adds to the number of rows read and returned.
+    pub(crate) fn add_rows(&self, examined: u64, returned: u64) {
+        self.examined.fetch_add(examined, Ordering::Relaxed);
+        self.returned.fetch_add(returned, Ordering::Relaxed);
+    }
+
+    /// The client has received a piece of the answer, and has to read it before it gets the next.
+    pub(crate) fn pause(&self) {
+        self.idle.store(micros(self.began.elapsed()).max(1), Ordering::Relaxed);
+    }
+
+    /// The client is ready for the next piece.
+    pub(crate) fn resume(&self) {
+        let since = self.idle.swap(0, Ordering::Relaxed);
+        if since > 0 {
+            self.paused.fetch_add(micros(self.began.elapsed()).saturating_sub(since), Ordering::Relaxed);
+        }
+    }
+
+    /// A trace that is not logged.
+    #[cfg(test)]
+    pub(crate) fn unlogged() -> Arc<Trace> {
+        Trace::begin(&SlowLog::new(1, 0, || 0), Operation::SQL, Instant::now())
+    }
+
+    /// The duration so far.
+    fn took(&self) -> Duration {
+        let until = match self.idle.load(Ordering::Relaxed) {
+            0 => micros(self.began.elapsed()),
+            idle => idle,
+        };
+        Duration::from_micros(until.saturating_sub(self.paused.load(Ordering::Relaxed)))
+    }
+
+    fn summary(&self, took: Duration) -> SlowRequest {
+        let [body_ms, quorum_ms, write_ms] =
+            self.waited.each_ref().map(|waited| waited.load(Ordering::Relaxed) / 1_000);
+        let search = self.search.get();
+        let rows =
+            |count: &AtomicU64| Some(count.load(Ordering::Relaxed)).filter(|count| search.is_some() || *count > 0);
+        SlowRequest {
+            node: self.log.node,
+            time: utc(i128::from(self.log.now_ms()) * 1_000_000).unwrap_or_default(),
+            method: self.operation.verb.into(),
+            route: self.operation.object.into(),
+            table: search
+                .and_then(|search| Some(search.table.as_ref()?.name.clone()))
+                .or_else(|| self.table.get().cloned()),
+            columns: search.map(|search| search.columns.clone()).unwrap_or_default(),
+            access: search.map(|search| search.access.clone()),
+            rows_examined: rows(&self.examined),
+            rows_returned: rows(&self.returned),
+            status: Some(self.status.load(Ordering::Relaxed)).filter(|status| *status > 0),
+            took_ms: micros(took) / 1_000,
+            body_ms,
+            quorum_ms,
+            write_ms,
+        }
+    }
+}
+
+impl Drop for Trace {
+    fn drop(&mut self) {
+        let took = self.took();
+        if self.log.is_slow(took) {
+            self.log.record(self.summary(took));
+        }
+    }
+}
+
+fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::slow_log::log_line;
+
+    fn trace(log: &Arc<SlowLog>) -> Arc<Trace> {
+        Trace::begin(log, Operation::SQL, Instant::now())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_request_is_logged_with_its_waits() {
+        let log = SlowLog::new(2, 1_000, || 5_000);
+        let quick = trace(&log);
+        quick.measure(Wait::Write, tokio::time::sleep(Duration::from_millis(999))).await;
+        drop(quick);
+        assert!(log.latest().requests.is_empty());
+        let slow = trace(&log);
+        slow.measure(Wait::Body, tokio::time::sleep(Duration::from_millis(100))).await;
+        slow.measure(Wait::Write, tokio::time::sleep(Duration::from_millis(900))).await;
+        tokio::time::sleep(Duration::from_millis(7)).await;
+        slow.record_table(|| Some("t".into()));
+        slow.record_status(200);
+        drop(slow);
+        let logged = log.latest().requests.remove(0);
+        assert_eq!((logged.took_ms, logged.body_ms, logged.write_ms, logged.work_ms()), (1_007, 100, 900, 7));
+        assert_eq!(
+            log_line(&logged),
+            "EXECUTE sql took 1007 ms (100 ms for its body, 900 ms for the write, 7 ms at work); \
+             table t; status 200"
+        );
+        log.set_limit(0);
+        let slow = trace(&log);
+        tokio::time::sleep(Duration::from_secs(9)).await;
+        drop(slow);
+        assert_eq!(log.latest().requests.len(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_reader_makes_no_slow_request() {
+        let log = SlowLog::new(2, 1_000, || 5_000);
+        let trace = trace(&log);
+        for _ in 0..9 {
+            trace.resume();
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            trace.pause();
+            tokio::time::sleep(Duration::from_secs(5)).await;
+        }
+        drop(trace);
+        assert!(log.latest().requests.is_empty());
+    }
+}

@@ -1,0 +1,23 @@
+//! What all requests have: their options, route, output and warnings, and their share of threads and memory.
+
+mod answer_limits;
+mod blocking;
+mod output;
+mod request_options;
+mod route;
+mod time_slice;
+mod warnings;
+
+pub use output::{ByteStream, Payload, Revisioned};
+pub use request_options::RequestOptions;
+pub use route::Destination;
+
+pub(crate) use answer_limits::{AnswerLimits, ReservedMemory};
+pub(crate) use blocking::{blocking, check_deadline, read_error, store_failure, timed_out};
+pub(crate) use output::CHUNK_BYTES;
+pub(crate) use route::{Route, redirect_to};
+pub(crate) use time_slice::{TimeSlice, run_slice};
+pub(crate) use warnings::{already_expired, expires_at_once, history_lost};
+
+#[cfg(test)]
+pub(crate) use time_slice::INLINE_LIMIT;

@@ -1,0 +1,23 @@
+//! The warning about a new row whose id was probably meant as its primary key.
+
+use crate::session::Session;
+use ddb_model::{Cell, PutMode, Value, Write, excerpt};
+
+impl Session {
+    /// The warning for a write that names a row id and leaves out the table's primary key, in case it inserts the row.
+    #[doc(hidden)]
+    pub fn key_warning(&self, write: &Write) -> Option<String> {
+        let Write::Put { table, row_id, cells, mode: PutMode::Insert | PutMode::Replace, .. } = write else {
+            return None;
+        };
+        let table = self.group().local().table(table).ok()?;
+        let key = table.index_columns(table.primary_key().filter(|_| table.id_column().is_none())?);
+        let is_given =
+            |column: &&str| cells.iter().any(|(name, cell)| name == column && *cell != Cell::Exact(Value::Null));
+        let (column, row_id) = (key.first().filter(|_| !key.iter().any(is_given))?, excerpt(row_id, 80));
+        Some(format!(
+            "\"{row_id}\" is the row id, not the primary key of table \"{}\"; to set the key, write {column}={row_id}",
+            table.name
+        ))
+    }
+}

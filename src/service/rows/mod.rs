@@ -1,0 +1,10 @@
+//! Commands on rows by their ids, with their computed defaults and triggers.
+
+mod command_triggers;
+mod computed_defaults;
+mod key_warning;
+mod rows;
+mod trigger_expansion;
+
+pub(crate) use rows::GetRow;
+pub(crate) use trigger_expansion::{dry_run_write, expand};

@@ -1,0 +1,76 @@
+//! Collects the schemas of all shards, for SQL that reads `sqlite_master` or the like.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, SqlQuery};
+
+use ddb_shards::calls;
+use ddb_sql::{ClusterCatalog, TableReferences};
+use ddb_store::{decode_schema, encode_schema};
+use futures::future::try_join_all;
+use tokio::time::Instant;
+
+use crate::request::store_failure;
+use crate::session::Session;
+
+const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
+
+calls! {
+    /// Asks for the layout of the shard's map, and for its readable tables with their sequences. Since protocol 6.
+    pub(crate) ListSchemas = "schemas" { actor: Actor } -> Schemas;
+}
+
+type Schemas = (u64, Vec<(Bytes, i64)>);
+
+impl Session {
+    /// The catalog for a query, if it reads that and there are shards.
+    pub(crate) async fn cluster_catalog(
+        &self,
+        query: &SqlQuery,
+        deadline: Instant,
+    ) -> Result<Option<Arc<ClusterCatalog>>, Failure> {
+        if !self.is_sharded() || !TableReferences::of(&query.text)?.reads_catalog {
+            return Ok(None);
+        }
+        Box::pin(self.fetch_catalog(deadline)).await
+    }
+
+    async fn fetch_catalog(&self, deadline: Instant) -> Result<Option<Arc<ClusterCatalog>>, Failure> {
+        let (shards, call) = (&self.service.shards, ListSchemas { actor: self.requester.actor.clone() });
+        while Instant::now() < deadline {
+            // This also brings the newest views.
+            shards.refresh(deadline).await?;
+            let local = shards.required()?;
+            if local.map.active().count() == 1 {
+                return Ok(None);
+            }
+            self.group().await_edition(FOURTH_EDITION, deadline).await?;
+            let active: Vec<_> = local.map.active().collect();
+            let replies = try_join_all(active.into_iter().map(|shard| shards.call(shard, &call, deadline))).await?;
+            // Otherwise a table is moving, and may be in no reply.
+            if replies.iter().all(|(layout, _)| *layout == local.map.layout) {
+                let mut catalog = ClusterCatalog::default();
+                for (schema, sequence) in replies.into_iter().flat_map(|(_, tables)| tables) {
+                    catalog.add(decode_schema(&schema).map_err(store_failure)?, sequence);
+                }
+                return Ok(Some(Arc::new(catalog)));
+            }
+            shards.await_layout(replies.iter().map(|(layout, _)| *layout).max().unwrap_or(0), deadline).await?;
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+        Err(Failure::new(Code::Timeout, "a move did not end in time; nothing was read"))
+    }
+
+    pub(crate) async fn list_schemas(&self, call: ListSchemas, deadline: Instant) -> Result<Schemas, Failure> {
+        let view = self.on_behalf_of(call.actor).read_latest(deadline).await?;
+        let read = move || {
+            let tables = view.shown().map(|table| Ok((encode_schema(table)?, ClusterCatalog::sequence(&view, table)?)));
+            Ok((
+                view.shard().map_or(0, |local| local.map.layout),
+                tables.collect::<Result<_, ddb_store::StoreError>>()?,
+            ))
+        };
+        self.group().read_blocking(read).await
+    }
+}

@@ -1,0 +1,13 @@
+//! Admits SQL, gives it a thread, and streams the rows of queries.
+
+mod cluster_catalog;
+mod inline_sql;
+mod memory_backoff;
+mod sql;
+
+pub use sql::RowEncoder;
+
+pub(crate) use cluster_catalog::ListSchemas;
+pub(crate) use inline_sql::{Behavior, Behaviors, TextHash};
+pub(crate) use memory_backoff::wait_for_memory;
+pub(crate) use sql::{CancelOnDrop, sql_failure};

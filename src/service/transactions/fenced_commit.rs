@@ -1,0 +1,113 @@
+//! Finds out whether a commit took effect, for clients that cannot repeat it.
+//!
+//! The commit has an idempotency key of the node's own. A *fence* is an empty write under the same key: whichever of the two
+//! is applied first decides, and the other one gets its answer.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::open::lost;
+use crate::session::Session;
+use ddb_model::{
+    Answer, Applied, Code, Effect, Failure, IdempotencyKey, Need, Script, ShardId, TableRight, Write, WriteOutcome,
+};
+use ddb_mutants::{Mutant, on};
+
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+/// How long an outcome is sought before it is called unknown.
+const FENCE_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(crate) fn new_secret() -> u128 {
+    u128::from_le_bytes(ddb_world::random_bytes())
+}
+
+pub(crate) fn may_be_committed(failure: Failure) -> Failure {
+    failure.with_consequence("the transaction may have been committed").unknown()
+}
+
+/// Pauses if an election may cure this error before `until`; returns whether to try again.
+pub(crate) async fn wait_for_leader(failure: &Failure, until: Instant) -> bool {
+    let retries = failure.code == Code::NoLeader && Instant::now() + RETRY_PAUSE < until;
+    if retries {
+        sleep(RETRY_PAUSE).await;
+    }
+    retries
+}
+
+/// Repeats a step that has no lasting effect while there is no leader.
+pub(crate) async fn with_leader<T, F: Future<Output = Result<T, Failure>>>(
+    until: Instant,
+    step: impl Fn() -> F,
+) -> Result<T, Failure> {
+    loop {
+        match step().await {
+            Err(failure) if wait_for_leader(&failure, until).await => {}
+            result => return result.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure }),
+        }
+    }
+}
+
+impl Session {
+    /// Proposes a script, again and again until `busy_deadline` while there is no leader.
+    pub(crate) async fn propose_fenced(
+        &self,
+        write: Write,
+        key: IdempotencyKey,
+        busy_deadline: Instant,
+        deadline: Instant,
+    ) -> Answer {
+        let mut is_in_doubt = false;
+        let failure = loop {
+            let failure = match self.propose(write.clone(), Some(key.clone()), deadline).await {
+                Err(failure) if !failure.settled => failure,
+                answer => return answer,
+            };
+            is_in_doubt |= failure.fate == WriteOutcome::Unknown;
+            if !wait_for_leader(&failure, busy_deadline).await {
+                break failure;
+            }
+        };
+        if !is_in_doubt {
+            return Err(failure);
+        }
+        // The schema of a hashed table changes in steps, which no single key stops.
+        let mut changes_schema = false;
+        let _ = write.each_need(&mut |need| {
+            changes_schema |= matches!(need, Need::Table(TableRight::Schema, _));
+            Ok(())
+        });
+        if self.route.hashed_over.is_some() && changes_schema {
+            return Err(failure.after_unknown_outcome());
+        }
+        Box::pin(self.fence(self.service.shards.id(), &key)).await?.ok_or_else(|| match failure.fate {
+            WriteOutcome::NotApplied => failure,
+            WriteOutcome::Unknown => {
+                Failure::new(Code::NoLeader, "no leader took the commit in time; nothing was written")
+            }
+        })
+    }
+
+    /// The answer to a commit if it has taken effect in this shard; otherwise it never will.
+    pub(crate) async fn fence(&self, shard: ShardId, key: &IdempotencyKey) -> Result<Option<Applied>, Failure> {
+        if on(Mutant::CommitNotFenced) {
+            return Ok(None);
+        }
+        let (answer, mut deadline) = (Some(Err(lost("its node did not answer"))), Instant::now() + FENCE_TIMEOUT);
+        let fence = Script { revision: 0, seen: Vec::new(), steps: Vec::new(), choices: Vec::new(), answer };
+        loop {
+            return match self.propose_in(shard, fence.clone().into_write(Vec::new()), key.clone(), deadline).await {
+                Ok(Applied { effect: Effect::Scripted { answer: Some(Err(_)), .. }, .. }) => Ok(None),
+                Ok(applied) => Ok(Some(applied)),
+                Err(failure) if failure.settled => Ok(None),
+                Err(failure) if wait_for_leader(&failure, deadline).await => continue,
+                Err(failure) if failure.code == Code::Timeout && self.group().is_applying_large() => {
+                    deadline = Instant::now() + FENCE_TIMEOUT;
+                    continue;
+                }
+                Err(failure) => Err(may_be_committed(failure)),
+            };
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! SQL transactions, from their first statement to their commit.
+//!
+//! A request passes `transaction_retry` (run again after a conflict), `transaction` (begin, execute) and `commit`.
+//! `pipelining`, `contention` and `table_locks` keep this node's writers out of each other's way; the locks between
+//! nodes are in `replication/locks`. Transactions that span requests are `open`.
+
+mod commit;
+mod contention;
+mod fenced_commit;
+mod large_transaction;
+mod open;
+mod pipelining;
+mod remote_sql;
+mod staging;
+mod table_locks;
+mod transaction;
+mod transaction_retry;
+mod wait_for_constraints;
+mod wait_for_index;
+
+pub use commit::Committed;
+pub use open::TransactionId;
+pub use transaction::Transaction;
+
+pub(crate) use contention::Contention;
+pub(crate) use fenced_commit::{new_secret, wait_for_leader, with_leader};
+pub(crate) use open::{
+    CallTransaction, IDLE_TIMEOUT, OpenTransactions, Reply, Request, STATEMENT_TIMEOUT, already_committed, lock, lost,
+    outcome_unknown, wrong_state,
+};
+pub(crate) use remote_sql::ExecuteSql;
+pub(crate) use table_locks::TableLocks;
+pub(crate) use transaction::run_blocking;
+pub(crate) use transaction_retry::{COMMIT_MARGIN, OPTIMISTIC_RUNS, retries_exhausted};

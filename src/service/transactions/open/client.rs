@@ -1,0 +1,234 @@
+//! Sends requests to an open transaction on any node, and finds out what became of it if that node does not tell.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use super::messages::{
+    CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, already_committed, outcome_unknown,
+    wrong_state,
+};
+use super::open_transactions::lost;
+use crate::observe::AuditLevel;
+use crate::session::Session;
+use crate::transactions::commit::Committed;
+use crate::transactions::fenced_commit::{may_be_committed, new_secret, with_leader};
+use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults};
+use ddb_shards::NodeId;
+use ddb_sql::{Control, Setting};
+
+/// How long after its deadline a call waits for the reply. A commit may need that long to learn its outcome.
+const GRACE: Duration = Duration::from_secs(11);
+
+const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The store keeps the key of a commit for ten minutes; the rest is for clocks that differ.
+const KEY_LIFETIME_MS: u64 = 9 * 60_000;
+
+/// The context of a request that waits for the lock as long as it has time.
+fn until(deadline: Instant) -> SqlContext {
+    let millis = deadline.saturating_duration_since(Instant::now()).as_millis();
+    SqlContext { busy_timeout_ms: u32::try_from(millis).unwrap_or(u32::MAX), ..SqlContext::default() }
+}
+
+fn has_ended() -> Failure {
+    wrong_state("the transaction was already committed")
+}
+
+impl Session {
+    /// Begins a transaction on this node.
+    #[doc(hidden)]
+    pub async fn begin_transaction(&self, mode: TransactionMode, deadline: Instant) -> Result<TransactionId, Failure> {
+        self.begin_with(mode, None, until(deadline), deadline).await
+    }
+
+    pub(crate) async fn begin_with(
+        &self,
+        mode: TransactionMode,
+        savepoint: Option<String>,
+        context: SqlContext,
+        deadline: Instant,
+    ) -> Result<TransactionId, Failure> {
+        if self.group().local().edition() < FOURTH_EDITION {
+            Box::pin(self.group().await_edition(FOURTH_EDITION, deadline)).await?;
+        }
+        let (host, began_ms) = (self.service.shards.node_id(), self.group().majority_time_ms());
+        let (id, began_with_savepoint) = (TransactionId { host, began_ms, secret: new_secret() }, savepoint.is_some());
+        let begin = Request::Begin { mode, savepoints: savepoint.into_iter().collect(), began_with_savepoint };
+        self.send(id, begin, context, deadline).await.map(|_| id)
+    }
+
+    /// Runs statements in a transaction. If one fails, all are undone, and the transaction stays open.
+    #[doc(hidden)]
+    pub async fn execute_in_transaction(
+        &self,
+        id: TransactionId,
+        query: Arc<SqlQuery>,
+        may_write: bool,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
+        let request = match Control::parse(&query.text)? {
+            Some(Control::Savepoint(name)) => Request::Savepoint(name),
+            Some(Control::Release(name)) => Request::Release(name),
+            Some(Control::RollbackTo(name)) => Request::RollbackTo(name),
+            Some(Control::Pragma(setting, Some(value))) if setting != Setting::ForeignKeys => {
+                Request::Set(setting, value)
+            }
+            Some(Control::Begin(_) | Control::Commit | Control::Rollback) => {
+                return Err(
+                    wrong_state("a transaction is already open, and only its owner can end it").hint("use a savepoint")
+                );
+            }
+            _ => {
+                self.service.answers.check()?;
+                let statements = self.parse(&query, deadline).await?;
+                self.audit_statements(&statements, false);
+                if !may_write && !statements.writes_nothing() {
+                    return Err(ddb_sql::only_reading("write"));
+                }
+                Request::Execute(query)
+            }
+        };
+        match self.send(id, request, until(deadline), deadline).await? {
+            Reply::Done(Executed { revision, results: TypedResults(mut results), warnings, .. }) => {
+                results.resize_with(results.len().max(1), || SqlResult { changed: Some(0), ..SqlResult::default() });
+                Ok(Committed::from_parts((revision, TypedResults(results), warnings)))
+            }
+            _ => self.settle(id).await.and(Err(already_committed())),
+        }
+    }
+
+    /// Tells a transaction that its client is not idle.
+    #[doc(hidden)]
+    pub async fn keep_transaction_alive(&self, id: TransactionId, deadline: Instant) -> Result<(), Failure> {
+        match self.send(id, Request::KeepAlive, SqlContext::default(), deadline).await? {
+            Reply::Done(_) => Ok(()),
+            _ => self.settle(id).await.and(Err(has_ended())),
+        }
+    }
+
+    /// Commits a transaction. It may be repeated. If a deferred foreign key refuses it, the transaction stays open.
+    #[doc(hidden)]
+    pub async fn commit_transaction(&self, id: TransactionId, deadline: Instant) -> Result<Committed, Failure> {
+        self.commit_with(id, until(deadline), deadline).await
+    }
+
+    pub(crate) async fn commit_with(
+        &self,
+        id: TransactionId,
+        context: SqlContext,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
+        let CommitReport { revision, warnings, details, changes_schema } =
+            match self.send(id, Request::Commit, context, deadline).await? {
+                Reply::Committed(report) => report,
+                // What it has changed is not known here.
+                _ => CommitReport {
+                    revision: Box::pin(self.settle(id)).await?,
+                    warnings: Vec::new(),
+                    details: vec!["commit".into()],
+                    changes_schema: true,
+                },
+            };
+        let mut notes = self.trace.audit.lock();
+        let level = if changes_schema { AuditLevel::Changes } else { AuditLevel::Writes };
+        (notes.level, notes.details) = ((!details.is_empty()).then_some(level), Some(details));
+        Ok(Committed::from_parts((revision, TypedResults::default(), warnings)))
+    }
+
+    /// Rolls a transaction back, if it is not already.
+    #[doc(hidden)]
+    pub async fn roll_back_transaction(&self, id: TransactionId) -> Result<(), Failure> {
+        match self.settle(id).await {
+            Ok(_) => Err(has_ended()),
+            Err(failure) if failure.code == Code::TransactionLost => Ok(()),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// Asks the host to roll a transaction back.
+    pub(crate) async fn abandon(&self, id: TransactionId) -> Result<Reply, Failure> {
+        self.send(id, Request::Rollback, SqlContext::default(), Instant::now() + ROLLBACK_TIMEOUT).await
+    }
+
+    /// The revision of a transaction that was committed. After `transaction_lost`, it never will be.
+    pub(crate) async fn settle(&self, id: TransactionId) -> Result<u64, Failure> {
+        match self.abandon(id).await {
+            Ok(Reply::Committed(report)) => return Ok(report.revision),
+            Err(failure) if matches!(failure.code, Code::TransactionLost | Code::Forbidden) => return Err(failure),
+            _ => {}
+        }
+        // Only its host knew its shard, which may be new.
+        let (shards, key) = (&self.service.shards, id.commit_key());
+        if self.is_sharded() {
+            let deadline = Instant::now() + ROLLBACK_TIMEOUT;
+            with_leader(deadline, || shards.refresh(deadline)).await.map_err(may_be_committed)?;
+        }
+        let shards = shards.local().map_or(vec![MAIN], |local| local.map.active().collect());
+        let answers = join_all(shards.into_iter().map(|shard| self.fence(shard, &key))).await;
+        if let Some(applied) = answers.iter().flatten().flatten().next() {
+            return Ok(applied.revision);
+        }
+        answers.into_iter().try_for_each(|answer| answer.map(drop))?;
+        Err(match self.group().majority_time_ms().saturating_sub(id.began_ms) {
+            ..KEY_LIFETIME_MS => lost("its node has restarted, or does not answer"),
+            _ => outcome_unknown("the transaction has ended, and is too old to tell whether it was committed"),
+        })
+    }
+
+    pub(crate) async fn send(
+        &self,
+        id: TransactionId,
+        request: Request,
+        context: SqlContext,
+        deadline: Instant,
+    ) -> Result<Reply, Failure> {
+        match id.host == self.service.shards.node_id() {
+            true => Box::pin(self.serve_transaction(id, request, context, deadline)).await,
+            false => Box::pin(self.send_to(id.host, self.transaction_call(id, request, context, deadline))).await,
+        }
+    }
+
+    pub(super) fn transaction_call(
+        &self,
+        id: TransactionId,
+        request: Request,
+        context: SqlContext,
+        deadline: Instant,
+    ) -> CallTransaction {
+        let (actor, timeout) = (self.requester.actor.clone(), deadline.saturating_duration_since(Instant::now()));
+        CallTransaction {
+            actor,
+            id,
+            request,
+            context,
+            timeout,
+            catalog_version: self.service.shards.version(),
+            large_timeout: None,
+        }
+    }
+
+    pub(super) async fn send_to(&self, node: NodeId, mut call: CallTransaction) -> Result<Reply, Failure> {
+        let mut deadline = Instant::now() + call.timeout;
+        let reply = loop {
+            match self.service.shards.call_member(node, &call, deadline + GRACE).await {
+                Ok(reply) => match reply.map_err(Failure::from) {
+                    Err(failure) if failure.is_deferred() && call.large_timeout.is_none() => {
+                        deadline = self.large_deadline(deadline)?;
+                        call.large_timeout = Some(deadline.saturating_duration_since(Instant::now()));
+                    }
+                    reply => break reply?,
+                },
+                // The call was refused before it was read.
+                Err(failure) if failure.code == Code::Overloaded => return Err(failure),
+                Err(_) => break Reply::Missing,
+            }
+        };
+        if let Reply::Done(executed) = &reply {
+            self.trace.add_rows(executed.rows_read, 0);
+        }
+        Ok(reply)
+    }
+}

@@ -1,0 +1,74 @@
+//! Commits an open transaction.
+
+use std::collections::BTreeSet;
+
+use super::messages::{CommitReport, Reply};
+use super::open_transactions::lost;
+use super::statement::Turn;
+use crate::observe::sql_details;
+use crate::request::history_lost;
+use crate::sql::sql_failure;
+use crate::transactions::commit::Prepared;
+use crate::transactions::transaction::run_blocking;
+use ddb_model::{Code, Failure, WriteOutcome};
+
+impl Turn<'_> {
+    pub(super) async fn commit(&mut self) -> Result<Reply, Failure> {
+        let (session, writes) = (self.session, self.open.draft.as_ref().is_some_and(|draft| draft.has_writes()));
+        if writes {
+            self.synchronize(BTreeSet::new(), true, false).await?;
+        }
+        if self.open.draft.as_ref().is_some_and(|draft| draft.has_key_work()) {
+            self.on_thread(0, |draft, _| draft.check_keys())
+                .await?
+                .map_err(|error| sql_failure(error, session.group()))?;
+        }
+        // From here on it cannot stay open.
+        let transactions = &session.service.transactions;
+        if transactions.remove(self.id.secret).is_none() {
+            return session.ending_of(self.id);
+        }
+        let result = self.propose().await.map_err(|failure| match (failure.fate, failure.code) {
+            (WriteOutcome::NotApplied, Code::Conflict) => {
+                lost("others changed what it had used while it was without its lock")
+            }
+            (WriteOutcome::NotApplied, Code::TableMoved) => lost("its tables are moving to another shard"),
+            _ => failure,
+        });
+        self.open.lock = None;
+        match &result {
+            Err(failure) if failure.fate == WriteOutcome::Unknown => {}
+            Err(failure) if failure.code != Code::TransactionLost => {
+                transactions.record(self.id.secret, Err(lost(failure.cause())))
+            }
+            ending => transactions.record(self.id.secret, ending.clone()),
+        }
+        let mut report = CommitReport { revision: result?, ..CommitReport::default() };
+        if writes {
+            report.warnings.extend(history_lost(session, report.revision, self.open.changed_rows, self.deadline).await);
+            (report.details, report.changes_schema) =
+                (sql_details(std::mem::take(&mut self.open.actions)), self.open.changes_schema);
+        }
+        Ok(Reply::Committed(report))
+    }
+
+    /// Returns the revision of its writes, or else that of its snapshot.
+    async fn propose(&mut self) -> Result<u64, Failure> {
+        let (session, latest) = (self.session, self.session.group().local());
+        let Some(draft) = self.open.draft.take() else { return Ok(latest.revision()) };
+        if !draft.has_writes() {
+            return Ok(draft.snapshot().revision());
+        }
+        let output = match draft.finishes_quickly() {
+            true => draft.finish(&latest),
+            false => run_blocking(session, 0, self.deadline, move |_| draft.finish(&latest)).await?,
+        };
+        let prepared = Prepared::new(output.map_err(|error| sql_failure(error, session.group()))?, false, true)?;
+        let commit = prepared.commit_fenced(session, self.id.commit_key(), self.busy_deadline, self.deadline);
+        let committed = match &self.open.lock {
+            Some(lock) => lock.pass(commit).await,
+            None => commit.await,
+        };
+        committed.map(|committed| committed.revision)
+    }
+}

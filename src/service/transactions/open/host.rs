@@ -1,0 +1,225 @@
+//! Serves the requests to the transactions of this node, one at a time for each.
+
+use tokio::time::{Instant, timeout_at};
+
+use super::messages::{
+    CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, outcome_unknown, wrong_state,
+};
+use super::open_transactions::{OpenTransaction, busy, lock, lost};
+use super::statement::{Placed, Turn};
+use crate::request::Route;
+use crate::session::Session;
+use crate::transactions::fenced_commit::with_leader;
+use ddb_model::{Code, Detail, Failure, Reason, ShardId, SqlContext, SqlResult, TransactionMode, TypedResults};
+use ddb_replication::{DetailedFailure, WriteLock};
+use ddb_shards::{Caller, NodeId};
+
+/// How often the first statement follows its rows to another shard.
+const MAX_REDIRECTS: usize = 4;
+
+fn done() -> Reply {
+    Reply::Done(Executed::default())
+}
+
+impl Session {
+    /// Answers the call of another node, which has the logs of the request.
+    pub(crate) async fn answer_transaction(
+        &self,
+        call: CallTransaction,
+    ) -> Result<Result<Reply, DetailedFailure>, Failure> {
+        self.trace.pause();
+        let mut session = self.on_behalf_of(call.actor).with_route(Route::default());
+        session.large_timeout = call.large_timeout;
+        let is_relayed = call.id.host != self.service.shards.node_id();
+        session.caller =
+            self.caller.filter(|_| is_relayed).map(|caller| Caller { version: call.catalog_version, ..caller });
+        session.await_catalog().await?;
+        let reply =
+            Box::pin(session.serve_transaction(call.id, call.request, call.context, Instant::now() + call.timeout));
+        Ok(reply.await.map_err(DetailedFailure::from))
+    }
+
+    pub(super) async fn serve_transaction(
+        &self,
+        id: TransactionId,
+        request: Request,
+        mut context: SqlContext,
+        deadline: Instant,
+    ) -> Result<Reply, Failure> {
+        let (transactions, begins) = (&self.service.transactions, matches!(request, Request::Begin { .. }));
+        let entry = match transactions.get(id.secret) {
+            // A relay repeats its `Begin`, and the first one may arrive late.
+            Some(_) if begins => return Ok(Reply::Begun(self.service.shards.node_id())),
+            None if begins && self.caller.is_some() && transactions.ending(id.secret).is_some() => {
+                return self.ending_of(id);
+            }
+            Some(entry) if entry.owner == self.requester.actor => entry,
+            Some(_) => return Err(Failure::new(Code::Forbidden, "the transaction was begun under another login")),
+            None if begins => transactions.insert(id.secret, self.requester.actor.clone())?,
+            None => return self.ending_of(id),
+        };
+        entry.release_lock_unless(|open| self.may_keep_lock(open));
+        let relay = || lock(&entry.activity).relay;
+        if matches!(request, Request::KeepAlive) {
+            lock(&entry.activity).last_request = Instant::now();
+            let Some(node) = relay() else { return Ok(done()) };
+            return self.send_to(node, self.transaction_call(id, request, context, deadline)).await;
+        }
+        let mut state = timeout_at(deadline, entry.state.lock()).await.map_err(|_| match request {
+            Request::Commit => outcome_unknown("the transaction is busy with another request, which may commit it"),
+            _ => busy(),
+        })?;
+        let Some(mut open) = state.take() else {
+            transactions.abort(id.secret, lost("a request was cancelled"));
+            return self.ending_of(id);
+        };
+        context = open.overrides.apply(context);
+        let busy_deadline = deadline.min(Instant::now() + context.busy_timeout());
+        let mut turn = Turn { session: self, id, entry: &entry, open: &mut open, context, busy_deadline, deadline };
+        let reply = match relay() {
+            Some(node) if !matches!(request, Request::Set(..)) => Box::pin(turn.relay(node, request)).await,
+            _ => turn.serve(request).await,
+        };
+        match &reply {
+            Err(failure) if begins || failure.code == Code::TransactionLost => {
+                transactions.abort(id.secret, failure.clone())
+            }
+            Err(failure) if matches!(failure.reason(), Some(Reason::TriggerRolledBack { .. })) => {
+                transactions.abort(id.secret, lost("a trigger has rolled it back"))
+            }
+            Ok(Reply::Missing | Reply::Committed(_)) => drop(transactions.remove(id.secret)),
+            _ if transactions.get(id.secret).is_none() => {}
+            _ => {
+                let mut activity = lock(&entry.activity);
+                activity.last_request = Instant::now();
+                activity.snapshot = open.draft.as_ref().map(|draft| draft.snapshot().clone());
+                activity.has_waiters = open.lock.as_ref().is_some_and(WriteLock::has_waiters);
+                *state = Some(open);
+            }
+        }
+        reply
+    }
+
+    pub(super) fn ending_of(&self, id: TransactionId) -> Result<Reply, Failure> {
+        let committed = |revision| Reply::Committed(CommitReport { revision, ..CommitReport::default() });
+        self.service.transactions.ending(id.secret).map_or(Ok(Reply::Missing), |ending| ending.map(committed))
+    }
+}
+
+impl Turn<'_> {
+    async fn serve(&mut self, request: Request) -> Result<Reply, Failure> {
+        let may_take_long = matches!(request, Request::Execute(_) | Request::RollbackTo(_) | Request::Commit);
+        if may_take_long && self.open.draft.as_ref().is_some_and(|draft| draft.is_large()) {
+            self.deadline = self.session.large_deadline(self.deadline)?;
+        }
+        match request {
+            Request::Begin { mode, savepoints, began_with_savepoint } => {
+                *self.open = OpenTransaction { mode, savepoints, began_with_savepoint, ..OpenTransaction::default() };
+                return self.begin().await;
+            }
+            Request::Execute(query) => {
+                return match self.execute(&query).await? {
+                    Placed::Here(executed) => Ok(Reply::Done(executed)),
+                    Placed::Elsewhere(shard) => Box::pin(self.move_to(shard, Request::Execute(query))).await,
+                };
+            }
+            Request::Describe(query) => {
+                let view = self.open.draft.as_ref().filter(|_| self.open.changes_schema).map(|draft| draft.view());
+                let columns =
+                    Box::pin(self.session.describe_columns(&query, view, self.context, self.deadline)).await?;
+                return Ok(Reply::Done(Executed {
+                    results: TypedResults(vec![SqlResult { columns, ..SqlResult::default() }]),
+                    ..Executed::default()
+                }));
+            }
+            Request::Savepoint(name) => {
+                self.open.savepoints.push(name);
+                self.account().inspect_err(|_| drop(self.open.savepoints.pop()))?;
+                self.open.draft.iter_mut().for_each(|draft| draft.savepoint());
+            }
+            Request::Release(name) => {
+                let number = self.savepoint(&name)?;
+                if number == 0 && self.open.began_with_savepoint {
+                    return Ok(Reply::NeedsCommit);
+                }
+                self.open.savepoints.truncate(number);
+                self.open.draft.iter_mut().for_each(|draft| draft.release(number));
+            }
+            Request::RollbackTo(name) => {
+                let number = self.savepoint(&name)?;
+                if self.open.draft.is_some() {
+                    self.on_thread(0, move |draft, _| draft.roll_back_to(number))
+                        .await?
+                        .map_err(|error| self.broken(error))?;
+                }
+                self.open.savepoints.truncate(number + 1);
+            }
+            Request::Set(setting, value) => self.open.overrides.set(setting, value),
+            Request::KeepAlive => {}
+            Request::Commit => return Box::pin(self.commit()).await,
+            Request::Rollback => return Err(lost("it was rolled back")),
+        }
+        Ok(done())
+    }
+
+    async fn begin(&mut self) -> Result<Reply, Failure> {
+        let shards = &self.session.service.shards;
+        self.account()?;
+        if self.open.mode == TransactionMode::Immediate && !self.session.may_write_any() {
+            self.open.mode = TransactionMode::Deferred;
+        }
+        // With several shards, the first table decides whose lock it needs.
+        if self.open.mode == TransactionMode::Immediate
+            && shards.local().is_none_or(|local| local.map.active().count() == 1)
+        {
+            self.open.lock = Some(self.acquire_lock().await?);
+        }
+        Ok(Reply::Begun(shards.node_id()))
+    }
+
+    /// The number of the newest savepoint with this name.
+    fn savepoint(&self, name: &str) -> Result<usize, Failure> {
+        let found = self.open.savepoints.iter().rposition(|own| own.eq_ignore_ascii_case(name));
+        found.ok_or_else(|| wrong_state(format!("no such savepoint: {}", ddb_model::excerpt(name, 80))))
+    }
+
+    async fn relay(&mut self, node: NodeId, request: Request) -> Result<Reply, Failure> {
+        self.session.send_to(node, self.session.transaction_call(self.id, request, self.context, self.deadline)).await
+    }
+
+    /// Continues a transaction without tables in the shard that its first statement needs.
+    async fn move_to(&mut self, mut shard: ShardId, request: Request) -> Result<Reply, Failure> {
+        let shards = &self.session.service.shards;
+        if self.id.host != shards.node_id() {
+            self.session.service.transactions.remove(self.id.secret);
+            return Err(crate::request::redirect_to(shard));
+        }
+        self.open.lock = None;
+        let OpenTransaction { mode, ref savepoints, began_with_savepoint, .. } = *self.open;
+        let begin = Request::Begin { mode, savepoints: savepoints.clone(), began_with_savepoint };
+        let begin = self.session.transaction_call(self.id, begin, self.context, self.deadline);
+        for _ in 0..MAX_REDIRECTS {
+            if let (true, Request::Execute(query)) = (shard == shards.id(), &request) {
+                shards.refresh(self.deadline).await?;
+                match self.execute(query).await? {
+                    Placed::Here(executed) => return Ok(Reply::Done(executed)),
+                    Placed::Elsewhere(other) => shard = other,
+                }
+            }
+            let Reply::Begun(node) =
+                with_leader(self.busy_deadline, || shards.call_once(shard, &begin, self.deadline)).await??
+            else {
+                break;
+            };
+            let reply = self.relay(node, request.clone()).await;
+            let Some(Detail::Refusal(Reason::OtherShard { shard: other })) =
+                reply.as_ref().err().and_then(Failure::detail)
+            else {
+                lock(&self.entry.activity).relay = Some(node);
+                return reply;
+            };
+            shard = ShardId::try_from(*other).unwrap_or(shard);
+        }
+        Err(Failure::new(Code::TableMoved, "the tables are moving to another shard").hint("send the statement again"))
+    }
+}

@@ -1,0 +1,262 @@
+//! Brings a transaction's lock, snapshot and rights up to date before a statement or a commit.
+//!
+//! A reader keeps its snapshot. A writer locks each table before it uses it, and moves to the current snapshot if one of its
+//! tables has changed: before it was locked, or while the lock was lost.
+
+use std::collections::BTreeSet;
+
+use futures::future::join;
+use tokio::time::Instant;
+
+use super::open_transactions::{OpenTransaction, busy, lost};
+use super::statement::Turn;
+use crate::request::{Route, read_error};
+use crate::routing::expand_views;
+use crate::session::Session;
+use crate::transactions::fenced_commit::with_leader;
+use ddb_model::{AuthMode, Code, Failure, Need, Principal, TableRight, TransactionMode, check_name};
+use ddb_replication::{ReadWant, WriteLock};
+use ddb_sql::{SqlError, Statements, TableReferences};
+use ddb_store::{LocalShard, View, VisibleSchemas};
+
+/// Each renewal of the lock carries the names of its tables.
+const MAX_TABLES: usize = 20_000;
+
+impl Session {
+    /// Whether the client has any right to write.
+    pub(crate) fn may_write_any(&self) -> bool {
+        let access = self.group().access();
+        !access.is_on() || access.principal(&self.requester.actor).is_some_and(|who| access.may_write_any(&who))
+    }
+
+    /// Whether the client still has a right to write, and its rights on the tables that the transaction has read.
+    pub(super) fn may_keep_lock(&self, open: &OpenTransaction) -> bool {
+        let group = self.group();
+        let has_rights = || match &open.draft {
+            Some(draft) => group.local().seen_by(&self.requester).and_then(|view| draft.check_rights(&view)).is_ok(),
+            None => true,
+        };
+        !group.access().is_on() || self.may_write_any() && has_rights()
+    }
+
+    pub(crate) async fn acquire_write_lock(&self, deadline: Instant) -> Result<WriteLock, Failure> {
+        let principal = self.group().access().principal(&self.requester.actor);
+        let user = principal.as_ref().and_then(Principal::user).map(String::from);
+        self.group().write_lock(user, deadline).await.ok_or_else(busy)
+    }
+
+    /// The tables that statements use, or can reach through foreign keys and triggers.
+    pub(crate) fn tables_to_lock(
+        &self,
+        view: &View,
+        references: &TableReferences,
+        statements: &Statements,
+    ) -> Result<BTreeSet<String>, Failure> {
+        let (group, requester) = (self.group(), &self.requester);
+        // Nobody can block the writers of a table on which they have no right.
+        let is_permitted = |name: &String, right| {
+            !view.permitted_ignoring_case(right, name).is_empty()
+                || check_name("table", name).is_ok()
+                    && (requester.trial.is_some() || view.check(Need::Table(right, name)).is_ok())
+        };
+        let mut tables: BTreeSet<String> =
+            statements.written_tables().filter(|name| is_permitted(name, TableRight::Insert)).collect();
+        view.add_descendants(&mut tables).map_err(read_error(group))?;
+        let read = expand_views(view, references)?.into_iter().chain(references.tables.iter().cloned());
+        tables.extend(read.filter(|name| is_permitted(name, TableRight::Read)));
+        if references.checks_all_keys || !references.dropped_indexes.is_empty() {
+            let is_dropped = |name: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(name));
+            let used = view.shown().filter(|table| {
+                references.checks_all_keys && table.foreign_keys().any(|key| !key.is_enforced)
+                    || table
+                        .indexes
+                        .iter()
+                        .any(|index| is_dropped(table.declared_index_name(index).unwrap_or(&index.name)))
+            });
+            tables.extend(used.map(|table| table.name.clone()));
+        }
+        let dropped = view.triggers().filter(|(_, trigger)| {
+            references.dropped_triggers.iter().any(|name| name.eq_ignore_ascii_case(&trigger.name))
+        });
+        tables
+            .extend(dropped.map(|(table, _)| table.name.clone()).filter(|name| is_permitted(name, TableRight::Schema)));
+        view.add_ancestors(&mut tables);
+        tables.extend(references.defined_views.get(ddb_model::USER_VERSION).cloned());
+        tables.retain(|name| !view.is_temporary(name));
+        Ok(tables)
+    }
+}
+
+impl Turn<'_> {
+    pub(super) async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
+        self.session.acquire_write_lock(self.busy_deadline).await
+    }
+
+    /// Leaves the transaction with a draft on which the statements can run.
+    pub(super) async fn prepare(
+        &mut self,
+        references: &TableReferences,
+        statements: &Statements,
+        route: &Route,
+    ) -> Result<(), Failure> {
+        let may_write = self.session.may_write_any();
+        let writes = may_write && !statements.writes_nothing();
+        let locks = writes || may_write && self.open.mode == TransactionMode::Immediate;
+        let uses_tables =
+            writes || references.reads_catalog || !references.tables.is_empty() || !references.defined_views.is_empty();
+        let (mut tables, mut schemas) = self.new_tables(references, statements)?;
+        loop {
+            let latest = self.synchronize(tables, locks, uses_tables).await?;
+            route.check_served(&latest)?;
+            if schemas.are_those_of(&self.view()?) {
+                return Ok(());
+            }
+            // The new snapshot may have other views and foreign keys.
+            (tables, schemas) = self.new_tables(references, statements)?;
+            if tables.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// What a statement would see now.
+    fn view(&self) -> Result<View, Failure> {
+        let (group, requester) = (self.session.group(), &self.session.requester);
+        self.open.draft.as_ref().map_or_else(|| group.local().seen_by(requester), |draft| Ok(draft.view()))
+    }
+
+    /// Those of `tables_to_lock` that the transaction does not have yet, and the schemas from which they follow.
+    fn new_tables(
+        &self,
+        references: &TableReferences,
+        statements: &Statements,
+    ) -> Result<(BTreeSet<String>, VisibleSchemas), Failure> {
+        let view = self.view()?;
+        let mut tables = self.session.tables_to_lock(&view, references, statements)?;
+        tables.retain(|name| !self.open.tables.contains(name));
+        if tables.len() + self.open.tables.len() > MAX_TABLES {
+            return Err(Failure::new(Code::TooLarge, format!("a transaction can name at most {MAX_TABLES} tables")));
+        }
+        Ok((tables, view.visible_schemas()))
+    }
+
+    /// Adds tables to the transaction, and with `locks` makes it the writer. Returns the current view.
+    pub(super) async fn synchronize(
+        &mut self,
+        tables: BTreeSet<String>,
+        locks: bool,
+        uses_tables: bool,
+    ) -> Result<View, Failure> {
+        let result = self.try_synchronize(&tables, locks, uses_tables).await;
+        if result.is_ok() {
+            self.open.tables.extend(tables);
+            if locks {
+                self.open.mode = TransactionMode::Immediate;
+            }
+        } else if self.open.mode != TransactionMode::Immediate
+            || result.as_ref().is_err_and(|failure| failure.code == Code::Forbidden)
+        {
+            self.open.lock = None;
+        }
+        result
+    }
+
+    async fn try_synchronize(
+        &mut self,
+        new: &BTreeSet<String>,
+        locks: bool,
+        uses_tables: bool,
+    ) -> Result<View, Failure> {
+        let latest = self.lock_and_read(new, locks, uses_tables).await?;
+        self.check_not_moved(&latest, self.open.tables.iter().chain(new))?;
+        let Some(draft) = &mut self.open.draft else { return self.begin_draft(latest.clone()).map(|()| latest) };
+        // Rights go by name, so one that was granted for a new table would also cover its predecessor.
+        if draft.snapshot().would_reveal_dropped(&latest) {
+            return Err(lost("its user's rights have changed, and its snapshot has a table that is gone"));
+        }
+        draft.set_rights(&latest)?;
+        let (snapshot, tables) = (draft.snapshot(), &self.open.tables);
+        if !locks
+            || latest.revision() == snapshot.revision()
+            || !tables.iter().chain(new).any(|name| latest.has_changed_since(snapshot, name))
+        {
+            return Ok(latest);
+        }
+        // The read set has neither views nor missing tables.
+        let ids =
+            |view: &View, name: &str| view.named_ignoring_case(name).iter().map(|table| table.id).collect::<Vec<_>>();
+        if tables.iter().all(|name| ids(&latest, name) == ids(snapshot, name)) {
+            let view = latest.clone();
+            match Box::pin(self.on_thread(0, move |draft, _| draft.rebase(view))).await? {
+                Ok(()) => return Ok(latest),
+                Err(SqlError::Refused(_)) => {}
+                Err(error) => return Err(self.broken(error)),
+            }
+        }
+        Err(match self.open.mode {
+            TransactionMode::Immediate => lost("others changed what it had used while it was without its lock"),
+            _ => Failure::new(Code::Conflict, "database is locked")
+                .hint("what the transaction has read has changed, so run it again; BEGIN IMMEDIATE avoids this"),
+        })
+    }
+
+    /// A view with all writes from before the transaction began and before it locked its tables, and with the current rights.
+    async fn lock_and_read(&mut self, new: &BTreeSet<String>, locks: bool, uses_tables: bool) -> Result<View, Failure> {
+        let Turn { session, deadline, busy_deadline, .. } = *self;
+        let group = session.group();
+        let read = || {
+            with_leader(busy_deadline, move || session.service.read(&session.requester, ReadWant::default(), deadline))
+        };
+        let needs_quorum = uses_tables && (self.open.draft.is_none() || group.auth_mode() == AuthMode::On);
+        // A leader that the quorum has confirmed once has applied each write that has ended since, so it need not ask again.
+        let term = (locks && needs_quorum).then(|| group.leader_term()).flatten();
+        let has_locked = if term.is_some() {
+            let (has_locked, confirmed) = join(self.lock_tables(new), Box::pin(read())).await;
+            self.open.leader_term = confirmed.map(|_| term)?;
+            has_locked?
+        } else {
+            locks && self.lock_tables(new).await?
+        };
+        let is_behind = has_locked && self.open.leader_term.is_none_or(|term| Some(term) != group.leader_term());
+        if is_behind || needs_quorum && term.is_none() {
+            read().await
+        } else {
+            group.local().seen_by(&session.requester)
+        }
+    }
+
+    /// Makes the lock cover its tables and these. False if it did already.
+    async fn lock_tables(&mut self, new: &BTreeSet<String>) -> Result<bool, Failure> {
+        self.open.lock.take_if(|lock| !lock.is_held());
+        if new.is_empty() && (self.open.lock.is_some() || self.open.tables.is_empty()) {
+            return Ok(false);
+        }
+        loop {
+            let lock = match self.open.lock.take() {
+                Some(lock) => lock,
+                None => self.acquire_lock().await?,
+            };
+            if lock.extend(self.open.tables.iter().chain(new), self.deadline).await {
+                self.open.lock = Some(lock);
+                return Ok(true);
+            } else if Instant::now() >= self.busy_deadline {
+                return Err(busy());
+            }
+        }
+    }
+
+    pub(super) fn check_not_moved<'t>(
+        &self,
+        latest: &View,
+        tables: impl IntoIterator<Item = &'t String>,
+    ) -> Result<(), Failure> {
+        let Some(now) = latest.shard().filter(|_| self.open.draft.is_some()) else { return Ok(()) };
+        let then = self.open.shard.clone().unwrap_or_default();
+        let place =
+            |local: &LocalShard, name: &str| (local.map.distribution(name), local.map.placement(name).history_start);
+        match tables.into_iter().find(|name| place(now, name) != place(&then, name)) {
+            Some(name) => Err(lost(&format!("table \"{name}\" has moved to other shards"))),
+            None => Ok(()),
+        }
+    }
+}

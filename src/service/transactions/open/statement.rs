@@ -1,0 +1,233 @@
+//! Runs statements in an open transaction: routes them, and executes them on its draft.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::messages::{Executed, STATEMENT_TIMEOUT, TransactionId};
+use super::open_transactions::{Entry, OpenTransaction, lost};
+use crate::request::{Destination, Route, read_error};
+use crate::routing::Target;
+use crate::session::Session;
+use crate::sql::{Behavior, TextHash, sql_failure};
+use crate::transactions::commit::changed_rows;
+use crate::transactions::fenced_commit::with_leader;
+use crate::transactions::transaction::MAX_ACTIONS;
+use ddb_model::{
+    Code, Detail, Failure, Reason, ShardId, SqlContext, SqlErrorKind, SqlQuery, SqlResult, TransactionMode,
+    TypedResults,
+};
+use ddb_sql::{InteractiveTransaction, QueryCancellation, SqlError, Statements, TableReferences};
+use ddb_store::View;
+use ddb_world::time_uuids;
+
+/// The memory for a savepoint or a table of a transaction, besides its name.
+const SAVEPOINT_BYTES: usize = 1 << 10;
+const TABLE_BYTES: usize = 256;
+
+/// One request's use of a transaction.
+pub(super) struct Turn<'a> {
+    pub(super) session: &'a Session,
+    pub(super) id: TransactionId,
+    pub(super) entry: &'a Entry,
+    pub(super) open: &'a mut OpenTransaction,
+    pub(super) context: SqlContext,
+    /// Until when it waits for the lock, or for a leader.
+    pub(super) busy_deadline: Instant,
+    pub(super) deadline: Instant,
+}
+
+pub(super) enum Placed {
+    Here(Executed),
+    /// The transaction has used no table yet, and needs this shard.
+    Elsewhere(ShardId),
+}
+
+impl Turn<'_> {
+    pub(super) async fn execute(&mut self, query: &Arc<SqlQuery>) -> Result<Placed, Failure> {
+        let statements = self.session.parse_in(query, self.context, self.deadline).await?;
+        if self.open.mode == TransactionMode::ReadOnly && !statements.writes_nothing() {
+            let failure = Failure::new(Code::BadSql, "attempt to write a readonly database");
+            return Err(failure.with_detail(Detail::Sql(SqlErrorKind::ReadOnly)).hint("the transaction is READONLY"));
+        }
+        let (shared, is_sharded) = (query.clone(), self.session.is_sharded());
+        let parse = move || {
+            if is_sharded { TableReferences::in_transaction(&shared.text) } else { TableReferences::of(&shared.text) }
+        };
+        let mut references = self.session.analyze(query.text.len(), self.deadline, parse).await?;
+        // Temporary tables are in no shard.
+        if is_sharded && let (Some(draft), Some(references)) = (&self.open.draft, Arc::get_mut(&mut references)) {
+            let view = draft.view();
+            references.tables.retain(|name| !view.named_ignoring_case(name).iter().any(|table| table.is_temporary()));
+        }
+        let is_first = self.open.draft.is_none();
+        loop {
+            self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
+            let route = match is_sharded {
+                true => Box::pin(self.route(&references, query)).await?,
+                false => Route::default(),
+            };
+            if let Destination::Remote(shard) = route.destination {
+                return self.elsewhere(shard);
+            }
+            let result = match self.prepare(&references, &statements, &route).await {
+                Ok(()) => self.run(query, &statements).await,
+                Err(failure) => Err(failure),
+            };
+            let is_misplaced =
+                result.as_ref().is_err_and(|failure| matches!(failure.code, Code::TableMoved | Code::CrossShard));
+            if is_first && is_misplaced {
+                (self.open.lock, self.open.tables) = Default::default();
+            }
+            // With shards, reading the catalog must not decide one. Without, it begins the snapshot.
+            self.open.has_read_catalog |= references.reads_catalog && !is_sharded;
+            if self.open.tables.is_empty() && !self.open.has_read_catalog {
+                self.open.draft.take_if(|draft| draft.is_empty());
+            }
+            let Err(failure) = &result else { return result.map(Placed::Here) };
+            match failure.detail() {
+                Some(Detail::Refusal(Reason::OtherShard { shard })) => {
+                    return self.elsewhere(ShardId::try_from(*shard).unwrap_or(0));
+                }
+                _ if is_misplaced && Box::pin(self.session.is_outdated(&route, failure, self.busy_deadline)).await => {}
+                _ => return result.map(Placed::Here),
+            }
+        }
+    }
+
+    async fn route(&mut self, references: &Arc<TableReferences>, query: &SqlQuery) -> Result<Route, Failure> {
+        let hint = references.id_hint(&query.params).filter(|_| self.open.draft.is_none());
+        let target = Target::Sql(references.clone(), Vec::new(), hint);
+        Ok(with_leader(self.busy_deadline, || self.session.routed(&target, None, self.deadline)).await?.route)
+    }
+
+    fn elsewhere(&self, shard: ShardId) -> Result<Placed, Failure> {
+        if self.open.draft.is_none() {
+            return Ok(Placed::Elsewhere(shard));
+        }
+        self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
+        let message = format!(
+            "the statement needs shard {shard}, but its transaction is in shard {}",
+            self.session.service.shards.id()
+        );
+        Err(Failure::new(Code::CrossShard, message)
+            .hint("use a transaction for each shard, or move the tables together"))
+    }
+
+    /// Begins the draft, with the savepoints so far.
+    pub(super) fn begin_draft(&mut self, view: View) -> Result<(), Failure> {
+        self.open.shard = view.shard().cloned();
+        let mut draft = InteractiveTransaction::begin(view).map_err(read_error(self.session.group()))?;
+        self.open.savepoints.iter().for_each(|_| draft.savepoint());
+        self.open.draft = Some(Box::new(draft));
+        Ok(())
+    }
+
+    async fn run(&mut self, query: &SqlQuery, statements: &Arc<Statements>) -> Result<Executed, Failure> {
+        let (results, warnings) = match self.run_inline(query, statements) {
+            Some(output) => output,
+            None => Box::pin(self.run_at_any_size(query, statements)).await?,
+        };
+        // The draft does not shrink when a statement is undone.
+        self.account().map_err(|failure| lost(&failure.message))?;
+        let open = &mut *self.open;
+        open.draft.iter_mut().for_each(|draft| draft.keep_statement());
+        for action in statements.actions() {
+            if open.actions.len() < MAX_ACTIONS && !open.actions.contains(&action) {
+                open.actions.push(action);
+            }
+        }
+        open.changes_schema |= statements.declare();
+        open.changed_rows += changed_rows(&results);
+        let revision = open.draft.as_ref().map_or(0, |draft| draft.snapshot().revision());
+        Ok(Executed {
+            revision,
+            results: TypedResults(results),
+            warnings,
+            rows_read: self.session.trace.rows_examined(),
+        })
+    }
+
+    fn run_inline(&mut self, query: &SqlQuery, statements: &Statements) -> Option<(Vec<SqlResult>, Vec<String>)> {
+        let (behaviors, now_ms) = (&self.session.service.behaviors, self.session.group().now_ms());
+        let text =
+            TextHash::of(query).filter(|text| !statements.declare() && behaviors.get(*text) != Some(Behavior::Slow))?;
+        behaviors.run_inline(text, |cancellation| {
+            let output =
+                self.open.draft.as_mut()?.execute(statements, (now_ms, time_uuids(now_ms)), cancellation).ok()?;
+            self.session.trace.record_scans(&cancellation.scans());
+            Some(output)
+        })
+    }
+
+    async fn run_at_any_size(
+        &mut self,
+        query: &SqlQuery,
+        statements: &Arc<Statements>,
+    ) -> Result<(Vec<SqlResult>, Vec<String>), Failure> {
+        let result = self.run_on_thread(query, statements.clone()).await;
+        if !result.as_ref().is_err_and(|failure| self.session.may_become_large(failure)) {
+            return result;
+        }
+        self.deadline = self.session.large_deadline(self.deadline)?;
+        let limits = self.session.large_limits(Some(self.id.secret), self.deadline).await;
+        self.open.draft.iter_mut().for_each(|draft| draft.make_large(limits));
+        self.run_on_thread(query, statements.clone()).await
+    }
+
+    async fn run_on_thread(
+        &mut self,
+        query: &SqlQuery,
+        statements: Arc<Statements>,
+    ) -> Result<(Vec<SqlResult>, Vec<String>), Failure> {
+        let (session, now_ms) = (self.session, self.session.group().now_ms());
+        let work = self.on_thread(query.text.len(), move |draft, cancellation| {
+            // An inline run may have stopped half way.
+            draft.undo_statement()?;
+            let began = ddb_sql::thread_cpu_time();
+            let result = draft.execute(&statements, (now_ms, time_uuids(now_ms)), cancellation);
+            if result.is_err() {
+                draft.undo_statement()?;
+            }
+            Ok((result, ddb_sql::thread_cpu_time().saturating_sub(began)))
+        });
+        let (result, cpu_time) = work.await?.map_err(|error| self.broken(error))?;
+        let behaviors = &session.service.behaviors;
+        if let Some(text) = TextHash::of(query).filter(|text| behaviors.get(*text) == Some(Behavior::Slow)) {
+            behaviors.set(text, Behavior::of(cpu_time));
+        }
+        self.account().map_err(|failure| lost(&failure.message))?;
+        result.map_err(|error| sql_failure(error, session.group()))
+    }
+
+    /// Lends the draft to a thread for SQL. The transaction is lost if there is none in time.
+    pub(super) async fn on_thread<T: Send + 'static>(
+        &mut self,
+        text_bytes: usize,
+        work: impl FnOnce(&mut InteractiveTransaction, &Arc<QueryCancellation>) -> T + Send + 'static,
+    ) -> Result<T, Failure> {
+        let mut draft = self.open.draft.take().ok_or_else(|| lost("its draft is missing"))?;
+        let deadline =
+            if draft.is_large() { self.deadline } else { self.deadline.min(Instant::now() + STATEMENT_TIMEOUT) };
+        let run =
+            crate::transactions::transaction::run_blocking(self.session, text_bytes, deadline, move |cancellation| {
+                (work(&mut draft, cancellation), draft)
+            });
+        let (result, draft) = run.await.map_err(|failure| lost(failure.cause()))?;
+        self.open.draft = Some(draft);
+        Ok(result)
+    }
+
+    /// The error of a draft that cannot be used any more.
+    pub(super) fn broken(&self, error: SqlError) -> Failure {
+        lost(sql_failure(error, self.session.group()).cause())
+    }
+
+    /// Counts the transaction's memory.
+    pub(super) fn account(&self) -> Result<(), Failure> {
+        let OpenTransaction { draft, savepoints, tables, .. } = &*self.open;
+        let savepoints: usize =
+            savepoints.iter().map(|name| SAVEPOINT_BYTES + name.len() + tables.len() * size_of::<String>()).sum();
+        self.entry.resize(draft.as_ref().map_or(0, |draft| draft.bytes()) + savepoints + tables.len() * TABLE_BYTES)
+    }
+}

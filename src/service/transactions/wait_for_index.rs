@@ -1,0 +1,73 @@
+//! Makes `CREATE INDEX` wait while the leader builds the index.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::session::Session;
+use ddb_model::{Code, Failure, Index, IndexState, Table, Write};
+use ddb_protocol::IndexInfo;
+
+/// The pause between two looks at an index that is being built.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Waits until a new index contains all rows. One that cannot is dropped, so that the statement had no effect.
+///
+/// # Errors
+/// Why the index could not be built; `timeout` if a unique one is still being built, as it can still fail.
+pub(super) async fn wait_for_index(
+    session: &Session,
+    table: &str,
+    name: &str,
+    deadline: Instant,
+) -> Result<(), Failure> {
+    let same = str::eq_ignore_ascii_case;
+    let mut unique = true;
+    loop {
+        let view = match session.read_latest(deadline).await {
+            Ok(view) => view,
+            Err(_) if Instant::now() >= deadline => break,
+            Err(failure) => return Err(failure.unknown()),
+        };
+        let is_declared = |schema: &Table, index: &Index| {
+            schema.declared_index_name(index).is_some_and(|declared| same(declared, name))
+        };
+        let tables = view.tables_ignoring_case(table);
+        let found = tables.iter().flat_map(|schema| schema.indexes.iter().map(move |index| (schema, index)));
+        let found: Vec<_> =
+            found.filter(|(schema, index)| is_declared(schema, index) || same(&index.name, name)).collect();
+        let Some(&(schema, index)) = found.iter().min_by_key(|(schema, index)| !is_declared(schema, index)) else {
+            // `IF NOT EXISTS` has found the name on another table.
+            let has_name = |schema: &Table| {
+                schema.has_sqlite_types() && schema.indexes.iter().any(|index| is_declared(schema, index))
+            };
+            if tables.iter().any(|schema| schema.has_sqlite_types()) && view.shown().any(|schema| has_name(schema)) {
+                return Ok(());
+            }
+
+            // If the same request runs on another node, that one knows why, and clients wait for its answer.
+            let message = format!("index \"{name}\" of table \"{table}\" was dropped before it was built");
+            return Err(Failure::new(Code::Conflict, message));
+        };
+        unique = index.unique;
+        if let Some(failure) = IndexInfo::new(schema, index).failure() {
+            let drop = Write::DropIndex { table: schema.name.clone(), index: index.name.clone() };
+            return match session.propose(drop, None, deadline).await {
+                Err(other) if other.code != Code::IndexNotFound => Err(other),
+                _ => Err(failure.hint("change the rows, and create it again")),
+            };
+        }
+        if index.state == IndexState::Ready {
+            return Ok(());
+        }
+        if Instant::now() + POLL_INTERVAL > deadline {
+            break;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    if !unique {
+        return Ok(());
+    }
+    let message = format!("index \"{name}\" is still being built, and can still fail");
+    Err(Failure::new(Code::Timeout, message).unknown().hint(format!("ddb table show {table} tells when it is ready")))
+}

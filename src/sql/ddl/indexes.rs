@@ -1,0 +1,257 @@
+//! Indexes within a transaction: their names, and those that follow the rows of their table.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::compile_expression::UnboundIndex;
+use super::convert_constants::convert_index;
+use super::execute_ddl::alike;
+use crate::catalog::Scope;
+use crate::catalog::generate::is_constraint;
+use crate::dml::{delete, put};
+use crate::errors::SqlError;
+use crate::parse::refused;
+use crate::transaction::{Executor, creates_table};
+use ddb_model::{
+    Alteration, Cell, Code, Constraint, Failure, Index, IndexSpec, IndexState, PutMode, Reason, Refusal, THIRD_EDITION,
+    Table, Write, suggestion,
+};
+
+/// The longest name of an index, in bytes.
+const MAX_NAME_BYTES: usize = 63;
+
+/// An index is built for this many rows at a time.
+const ROWS_PER_STEP: u32 = 1_000;
+
+/// The tables that have, or had, an index of each lower-case name.
+#[derive(Default)]
+pub(crate) struct IndexOwners(BTreeMap<String, BTreeSet<String>>);
+
+impl IndexOwners {
+    pub(crate) fn add(&mut self, table: &Table) {
+        for index in &table.indexes {
+            self.0
+                .entry(table.declared_index_name(index).unwrap_or(&index.name).to_ascii_lowercase())
+                .or_default()
+                .insert(table.name.clone());
+        }
+    }
+}
+
+/// A unique index over these columns. It is named after them, shortened and numbered only if that is not possible.
+pub(super) fn unique_key(columns: Vec<String>, is_taken: impl Fn(&str) -> bool) -> IndexSpec {
+    let joined = if columns.is_empty() { "key".into() } else { columns.join("_") };
+    let numbered = |number: usize| {
+        let suffix = if number == 1 { String::new() } else { format!("_{number}") };
+        joined[..joined.floor_char_boundary(MAX_NAME_BYTES - suffix.len())].trim_end_matches([' ', '-']).to_string()
+            + &suffix
+    };
+    IndexSpec { name: (1..).map(numbered).find(|name| !is_taken(name)), columns, unique: true }
+}
+
+impl Executor<'_> {
+    pub(super) fn create_index(
+        &mut self,
+        table: &str,
+        name: &str,
+        unique: bool,
+        index: &UnboundIndex,
+        if_not_exists: bool,
+    ) -> Result<(), SqlError> {
+        let table = self.altered(table)?;
+        let definition = convert_index(index.bind(&table)?, &table, &self.notes);
+        let mut same =
+            table.indexes.iter().find(|own| alike(table.declared_index_name(own).unwrap_or(&own.name), name));
+        let mut name = name.to_string();
+        if table.has_sqlite_types() {
+            // As in SQLite, the name of a constraint is free, and that of another table's index is not.
+            same.take_if(|index| is_constraint(&table, index) || table.is_key_index(index));
+            let is_elsewhere = same.is_none() && self.declared_index(&name).is_some();
+            if (is_elsewhere || same.is_some()) && !if_not_exists {
+                return Err(Failure::from(Refusal::from(Reason::IndexExists {
+                    table: table.name.clone(),
+                    index: name,
+                }))
+                .into());
+            } else if is_elsewhere {
+                return Ok(());
+            }
+            while same.is_none() && table.indexes.iter().any(|index| alike(&index.name, &name)) {
+                name.push('_');
+            }
+        }
+        let name = same.map_or(name, |own| own.name.clone());
+        let terms: Vec<String> = definition.terms.iter().map(|term| table.term_text(term)).collect();
+        if let Some(own) = same.filter(|own| own.unique != unique || table.index_terms(own) != terms) {
+            self.notes.warn(format!(
+                "another index \"{name}\" ({}) already exists, skipping",
+                table.index_terms(own).join(", ")
+            ));
+        }
+        let has_constraints = self.draft.view().edition() >= THIRD_EDITION;
+        let is_plain =
+            index.as_columns().is_some() && !(has_constraints && terms == ["id"] && table.is_id_column("id"));
+        let builds_at_once = !is_plain || !self.is_single_statement && has_constraints;
+        // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
+        let is_unreliable = |own: &Index| own.is_failed() || own.unique && own.state != IndexState::Ready;
+        if if_not_exists && same.is_some() {
+            if !(builds_at_once && same.is_some_and(is_unreliable)) {
+                return Ok(());
+            }
+            self.step(&table.name, Write::DropIndex { table: table.name.clone(), index: name.clone() })?;
+        }
+        if builds_at_once {
+            self.alter(
+                &table.name,
+                vec![Alteration::Constrain(Constraint::FillIndex { name: name.clone(), unique, definition })],
+            )?;
+            let is_building = |index: &Index| index.name == name && index.state == IndexState::Building;
+            if !self.is_single_statement && self.altered(&table.name)?.indexes.iter().any(is_building) {
+                self.notes.warn(format!(
+                    "index \"{name}\" is built afterwards; ddb table show {} tells when it is ready",
+                    table.name
+                ));
+            }
+            return Ok(());
+        }
+        let write = Write::create_index(table.name.clone(), IndexSpec { name: Some(name), columns: terms, unique });
+        if self.draft.view().rows(&table)? > 0 && !self.is_single_statement {
+            self.index_filled_table(&table, write)
+        } else {
+            self.step(&table.name, write)
+        }
+    }
+
+    /// In edition 2, creates an index on a table that these statements have created and filled, as dumps do.
+    /// On a replica an index is
+    /// only ready at once if its table is empty. So its step is moved before the rows or, if the rows were not valid for
+    /// it all the time, they are deleted and inserted again around it.
+    fn index_filled_table(&mut self, table: &Arc<Table>, index: Write) -> Result<(), SqlError> {
+        if !self.steps.of(&table.name).next().is_some_and(creates_table) {
+            let instead = "send CREATE INDEX alone: it is built while others write";
+            return Err(refused(
+                "until ddb upgrade finish, only tables without rows get an index in a transaction",
+                instead,
+            )
+            .into());
+        }
+        self.build_in_draft(&table.name, &index)?;
+        let changes_rows =
+            |step: &Write| matches!(step, Write::Put { .. } | Write::Delete { .. } | Write::ReserveIds { .. });
+        let declarations = self.steps.of(&table.name).take_while(|step| !changes_rows(step)).count();
+        let later = || self.steps.of(&table.name).skip(declarations);
+        let only_inserts =
+            later().all(|step| matches!(step, Write::Put { mode: PutMode::Insert, .. } | Write::ReserveIds { .. }));
+        if only_inserts || later().all(changes_rows) && self.succeeds_with(table, declarations, &index)? {
+            self.steps.insert(&table.name, declarations, index);
+            return Ok(());
+        }
+        let view = self.draft.view();
+        for row in view.scan(table, None) {
+            self.steps.push(&table.name, delete(table, &row?.0.text(table)))?;
+        }
+        self.steps.push(&table.name, index)?;
+        for row in view.scan(table, None) {
+            let (key, row) = row?;
+            let named = table.columns.iter().zip(row.values).filter(|(column, _)| !table.is_id_column(&column.name));
+            let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
+            self.steps.push(&table.name, put(table, key.text(table), cells, PutMode::Insert))?;
+        }
+        Ok(())
+    }
+
+    /// Adds an index with all its entries to the draft, but not to the steps.
+    fn build_in_draft(&mut self, name: &str, create: &Write) -> Result<(), SqlError> {
+        let mut step = create.clone();
+        self.draft.check(std::slice::from_ref(&step))?;
+        loop {
+            self.apply(name, &[step])?.pop().transpose().map_err(Failure::from)?;
+            let table = self.named(name)?;
+            let Some(index) = table.indexes.last() else { return Ok(()) };
+            step = match &index.state {
+                IndexState::Ready => return Ok(()),
+                IndexState::Building => {
+                    Write::BuildIndex { table: name.into(), index: index.name.clone(), rows: ROWS_PER_STEP }
+                }
+                IndexState::Refused(refusal) => return Err(Failure::from(refusal.clone()).into()),
+                IndexState::Failed(why) => return Err(Failure::new(Code::UniqueViolation, why).into()),
+            };
+        }
+    }
+
+    /// Whether the steps of a new table succeed if `index` follows the first `count` of them.
+    fn succeeds_with(&self, table: &Table, count: usize, index: &Write) -> Result<bool, SqlError> {
+        let (name, mut draft, mut memory) = (&table.name, self.draft.anew()?, self.notes.budget.empty());
+        // There may have been another table of this name.
+        draft.apply_to(name, &[Write::DropTable { name: name.clone() }])?;
+        for step in self.steps.of(name).take(count).chain([index]).chain(self.steps.of(name).skip(count)) {
+            if draft.apply_to(name, std::slice::from_ref(step))?.iter().any(Result::is_err) {
+                return Ok(false);
+            }
+            memory.grow_to(draft.bytes())?;
+            self.session.check_cancelled()?;
+        }
+        Ok(true)
+    }
+
+    /// The tables that may have an index with this name.
+    fn index_owners(&mut self, name: &str) -> Vec<Arc<Table>> {
+        let view = self.draft.view();
+        let owners = self.index_owners.get_or_insert_with(|| {
+            let mut owners = IndexOwners::default();
+            view.shown().for_each(|table| owners.add(table));
+            owners
+        });
+        let candidates = owners.0.get(&name.to_ascii_lowercase()).into_iter().flatten();
+        candidates.flat_map(|table| view.tables_ignoring_case(table)).collect()
+    }
+
+    /// The table with `sqlite_types` on which `CREATE INDEX` has used this name, and the index's name there.
+    fn declared_index(&mut self, name: &str) -> Option<(String, String)> {
+        self.index_owners(name).iter().filter(|table| table.has_sqlite_types()).find_map(|table| {
+            let index = table
+                .indexes
+                .iter()
+                .find(|index| table.declared_index_name(index).is_some_and(|declared| alike(declared, name)))?;
+            Some((table.name.clone(), index.name.clone()))
+        })
+    }
+
+    /// The index with this name, and its table before it.
+    pub(super) fn find_index(&mut self, name: &str, if_exists: bool) -> Result<Option<(String, String)>, SqlError> {
+        let (view, mut found) = (self.draft.view(), BTreeSet::new());
+        for table in self.index_owners(name) {
+            // An application knows nothing of the indexes of its constraints.
+            let is_shown = |index: &&Index| {
+                !(table.has_sqlite_types() || self.settings.is_driver)
+                    || !(is_constraint(&table, index) || table.is_key_index(index))
+            };
+            let alike = table
+                .indexes
+                .iter()
+                .filter(|index| alike(table.declared_index_name(index).unwrap_or(&index.name), name))
+                .filter(is_shown);
+            found.extend(alike.map(|index| (table.name.clone(), index.name.clone())));
+        }
+        if found.iter().any(|(_, index)| index == name) {
+            found.retain(|(_, index)| index == name);
+        }
+        // The catalog tells namesakes apart.
+        let is_qualified = || name.match_indices('_').any(|(at, _)| view.has_table(&name[..at]));
+        if (found.len() > 1 && self.settings.is_driver || found.is_empty() && is_qualified())
+            && let Some((table, index)) = Scope::new(view.clone(), &self.notes).find_index(name)
+        {
+            return Ok(Some((table.name.clone(), index.clone())));
+        }
+        if found.len() > 1 {
+            let instead = "drop it with: ddb table index TABLE drop";
+            return Err(refused(format!("several tables have an index \"{name}\""), instead).into());
+        }
+        if found.is_empty() && !if_exists {
+            let names = view.shown().flat_map(|table| table.indexes.iter().map(|index| index.name.as_str()));
+            let failure = Failure::new(Code::IndexNotFound, format!("there is no index \"{name}\""));
+            return Err(Failure { hint: suggestion(name, names), ..failure }.into());
+        }
+        Ok(found.pop_first())
+    }
+}

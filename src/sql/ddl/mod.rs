@@ -1,0 +1,35 @@
+//! `CREATE`, `ALTER` and `DROP` of tables, indexes and views.
+//!
+//! `translate_ddl` translates a declaration with `translate_columns`, `type_names` and `compile_expression`.
+//! `execute_ddl`, `add_constraints` and `indexes` write it to the draft. `source_text` keeps what `sqlite_master`
+//! shows.
+
+mod add_constraints;
+mod compile_expression;
+mod convert_constants;
+mod create_table_as;
+mod execute_ddl;
+mod generated_columns;
+mod indexes;
+mod redefine_column;
+mod source_text;
+mod temporary;
+mod translate_columns;
+pub(crate) mod translate_ddl;
+mod type_names;
+mod user_version;
+
+#[cfg(test)]
+mod constraint_tests;
+#[cfg(test)]
+mod declare_tests;
+
+pub(crate) use compile_expression::UnboundIndex;
+pub(crate) use convert_constants::convert_index;
+pub(crate) use create_table_as::parse;
+pub(crate) use execute_ddl::alike;
+pub(crate) use generated_columns::check_settable;
+pub(crate) use indexes::IndexOwners;
+pub(crate) use temporary::names_temp_schema;
+pub(crate) use translate_columns::{Constraints, column_default};
+pub(crate) use type_names::strict_name;

@@ -1,0 +1,305 @@
+//! Translates SQL declarations of tables and indexes.
+
+use std::collections::HashMap;
+
+use sqlite3_parser::ast::{AlterTableBody, CreateTableBody, Stmt, TabFlags};
+
+use super::compile_expression::UnboundIndex;
+use super::translate_columns::Constraints;
+use super::type_names::type_name;
+use crate::parse::parse_ddl::{new_name, own_name, plain};
+use crate::parse::{ColumnText, Statement, refused};
+use crate::text::Tokens;
+use ddb_model::{Alteration, ColumnSpec, ColumnType, Constraint, Failure, TableFlags, ViewDefinition, check_name};
+
+/// A change of tables, indexes or views.
+#[derive(Debug)]
+pub(crate) enum Declared {
+    Table(NewTable),
+    Index {
+        table: String,
+        name: String,
+        unique: bool,
+        index: UnboundIndex,
+        if_not_exists: bool,
+    },
+    /// One change, and the constraints that come with it or alone.
+    Alter {
+        table: String,
+        change: Option<Alteration>,
+        constraints: Constraints,
+    },
+    /// `ALTER COLUMN … TO`.
+    Redefine {
+        table: String,
+        column: String,
+        definition: String,
+    },
+    UserVersion(i32),
+    Trigger {
+        table: String,
+        trigger: ddb_model::Trigger,
+        if_not_exists: bool,
+    },
+    DropTrigger {
+        name: String,
+        if_exists: bool,
+    },
+    Rename {
+        table: String,
+        to: String,
+    },
+    View {
+        name: String,
+        view: ViewDefinition,
+        is_temporary: bool,
+        if_not_exists: bool,
+    },
+    DropTable {
+        name: String,
+        if_exists: bool,
+    },
+    DropIndex {
+        name: String,
+        if_exists: bool,
+    },
+    DropView {
+        name: String,
+        if_exists: bool,
+    },
+}
+
+/// A table to create.
+#[derive(Debug, Default)]
+pub(crate) struct NewTable {
+    pub(crate) name: String,
+    pub(super) if_not_exists: bool,
+    pub(super) columns: Vec<ColumnSpec>,
+    pub(super) constraints: Constraints,
+    /// Whether there is a column `id` that was not declared unique.
+    pub(super) has_implicit_key: bool,
+    /// Whether its row ids are left out of `SELECT *`: it declares neither `id` nor `row_id`.
+    pub(super) hides_ids: bool,
+    /// The position of its `INTEGER PRIMARY KEY`, which is numbered since edition 3.
+    pub(super) integer_key: Option<usize>,
+    pub(super) flags: Option<TableFlags>,
+    pub(super) is_temporary: bool,
+    /// The query of `CREATE TABLE … AS`, which decides the columns.
+    pub(super) query: Option<String>,
+}
+
+/// Translates a statement that declares tables or indexes; refuses everything that ddb does not support.
+pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: bool) -> Result<Statement, Failure> {
+    let texts = ColumnText::all(tokens);
+    let what = match statement {
+        Stmt::CreateTable { temporary, if_not_exists, tbl_name, body } => {
+            let table = create_table(own_name(tbl_name)?, *if_not_exists, body, &texts, sqlite_types)?;
+            Declared::Table(NewTable {
+                is_temporary: *temporary || super::temporary::names_temp_schema(tokens.source),
+                ..table
+            })
+        }
+        Stmt::CreateIndex { unique, if_not_exists, idx_name, tbl_name, columns, where_clause } => {
+            let (name, index) = (own_name(idx_name)?, UnboundIndex::new(columns, where_clause.as_ref())?);
+            new_name("index", &idx_name.name, sqlite_types)?;
+            Declared::Index { table: plain(tbl_name), name, unique: *unique, index, if_not_exists: *if_not_exists }
+        }
+        Stmt::AlterTable(table, body) => alter_table(own_name(table)?, body, texts.first(), sqlite_types)?,
+        Stmt::DropTable { if_exists, tbl_name } => {
+            Declared::DropTable { name: own_name(tbl_name)?, if_exists: *if_exists }
+        }
+        Stmt::DropIndex { if_exists, idx_name } => {
+            Declared::DropIndex { name: own_name(idx_name)?, if_exists: *if_exists }
+        }
+        Stmt::DropView { if_exists, view_name } => {
+            Declared::DropView { name: own_name(view_name)?, if_exists: *if_exists }
+        }
+        Stmt::DropTrigger { if_exists, trigger_name } => {
+            Declared::DropTrigger { name: own_name(trigger_name)?, if_exists: *if_exists }
+        }
+        other => return Err(unknown(other)),
+    };
+    Ok(Statement::declaring(what, tokens.source, sqlite_types))
+}
+
+fn unknown(statement: &Stmt<'_>) -> Failure {
+    let (what, instead) = match statement {
+        Stmt::CreateVirtualTable { .. } => ("virtual tables", "create a table, and look into texts with LIKE"),
+        Stmt::Savepoint(_) | Stmt::Release(_) | Stmt::Rollback { .. } => {
+            ("savepoints within one request", "send each statement alone, in ddb txn -- COMMAND or through a driver")
+        }
+        Stmt::Pragma(..) => {
+            ("such PRAGMA", "leave it out; it has those that describe tables, those of foreign keys, and user_version")
+        }
+        Stmt::Attach { .. } | Stmt::Detach(_) => ("other databases to attach", "read the file with: ddb import"),
+        _ => ("VACUUM and REINDEX", "leave it out: the cluster looks after its files by itself"),
+    };
+    refused(format!("ddb has no {what}"), instead)
+}
+
+fn create_table(
+    name: String,
+    if_not_exists: bool,
+    body: &CreateTableBody<'_>,
+    texts: &[ColumnText<'_>],
+    sqlite_types: bool,
+) -> Result<NewTable, Failure> {
+    let CreateTableBody::ColumnsAndConstraints { columns: definitions, constraints: declared, flags } = body else {
+        return Err(crate::errors::bad("near \"AS\": syntax error"));
+    };
+    check_name("table", &name)?;
+    let mut constraints = Constraints { sqlite_types, ..Constraints::default() };
+    let (mut columns, positions) = add_columns(definitions, texts, &mut constraints)?;
+    let counts = declared
+        .iter()
+        .copied()
+        .flatten()
+        .try_fold(false, |counts, own| constraints.add(own).map(|own| counts | own))?;
+    let flags_of_table = table_flags(&columns, &constraints);
+    let is_id = |column: &ColumnSpec| column.name == "id" && flags_of_table.is_none_or(|flags| !flags.ordinary_id);
+    let (mut integer_key, mut row_id) = (None, None);
+    for key in &constraints.keys {
+        for name in key.index.terms.iter().filter_map(|(term, _)| term.as_name()) {
+            let place = positions.get(&name.to_ascii_lowercase());
+            let place = *place.ok_or_else(|| refused(format!("there is no column \"{name}\""), "declare it first"))?;
+            let (column, is_alone) = (&mut columns[place], key.index.terms.len() == 1);
+
+            column.not_null |= key.is_primary;
+            column.unique |= is_id(column) && is_alone;
+            if key.is_primary && is_alone {
+                column.options.auto |= counts;
+                let is_integer = type_name(definitions[place].col_type.as_ref()) == "INTEGER"
+                    && !flags.contains(TabFlags::WithoutRowid);
+                integer_key = Some(place).filter(|_| is_integer && !has_default(column));
+            }
+            if is_alone
+                && column.not_null
+                && column.name == "row_id"
+                && column.kind == ColumnType::Text
+                && (place == 0 || !sqlite_types)
+            {
+                row_id = Some(place);
+            }
+        }
+    }
+    let has_implicit_key = columns.iter().any(|column| is_id(column) && !column.unique);
+    let has_id = columns.iter().any(is_id);
+    // The row id is always unique and not null.
+    for column in columns.iter_mut().filter(|column| is_id(column)) {
+        (column.not_null, column.unique) = (false, false);
+    }
+    let integer_key = integer_key.map(|key| key - usize::from(!has_id && row_id.is_some_and(|place| place < key)));
+    let row_id = row_id.filter(|_| !has_id).map(|place| columns.remove(place));
+    let is_row_id = |name: &String| {
+        has_id && name.eq_ignore_ascii_case("id") || row_id.is_some() && name.eq_ignore_ascii_case("row_id")
+    };
+    let row_id_keys =
+        constraints.keys.extract_if(.., |key| key.index.as_columns().is_some_and(|names| names.iter().all(is_row_id)));
+    constraints.row_id_resolution = row_id_keys.filter_map(|key| key.resolution).last();
+    let hides_ids = !has_id && row_id.is_none();
+    let integer_key = integer_key.filter(|_| !columns.iter().any(|own| own.options.auto && !is_id(own)));
+    Ok(NewTable {
+        name,
+        if_not_exists,
+        columns,
+        constraints,
+        has_implicit_key,
+        hides_ids,
+        integer_key,
+        flags: flags_of_table,
+        ..NewTable::default()
+    })
+}
+
+/// The columns, and their positions by their names in lower case.
+fn add_columns(
+    definitions: &[sqlite3_parser::ast::ColumnDefinition<'_>],
+    texts: &[ColumnText<'_>],
+    constraints: &mut Constraints,
+) -> Result<(Vec<ColumnSpec>, HashMap<String, usize>), Failure> {
+    let (mut columns, mut positions) = (Vec::new(), HashMap::new());
+    let has_row_id = definitions.iter().any(|definition| plain(&definition.col_name) == "row_id");
+    for definition in definitions {
+        let column = constraints.add_column(definition, texts.get(columns.len()), has_row_id)?;
+        if positions.insert(column.name.to_ascii_lowercase(), columns.len()).is_some() {
+            let what = format!("there are two columns \"{}\"", column.name);
+            return Err(refused(what, "give one of them another name; case does not matter"));
+        }
+        columns.push(column);
+    }
+    Ok((columns, positions))
+}
+
+fn has_default(ColumnSpec { default, options, .. }: &ColumnSpec) -> bool {
+    default.is_some() || options.default_now.is_some() || options.default_sql.is_some()
+}
+
+/// Without `sqlite_types`, `id` is only ordinary where it cannot be the row id, which release 0.3 refused.
+fn table_flags(columns: &[ColumnSpec], constraints: &Constraints) -> Option<TableFlags> {
+    let is_id = |name: &str| name.eq_ignore_ascii_case("id");
+    let mut composite = constraints
+        .keys
+        .iter()
+        .filter(|key| key.is_primary && key.index.terms.len() > 1)
+        .flat_map(|key| &key.index.terms);
+    let is_unfit = columns.iter().find(|column| column.name == "id").is_some_and(
+        |ColumnSpec { kind, default, options, .. }| {
+            !matches!(kind, ColumnType::Int | ColumnType::Text | ColumnType::Any)
+                || default.is_some()
+                || options.default_now.is_some()
+                || options.nocase
+                || constraints.has_ordinary_id
+                || composite.any(|(term, _)| term.as_name().is_some_and(is_id))
+        },
+    );
+    let sqlite_types = constraints.sqlite_types;
+    (sqlite_types || is_unfit)
+        .then(|| TableFlags { sqlite_types, ordinary_id: is_unfit || !has_id_key(columns, constraints) })
+}
+
+/// Whether `id` is the whole primary key, and keeps its values and its order as the row id.
+fn has_id_key(columns: &[ColumnSpec], constraints: &Constraints) -> bool {
+    let key = constraints.keys.iter().find(|key| key.is_primary).and_then(|key| key.index.as_columns());
+    let is_plain = |ColumnSpec { kind, default, options, .. }: &ColumnSpec| {
+        matches!(kind, ColumnType::Int | ColumnType::Text)
+            && default.is_none()
+            && options.default_now.is_none()
+            && !options.nocase
+    };
+    matches!(key.as_deref(), Some([only]) if only.eq_ignore_ascii_case("id"))
+        && columns.iter().any(|column| column.name == "id" && is_plain(column))
+}
+
+fn alter_table(
+    table: String,
+    body: &AlterTableBody<'_>,
+    text: Option<&ColumnText<'_>>,
+    sqlite_types: bool,
+) -> Result<Declared, Failure> {
+    let mut constraints = Constraints { sqlite_types, ..Constraints::default() };
+    let change = match body {
+        AlterTableBody::RenameTo(to) => return Ok(Declared::Rename { table, to: new_name("table", to, false)? }),
+        AlterTableBody::AddColumn(definition) => {
+            Some(Alteration::Add(constraints.add_column(definition, text, false)?))
+        }
+        AlterTableBody::RenameColumn { old, new } => {
+            Some(Alteration::Rename { from: plain(old), to: new_name("column", new, sqlite_types)? })
+        }
+        AlterTableBody::DropColumn(name) => Some(Alteration::Drop { column: plain(name) }),
+        AlterTableBody::SetColumnNotNull(name, _) => {
+            Some(Alteration::Constrain(Constraint::SetNotNull(plain(name), true)))
+        }
+        AlterTableBody::DropColumnNotNull(name) => {
+            Some(Alteration::Constrain(Constraint::SetNotNull(plain(name), false)))
+        }
+        AlterTableBody::DropConstraint(name) => Some(Alteration::Constrain(Constraint::Drop(plain(name)))),
+        AlterTableBody::AddConstraint(constraint) => constraints.add(constraint).map(|_| None)?,
+    };
+    if constraints.keys.iter().any(|key| key.resolution.is_some()) {
+        return Err(refused("an added key has no ON CONFLICT", "declare it in CREATE TABLE"));
+    } else if change.is_some() {
+        // The declaration of the column has these.
+        constraints.keys.clear();
+    }
+    Ok(Declared::Alter { table, change, constraints })
+}

@@ -1,0 +1,107 @@
+//! Refuses a write whose rows depend on a comparison that does not mean what it says: numbers that are compared as texts,
+//! or a time and a number in an unknown unit. A query with such a comparison only gets a warning, as does a dry run.
+
+use std::collections::HashMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use rusqlite::types::ValueRef;
+
+use super::new_values::Layout;
+use crate::errors::SqlError;
+use crate::query::{Notes, PoolKey, Purpose, Query, Session};
+use crate::transaction::{Executor, Input, open};
+use crate::values::Audit;
+use ddb_model::Failure;
+
+/// The memory for an entry of `RowCounts`.
+const ENTRY_BYTES: usize = 40;
+
+/// How often each row occurs, by its hash.
+type RowCounts = HashMap<u64, u64>;
+
+impl Executor<'_> {
+    /// Checks a query that has just found rows to write.
+    pub(crate) fn check_comparisons(
+        &self,
+        query: &mut Query<'_>,
+        layout: Layout,
+        inputs: &[Input<'_>],
+    ) -> Result<(), SqlError> {
+        let mut mismatch = query.mismatch.clone().or_else(|| self.notes.take_mismatch());
+        if mismatch.is_none()
+            && let Some((difference, numeric)) = self.audit(query, layout, inputs)?
+        {
+            let as_written = self.count_rows(query, layout, inputs)?;
+            // New rows with random values or the time differ in each run, so only their number can be compared.
+            let has_extra_row = if layout == Layout::Plain && as_written != self.count_rows(query, layout, inputs)? {
+                as_written.values().sum::<u64>() > numeric.values().sum()
+            } else {
+                as_written.iter().any(|(row, count)| numeric.get(row) < Some(count))
+            };
+            mismatch = has_extra_row.then_some(difference);
+        }
+        match mismatch {
+            Some(mismatch) if self.is_dry_run => self.notes.report(mismatch),
+            Some(mismatch) => {
+                return Err(
+                    Failure { message: format!("{}; nothing was written", mismatch.message), ..mismatch }.into()
+                );
+            }
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Runs a query with numeric texts compared as numbers. If any comparison differs, returns that and the rows.
+    pub(super) fn audit(
+        &self,
+        query: &Query<'_>,
+        layout: Layout,
+        inputs: &[Input<'_>],
+    ) -> Result<Option<(Failure, RowCounts)>, SqlError> {
+        let Some(text) = &query.prepared.audited_text else { return Ok(None) };
+        // It records no reads, as nothing that it finds is written.
+        let notes = Arc::new(Notes {
+            audit: Some(Audit::default()),
+            spelled: self.notes.spelled.clone(),
+            now_ms: self.notes.now_ms,
+            parameters: self.notes.parameters,
+            budget: self.notes.budget.clone(),
+            last: self.last.clone(),
+            is_trigger: self.notes.is_trigger,
+            ..Notes::default()
+        });
+        let key = PoolKey::new(text, Purpose::Audit, notes.parameters)
+            .filter(|_| !self.statements.declare() && !notes.is_trigger);
+        let session = open(self.draft, self.cancellation, &notes, key)?;
+        session.position.set(self.session.position.get());
+        let rows = self.count_rows(&mut self.prepare(&session, text)?, layout, inputs)?;
+        Rc::into_inner(session).into_iter().for_each(Session::finish);
+        Ok(notes.audit.as_ref().and_then(|audit| audit.difference.get()).map(|difference| (difference.clone(), rows)))
+    }
+
+    /// The rows that a query would write. Existing rows count by their ids alone, and new ones by their values.
+    fn count_rows(&self, query: &mut Query<'_>, layout: Layout, inputs: &[Input<'_>]) -> Result<RowCounts, SqlError> {
+        let (mut counts, mut memory) = (RowCounts::new(), self.notes.budget.empty());
+        self.bind(query, inputs)?;
+        query.for_each(|row, columns| {
+            let mut hasher = DefaultHasher::new();
+            for position in 0..if layout == Layout::Plain { columns.len() } else { 1 } {
+                match row.get_ref(position).unwrap_or(ValueRef::Null) {
+                    ValueRef::Null if layout != Layout::Plain => return Ok(()),
+                    _ if layout == Layout::Packed => {}
+                    ValueRef::Null => position.hash(&mut hasher),
+                    ValueRef::Integer(number) => number.hash(&mut hasher),
+                    ValueRef::Real(number) => number.to_bits().hash(&mut hasher),
+                    ValueRef::Text(bytes) | ValueRef::Blob(bytes) => bytes.hash(&mut hasher),
+                }
+            }
+            let count = counts.entry(hasher.finish()).or_default();
+            *count = if layout == Layout::Plain { *count + 1 } else { 1 };
+            Ok(memory.grow_to(counts.capacity() * ENTRY_BYTES)?)
+        })?;
+        Ok(counts)
+    }
+}

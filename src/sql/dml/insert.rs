@@ -1,0 +1,286 @@
+//! INSERT: SQLite computes the rows, and the draft inserts them or reports the row that conflicts.
+
+use std::sync::Arc;
+
+use super::new_values::{Layout, Rows, Targets, ValueQuery, drain, given_id, places};
+use super::returning::Returning;
+use super::update_delete::{delete, put};
+use super::upsert::Upserts;
+use super::validate::Verdict;
+use crate::ddl::check_settable;
+use crate::errors::{SqlError, bad};
+use crate::parse::{Insert, OnClash};
+use crate::transaction::{Executor, id_of};
+use crate::values::convert_value;
+use ddb_model::{
+    Cell, Column, ColumnDefault, ColumnType, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep,
+    SqlResult, Table, TableRight, Value, Write,
+};
+
+impl Executor<'_> {
+    pub(crate) fn insert(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
+        if own.dml.is_numbering() {
+            return self.raise_ids(own);
+        }
+        let table = self.table(TableRight::Insert, &own.dml.table)?;
+        self.insert_into(table.clone(), own).map_err(|error| match error {
+            SqlError::Refused(failure) if !self.draft.view().may_see(&table.name) => {
+                failure.without_column_names().into()
+            }
+            error => error,
+        })
+    }
+
+    fn insert_into(&mut self, table: Arc<Table>, own: &Insert) -> Result<SqlResult, SqlError> {
+        let session = self.session.clone();
+        let mut upserts = Upserts::new(&session, &table, own)?;
+        let is_valid = match self.validate(&own.dml, &table)? {
+            Verdict::Valid => true,
+            verdict => !upserts.warn_about_mistakes(self)? && verdict.into_result()?,
+        };
+        let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
+        let (mut targets, (mut rows, memory)) = self.new_rows(&table, own)?;
+        self.generate_values(&table, &mut targets, &mut rows)?;
+        if !table.has_triggers() {
+            self.insert_rows(&table, &targets, (rows, memory), &mut upserts, &mut returning)?;
+            return Ok(returning.take());
+        }
+        for row in drain(rows, memory) {
+            if self.before_insert(
+                &table,
+                given_id(&table, &targets, &row),
+                self.cells(&table, &targets, row.clone()),
+            )? {
+                self.insert_rows(
+                    &table,
+                    &targets,
+                    (vec![row], self.notes.budget.empty()),
+                    &mut upserts,
+                    &mut returning,
+                )?;
+            }
+        }
+        Ok(returning.take())
+    }
+
+    /// Numbers and inserts rows. With triggers there is only one.
+    fn insert_rows(
+        &mut self,
+        table: &Arc<Table>,
+        targets: &Targets,
+        (mut rows, memory): Rows,
+        upserts: &mut Upserts<'_>,
+        returning: &mut Returning<'_>,
+    ) -> Result<(), SqlError> {
+        if let Some(index) = table.auto_column().and_then(|place| targets.index_of(place)) {
+            self.number_rows(table, rows.iter_mut().map(|row| &mut row[index]))?;
+        }
+        let ids = self.with_ids(table, rows.iter().map(|row| given_id(table, targets, row)).collect())?;
+        if self.on_clash(table) == OnClash::Refuse && upserts.is_empty() {
+            self.write_each(table, ids.iter().zip(drain(rows, memory)), |run, (id, values)| {
+                Ok(put(table, id.clone(), run.cells(table, targets, values), PutMode::Insert))
+            })?;
+            ids.last().into_iter().try_for_each(|id| self.inserted(table, id))?;
+            ids.iter().try_for_each(|id| returning.add(self, table, id))?;
+            return self.fire_after();
+        }
+        // A row that is written twice is returned twice, each time in its state at that point.
+        for (id, values) in ids.into_iter().zip(drain(rows, memory)) {
+            let cells = self.cells(table, targets, values);
+            let written = if upserts.is_empty() {
+                let write = put(table, id.clone(), cells, PutMode::Insert);
+                let written = self.push(table, write, self.on_clash(table))?.map(|_| id);
+                written.iter().try_for_each(|id| self.inserted(table, id)).map(|()| written)?
+            } else {
+                upserts.write(self, id, cells)?
+            };
+            written.iter().try_for_each(|id| returning.add(self, table, id))?;
+            self.fire_after()?;
+        }
+        Ok(())
+    }
+
+    /// The rows of an INSERT, and their columns.
+    fn new_rows(&self, table: &Table, own: &Insert) -> Result<(Targets, Rows), SqlError> {
+        let mut places = own.columns.as_ref().map_or_else(
+            || Ok(all_places(table)),
+            |names| check_settable(table, "INSERT into", places(table, names)?),
+        )?;
+        let without_values = |rows| Ok((Targets::new(std::iter::empty()), (rows, self.notes.budget.empty())));
+        let Some(text) = &own.rows else { return without_values(vec![Vec::new()]) };
+        let mut query = self.prepare(&self.session, text)?;
+        let given = query.columns.len();
+        if own.columns.is_none() && table.id_column().is_none() && given + 1 == places.len() {
+            // The values do not include the row id, which is not a declared column.
+            places.retain(Option::is_some);
+        }
+        if given != places.len() {
+            let said = format!("table \"{}\" takes {} values here, and {given} were given", table.name, places.len());
+            query.for_each(|_, _| Err(bad(&said).into()))?;
+            // Programs written for release 0.2 may rely on it as long as there is no row.
+            self.warn_about("INSERT will fail as soon as there is a row", &bad(&said));
+            return without_values(Vec::new());
+        }
+        // Of two values for a column SQLite takes the first, but for an integer row id the last.
+        let last_id = places.iter().rposition(Option::is_none).filter(|_| table.ids() == Ids::Int);
+        let targets = Targets::new(places.into_iter().enumerate().rev().chain(last_id.map(|index| (index, None))));
+        let mut source = ValueQuery { query, layout: Layout::Plain, widths: vec![1; given], targets };
+        let rows = self.compute(table, &mut source, &[])?;
+        Ok((source.targets, rows))
+    }
+
+    /// Writes a row. On a conflict it is skipped, or replaces the other rows. Returns the ids of those, or `None` if it
+    /// was not written.
+    pub(crate) fn push(
+        &mut self,
+        table: &Arc<Table>,
+        mut write: Write,
+        on_clash: OnClash,
+    ) -> Result<Option<Vec<String>>, SqlError> {
+        let mut replaced = Vec::new();
+        loop {
+            let Some(refusal) = self.try_write(table, write.clone())? else { return Ok(Some(replaced)) };
+            self.check_same_texts(table, &write, &refusal)?;
+            let null = match refusal.reason() {
+                Reason::NullValue { table: own, column } if *own == table.name => table.column(column).ok(),
+                _ => None,
+            };
+            let is_declared = on_clash == OnClash::AsDeclared && clash(table, &refusal).is_some();
+            let on_clash = if is_declared { self.declared_resolution(table, &write)? } else { on_clash };
+            match (on_clash, clash(table, &refusal), null) {
+                (OnClash::Ignore, _, Some(_)) => return Ok(None),
+                (OnClash::Ignore, ..) if matches!(refusal.reason(), Reason::CheckFailed { table: own, .. } if *own == table.name) =>
+                {
+                    return Ok(None);
+                }
+                (OnClash::Ignore, Some((_, other)), _) => {
+                    self.note(table, &other, false);
+                    return Ok(None);
+                }
+                (OnClash::Replace, Some((_, other)), _) => {
+                    if !matches!(&write, Write::Put { row_id, .. } if *row_id == other) {
+                        // It is only deleted because of its values.
+                        self.note(table, &other, false);
+                    }
+                    self.note(table, &other, true);
+                    // As in SQLite, the old row is deleted for its children.
+                    let is_referenced = self.draft.is_referenced(table)?;
+                    match &mut write {
+                        Write::Put { row_id, mode, .. } if *row_id == other && !is_referenced => {
+                            *mode = PutMode::Replace
+                        }
+                        _ => self.write_all(table, vec![delete(table, &other)]).and_then(|()| self.run_actions())?,
+                    }
+                    replaced.push(other);
+                }
+                (OnClash::Replace, _, Some(place)) if self.set_default(table, place, &mut write) => {}
+                _ => return Err(self.refused(&refusal)),
+            }
+        }
+    }
+
+    /// Refuses to resolve a conflict between texts such as `'1.1'` and `'1.10'`, which only the index of an untyped column takes
+    /// for the same.
+    pub(super) fn check_same_texts(&self, table: &Table, write: &Write, refusal: &Refusal) -> Result<(), SqlError> {
+        let (Write::Put { cells, .. }, Some((columns, other))) = (write, clash(table, refusal)) else { return Ok(()) };
+        for (name, cell) in cells.iter().filter(|(name, _)| columns.contains(name)) {
+            if let (Ok(place), Cell::Exact(new)) = (table.column(name), cell)
+                && table.columns[place].kind == ColumnType::Any
+                && let Some(row) = self.draft.view().row(table, &RowKey::new(table, &other).map_err(Failure::from)?)?
+                && differ_in_sql(table, &row.values[place], new)
+            {
+                self.note(table, &other, false);
+                return Err(self.refused(refusal));
+            }
+        }
+        Ok(())
+    }
+
+    /// Records an inserted row for `last_insert_rowid()`, which is its number if the table has a numbered column.
+    pub(crate) fn inserted(&mut self, table: &Arc<Table>, row_id: &str) -> Result<(), SqlError> {
+        let id = match table.auto_column() {
+            Some(place) => {
+                let key = RowKey::new(table, row_id).map_err(Failure::from)?;
+                self.draft.view().row(table, &key)?.map_or(Value::Null, |mut row| row.values.swap_remove(place))
+            }
+            None => table.ids().value(row_id),
+        };
+        self.last.inserted(&id);
+        self.after_insert(table, row_id)
+    }
+
+    /// Replaces a null for the column at `place` by its default. Returns whether there were both.
+    pub(super) fn set_default(&self, table: &Table, place: usize, write: &mut Write) -> bool {
+        let default = match table.default_of(place) {
+            Some(ColumnDefault::Now(form)) => form.value(table.columns[place].kind, self.notes.now_ms),
+            Some(ColumnDefault::Constant(value)) => Some(value),
+            Some(ColumnDefault::Computed(sql)) => {
+                let kind = table.columns[place].kind;
+                self.compute_default(&sql)
+                    .ok()
+                    .and_then(|value| convert_value::constant(kind, value).fit(kind).ok())
+                    .filter(|value| *value != Value::Null)
+            }
+            None => None,
+        };
+        default.is_some_and(|default| replace_null(&table.columns[place], default, write))
+    }
+
+    /// Applies one write; returns its refusal, if it is refused.
+    pub(crate) fn try_write(&mut self, table: &Table, write: Write) -> Result<Option<Refusal>, SqlError> {
+        Ok(self.write(table, vec![write])?.pop().and_then(Result::err))
+    }
+}
+
+/// Whether two values with the same entry in an untyped index differ. Scripts may take the shell's `'1'` for 1.
+fn differ_in_sql(table: &Table, old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Text(old), Value::Text(new)) => !old.eq_ignore_ascii_case(new),
+        (Value::Text(_), _) | (_, Value::Text(_)) => table.has_sqlite_types(),
+        _ => false,
+    }
+}
+
+/// The columns of `SELECT *` that are not generated, in order; `None` stands for the row id.
+fn all_places(table: &Table) -> Vec<Option<usize>> {
+    let id = table.id_column();
+    let own = (id.is_none() && !table.hides_ids()).then_some(None);
+    own.into_iter()
+        .chain(
+            (0..table.columns.len())
+                .filter(|place| table.generated(*place).is_none())
+                .map(|place| Some(place).filter(|_| Some(place) != id)),
+        )
+        .collect()
+}
+
+/// Replaces a null for this column by `default`. Returns whether there was one.
+fn replace_null(column: &Column, default: Value, write: &mut Write) -> bool {
+    let cells = match write {
+        Write::Put { cells, .. } | Write::Step(ScriptStep::MoveRow { cells, .. }) => Some(cells),
+        Write::Transaction { operations, .. } => operations.iter_mut().find_map(|own| match own {
+            Operation::Put { cells, .. } => Some(cells),
+            Operation::Delete { .. } | Operation::Get { .. } => None,
+        }),
+        _ => None,
+    };
+    let is_null = |(name, cell): &&mut (String, Cell)| {
+        *name == column.name && matches!(cell.clone().fit(column.kind), Ok(Value::Null))
+    };
+    let null = cells.and_then(|cells| cells.iter_mut().find(is_null));
+    null.map(|(_, cell)| *cell = Cell::Exact(default)).is_some()
+}
+
+/// The columns that must be unique and the existing row with the same values, if that is why a write was refused.
+pub(super) fn clash(table: &Table, refusal: &Refusal) -> Option<(Vec<String>, String)> {
+    match refusal.reason() {
+        Reason::RowExists { table: own, row_id } if *own == table.name => {
+            Some((vec![id_of(table).into()], row_id.clone()))
+        }
+        Reason::NotUnique { table: own, index, other, .. } if *own == table.name => {
+            let index = table.index(index).ok().map(|place| &table.indexes[place])?;
+            Some((table.index_columns(index).into_iter().map(String::from).collect(), other.clone()))
+        }
+        _ => None,
+    }
+}

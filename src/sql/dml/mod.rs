@@ -1,0 +1,41 @@
+//! `INSERT`, `UPDATE` and `DELETE`.
+//!
+//! `validate` first lets SQLite judge the statement as a whole. Its clauses then run as SELECTs: `new_values` for what
+//! is written, `returning` for what is answered. `new_ids` generates row ids, `generated_values` numbers and times, and
+//! `last_write` has the functions that tell about earlier statements. `check_comparisons` refuses rows that were found
+//! by mistake. `insert`, `upsert`, `update_delete` and `take_next` write to the draft. `command_defaults` computes
+//! defaults for writes other than SQL.
+
+mod check_comparisons;
+mod command_defaults;
+mod declared_conflicts;
+mod generated_values;
+mod insert;
+mod last_write;
+mod new_ids;
+mod new_values;
+mod returning;
+mod row_order;
+mod take_next;
+mod update_delete;
+mod upsert;
+mod validate;
+
+#[cfg(test)]
+mod semantics_tests;
+#[cfg(test)]
+mod update_delete_tests;
+
+pub use command_defaults::add_defaults;
+pub use new_ids::{NewIds, ReservedIds};
+
+pub(crate) use last_write::LastWrite;
+pub(crate) use new_ids::ID_SEQUENCE;
+pub(crate) use new_values::Layout;
+pub(crate) use row_order::integer_key;
+pub(crate) use take_next::Taken;
+pub(crate) use update_delete::{RowUpdate, delete, put, row_id, text_of};
+pub(crate) use validate::check_syntax;
+
+#[cfg(test)]
+pub(crate) use semantics_tests::tables;

@@ -1,0 +1,173 @@
+//! Generates the ids of rows that are inserted without one.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use crate::errors::SqlError;
+use crate::files::quoted;
+use crate::parse::{Insert, Update, refused};
+use crate::transaction::Executor;
+use ddb_model::{Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write};
+
+/// In `sqlite_sequence`, it follows the name of a table with a numbered column for the row of its ids.
+pub(crate) const ID_SEQUENCE: &str = ".id";
+
+/// Integer row ids that are reserved for this request, by table.
+pub type ReservedIds = BTreeMap<String, Range<i64>>;
+
+/// Generates row ids for statements.
+pub struct NewIds {
+    /// Generates an id for a table with text ids.
+    pub text: Box<dyn Fn() -> String + Send>,
+    /// The integers to use first. Nodes reserve none, as such ids do not rise in the order of commits.
+    pub reserved: ReservedIds,
+    /// The number of integers that the statements needed, by table.
+    pub needed: BTreeMap<String, u32>,
+    /// The first integer that they have used without a reservation, by table.
+    pub unreserved: BTreeMap<String, i64>,
+}
+
+impl NewIds {
+    /// A generator without reserved ids.
+    pub fn new(text: impl Fn() -> String + Send + 'static) -> NewIds {
+        NewIds {
+            text: Box::new(text),
+            reserved: ReservedIds::new(),
+            needed: BTreeMap::new(),
+            unreserved: BTreeMap::new(),
+        }
+    }
+}
+
+impl Executor<'_> {
+    /// The ids of new rows: those that are given, and generated ones for the others.
+    pub(super) fn with_ids(&mut self, table: &Arc<Table>, rows: Vec<Option<String>>) -> Result<Vec<String>, SqlError> {
+        // The next id to generate, once it is known, and the first one after all given ids: generated ones are higher.
+        let (mut next, mut above): (Option<i64>, Option<i64>) = (None, None);
+        let mut needed = 0;
+        let mut all = Vec::with_capacity(rows.len());
+        let (distribution, shard) = (self.draft.view().distribution(&table.name), self.draft.view().shard_id());
+        for id in rows {
+            let is_generated = id.is_none();
+            let row_id = match (id, table.ids()) {
+                (Some(id), Ids::Int) => {
+                    above = above.max(id.parse::<i64>().ok().and_then(|id| id.checked_add(1)));
+                    id
+                }
+                (Some(id), Ids::Text) => id,
+                (None, Ids::Text) => distribution.text_id_in(shard, &self.ids.text),
+                (None, Ids::Int) => {
+                    needed += 1;
+                    let is_first = next.is_none() && above.is_none();
+                    let reserved = if is_first { self.next_reserved(table)? } else { None };
+                    let id = match reserved {
+                        Some(id) => id,
+                        None => {
+                            let id = Some(next.map_or_else(|| self.next_id(table), Ok)?).max(above).unwrap_or_default();
+                            let id = distribution.int_id_in(shard, id).unwrap_or(id);
+                            if next.is_none() {
+                                self.ids.unreserved.entry(table.name.clone()).or_insert(id);
+                            }
+                            next = id.checked_add(1);
+                            id
+                        }
+                    };
+                    id.to_string()
+                }
+            };
+            if let Some(keys) =
+                self.notes.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()).filter(|_| is_generated)
+            {
+                keys.note_generated(table, &row_id);
+            }
+            all.push(row_id);
+        }
+        if needed > 0 {
+            *self.ids.needed.entry(table.name.clone()).or_default() += needed;
+        }
+        Ok(all)
+    }
+
+    /// The next reserved id. Ids that were used by earlier statements, before they were reserved, are skipped.
+    fn next_reserved(&mut self, table: &Table) -> Result<Option<i64>, SqlError> {
+        while let Some(id) = self.ids.reserved.get_mut(&table.name).and_then(Range::next) {
+            let key = RowKey::new(table, &id.to_string()).map_err(Failure::from)?;
+            let view = self.draft.view();
+            if view.distribution(&table.name).shard_of(&id.to_string()) == view.shard_id()
+                && view.row(table, &key)?.is_none()
+            {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Raises the last ids of tables, as a dump of SQLite asks by the rows that it writes to `sqlite_sequence`. So no new
+    /// row gets the id of one that was deleted before the dump.
+    pub(super) fn raise_ids(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
+        let columns = own
+            .columns
+            .as_ref()
+            .map_or("name, seq".into(), |names| names.iter().map(|name| quoted(name)).collect::<Vec<_>>().join(", "));
+        let rows = own.rows.as_deref().unwrap_or_default();
+        self.raise_ids_to(&format!(
+            "WITH _ddb_new({columns}) AS ({rows}) SELECT name, CAST(seq AS INTEGER) FROM _ddb_new"
+        ))
+        .map(|_| SqlResult { changed: Some(0), ..SqlResult::default() })
+    }
+
+    /// `UPDATE sqlite_sequence`, which can only raise them as well.
+    pub(crate) fn update_sequence(&mut self, update: &Update) -> Result<SqlResult, SqlError> {
+        let Update { dml, set, from, selection } = update;
+        if from.is_some()
+            || dml.returning.is_some()
+            || !matches!(&set.columns[..], [only] if only.eq_ignore_ascii_case("seq"))
+        {
+            return Err(refused(
+                "only seq can be set in sqlite_sequence",
+                "write UPDATE sqlite_sequence SET seq = … WHERE name = …",
+            )
+            .into());
+        }
+        let query = format!(
+            "{} SELECT name, CAST({} AS INTEGER) FROM sqlite_sequence AS {}{}",
+            dml.with, set.values, dml.alias, selection.text
+        );
+        Ok(SqlResult { changed: Some(self.raise_ids_to(&query)?), ..SqlResult::default() })
+    }
+
+    /// Raises the last ids to the rows of a query; returns how many it has.
+    pub(crate) fn raise_ids_to(&mut self, query: &str) -> Result<u64, SqlError> {
+        let session = self.session.clone();
+        let rows = self.answer(&mut self.prepare(&session, query)?, &[])?;
+        for row in &rows {
+            let [Value::Text(name), Value::Int(last), ..] = &row[..] else { continue };
+            let table = self.named(name.trim_end_matches(ID_SEQUENCE))?;
+            let claim = Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last });
+            if table.auto_column().is_some() && !name.ends_with(ID_SEQUENCE) {
+                if self.draft.view().last_number(&table)? < *last {
+                    self.step(&table.name, claim)?;
+                }
+            } else if table.ids() == Ids::Int
+                // There is no next id after the highest.
+                && let Some(next) = self.draft.next_id(&table)?.ok().filter(|next| next <= last)
+            {
+                match u32::try_from(last.saturating_sub(next).saturating_add(1)) {
+                    Ok(count) => {
+                        self.write_all(&table, vec![Write::ReserveIds { table: table.name.clone(), count }])?
+                    }
+                    Err(_) if table.auto_column().is_none() => self.step(&table.name, claim)?,
+                    Err(_) => self
+                        .notes
+                        .warn(format!("new ids of table \"{}\" begin at {next}, far below its last one", table.name)),
+                }
+            }
+        }
+        Ok(rows.len() as u64)
+    }
+
+    fn next_id(&mut self, table: &Arc<Table>) -> Result<i64, SqlError> {
+        Ok(self.draft.next_id(table)?.map_err(Failure::from)?)
+    }
+}

@@ -1,0 +1,231 @@
+//! Runs the SELECT that computes the values that a statement writes, and assigns them to columns.
+
+use std::collections::{BTreeMap, HashMap};
+
+use rusqlite::types::ValueRef;
+
+use super::update_delete::{row_id, text_of};
+use crate::transaction::{Executor, Input, id_of, place};
+
+use crate::errors::SqlError;
+use crate::limits::Reservation;
+use crate::query::Query;
+use crate::values::{Marking, WHOLE_DECIMAL, convert_value, is_ambiguous, is_ambiguous_json, original, row_value};
+use ddb_model::{Cell, ColumnType, Failure, Table, Value};
+
+/// Where a statement's values go.
+pub(crate) struct Targets {
+    /// The index of the row id among the values.
+    pub(super) id: Option<usize>,
+    /// By the position of each column, the index of its value.
+    columns: BTreeMap<usize, usize>,
+}
+
+impl Targets {
+    /// From each value's index and its column, which is `None` for the row id. Of two for a column, the later counts.
+    pub(super) fn new(places: impl Iterator<Item = (usize, Option<usize>)>) -> Targets {
+        let mut targets = Targets { id: None, columns: BTreeMap::new() };
+        for (index, place) in places {
+            match place {
+                Some(place) => _ = targets.columns.insert(place, index),
+                None => targets.id = Some(index),
+            }
+        }
+        targets
+    }
+
+    /// Gives a column, or the row id, the value at `index`. Returns false if it has one already.
+    pub(super) fn add(&mut self, place: Option<usize>, index: usize) -> bool {
+        index
+            == *match place {
+                Some(place) => self.columns.entry(place).or_insert(index),
+                None => self.id.get_or_insert(index),
+            }
+    }
+
+    pub(super) fn index_of(&self, place: usize) -> Option<usize> {
+        self.columns.get(&place).copied()
+    }
+
+    /// The index of the value for the column at `place`. If there is none, each row gets `value` for it.
+    pub(super) fn add_if_missing(&mut self, place: usize, rows: &mut [Vec<Value>], value: &Value) -> usize {
+        *self.columns.entry(place).or_insert_with(|| {
+            let index = rows.first().map_or(0, Vec::len);
+            rows.iter_mut().for_each(|row| row.push(value.clone()));
+            index
+        })
+    }
+}
+
+/// The positions of these columns, in linear time; `None` for the row id.
+pub(super) fn places(table: &Table, names: &[String]) -> Result<Vec<Option<usize>>, Failure> {
+    let mut known: HashMap<String, Option<usize>> = HashMap::with_capacity(table.columns.len());
+    for (position, column) in table.columns.iter().enumerate() {
+        known.entry(column.name.to_ascii_lowercase()).and_modify(|twice| *twice = None).or_insert(Some(position));
+    }
+    known.remove(id_of(table));
+    let find = |name: &String| match known.get(&name.to_ascii_lowercase()) {
+        Some(Some(position)) => Ok(Some(*position)),
+        _ => place(table, name),
+    };
+    names.iter().map(find).collect()
+}
+
+/// How the result columns of a SELECT hold the values.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Layout {
+    /// One for each expression.
+    Plain,
+    /// The same, and the first is a row id. Of several rows with the same one, the last counts.
+    Keyed,
+    /// All expressions are packed into one, which is null if there is no row.
+    Packed,
+}
+
+/// A SELECT that computes values to write.
+pub(super) struct ValueQuery<'s> {
+    pub(super) query: Query<'s>,
+    pub(super) layout: Layout,
+    /// The number of values in each expression.
+    pub(super) widths: Vec<usize>,
+    pub(super) targets: Targets,
+}
+
+/// Rows of values, and their memory.
+pub(super) type Rows = (Vec<Vec<Value>>, Reservation);
+
+impl Executor<'_> {
+    /// All rows of a query, before any of them is written.
+    pub(super) fn compute(
+        &self,
+        table: &Table,
+        source: &mut ValueQuery<'_>,
+        inputs: &[Input<'_>],
+    ) -> Result<Rows, SqlError> {
+        self.notes.probe.next_query();
+        let (mut rows, memory) = self.collect(source, inputs)?;
+        if !rows.is_empty() {
+            self.check_comparisons(&mut source.query, source.layout, inputs)?;
+        }
+        let id = source.targets.id.map(|index| ("id", ColumnType::Text, index));
+        let columns = source.targets.columns.iter().map(|(place, index)| (&table.columns[*place], *index));
+        for (name, kind, index) in columns.map(|(column, index)| (&*column.name, column.kind, index)).chain(id) {
+            rows.iter().try_for_each(|row| convert_value::check_blob(name, kind, &row[index]))?;
+            let is_whole = |row: &Vec<Value>| matches!(row[index], Value::Float(number) if number.fract() == 0.0);
+            let source_kind = source.query.columns.get(index).map(|column| column.kind);
+            if matches!((source_kind, kind), (Some(ColumnType::Decimal(_)), ColumnType::Text))
+                && rows.iter().any(is_whole)
+            {
+                self.notes.warn(WHOLE_DECIMAL.into());
+            }
+        }
+        if self.notes.probe.has_lost_a_type() {
+            self.restore_types(table, source, inputs, &mut rows)?;
+            self.notes.probe.next_query();
+        }
+        Ok((rows, memory))
+    }
+
+    fn collect(&self, source: &mut ValueQuery<'_>, inputs: &[Input<'_>]) -> Result<Rows, SqlError> {
+        let ValueQuery { query, layout, widths, .. } = source;
+        let (mut rows, mut memory): Rows = (Vec::new(), self.notes.budget.empty());
+        let (mut positions, mut bytes) = (HashMap::new(), 0);
+        // They are copied when they are written.
+        let footprint = |value: &Value| size_of::<Value>() + 2 * value.size();
+        self.bind(query, inputs)?;
+        query.for_each(|row, _| {
+            let column = |at: usize| row.get_ref(at).unwrap_or(ValueRef::Null);
+            if *layout != Layout::Plain && column(0) == ValueRef::Null {
+                return Ok(());
+            }
+            let mut packed = (*layout == Layout::Packed).then(|| row_value::unpack(column(0)));
+            let mut values = Vec::with_capacity(widths.len());
+            for (at, width) in widths.iter().enumerate() {
+                let expression = packed.as_mut().and_then(Iterator::next).unwrap_or_else(|| column(at));
+                let single = (*width == 1).then_some(expression);
+                for value in single.into_iter().chain(row_value::unpack(expression)).take(*width) {
+                    let value = convert_value::own(value)?;
+                    bytes += footprint(&value);
+                    memory.grow_to(bytes.next_multiple_of(4_096))?;
+                    values.push(value);
+                }
+            }
+            let key = values.first().filter(|_| *layout == Layout::Keyed).and_then(text_of);
+            let position = key.map_or(rows.len(), |key| *positions.entry(key).or_insert(rows.len()));
+            match rows.get_mut(position) {
+                Some(earlier) => bytes -= std::mem::replace(earlier, values).iter().map(footprint).sum::<usize>(),
+                None => rows.push(values),
+            }
+            self.steps.check_count(rows.len()).and_then(|()| self.check_small(bytes))
+        })?;
+        Ok((rows, memory))
+    }
+
+    /// Gives copies of booleans, arrays and objects their types back, where their new column can keep them.
+    fn restore_types(
+        &self,
+        table: &Table,
+        source: &mut ValueQuery<'_>,
+        inputs: &[Input<'_>],
+        rows: &mut [Vec<Value>],
+    ) -> Result<(), SqlError> {
+        let may_be_copy = |kind: ColumnType, value: &Value| match kind {
+            ColumnType::Json => is_ambiguous(value) || is_ambiguous_json(value),
+            _ => kind == ColumnType::Any && is_ambiguous(value),
+        };
+        let targets = source.targets.columns.iter().map(|(place, index)| (*index, table.columns[*place].kind));
+        let candidates: BTreeMap<usize, ColumnType> =
+            targets.filter(|(index, kind)| rows.iter().any(|row| may_be_copy(*kind, &row[*index]))).collect();
+        if candidates.is_empty() {
+            return Ok(());
+        }
+        let is_plain = source.layout != Layout::Packed && source.widths.iter().all(|width| *width == 1);
+        let is_column: Vec<bool> = source.query.is_table_column().filter(|_| is_plain).collect();
+        let is_column = |index: &usize| is_column.get(*index) == Some(&true);
+        let mut marked = |marking| {
+            self.notes.probe.run_again(marking);
+            let marked = self.collect(source, inputs);
+            match marked {
+                // The marks have changed what the query does, so they tell nothing.
+                Err(SqlError::Refused(failure)) if !failure.retryable => self.session.check_cancelled().map(|()| None),
+                marked => marked.map(|marked| Some(marked).filter(|(marked, _)| marked.len() == rows.len())),
+            }
+        };
+        let Some((equivalents, _memory)) = marked(Marking::Equivalent)? else { return Ok(()) };
+        let words = if candidates.keys().all(is_column) { None } else { marked(Marking::Word)? };
+        for (position, (row, equivalent)) in rows.iter_mut().zip(&equivalents).enumerate() {
+            for (index, kind) in &candidates {
+                let word = words.as_ref().map(|(words, _)| &words[position][*index]);
+                if may_be_copy(*kind, &row[*index])
+                    && let Some(value) = original(&row[*index], &equivalent[*index], word, is_column(index))
+                {
+                    row[*index] = value;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Converts a row of values for their columns, in the table's order. `now` and `+30m` become the time that they
+    /// mean, which is then the same in the answer, for later statements and on all replicas.
+    pub(crate) fn cells(&self, table: &Table, targets: &Targets, mut values: Vec<Value>) -> Vec<(String, Cell)> {
+        let convert = |(place, index): (&usize, &usize)| {
+            let column = &table.columns[*place];
+            let mut cell = convert_value::constant(column.kind, std::mem::replace(&mut values[*index], Value::Null));
+            cell.set_time(self.notes.now_ms, || Some(column.kind));
+            (column.name.clone(), cell)
+        };
+        targets.columns.iter().map(convert).collect()
+    }
+}
+
+/// The row id among the values of a row; `None` if it is left out or null.
+pub(super) fn given_id(table: &Table, targets: &Targets, values: &[Value]) -> Option<String> {
+    row_id(table, values[targets.id?].clone())
+}
+
+/// Yields rows, and gives up their memory as it goes.
+pub(super) fn drain<T>(rows: Vec<T>, mut memory: Reservation) -> impl Iterator<Item = T> {
+    let share = memory.bytes() / rows.len().max(1);
+    rows.into_iter().inspect(move |_| memory.shrink_to(memory.bytes() - share))
+}

@@ -1,0 +1,127 @@
+//! The rows that statements answer with: those of a SELECT, and those of RETURNING.
+
+use rusqlite::types::ValueRef;
+
+use super::validate::misused_aggregate;
+use crate::errors::SqlError;
+use crate::files::quoted;
+use crate::parse::Dml;
+use crate::query::{Query, Session};
+use crate::transaction::{Executor, Input, by_id, target};
+use crate::values::value;
+use ddb_model::{Code, ColumnType, Failure, MAX_TRANSACTION_BYTES, SqlResult, Table, Value};
+
+/// The most that one query answers.
+const MAX_ANSWER_BYTES: usize = 4 * MAX_TRANSACTION_BYTES;
+
+/// The result of a statement that writes, as it grows.
+pub(crate) struct Returning<'s> {
+    /// The SELECT for one row.
+    query: Option<Query<'s>>,
+    rows: Vec<Vec<Value>>,
+    changed: u64,
+}
+
+impl Returning<'_> {
+    /// Counts a written row, and adds what RETURNING gives for its current state.
+    pub(super) fn add(&mut self, run: &mut Executor<'_>, table: &Table, row_id: &str) -> Result<(), SqlError> {
+        self.changed += 1;
+        if let Some(query) = &mut self.query {
+            self.rows.extend(run.answer(query, &[(ColumnType::Text, &table.ids().value(row_id))])?);
+        }
+        Ok(())
+    }
+
+    /// The result for the rows that were added since the last call.
+    pub(super) fn take(&mut self) -> SqlResult {
+        let columns = self.query.as_ref().map(|query| query.columns.clone()).unwrap_or_default();
+        SqlResult { columns, rows: std::mem::take(&mut self.rows), changed: Some(std::mem::take(&mut self.changed)) }
+    }
+}
+
+impl Executor<'_> {
+    /// Prepares the RETURNING of an INSERT or UPDATE. `is_valid` says that SQLite has accepted the statement.
+    pub(crate) fn returning<'s>(
+        &self,
+        session: &'s Session,
+        dml: &Dml,
+        table: &Table,
+        is_valid: bool,
+    ) -> Result<Returning<'s>, SqlError> {
+        let mut query = self.returning_query(session, dml, table)?;
+        if let Some(query) = query.as_mut().filter(|_| !is_valid)
+            && has_rows(query)?
+        {
+            return Err(misused_aggregate());
+        }
+        Ok(Returning { query, rows: Vec::new(), changed: 0 })
+    }
+
+    /// The SELECT of RETURNING for one row. Until an id is bound, it only has a row if it aggregates.
+    pub(crate) fn returning_query<'s>(
+        &self,
+        session: &'s Session,
+        dml: &Dml,
+        table: &Table,
+    ) -> Result<Option<Query<'s>>, SqlError> {
+        let Dml { with, alias, returning: Some(columns), .. } = dml else { return Ok(None) };
+        let prepare = |alias: &str| {
+            self.prepare(
+                session,
+                &format!("{with} SELECT {columns} FROM {}{}", target(table, alias), by_id(table, alias)),
+            )
+        };
+        // In RETURNING, SQLite knows the table by its own name, PostgreSQL by its alias.
+        prepare(alias).or_else(|_| prepare(&quoted(&table.name))).map(Some)
+    }
+
+    /// All rows of a SELECT, converted for an answer.
+    pub(crate) fn answer(&mut self, query: &mut Query<'_>, inputs: &[Input<'_>]) -> Result<Vec<Vec<Value>>, SqlError> {
+        self.answer_rows(query, inputs, false)
+    }
+
+    /// As `answer`. With `has_ids`, the first column has the ids of rows to change, which are no part of the answer.
+    pub(super) fn answer_rows(
+        &mut self,
+        query: &mut Query<'_>,
+        inputs: &[Input<'_>],
+        has_ids: bool,
+    ) -> Result<Vec<Vec<Value>>, SqlError> {
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        self.bind(query, inputs)?;
+        query.for_each(|row, columns| {
+            self.answers.grow(size_of::<Vec<Value>>())?;
+            let mut values = Vec::with_capacity(columns.len());
+            for (at, column) in columns.iter().enumerate() {
+                let value = row.get_ref(at).unwrap_or(ValueRef::Null);
+                self.answers.grow(value::answer_bytes(value))?;
+                values.push(if self.statements.context.is_driver {
+                    value::verbatim(value)
+                } else {
+                    value::told(column.kind, value)
+                });
+            }
+            bytes += values.iter().skip(has_ids.into()).map(Value::size).sum::<usize>();
+            rows.push(values);
+            self.steps.check_count(if has_ids { rows.len() } else { 0 })?;
+            if bytes > MAX_ANSWER_BYTES { Err(answers_too_much()) } else { Ok(()) }
+        })?;
+        Ok(rows)
+    }
+}
+
+/// Whether a query has any row; meant for one that should have none.
+pub(super) fn has_rows(query: &mut Query<'_>) -> Result<bool, SqlError> {
+    let mut rows = 0;
+    query.for_each(|_, _| {
+        rows += 1;
+        if rows > ddb_model::MAX_SCRIPT_ROWS { Err(misused_aggregate()) } else { Ok(()) }
+    })?;
+    Ok(rows > 0)
+}
+
+fn answers_too_much() -> SqlError {
+    Failure::new(Code::TooLarge, "the statements answer too much at once; nothing was written")
+        .hint("send the SELECT alone: then its rows come as they are read")
+        .into()
+}

@@ -1,0 +1,39 @@
+//! The order in which a statement changes rows, which decides what conflicts. As in SQLite, it is that of the integer primary key.
+
+use crate::errors::SqlError;
+use crate::parse::Selection;
+use ddb_model::{Failure, Ids, RowKey, Table, Value};
+use ddb_store::View;
+
+/// The place of an `INTEGER PRIMARY KEY` that is not the id.
+pub(super) fn key_column(table: &Table) -> Option<usize> {
+    table.auto_column().filter(|place| table.primary_key().is_some_and(|key| key.columns == [table.columns[*place].id]))
+}
+
+/// A row's value in `key_column`.
+pub(crate) fn integer_key(view: &View, table: &Table, id: &str) -> Result<Option<i64>, SqlError> {
+    let Some(place) = key_column(table) else { return Ok(None) };
+    let row = view.row(table, &RowKey::new(table, id).map_err(Failure::from)?)?;
+    Ok(row.and_then(|own| if let Value::Int(key) = own.values[place] { Some(key) } else { None }))
+}
+
+/// Sorts rows, given with their ids, unless the statement has an order of its own.
+pub(super) fn in_key_order<T>(
+    view: &View,
+    table: &Table,
+    selection: &Selection,
+    mut rows: Vec<(String, T)>,
+) -> Result<Vec<(String, T)>, SqlError> {
+    if selection.is_ordered {
+        return Ok(rows);
+    }
+    if key_column(table).is_some() {
+        let keyed = rows.into_iter().map(|row| Ok((integer_key(view, table, &row.0)?, row)));
+        let mut keyed = keyed.collect::<Result<Vec<_>, SqlError>>()?;
+        keyed.sort_by_key(|(key, _)| *key);
+        rows = keyed.into_iter().map(|(_, row)| row).collect();
+    } else if table.ids() == Ids::Int {
+        rows.sort_by_cached_key(|(id, _)| id.parse::<i64>().ok());
+    }
+    Ok(rows)
+}

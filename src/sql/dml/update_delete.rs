@@ -1,0 +1,367 @@
+//! UPDATE and DELETE: SQLite computes the rows and their new values, and the draft changes them.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES, TK_WITH};
+
+use super::new_values::{Layout, Targets, ValueQuery, drain, given_id, places};
+use super::returning::has_rows;
+use super::row_order::{in_key_order, integer_key, key_column};
+use super::validate::{Verdict, misused_aggregate};
+use crate::ddl::check_settable;
+use crate::parse::{Delete, Dml, Joins, OnClash, Update};
+use crate::transaction::{Executor, by_id, id_of, target};
+use crate::values::convert_value;
+
+use crate::errors::{SqlError, bad};
+use crate::files::quoted;
+use crate::query::{Query, Session};
+use crate::text::{Tokens, lex};
+use ddb_model::{
+    Action, Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, RowKey, ScriptStep, SqlColumn, SqlResult,
+    Table, TableRight, Value, Write,
+};
+use ddb_store::View;
+
+/// The columns of RETURNING, and for each row its id and its values in these columns.
+pub(super) type Deleted = (Vec<SqlColumn>, Vec<(String, Vec<Value>)>);
+
+/// The update of one row.
+pub(crate) struct RowUpdate {
+    pub(crate) row_id: String,
+    /// `None` if the id is not among the columns that it sets.
+    pub(crate) new_id: Option<String>,
+    pub(crate) cells: Vec<(String, Cell)>,
+}
+
+impl Executor<'_> {
+    pub(crate) fn update(&mut self, own: &Update) -> Result<SqlResult, SqlError> {
+        let (table, session) = (self.table(TableRight::Write, &own.dml.table)?, self.session.clone());
+        let is_valid = self.check_update(&table, own)?;
+        let mut source = self.update_query(&session, &table, own, &own.selection.text)?;
+        let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
+        let (rows, memory) = self.compute(&table, &mut source, &[])?;
+        let has_several = rows.len() > 1;
+        let mut rows: Vec<_> = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values))).collect();
+        // The actions of one row may reach a later one.
+        let acts = |action: Action| !matches!(action, Action::NoAction | Action::Restrict);
+        let replaces = matches!(self.on_clash(&table), OnClash::Replace | OnClash::AsDeclared);
+        let has_actions = table.foreign_keys().any(|key| acts(key.on_update) || replaces && acts(key.on_delete));
+        let before = (has_actions && has_several && self.draft.is_referenced(&table)? || self.may_fire(&table)?)
+            .then(|| self.draft.view());
+        let is_plain = self.on_clash(&table) == OnClash::Refuse && before.is_none();
+        // A plain one may follow an index: if it succeeds, the result is the same in any order.
+        if has_several && (!is_plain || key_column(&table).is_some()) {
+            rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
+        }
+        if is_plain {
+            let mut ids = Vec::new();
+            self.write_each(&table, drain(rows, memory), |run, (id, values)| {
+                let (id, write) = run.changing(&table, id, &source.targets, values)?;
+                ids.push(id);
+                Ok(write)
+            })?;
+            ids.iter().try_for_each(|id| returning.add(self, &table, id))?;
+            return Ok(returning.take());
+        }
+        let original = (replaces && has_several && key_column(&table).is_some()).then(|| self.draft.view());
+        let (mut replaced, mut ids_by_key, mut one_row) = (HashSet::new(), HashMap::new(), None);
+        let sees_triggers = has_several && self.may_fire(&table)? && self.has_only_correlated_subqueries(own)?;
+        for (mut id, mut values) in drain(rows, memory) {
+            // An earlier row may have taken its place, and is then changed again.
+            let is_replaced = replaced.contains(&id);
+            if let Some(original) = original.as_ref().filter(|_| is_replaced)
+                && let Some(successor) = ids_by_key.remove(&integer_key(original, &table, &id)?)
+            {
+                id = successor;
+                values[0] = table.ids().value(&id);
+            }
+            let key = RowKey::new(&table, &id).map_err(Failure::from)?;
+            let row = |view: &View| view.row(&table, &key).map(|row| row.map(|row| row.values));
+            let is_changed = match &before {
+                Some(before) => row(before)? != row(&self.draft.view())?,
+                None => false,
+            };
+            let values = if is_changed || is_replaced || sees_triggers {
+                self.again((&session, &mut one_row), &table, own, &id, values)?
+            } else {
+                Some(values)
+            };
+            let Some(values) = values else { continue };
+            let change = self.row_update(&table, id, &source.targets, values)?;
+            let Some((id, others)) = self.update_row(&table, change, self.firing.on_clash)? else { continue };
+            replaced.extend(others);
+            if original.is_some() {
+                ids_by_key.insert(integer_key(&self.draft.view(), &table, &id)?, id.clone());
+            }
+            returning.add(self, &table, &id)?;
+            self.fire_after()?;
+        }
+        Ok(returning.take())
+    }
+
+    /// Refuses an invalid UPDATE; returns whether SQLite has accepted it.
+    pub(super) fn check_update(&self, table: &Table, own: &Update) -> Result<bool, SqlError> {
+        let is_valid = self.validate(&own.dml, table)?.into_result()?;
+        let select = |results: &str, selection: &str| self.joined_query(&self.session, table, own, results, selection);
+        if is_valid && own.from.is_none() || !has_rows(&mut select(&own.set.values, " WHERE 0")?)? {
+            return Ok(is_valid);
+        }
+        if own.from.is_none() {
+            return Err(misused_aggregate());
+        }
+        // With FROM, SQLite accepts an aggregate and changes one row. That is right if no other one matches.
+        let ids = select(&format!("DISTINCT {}.{}", own.dml.alias, id_of(table)), &own.selection.text)?;
+        check_single_row(ids).map(|()| is_valid)
+    }
+
+    /// Whether SQLite runs all subqueries of SET for each row, so that they see what the triggers of earlier rows did.
+    fn has_only_correlated_subqueries(&self, own: &Update) -> Result<bool, SqlError> {
+        let tokens = Tokens::new(&own.set.values, &self.notes.budget)?;
+        let (mut at, mut has_any) = (0, false);
+        while at < tokens.len() {
+            let query = tokens.inside(at).filter(|inner| matches!(tokens.kind(inner.start), TK_SELECT | TK_WITH));
+            if query.clone().is_some_and(|query| {
+                self.session.prepare(&format!("{} SELECT EXISTS ({})", own.dml.with, tokens.span(query))).is_ok()
+            }) {
+                return Ok(false);
+            }
+            (has_any, at) = (has_any || query.is_some(), query.map_or(at + 1, |query| query.end));
+        }
+        Ok(has_any)
+    }
+
+    /// The new values of a row that the same statement has changed: as in SQLite, from its current ones. `None` if it
+    /// is gone.
+    fn again<'s>(
+        &self,
+        (session, query): (&'s Session, &mut Option<ValueQuery<'s>>),
+        table: &Table,
+        own: &Update,
+        id: &str,
+        values: Vec<Value>,
+    ) -> Result<Option<Vec<Value>>, SqlError> {
+        let key = RowKey::new(table, id).map_err(Failure::from)?;
+        let exists = self.draft.view().row(table, &key)?.is_some();
+        if !exists || own.from.is_some() {
+            return Ok(exists.then_some(values));
+        }
+        let source =
+            query.take().map_or_else(|| self.update_query(session, table, own, &by_id(table, &own.dml.alias)), Ok)?;
+        Ok(self.compute(table, query.insert(source), &[(ColumnType::Text, &values[0])])?.0.pop())
+    }
+
+    /// The SELECT for the ids and new values of the rows that `selection` finds.
+    pub(super) fn update_query<'s>(
+        &self,
+        session: &'s Session,
+        table: &Table,
+        own: &Update,
+        selection: &str,
+    ) -> Result<ValueQuery<'s>, SqlError> {
+        let Update { dml, set, .. } = own;
+        let targets = Targets::new((1..).zip(check_settable(table, "UPDATE", places(table, &set.columns)?)?));
+        let results = format!("{}.{}, {}", dml.alias, id_of(table), set.values);
+        let query = self.joined_query(session, table, own, &results, selection)?;
+        Ok(ValueQuery { query, layout: Layout::Keyed, widths: [&[1], &set.widths[..]].concat(), targets })
+    }
+
+    /// A SELECT from the table of an UPDATE and those of its FROM.
+    fn joined_query<'s>(
+        &self,
+        session: &'s Session,
+        table: &Table,
+        own: &Update,
+        results: &str,
+        selection: &str,
+    ) -> Result<Query<'s>, SqlError> {
+        let (with, target) = (&own.dml.with, target(table, &own.dml.alias));
+        let prepare = |from: String| self.prepare(session, &format!("{with} SELECT {results} FROM {from}{selection}"));
+        match &own.from {
+            None => prepare(target),
+            Some((from, Joins::None)) => prepare(format!("{target}, {from}")),
+            // The joins bind first. But within parentheses they lose their hidden columns, and cannot see the target.
+            Some((from, joins)) => prepare(format!("{target}, ({from})")).or_else(|_| {
+                prepare(if *joins == Joins::Explicit {
+                    format!("{target}, {from}")
+                } else {
+                    format!("{from}, {target}")
+                })
+            }),
+        }
+    }
+
+    /// The write that gives a row new values, and the row's id after it.
+    pub(super) fn changing(
+        &self,
+        table: &Arc<Table>,
+        row_id: String,
+        targets: &Targets,
+        values: Vec<Value>,
+    ) -> Result<(String, Write), SqlError> {
+        self.update_write(table, self.row_update(table, row_id, targets, values)?)
+    }
+
+    pub(super) fn row_update(
+        &self,
+        table: &Table,
+        row_id: String,
+        targets: &Targets,
+        values: Vec<Value>,
+    ) -> Result<RowUpdate, SqlError> {
+        let new_id = targets.id.map(|_| given_id(table, targets, &values).ok_or_else(no_id)).transpose()?;
+        Ok(RowUpdate { row_id, new_id, cells: self.cells(table, targets, values) })
+    }
+
+    pub(crate) fn update_write(
+        &self,
+        table: &Table,
+        RowUpdate { row_id, new_id, cells }: RowUpdate,
+    ) -> Result<(String, Write), SqlError> {
+        self.note(table, &row_id, true);
+        let Some(new_id) = new_id.filter(|new| *new != row_id) else {
+            return Ok((row_id.clone(), put(table, row_id, cells, PutMode::Update)));
+        };
+        let key = RowKey::new(table, &row_id).map_err(Failure::from)?;
+        let row = self.draft.view().row(table, &key)?;
+        let mut values = row.map(|row| row.values).unwrap_or_else(|| table.defaults());
+        if let Some(column) = table.id_column() {
+            values[column] = table.ids().value(&new_id);
+        }
+        table.fill(&table.ids().value(&new_id), cells, &mut values).map_err(Failure::from)?;
+        let named = table.columns.iter().zip(values).filter(|(column, _)| !table.is_id_column(&column.name));
+        let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
+        if self.draft.view().has_keys(table)? {
+            return Ok((
+                new_id.clone(),
+                Write::Step(ScriptStep::MoveRow { table: table.name.clone(), row_id, new_id, cells }),
+            ));
+        }
+        // Both or neither: if the new id is taken, the row stays.
+        let name = || table.name.clone();
+        let operations = vec![
+            Operation::Delete { table: name(), row_id, if_exists: false },
+            Operation::Put { table: name(), row_id: new_id.clone(), cells, mode: PutMode::Insert },
+        ];
+        Ok((new_id, Write::Transaction { checks: Vec::new(), operations }))
+    }
+
+    pub(crate) fn delete(&mut self, own: &Delete) -> Result<SqlResult, SqlError> {
+        let table = self.table(TableRight::Write, &own.dml.table)?;
+        self.check_delete(&table, own)?;
+        let (columns, mut rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
+
+        rows.iter().for_each(|(row_id, _)| self.note(&table, row_id, true));
+        if table.foreign_keys().next().is_some() && self.draft.is_referenced(&table)? || self.may_fire(&table)? {
+            rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
+            rows = self.delete_remaining(&table, rows)?;
+        } else {
+            self.write_each(&table, &rows, |_, (row_id, _)| Ok(delete(&table, row_id)))?;
+        }
+        let changed = Some(rows.len() as u64);
+        let rows = if columns.is_empty() { Vec::new() } else { rows.into_iter().map(|(_, row)| row).collect() };
+        Ok(SqlResult { columns, rows, changed })
+    }
+
+    /// Deletes rows, except those that the actions of earlier ones have deleted; returns them.
+    fn delete_remaining<T>(
+        &mut self,
+        table: &Arc<Table>,
+        rows: Vec<(String, T)>,
+    ) -> Result<Vec<(String, T)>, SqlError> {
+        let mut deleted = Vec::with_capacity(rows.len());
+        for row in rows {
+            if self.delete_row(table, &row.0, delete(table, &row.0))? {
+                deleted.push(row);
+            }
+        }
+        Ok(deleted)
+    }
+
+    /// Refuses an invalid DELETE; returns whether its RETURNING aggregates, which it may for one row that its id names.
+    pub(super) fn check_delete(&self, table: &Table, own: &Delete) -> Result<bool, SqlError> {
+        let verdict = self.validate(&own.dml, table)?;
+        // SQLite overlooks an aggregate of the deleted rows in a subquery.
+        let has_subquery = |text: &str| lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT | TK_VALUES)));
+        if matches!(verdict, Verdict::Valid) && !own.dml.returning.as_deref().is_some_and(has_subquery) {
+            return Ok(false);
+        }
+        // Alone, the condition cannot refer to a name that RETURNING gives.
+        let (with, from) = (&own.dml.with, target(table, &own.dml.alias));
+        let rows = self.prepare(&self.session, &format!("{with} SELECT 1 FROM {from}{}", own.selection.text))?;
+        let mut returning = self.returning_query(&self.session, &own.dml, table)?;
+        if returning.as_mut().map(has_rows).transpose()? != Some(true) {
+            return verdict.into_result().map(|_| false);
+        }
+        if !own.selection.is_by_id {
+            return Err(misused_aggregate());
+        }
+        check_single_row(rows).map(|()| true)
+    }
+
+    /// The rows that a DELETE removes: their ids, and their values for RETURNING.
+    pub(super) fn deleted_rows(&mut self, table: &Table, dml: &Dml, selection: &str) -> Result<Deleted, SqlError> {
+        let (Dml { with, alias, .. }, id, session) = (dml, id_of(table), self.session.clone());
+        let returning = dml.returning.as_ref().map(|columns| format!(", {columns}")).unwrap_or_default();
+        let from = format!("FROM {}{selection}", target(table, alias));
+        // In RETURNING, SQLite knows the table by its own name, PostgreSQL by its alias.
+        let mut query =
+            self.prepare(&session, &format!("{with} SELECT {alias}.{id}{returning} {from}")).or_else(|error| {
+                let (named, ids) = (target(table, &quoted(&table.name)), format!("SELECT {alias}.{id} {from}"));
+                let text = format!("{with} SELECT {id}{returning} FROM {named} WHERE {id} IN ({ids})");
+                self.prepare(&session, &format!("{with} {ids}"))
+                    .and_then(|_| self.prepare(&session, &text))
+                    .or(Err(error))
+            })?;
+        let rows = self.answer_rows(&mut query, &[], true)?;
+        if !rows.is_empty() {
+            self.check_comparisons(&mut query, Layout::Keyed, &[])?;
+        }
+        let mut columns = query.columns;
+        columns.remove(0);
+        let rows = rows.into_iter().filter_map(|mut row| Some((text_of(&row.remove(0))?, row)));
+        Ok((columns, rows.collect()))
+    }
+}
+
+/// Refuses an aggregate over the rows of this query if there are several.
+fn check_single_row(mut rows: Query<'_>) -> Result<(), SqlError> {
+    let mut is_second = false;
+    rows.for_each(|_, _| if std::mem::replace(&mut is_second, true) { Err(misused_aggregate()) } else { Ok(()) })
+}
+
+fn no_id() -> Failure {
+    bad("a row id cannot be null")
+}
+
+pub(crate) fn put(table: &Table, row_id: String, cells: Vec<(String, Cell)>, mode: PutMode) -> Write {
+    Write::Put { table: table.name.clone(), row_id, cells, mode, when: Precondition::Always }
+}
+
+pub(crate) fn delete(table: &Table, row_id: &str) -> Write {
+    Write::Delete { table: table.name.clone(), row_id: row_id.into(), when: Precondition::Always }
+}
+
+/// A row id as text; `None` for null.
+pub(crate) fn row_id(table: &Table, value: Value) -> Option<String> {
+    let kind = if table.ids() == Ids::Int { ColumnType::Int } else { ColumnType::Text };
+    match convert_value::constant(kind, value) {
+        Cell::Exact(value) | Cell::Increment(value) => text_of(&value),
+        Cell::Text(text) => Some(text),
+        Cell::Default(default) => text_of(&default.value),
+    }
+}
+
+/// A value as text; `None` for null.
+pub(crate) fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::Text(text) => Some(text.clone()),
+        other => {
+            let mut text = String::new();
+            other.write_json(&mut text);
+            Some(text)
+        }
+    }
+}

@@ -1,0 +1,278 @@
+//! `ON CONFLICT`: finds the row that a new one conflicts with, and computes its change.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use super::insert::clash;
+use super::new_values::{Layout, Targets, ValueQuery, places};
+use super::update_delete::{put, row_id};
+use super::validate::misused_aggregate;
+use crate::ddl::{check_settable, convert_index};
+use crate::errors::SqlError;
+use crate::files::quoted;
+use crate::parse::{Assignments, Insert, OnClash, UpsertClause, refused};
+use crate::query::{Notes, Query, Session};
+use crate::text::instants::COLLATE;
+use crate::text::words::spelled;
+use crate::transaction::{Executor, INPUT, Input, by_id, id_of, target};
+use crate::values::row_value::PACK;
+use crate::values::value;
+use ddb_model::{Cell, Code, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write};
+
+/// The `ON CONFLICT` clauses of a running INSERT. Their queries are prepared when a row first needs them.
+pub(super) struct Upserts<'s> {
+    session: &'s Session,
+    table: &'s Arc<Table>,
+    insert: &'s Insert,
+    /// For each clause, its constraint.
+    targets: Vec<Target>,
+    /// For each clause, the search for a conflicting row, and the query for its new values.
+    searches: Vec<Option<Query<'s>>>,
+    updates: Vec<Option<ValueQuery<'s>>>,
+}
+
+/// The constraint of a clause.
+#[derive(Clone)]
+enum Target {
+    Any,
+    /// The row id, or the columns of a unique index.
+    Columns(Vec<String>),
+    /// The position of an index with expressions, `COLLATE` or `WHERE`.
+    Index(usize),
+}
+
+// The inputs of these queries: the id of the existing row, that of the new one, and then the new row's columns.
+const NEW_ID: usize = 1;
+const FIRST_COLUMN: usize = 2;
+
+impl<'s> Upserts<'s> {
+    /// # Errors
+    /// A clause names columns that are not unique.
+    pub(super) fn new(session: &'s Session, table: &'s Arc<Table>, insert: &'s Insert) -> Result<Self, SqlError> {
+        let targets = insert.upserts.iter().map(|clause| find_target(table, clause)).collect::<Result<_, _>>()?;
+        let (searches, updates) = insert.upserts.iter().map(|_| (None, None)).unzip();
+        Ok(Upserts { session, table, insert, targets, searches, updates })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.targets.is_empty()
+    }
+
+    /// Warns about each `DO UPDATE` that would fail, and returns whether there is one. SQLite refuses the statement,
+    /// but programs written for release 0.2 may rely on it as long as no row conflicts.
+    pub(super) fn warn_about_mistakes(&mut self, run: &Executor<'_>) -> Result<bool, SqlError> {
+        let mut has_mistake = false;
+        for (clause, slot) in self.insert.upserts.iter().zip(0..) {
+            let Some((set, condition)) = &clause.update else { continue };
+            match self.prepare_update(run, set, condition.as_deref()) {
+                Ok(query) => self.updates[slot] = Some(query),
+                Err(SqlError::Refused(failure)) if !matches!(failure.code, Code::Timeout | Code::Overloaded) => {
+                    has_mistake = true;
+                    run.warn_about("DO UPDATE will fail as soon as a row conflicts", &failure);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(has_mistake)
+    }
+
+    /// Inserts a row, or resolves its conflict. Returns the id of the written row.
+    pub(super) fn write(
+        &mut self,
+        run: &mut Executor<'_>,
+        id: String,
+        cells: Vec<(String, Cell)>,
+    ) -> Result<Option<String>, SqlError> {
+        let (table, on_clash) = (self.table, run.on_clash(self.table));
+        let mut write = put(table, id.clone(), cells, PutMode::Insert);
+        if on_clash == OnClash::Replace {
+            let not_null = (0..table.columns.len()).filter(|place| table.columns[*place].not_null);
+            not_null.for_each(|place| _ = run.set_default(table, place, &mut write));
+        }
+        let Some(refusal) = run.try_write(table, write.clone())? else {
+            run.inserted(table, &id)?;
+            return Ok(Some(id));
+        };
+        run.check_same_texts(table, &write, &refusal)?;
+        if let (Some((columns, other)), Write::Put { cells, .. }) = (clash(table, &refusal), &write) {
+            let (new_id, mut values) = (table.ids().value(&id), table.defaults());
+            table.fill(&new_id, cells.clone(), &mut values).map_err(Failure::from)?;
+            let values = RowKey::new(table, &id)
+                .and_then(|key| table.with_generated(&key, &values))
+                .map_err(Failure::from)?
+                .into_owned();
+            let lacks_value =
+                table.columns.iter().zip(&values).any(|(column, value)| {
+                    column.not_null && !table.is_id_column(&column.name) && *value == Value::Null
+                });
+            if lacks_value && on_clash == OnClash::Ignore {
+                return Ok(None);
+            }
+            let mut inputs: Vec<Input<'_>> = vec![(ColumnType::Text, &new_id); FIRST_COLUMN];
+            inputs.extend(table.columns.iter().map(|column| column.kind).zip(&values));
+            // The first clause with a conflicting row applies, whichever conflict the draft has reported.
+            for slot in 0..self.targets.len() {
+                let existing = match self.targets[slot].clone() {
+                    Target::Columns(key) if !same(&key, &columns) => self.search(run, slot, &key, &inputs)?,
+                    Target::Index(place) => holder(run, table, &table.indexes[place], &id, &values)?,
+                    Target::Columns(_) | Target::Any => Some(other.clone()),
+                };
+                if let Some(existing) = existing {
+                    return self.resolve(run, slot, existing, &inputs);
+                }
+            }
+        }
+        let written = run.push(table, write, on_clash)?.map(|_| id);
+        written.iter().try_for_each(|id| run.inserted(table, id)).map(|()| written)
+    }
+
+    /// The row that has the same values as the new one in the columns of `key`.
+    fn search(
+        &mut self,
+        run: &Executor<'_>,
+        slot: usize,
+        key: &[String],
+        inputs: &[Input<'_>],
+    ) -> Result<Option<String>, SqlError> {
+        let table = self.table;
+        let prepare = || {
+            let equal = |place: Option<usize>| match place {
+                Some(place) => format!("{} = :{INPUT}{}", quoted(&table.columns[place].name), FIRST_COLUMN + place),
+                None => format!("{} = :{INPUT}{NEW_ID}", id_of(table)),
+            };
+            let condition = places(table, key)?.into_iter().map(equal).collect::<Vec<_>>().join(" AND ");
+            self.session.prepare(&format!("SELECT {} FROM {} WHERE {condition}", id_of(table), quoted(&table.name)))
+        };
+        let query = self.searches[slot].take().map_or_else(prepare, Ok)?;
+        let (query, mut found) = (self.searches[slot].insert(query), None);
+        run.bind(query, inputs)?;
+        query.for_each(|row, _| {
+            found = row.get_ref(0).ok().and_then(|id| row_id(table, value::answered(id)));
+            Ok(())
+        })?;
+        Ok(found)
+    }
+
+    /// Does what a clause says to the existing row; returns its id afterwards, if it is changed.
+    fn resolve(
+        &mut self,
+        run: &mut Executor<'_>,
+        slot: usize,
+        existing: String,
+        inputs: &[Input<'_>],
+    ) -> Result<Option<String>, SqlError> {
+        let table = self.table;
+        run.note(table, &existing, false);
+        let Some((set, condition)) = &self.insert.upserts[slot].update else { return Ok(None) };
+        let query =
+            self.updates[slot].take().map_or_else(|| self.prepare_update(run, set, condition.as_deref()), Ok)?;
+        let (query, id) = (self.updates[slot].insert(query), table.ids().value(&existing));
+        let inputs = [&[(ColumnType::Text, &id)], &inputs[NEW_ID..]].concat();
+        let Some(values) = run.compute(table, query, &inputs)?.0.pop() else { return Ok(None) };
+        let change = run.row_update(table, existing, &query.targets, values)?;
+        Ok(run.update_row(table, change, Some(OnClash::Refuse))?.map(|(id, _)| id))
+    }
+
+    /// `excluded` is in an outer query, so a column without a table's name is that of the existing row.
+    fn prepare_update(
+        &self,
+        run: &Executor<'_>,
+        set: &Assignments,
+        condition: Option<&str>,
+    ) -> Result<ValueQuery<'s>, SqlError> {
+        let (table, dml, values, condition) = (self.table, &self.insert.dml, &set.values, condition.unwrap_or("1"));
+        let targets =
+            Targets::new(check_settable(table, "UPDATE", places(table, &set.columns)?)?.into_iter().enumerate());
+        let (from, filter) = (target(table, &dml.alias), by_id(table, &dml.alias));
+        let head = format!("{} SELECT (SELECT {PACK}({values}) FROM {from}{filter} AND ({condition}))", dml.with);
+        let exact = spelled(&head, &mut run.notes.budget.empty())?;
+        let words: HashSet<String> = exact.iter().map(|word| word.to_ascii_lowercase()).collect();
+        let mut columns: Vec<_> = (FIRST_COLUMN..).zip(&table.columns).collect();
+        columns.retain(|(_, column)| {
+            !table.is_id_column(&column.name) && words.contains(&column.name.to_ascii_lowercase())
+        });
+        // Of names that differ only in case, SQLite takes the first.
+        columns.sort_by_key(|(_, column)| !exact.contains(&column.name));
+        let mut excluded = format!(":{INPUT}{NEW_ID} AS {}", id_of(table));
+        for (input, column) in columns {
+            let collation = if column.kind == ColumnType::Timestamp {
+                COLLATE
+            } else if table.is_nocase(input - FIRST_COLUMN) {
+                " COLLATE NOCASE"
+            } else {
+                ""
+            };
+            excluded += &format!(", :{INPUT}{input}{collation} AS {}", quoted(&column.name));
+        }
+        let mut query = run.prepare(self.session, &format!("{head} FROM (SELECT {excluded}) AS excluded"))?;
+        // No id is bound yet, so only an aggregate has values.
+        query.for_each(|row, _| match row.get_ref(0) {
+            Ok(rusqlite::types::ValueRef::Null) => Ok(()),
+            _ => Err(misused_aggregate()),
+        })?;
+        Ok(ValueQuery { query, layout: Layout::Packed, widths: set.widths.clone(), targets })
+    }
+}
+
+/// Whether these are the same columns, in any order and case.
+fn same(one: &[String], other: &[String]) -> bool {
+    let sorted = |names: &[String]| {
+        let mut names: Vec<String> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
+        names.sort_unstable();
+        names
+    };
+    sorted(one) == sorted(other)
+}
+
+/// The row that has the same entry in a unique index as a new one.
+pub(super) fn holder(
+    run: &Executor<'_>,
+    table: &Table,
+    index: &Index,
+    id: &str,
+    values: &[Value],
+) -> Result<Option<String>, SqlError> {
+    let entry = RowKey::new(table, id).and_then(|key| index.entry(table, &key, values)).map_err(Failure::from)?;
+    let Some(entry) = entry.filter(|entry| entry.is_unique) else { return Ok(None) };
+    Ok(run.draft.view().holder(table, index, &entry)?.map(|key| key.text(table)))
+}
+
+/// The constraint that a clause names.
+fn find_target(table: &Table, clause: &UpsertClause) -> Result<Target, Failure> {
+    let Some(target) = &clause.target else { return Ok(Target::Any) };
+    // One that could not be built, or is not yet, does not say which row has the same values.
+    let unique =
+        || table.indexes.iter().enumerate().filter(|(_, index)| index.unique && index.state == IndexState::Ready);
+    let names: Option<Vec<String>> = target.terms.iter().map(|(term, _)| term.as_name().map(String::from)).collect();
+    let is_plain = |names: &&Vec<String>| {
+        same(names, &[id_of(table).into()])
+            || unique().any(|(_, index)| !index.columns.is_empty() && same(names, &table.index_terms(index)))
+    };
+    let plain = names.as_ref().filter(is_plain).cloned().map(Target::Columns);
+    if let Some(plain) = plain.clone().filter(|_| target.as_columns().is_some()) {
+        return Ok(plain);
+    }
+    // An older index has its constants as they were written.
+    let forms = target.bind(table).map(|written| [convert_index(written.clone(), table, &Notes::default()), written]);
+    let matching = forms.into_iter().flatten().find_map(|wanted| {
+        let has = |terms: &[IndexTerm], (term, (_, nocase)): (&IndexTerm, &(_, Option<bool>))| {
+            terms
+                .iter()
+                .any(|own| own.expression == term.expression && nocase.is_none_or(|nocase| nocase == own.nocase))
+        };
+        unique().find(|(_, index)| {
+            table.index_expression(index).is_some_and(|own| {
+                own.terms.len() == wanted.terms.len()
+                    && wanted.terms.iter().zip(&target.terms).all(|term| has(&own.terms, term))
+                    && (own.filter.is_none() || own.filter == wanted.filter)
+            })
+        })
+    });
+    matching.map(|(place, _)| Target::Index(place)).or(plain).ok_or_else(|| {
+        let what = format!(
+            "ON CONFLICT names {}, which is neither the row id nor unique",
+            names.map_or("an expression".into(), |names| names.join(", "))
+        );
+        refused(what, "name the row id, or the columns of a unique index that is ready")
+    })
+}

@@ -1,0 +1,329 @@
+//! Loads a staged dump into an empty store, which checks each row and key as the cluster would.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sqlite3_parser::dialect::TokenType::TK_ON;
+
+use super::column_types::NO_AFFINITY;
+use super::conversions::Conversions;
+use super::stage::{StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
+use crate::dml::{ID_SEQUENCE, row_id};
+use crate::files::read_sqlite_file::quoted;
+use crate::text::lex;
+use crate::transaction::column_of;
+use crate::values::convert_value;
+use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
+use ddb_model::{
+    Alteration, Code, ColumnType, Constraint, Definition, Failure, HistoryLimits, NEWEST_EDITION, OnConflict, Proposal,
+    PutRow, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
+};
+use ddb_store::{Build, RaftMetadata, Store};
+
+/// The most rows and bytes of one write.
+const BATCH_ROWS: usize = 1_000;
+const BATCH_BYTES: usize = 1 << 20;
+/// The most bytes in memory that are not written yet.
+const MAX_PENDING_BYTES: usize = 16 << 20;
+
+/// A table, index, view or trigger of the dump.
+struct Object {
+    kind: &'static str,
+    name: String,
+    /// The table of an index or trigger; else its own name.
+    table: String,
+    sql: String,
+}
+
+/// The store, and who is told what is going on.
+struct Loader<'a> {
+    store: &'a Store,
+    now_ms: u64,
+    progress: &'a mut dyn FnMut(String),
+    conversions: Conversions,
+    keeps_texts: bool,
+}
+
+impl StagedDump {
+    /// The names of its tables and views.
+    ///
+    /// # Errors
+    /// `bad_line`: it cannot be read, or has something that ddb does not support.
+    pub fn names(&mut self) -> Result<Vec<String>, Failure> {
+        Ok(self
+            .objects()?
+            .into_iter()
+            .filter(|object| matches!(object.kind, "table" | VIEW))
+            .map(|object| object.name)
+            .collect())
+    }
+
+    /// What is to be loaded, in the order of its creation.
+    fn objects(&mut self) -> Result<Vec<Object>, Failure> {
+        let query = "SELECT type, name, sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY rowid";
+        let read = |row: &rusqlite::Row<'_>| {
+            let (kind, sql): (String, String) = (row.get(0)?, row.get(2)?);
+            let table = if sql.starts_with("CREATE VIRTUAL") { VIRTUAL_TABLE } else { "table" };
+            let kind = ["index", VIEW, TRIGGER].into_iter().find(|known| *known == kind).unwrap_or(table);
+            Ok(Object { kind, name: row.get(1)?, table: row.get(3)?, sql })
+        };
+        let all = self.connection.prepare(query).and_then(|mut query| query.query_map([], read)?.collect());
+        let mut all: Vec<Object> = all.map_err(|error| bad(&error))?;
+        // An object may use a later one, so each omission needs another pass.
+        loop {
+            let count = all.len();
+            for object in std::mem::take(&mut all) {
+                if !self.skip_if_unsupported(object.kind, &object.name, &object.sql)?
+                    && !self.is_skipped_table(&object.table)
+                {
+                    all.push(object);
+                }
+            }
+            if all.len() == count {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Fills an empty store. `progress` is told what is being done. Returns warnings about values that have changed.
+    ///
+    /// # Errors
+    /// `foreign_key_violation` for a key that does not hold; `bad_line` for anything else that ddb refuses.
+    pub fn load(
+        &mut self,
+        store: &Store,
+        now_ms: u64,
+        progress: &mut dyn FnMut(String),
+    ) -> Result<Vec<String>, SqlError> {
+        let (mut objects, mut loader) = (
+            self.objects()?,
+            Loader {
+                store,
+                now_ms,
+                progress,
+                conversions: Conversions::default(),
+                keeps_texts: !self.is_for_edition_3,
+            },
+        );
+        for table in objects.iter_mut().filter(|object| object.kind == "table") {
+            if self.has_sqlite_types(&table.name) {
+                table.sql = format!("PRAGMA sqlite_types = ON; {}", table.sql.replace(NO_AFFINITY, ""));
+            } else {
+                self.declare_integer_ids(&table.name, &mut table.sql)?;
+            }
+        }
+        loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
+        loader.apply(Write::LimitHistory(HistoryLimits { max_bytes: 0, ..HistoryLimits::default() }))?;
+        for object in objects.iter().filter(|object| object.kind != TRIGGER) {
+            loader.create(object).map_err(|error| refused(error, object.kind, &object.name))?;
+        }
+        let mut rows = 0;
+        for Object { name, .. } in objects.iter().filter(|object| object.kind == "table") {
+            let table = store.view().table(&normalize_name(name))?;
+            self.copy_rows(name, &table, &mut loader, &mut rows).map_err(|error| refused(error, "table", name))?;
+            for suffix in ["", ID_SEQUENCE] {
+                let last = self.connection.query_row(
+                    "SELECT max(seq) FROM sqlite_sequence WHERE name = ?",
+                    [name.clone() + suffix],
+                    |row| row.get::<_, i64>(0),
+                );
+                // There is no such table, or no row for this one.
+                if let Ok(last) = last {
+                    loader.execute(&format!(
+                        "INSERT INTO sqlite_sequence VALUES ({}, {last})",
+                        sql_literal(&Value::Text(table.name.clone() + suffix))
+                    ))?;
+                }
+            }
+        }
+        let view = store.view();
+        view.shown()
+            .filter(|table| table.foreign_keys().next().is_some())
+            .try_for_each(|table| loader.enforce(&table.name))?;
+        let mut warnings = loader.conversions.warnings();
+        warnings.extend(self.create_triggers(&objects, &loader)?);
+        match self
+            .connection
+            .query_row("PRAGMA user_version", [], |row| row.get::<_, i32>(0))
+            .map_err(|error| bad(&error))?
+        {
+            0 => {}
+            version if self.is_for_edition_3 => {
+                warnings.push(format!("left out user_version {version}, which needs: ddb upgrade finish"))
+            }
+            version => loader.execute(&format!("PRAGMA user_version = {version}"))?,
+        }
+        Ok(warnings)
+    }
+
+    /// Creates the triggers, once all rows are there. Returns warnings about those that cannot run.
+    fn create_triggers(&mut self, objects: &[Object], loader: &Loader<'_>) -> Result<Vec<String>, SqlError> {
+        let mut warnings = Vec::new();
+        for Object { name, sql, .. } in objects.iter().filter(|object| object.kind == TRIGGER) {
+            match loader.prepare(sql) {
+                Ok((write, problems)) if problems.is_empty() || !self.skips_unsupported => {
+                    loader.apply(write)?;
+                    warnings.extend(problems);
+                }
+                Ok(_) | Err(SqlError::Refused(_)) if self.skips_unsupported => self.skip(TRIGGER, name, sql),
+                other => other.map(drop).map_err(|error| refused(error, TRIGGER, name))?,
+            }
+        }
+        let view = loader.store.view();
+        for (_, trigger) in view.triggers() {
+            let missing = trigger.tables.iter().filter(|name| view.named_ignoring_case(name).is_empty());
+            warnings.extend(missing.map(|table| {
+                format!("trigger \"{}\" uses table \"{}\", which is not in the file", trigger.name, excerpt(table, 80))
+            }));
+        }
+        Ok(warnings)
+    }
+
+    fn copy_rows(
+        &self,
+        name: &str,
+        table: &Arc<Table>,
+        loader: &mut Loader<'_>,
+        total: &mut u64,
+    ) -> Result<(), SqlError> {
+        let mut query =
+            self.connection.prepare(&format!("SELECT * FROM {}", quoted(name))).map_err(|error| bad(&error))?;
+        let place =
+            |name: &str| column_of(table, &normalize_name(name)).ok().filter(|place| Some(*place) != table.id_column());
+        let mut places: Vec<(usize, Option<usize>)> = query.column_names().map(place).enumerate().collect();
+        places.retain(|(_, place)| place.is_none_or(|place| table.generated(place).is_none()));
+        let columns: Vec<String> = table.columns.iter().map(|column| column.name.clone()).collect();
+        let (mut source, mut rows, mut bytes) = (query.raw_query(), Vec::new(), 0);
+        for line in 1.. {
+            let row = source.next().map_err(|error| bad(&error))?;
+            if let Some(row) = row {
+                // The ids of a table that declares none keep the order of its rows.
+                let mut put = PutRow { line, row_id: format!("{line:010}"), cells: Vec::with_capacity(places.len()) };
+                for (at, place) in &places {
+                    let (name, kind) =
+                        place.map_or(("id", ColumnType::Text), |place| (&columns[place], table.columns[place].kind));
+                    let value = convert_value::own(row.get_ref(*at).map_err(|error| bad(&error))?)
+                        .map_err(|failure| failure.at_line(line))?;
+                    convert_value::check_blob(name, kind, &value).map_err(|failure| failure.at_line(line))?;
+                    bytes += value.size();
+                    loader.conversions.record(table, *place, &value);
+                    match place {
+                        Some(place) => put.cells.push((*place as u32, convert_value::constant(kind, value))),
+                        None => put.row_id = row_id(table, value).unwrap_or_default(),
+                    }
+                }
+                rows.push(put);
+            }
+            if !rows.is_empty() && (row.is_none() || rows.len() >= BATCH_ROWS || bytes >= BATCH_BYTES) {
+                (*total, bytes) = (*total + rows.len() as u64, 0);
+                let rows = std::mem::take(&mut rows);
+                loader.apply(Write::PutRows {
+                    table: table.name.clone(),
+                    columns: columns.clone(),
+                    rows,
+                    on_conflict: OnConflict::Error,
+                })?;
+                (loader.progress)(format!("checking table {}, {total} rows so far", table.name));
+            }
+            if row.is_none() {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Loader<'_> {
+    fn apply(&self, write: Write) -> Result<(), SqlError> {
+        let mut answers =
+            self.store.apply(&[Proposal { write, key: None, at_ms: self.now_ms }], RaftMetadata::default())?;
+        if self.store.pending_bytes() > MAX_PENDING_BYTES {
+            self.store.checkpoint()?;
+        }
+        Ok(answers.pop().transpose().map(drop)?)
+    }
+
+    fn execute(&self, text: &str) -> Result<(), SqlError> {
+        self.apply(self.prepare(text)?.0)
+    }
+
+    /// The write that statements make, and their warnings.
+    fn prepare(&self, text: &str) -> Result<(Write, Vec<String>), SqlError> {
+        let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?;
+        let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(600)));
+        let transaction = Transaction::begin(self.store.view(), NewIds::new(String::new), self.now_ms)?;
+        let (mut output, _) =
+            transaction.execute_all(&statements, ExecutionContext { cancellation: &cancellation, choices: 1 })?;
+        output
+            .script
+            .steps
+            .retain(|step| self.keeps_texts || !matches!(step, Write::Define(Definition::SetSource { .. })));
+        output.script.steps.iter_mut().for_each(postpone_keys);
+        Ok((output.script.into_write(Vec::new()), output.warnings))
+    }
+
+    /// Creates an object, whose keys are enforced once all rows are there.
+    fn create(&self, Object { kind, name, sql, .. }: &Object) -> Result<(), SqlError> {
+        match self.execute(&format!("PRAGMA foreign_keys = OFF; {sql}")) {
+            // The index of a UNIQUE has the name of its column, which SQLite does not know.
+            Err(SqlError::Refused(failure)) if *kind == "index" && failure.code == Code::IndexExists => {
+                let on = lex(sql).find(|(_, kind)| matches!(kind, Ok(TK_ON))).ok_or(failure)?.0.start;
+                let unique = if sql.starts_with("CREATE UNIQUE") { "UNIQUE" } else { "" };
+                self.execute(&format!("CREATE {unique} INDEX {} {}", quoted(&format!("{name}_index")), &sql[on..]))
+            }
+            other => other,
+        }
+    }
+
+    /// Enforces the keys of a table, and does what a leader would do afterwards.
+    fn enforce(&mut self, name: &str) -> Result<(), SqlError> {
+        let broken = |failure: Failure| {
+            Failure { hint: None, code: Code::ForeignKeyViolation, ..failure }.with_consequence("nothing was imported")
+        };
+        let source = self.store.view().table(name)?.source().cloned();
+        match self.apply(Write::alter_table(name.into(), vec![Alteration::Constrain(Constraint::Enforce)])) {
+            Err(SqlError::Refused(failure)) => return Err(broken(failure).into()),
+            other => other?,
+        }
+        while let Some(Build { table, index, rows }) = self.store.view().builds()?.pop() {
+            (self.progress)(format!("checking the keys of table {table}, {rows} rows so far"));
+            let rows = 10 * BATCH_ROWS as u32;
+            self.apply(match index {
+                Some(index) => Write::BuildIndex { table, index, rows },
+                None => Write::FitRows { table, rows },
+            })?;
+        }
+        if let Some(refusal) = self.store.view().table(name)?.retype_refusal() {
+            return Err(broken(refusal.clone().into()).into());
+        }
+        // A change of the schema discards the texts, which are still right.
+        source.map_or(Ok(()), |source| {
+            self.apply(Write::Define(Definition::SetSource { name: name.into(), source: Arc::new(source) }))
+        })
+    }
+}
+
+/// Leaves new keys unenforced. Under `sqlite_types`, `PRAGMA foreign_keys = OFF` does not.
+fn postpone_keys(step: &mut Write) {
+    let Write::Define(Definition::AlterTable { changes, .. }) = step else { return };
+    for change in changes {
+        if let Alteration::Constrain(Constraint::AddForeignKey(key)) = change {
+            key.is_enforced = false;
+        }
+    }
+}
+
+/// The error for a part of the dump that ddb refuses.
+fn refused(error: SqlError, kind: &str, name: &str) -> SqlError {
+    let SqlError::Refused(failure) = error else { return error };
+    let place = failure.line().map(|(row, _)| format!(", row {row}")).unwrap_or_default();
+    let cause = failure.line().map_or(failure.cause(), |(_, cause)| cause);
+    let message = format!("{kind} \"{}\"{place}: {cause}; nothing was imported", excerpt(name, 80));
+    let hint = match failure.code {
+        Code::RowExists => Some(
+            "a column called id is the row id, which is unique; give it another name, or add --sqlite-types".into(),
+        ),
+        _ => failure.hint.clone(),
+    };
+    Failure { hint, ..Failure::new(Code::BadLine, message) }.into()
+}

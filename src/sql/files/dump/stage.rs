@@ -1,0 +1,306 @@
+//! A dump as an SQLite database: an existing file, or a temporary one in which its statements have run.
+
+use std::collections::HashMap;
+use std::io::Read;
+use std::path::Path;
+
+use rusqlite::config::DbConfig;
+use rusqlite::limits::Limit;
+use rusqlite::{Connection, ffi};
+use sqlite3_parser::dialect::TokenType::*;
+
+use super::column_types::for_staging;
+use super::split::Splitter;
+use super::unsupported::{find_used, lost_writes, shadowed_table, unsupported_trigger};
+use crate::errors::said;
+use crate::files::read_sqlite_file::quoted;
+use crate::limits::Budget;
+use crate::parse::parse_ddl::is_statistics;
+use crate::text::{Tokens, lex, unquote};
+use crate::{Control, Dump, SqliteFile};
+use ddb_model::{Code, Failure, excerpt};
+
+/// A dump that is ready to be loaded.
+pub struct StagedDump {
+    pub(super) connection: Connection,
+    pub(super) skips_unsupported: bool,
+    /// Whether all triggers are left out, as in release 0.3.
+    skips_triggers: bool,
+    skipped: Vec<Skipped>,
+    /// `PRAGMA sqlite_types`; `None` until the caller or the dump sets it.
+    sqlite_types: Option<bool>,
+    /// That setting when each table was created, by its name in lower case.
+    table_types: HashMap<String, bool>,
+    /// The first column to which that setting would have given another type.
+    #[doc(hidden)]
+    pub variant_column: Option<String>,
+    /// Whether to leave out the texts of declarations and `user_version`, which need edition 4.
+    #[doc(hidden)]
+    pub is_for_edition_3: bool,
+}
+
+/// An object or statement that is left out.
+struct Skipped {
+    kind: &'static str,
+    name: String,
+    sql: String,
+}
+
+pub(super) const VIEW: &str = "view";
+pub(super) const TRIGGER: &str = "trigger";
+pub(super) const VIRTUAL_TABLE: &str = "virtual table";
+
+/// The failure for an error of SQLite.
+pub(super) fn bad(error: &rusqlite::Error) -> Failure {
+    let is_key = error.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_CONSTRAINT_FOREIGNKEY);
+    let message: String = said(error).0.chars().take(300).collect();
+    Failure::new(
+        if is_key { Code::ForeignKeyViolation } else { Code::BadLine },
+        format!("{message}; nothing was imported"),
+    )
+}
+
+impl StagedDump {
+    fn new(connection: Connection, skips_unsupported: bool, sqlite_types: bool) -> StagedDump {
+        let (skipped, table_types, variant_column, is_for_edition_3) = Default::default();
+        StagedDump {
+            connection,
+            skips_unsupported,
+            skips_triggers: skips_unsupported && !sqlite_types,
+            skipped,
+            sqlite_types: sqlite_types.then_some(true),
+            table_types,
+            variant_column,
+            is_for_edition_3,
+        }
+    }
+
+    /// Opens an SQLite file.
+    ///
+    /// # Errors
+    /// `bad_line`: it is not one.
+    pub fn open(path: &Path, skips_unsupported: bool) -> Result<StagedDump, Failure> {
+        StagedDump::open_with(path, skips_unsupported, false)
+    }
+
+    /// As `open`, perhaps for tables with `sqlite_types`.
+    #[doc(hidden)]
+    pub fn open_with(path: &Path, skips_unsupported: bool, sqlite_types: bool) -> Result<StagedDump, Failure> {
+        let file = SqliteFile::open(path)?;
+        let variant_column = file.first_variant_column().filter(|_| !sqlite_types);
+        Ok(StagedDump { variant_column, ..StagedDump::new(file.into_connection(), skips_unsupported, sqlite_types) })
+    }
+
+    /// Runs SQL in a temporary database, which is removed with this. `progress` is called after each statement.
+    ///
+    /// # Errors
+    /// `bad_line`: a statement fails or is not supported, or the text is cut short.
+    pub fn run(
+        source: &mut dyn Read,
+        skips_unsupported: bool,
+        progress: &mut dyn FnMut(),
+    ) -> Result<StagedDump, Failure> {
+        StagedDump::run_with(source, skips_unsupported, false, progress)
+    }
+
+    /// As `run`, perhaps with `sqlite_types` on at the start.
+    #[doc(hidden)]
+    pub fn run_with(
+        source: &mut dyn Read,
+        skips_unsupported: bool,
+        sqlite_types: bool,
+        progress: &mut dyn FnMut(),
+    ) -> Result<StagedDump, Failure> {
+        let (connection, mut statements) = (open_temporary().map_err(|error| bad(&error))?, Splitter::new(source));
+        let mut staged = StagedDump::new(connection, skips_unsupported, sqlite_types);
+        if statements.starts_with(Dump::START)? {
+            staged.sqlite_types = Some(false);
+        }
+        while let Some((line, text)) = statements.next()? {
+            staged
+                .execute(text)
+                .map_err(|failure| if failure.code == Code::BadLine { failure.at_line(line) } else { failure })?;
+            progress();
+        }
+        if !staged.connection.is_autocommit() {
+            return Err(Failure::new(
+                Code::BadLine,
+                "the dump is cut short: it has a BEGIN and no COMMIT; nothing was imported",
+            ));
+        }
+        Ok(staged)
+    }
+
+    fn execute(&mut self, text: &str) -> Result<(), Failure> {
+        let head: Vec<_> =
+            lex(text).take(16).filter_map(|(range, kind)| Some((kind.ok()?, unquote(&text[range])))).collect();
+        let kinds: Vec<_> = head.iter().map(|(kind, _)| *kind).collect();
+        // The name that follows the first `words` tokens, after any IF [NOT] EXISTS and schema.
+        let name = |words: usize| {
+            let at = words
+                + match kinds.get(words..) {
+                    Some([TK_IF, TK_NOT, ..]) => 3,
+                    Some([TK_IF, ..]) => 2,
+                    _ => 0,
+                };
+            let at = at + if kinds.get(at + 1) == Some(&TK_DOT) { 2 } else { 0 };
+            head.get(at).map(|(_, name)| name.to_string()).unwrap_or_default()
+        };
+        let is_internal = |name: String| name.eq_ignore_ascii_case("sqlite_sequence") || is_statistics(&name);
+        match kinds[..] {
+            [TK_CREATE, TK_TRIGGER, ..] => self.create(TRIGGER, &name(2), text),
+            [TK_CREATE, TK_TEMP, TK_TRIGGER, ..] => self.create(TRIGGER, &name(3), text),
+            [TK_CREATE, TK_VIEW, ..] => self.create(VIEW, &name(2), text),
+            [TK_CREATE, TK_VIRTUAL, ..] => self.create(VIRTUAL_TABLE, &name(3), text),
+            // So the shell of SQLite dumps a virtual table.
+            [TK_INSERT, TK_INTO, ..] if ["sqlite_master", "sqlite_schema"].contains(&name(2).as_str()) => {
+                let texts = lex(text).filter(|(_, kind)| matches!(kind, Ok(TK_STRING)));
+                self.create(
+                    VIRTUAL_TABLE,
+                    &texts.map(|(range, _)| unquote(&text[range])).nth(1).unwrap_or_default(),
+                    "",
+                )
+            }
+            [TK_INSERT, TK_INTO, ..] | [TK_DELETE, TK_FROM, ..] | [TK_DROP, TK_TABLE, ..]
+                if self.is_skipped_table(&name(2)) =>
+            {
+                Ok(())
+            }
+            [TK_INSERT, TK_INTO, ..] if is_statistics(&name(2)) => Ok(()),
+            [TK_CREATE, TK_TABLE, ..] if is_internal(name(2)) => Ok(()),
+            [TK_ALTER, TK_TABLE, ..] if let Some(at) = kinds.windows(2).position(|pair| pair == [TK_RENAME, TK_TO]) => {
+                let sqlite_types = self.table_types.remove(&name(2).to_ascii_lowercase());
+                self.table_types.extend(sqlite_types.map(|is_on| (name(at + 2).to_ascii_lowercase(), is_on)));
+                self.run_statement(text)
+            }
+            [TK_DROP, TK_TABLE, ..] => {
+                self.table_types.remove(&name(2).to_ascii_lowercase());
+                self.run_statement(text)
+            }
+            [TK_CREATE | TK_ALTER, TK_TABLE, ..] => self.declare(&name(2), text),
+            [TK_PRAGMA, ..] => self.pragma(&name(1), text),
+            [TK_DROP, TK_TRIGGER, ..] => self.drop_object(TRIGGER, &name(2)),
+            [TK_DROP, TK_VIEW, ..] => self.drop_object(VIEW, &name(2)),
+            [TK_SELECT | TK_ANALYZE | TK_VACUUM | TK_REINDEX, ..] => Ok(()),
+            [TK_ROLLBACK, ..] => Err(Failure::new(Code::BadLine, "the dump is rolled back; nothing was imported")),
+            _ => self.run_statement(text),
+        }
+    }
+
+    /// Runs a statement, or leaves it out if it needs a table that is left out.
+    fn run_statement(&mut self, text: &str) -> Result<(), Failure> {
+        if let Err(error) = self.connection.execute_batch(text) {
+            self.used_skipped_table(text).ok_or_else(|| bad(&error))?;
+            self.skip("statement", text.lines().next().unwrap_or_default(), text);
+        }
+        Ok(())
+    }
+
+    fn create(&mut self, kind: &'static str, name: &str, text: &str) -> Result<(), Failure> {
+        if self.skip_if_unsupported(kind, name, text)? { Ok(()) } else { self.run_statement(text) }
+    }
+
+    /// Drops a trigger or view, which may have been left out.
+    fn drop_object(&mut self, kind: &str, name: &str) -> Result<(), Failure> {
+        self.skipped.retain(|skipped| skipped.kind != kind || !skipped.name.eq_ignore_ascii_case(name));
+        self.run_statement(&format!("DROP {kind} IF EXISTS {}", quoted(name)))
+    }
+
+    /// Runs a `CREATE TABLE` or `ALTER TABLE`.
+    fn declare(&mut self, table: &str, text: &str) -> Result<(), Failure> {
+        let sqlite_types = self.has_sqlite_types(table);
+        self.table_types.insert(table.to_ascii_lowercase(), sqlite_types);
+        if self.sqlite_types.is_none() && self.variant_column.is_none() {
+            self.variant_column = Dump::first_variant_column(text);
+        }
+        self.connection.execute_batch(&for_staging(text, sqlite_types)?).map_err(|error| bad(&error))
+    }
+
+    /// Runs a PRAGMA that affects the result, and ignores any other.
+    fn pragma(&mut self, name: &str, text: &str) -> Result<(), Failure> {
+        match name.to_ascii_lowercase().as_str() {
+            "foreign_keys" | "defer_foreign_keys" | "legacy_alter_table" | "user_version" => {
+                self.connection
+                    .prepare(text)
+                    .and_then(|mut pragma| pragma.raw_query().next().map(drop))
+                    .map_err(|error| bad(&error))?;
+            }
+            "sqlite_types" if let Some(Control::Pragma(_, Some(value))) = Control::parse(text)? => {
+                self.sqlite_types = Some(value != 0)
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_sqlite_types(&self, table: &str) -> bool {
+        self.table_types.get(&table.to_ascii_lowercase()).copied().or(self.sqlite_types).unwrap_or(false)
+    }
+
+    /// Leaves out an object that ddb cannot have, if that is allowed. Returns whether it is left out.
+    pub(super) fn skip_if_unsupported(&mut self, kind: &'static str, name: &str, sql: &str) -> Result<bool, Failure> {
+        let feature = match kind {
+            VIRTUAL_TABLE => Some("virtual tables".into()),
+            TRIGGER => {
+                unsupported_trigger(&Tokens::new(sql, &Budget::default())?).map(|kind| format!("{kind} triggers"))
+            }
+            VIEW => None,
+            _ => return Ok(false),
+        };
+        if let Some(feature) = feature.as_ref().filter(|_| !self.skips_unsupported) {
+            let message = format!("ddb has no {feature}, such as \"{}\"; nothing was imported", excerpt(name, 80));
+            let hint = "--skip-unsupported leaves out triggers and virtual tables; with --sqlite-types it keeps supported triggers";
+            return Err(Failure::new(Code::BadLine, message).hint(hint));
+        }
+        let is_skipped =
+            feature.is_some() || kind == TRIGGER && self.skips_triggers || self.used_skipped_table(sql).is_some();
+        if is_skipped {
+            self.skip(kind, name, sql);
+        }
+        Ok(is_skipped)
+    }
+
+    pub(super) fn skip(&mut self, kind: &'static str, name: &str, sql: &str) {
+        if !self.skipped.iter().any(|skipped| skipped.name == name && skipped.sql == sql) {
+            self.skipped.push(Skipped { kind, name: name.into(), sql: sql.into() });
+        }
+    }
+
+    fn used_skipped_table(&self, sql: &str) -> Option<String> {
+        find_used(sql, |name| self.is_skipped_table(name))
+    }
+
+    /// Whether a table or view is left out, or has the data of a virtual table.
+    pub(super) fn is_skipped_table(&self, name: &str) -> bool {
+        let has = |kind: &str, name: &str| {
+            self.skipped.iter().any(|skipped| skipped.kind == kind && skipped.name.eq_ignore_ascii_case(name))
+        };
+        has(VIEW, name)
+            || has(VIRTUAL_TABLE, name)
+            || shadowed_table(name).is_some_and(|table| has(VIRTUAL_TABLE, table))
+    }
+
+    /// What is left out, each as `trigger "name"`, perhaps with the tables that it would have written.
+    pub fn skipped(&self) -> impl Iterator<Item = String> {
+        self.skipped.iter().map(|Skipped { kind, name, sql }| {
+            let tokens = Tokens::new(sql, &Budget::default()).ok().filter(|_| *kind != TRIGGER || !self.skips_triggers);
+            let lost = tokens.map(|tokens| lost_writes(&tokens, |name| self.is_skipped_table(name)));
+            format!("{kind} \"{}\"{}", excerpt(name, 80), lost.unwrap_or_default())
+        })
+    }
+}
+
+/// A database in a file without a name, which can reach no other file. Checks wait for the store, which has decimals and instants.
+fn open_temporary() -> rusqlite::Result<Connection> {
+    crate::limits::install();
+    let connection = Connection::open("")?;
+    connection.execute_batch(
+        "PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF; PRAGMA ignore_check_constraints = ON;
+         CREATE TABLE numbered (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE numbered",
+    )?;
+    connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
+    // Triggers follow renames and drops, but do not fire.
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)?;
+    Ok(connection)
+}

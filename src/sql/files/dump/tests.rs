@@ -1,0 +1,124 @@
+//! Tests that a dump loads into SQLite and into ddb, and that a bad one loads nothing.
+
+use super::stage::StagedDump;
+use super::write::Dump;
+use crate::SqlError;
+use crate::query::ask;
+use crate::transaction::{Tables, shown};
+use ddb_model::{Code, Failure};
+use ddb_store::{Store, View};
+
+const SCHEMA: &str = r#"
+    CREATE TABLE "Order Details" (nr INTEGER PRIMARY KEY, q INT NOT NULL DEFAULT 1 CHECK (q > 0), price DECIMAL(10,2),
+        photo BLOB, doc JSON, ok BOOLEAN, at TIMESTAMP DEFAULT CURRENT_TIMESTAMP, "group" TEXT COLLATE NOCASE UNIQUE, f REAL);
+    CREATE TABLE straße (id TEXT PRIMARY KEY, nr INT REFERENCES "Order Details" ON DELETE SET NULL, free);
+    CREATE UNIQUE INDEX lowered ON straße (lower(free)) WHERE nr > 0;
+    CREATE VIEW v AS SELECT sum(price) FROM "Order Details";
+    INSERT INTO "Order Details" VALUES (1, 2, 12.5, X'00FF', '1.50', TRUE, '2020-01-02 03:04', '007', 0.1),
+        (2, 1, NULL, X'', '{"a":"it''s"}', NULL, NULL, 'a' || char(13, 10) || ';--', 1e300), (9, 1, 1, 'x', NULL, 0, NULL, NULL, 2);
+    DELETE FROM "Order Details" WHERE nr = 9;
+    INSERT INTO straße VALUES ('a', 1, '1'), ('b', NULL, 1)"#;
+
+/// The dump without its first line, which has the revision.
+fn dump(view: &View) -> String {
+    let all: Vec<_> = view.tables_and_views().unwrap().into_iter().map(|(table, _)| table).collect();
+    let bytes: Vec<u8> = Dump::new(view.clone(), &all, false).flat_map(Result::unwrap).collect();
+    String::from_utf8(bytes).unwrap().split_once('\n').unwrap().1.into()
+}
+
+fn load(text: &str, skips_unsupported: bool) -> Result<View, Failure> {
+    let store = Store::in_memory().unwrap();
+    match StagedDump::run(&mut text.as_bytes(), skips_unsupported, &mut || ())?.load(&store, 0, &mut drop) {
+        Ok(_) => Ok(store.view()),
+        Err(SqlError::Refused(failure)) => Err(failure),
+        Err(SqlError::Store(error)) => panic!("{error}"),
+    }
+}
+
+#[test]
+fn a_dump_loads_into_sqlite_and_gives_the_same_dump_again() {
+    let text = dump(&Tables::with(SCHEMA).store.view());
+    assert_eq!(dump(&load(&text, false).unwrap()), text);
+    let sqlite = rusqlite::Connection::open_in_memory().unwrap();
+    sqlite.execute_batch(&text).unwrap();
+    let insert = "INSERT INTO \"Order Details\" DEFAULT VALUES RETURNING nr + (SELECT * FROM v)";
+    assert_eq!(sqlite.query_row(insert, [], |row| row.get::<_, f64>(0)), Ok(22.5));
+}
+
+#[test]
+fn a_dump_that_is_cut_short_is_refused() {
+    let text = dump(&Tables::with(SCHEMA).store.view());
+    let begun = text.find("CREATE").unwrap();
+    for end in (begun..text.len() - "COMMIT;\n".len()).step_by(41).filter(|end| text.is_char_boundary(*end)) {
+        assert_eq!(load(&text[..end], false).err().map(|failure| failure.code), Some(Code::BadLine), "{end}");
+    }
+}
+
+#[test]
+fn what_ddb_cannot_keep_is_refused_or_skipped() {
+    let trigger =
+        "CREATE TABLE t (a); CREATE TRIGGER x AFTER INSERT ON t BEGIN DELETE FROM t; END; INSERT INTO t VALUES (1);";
+    for (text, code) in [
+        ("CREATE VIRTUAL TABLE f USING fts5(a);", Code::BadLine),
+        ("ATTACH ':memory:' AS other;", Code::BadLine),
+        ("CREATE TABLE t (a INT); INSERT INTO t VALUES ('x');", Code::BadLine),
+        (
+            "CREATE TABLE p (id INT); CREATE TABLE c (p REFERENCES p (id)); INSERT INTO c VALUES (1);",
+            Code::ForeignKeyViolation,
+        ),
+    ] {
+        assert_eq!(load(text, false).err().map(|failure| failure.code), Some(code), "{text}");
+    }
+    for skips in [false, true] {
+        let text = dump(&load(trigger, skips).unwrap());
+        assert_eq!((text.contains("VALUES(1)"), text.contains("CREATE TRIGGER")), (true, !skips), "{text}");
+    }
+}
+
+#[test]
+fn an_index_may_have_the_name_of_a_unique_column() {
+    let view = load("CREATE TABLE t (name TEXT UNIQUE, n); CREATE INDEX name ON t (n);", false).unwrap();
+    assert!(dump(&view).contains("CREATE INDEX name_index ON t (n);"));
+}
+
+#[test]
+fn exact_checks_and_high_ids_survive_a_dump() {
+    let tables = Tables::with(
+        "CREATE TABLE m (id INTEGER PRIMARY KEY, a DECIMAL(5,2) CHECK (a + 0.2 = 0.3), s TIMESTAMP, e TIMESTAMP CHECK (e > s));
+         INSERT INTO m VALUES (9223372036854775807, 0.1, '2024-01-01 10:00:00', '2024-01-01 10:00:00.5');
+         CREATE TABLE q (id INTEGER PRIMARY KEY); INSERT INTO q VALUES (1700000000000); DELETE FROM q",
+    );
+    let text = dump(&tables.store.view());
+    assert_eq!(dump(&load(&text, false).unwrap()), text);
+    assert_eq!(dump(&Tables::with(&text).store.view()), text);
+    rusqlite::Connection::open_in_memory().unwrap().execute_batch(&text).unwrap();
+    let broken = text.replace(",0.10,", ",0.11,");
+    assert_eq!(load(&broken, false).err().map(|failure| failure.code), Some(Code::BadLine));
+    assert_eq!(Tables::with("CREATE TABLE x (a)").write(&broken).unwrap_err().code, Code::CheckViolation);
+}
+
+#[test]
+fn integer_ids_without_a_type_stay_integers() {
+    let text = "CREATE TABLE p (name, \"ID\" PRIMARY KEY); CREATE TABLE c (p REFERENCES p);
+        INSERT INTO p VALUES ('a', 2), ('b', 10); INSERT INTO c VALUES (2), (10);";
+    let joined = ask(&load(text, false).unwrap(), "SELECT count(*), max(id) FROM p JOIN c ON id = c.p").unwrap();
+    assert_eq!(shown(&joined.rows), "2,10");
+}
+
+#[test]
+fn values_that_change_are_reported() {
+    let text = "CREATE TABLE t (id, a DECIMAL(5,2), b NUMERIC); INSERT INTO t VALUES (1, 0.004, 0.1), ('x', 19.994, 7), ('y', 0.1, 1);";
+    let mut staged = StagedDump::run(&mut text.as_bytes(), false, &mut || ()).unwrap();
+    let warnings = staged.load(&Store::in_memory().unwrap(), 0, &mut drop).ok().unwrap();
+    let [rounded, ids] = &warnings[..] else { panic!("{warnings:?}") };
+    assert!(rounded.contains("changes 2 of its values, such as 0.004 to 0.00"), "{rounded}");
+    assert!(ids.contains("1 to '1'"), "{ids}");
+}
+
+#[test]
+fn ids_and_numbers_of_one_table_both_continue() {
+    let tables =
+        Tables::with("CREATE TABLE t (id INTEGER PRIMARY KEY, n SERIAL); INSERT INTO t VALUES (7, 3); DELETE FROM t");
+    let loaded = Tables::with(&dump(&load(&dump(&tables.store.view()), false).unwrap()));
+    assert_eq!(shown(&loaded.write("INSERT INTO t DEFAULT VALUES RETURNING *").unwrap()[0].rows), "8,4");
+}

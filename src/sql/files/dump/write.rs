@@ -1,0 +1,277 @@
+//! Writes tables as SQL, piece by piece.
+
+use std::collections::HashSet;
+use std::iter::once;
+use std::sync::Arc;
+
+use super::references::References;
+use super::shell_text::{can_escape, escape};
+use crate::catalog::generate;
+use crate::catalog::generate::{
+    Layout, foreign_key, free_index_name, is_integer_key, is_reserved, literal, separate_indexes,
+};
+use crate::dml::ID_SEQUENCE;
+use crate::query::create_view;
+use crate::text::{lex, unquote};
+use ddb_model::{
+    Code, ColumnType, Failure, ForeignKey, Ids, Index, KeyRange, Row, Table, Value, excerpt, quote_if_needed,
+    sql_literal,
+};
+use ddb_store::{StoreError, View};
+
+/// The size of a piece.
+const PIECE_BYTES: usize = 64 << 10;
+
+const MANGLED_NAME: &str = "has a name with a Windows line end, which sqlite3 cannot read";
+const SAME_IN_SQL: &str = "differs from another only in case, which SQL ignores";
+
+/// The text of a dump, in pieces.
+pub struct Dump(Box<dyn Iterator<Item = Result<String, StoreError>> + Send>);
+
+impl Dump {
+    /// How every dump begins. Its tables have `sqlite_types` only where it says so.
+    #[doc(hidden)]
+    pub const START: &str = "-- ddb dump ";
+
+    /// The dump of these tables and views.
+    pub fn new(view: View, all: &[Arc<Table>], schema_only: bool) -> Dump {
+        let filled = if schema_only { &[] } else { all };
+        match Dump::sequences(&view, filled) {
+            Ok(sequences) => {
+                let (head, tail) = Dump::around_rows(view.revision(), all, &sequences);
+                Dump(Box::new(once(Ok(head)).chain(Dump::rows(view, filled).0).chain([Ok(tail)])))
+            }
+            Err(error) => Dump(Box::new(once(Err(error)))),
+        }
+    }
+
+    /// Refuses names that SQLite cannot have, as nothing would load their dump.
+    #[doc(hidden)]
+    pub fn check_names(all: &[Arc<Table>]) -> Result<(), Failure> {
+        let repeated = first_repeated(all.iter().map(|table| table.name.as_str()))
+            .map(|name| format!("table \"{name}\" {SAME_IN_SQL}"));
+        let triggers = all.iter().flat_map(|table| table.triggers()).map(|trigger| trigger.name.as_str());
+        let repeated =
+            repeated.or_else(|| first_repeated(triggers).map(|name| format!("two tables have a trigger \"{name}\"")));
+        let references = References::new(all);
+        let Some(message) = repeated.or_else(|| all.iter().find_map(|table| bad_name(table, &references))) else {
+            return Ok(());
+        };
+        Err(Failure::new(Code::BadRequest, message)
+            .hint("rename it, name other tables with --table, or use ddb backup"))
+    }
+
+    /// Only the rows of these tables.
+    #[doc(hidden)]
+    pub fn rows(view: View, all: &[Arc<Table>]) -> Dump {
+        let tables: Vec<Arc<Table>> = all.iter().filter(|table| table.view().is_none()).cloned().collect();
+        let references = References::new(all);
+        Dump(Box::new(tables.into_iter().flat_map(move |table| {
+            let (settled, shows_row_id) = (table.without_unchecked(), references.shows_row_id(&table));
+            view.scan(&table, None).map(move |row| Ok(insert(&table, &settled, shows_row_id, &row?.1)))
+        })))
+    }
+
+    /// The statements that keep new rows of these tables from getting the numbers of deleted ones.
+    #[doc(hidden)]
+    pub fn sequences(view: &View, all: &[Arc<Table>]) -> Result<String, StoreError> {
+        let mut rows = String::new();
+        let mut add = |name: String, last: i64| {
+            rows += &format!("INSERT INTO sqlite_sequence VALUES({},{last});\n", sql_literal(&Value::Text(name)));
+        };
+        for table in all.iter().filter(|table| table.view().is_none()) {
+            let mut name = table.name.clone();
+            if table.auto_column().is_some() {
+                add(name.clone(), view.last_number(table)?);
+                name += ID_SEQUENCE;
+            }
+            if table.ids() == Ids::Int {
+                let deleted = view.last_deleted_id(table)?;
+                match view.range_back(table, &KeyRange::default()).next().transpose()? {
+                    Some((_, Row { id: Value::Int(id), .. })) => add(name, deleted.max(id)),
+                    _ => add(name, deleted),
+                }
+            }
+        }
+        Ok(rows)
+    }
+
+    /// What comes before the rows of these tables and views, and after them.
+    #[doc(hidden)]
+    pub fn around_rows(revision: u64, all: &[Arc<Table>], sequences: &str) -> (String, String) {
+        let (views, tables): (Vec<&Arc<Table>>, Vec<&Arc<Table>>) =
+            all.iter().partition(|table| table.view().is_some());
+        // Only the texts of applications are kept. Others may mean something else to SQLite than to ddb.
+        let without_source = |table: Table| {
+            if table.has_sqlite_types() { table } else { table.clone().with_options(table.rules().cloned().collect()) }
+        };
+        let settled: Vec<Table> = tables.iter().map(|table| without_source(table.without_unchecked())).collect();
+        let mut head = format!("{}of revision {revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\n", Dump::START);
+        let references = References::new(all);
+        head.extend(settled.iter().map(|table| create_table(table, &references)));
+        // In SQLite, indexes and tables share their names.
+        let mut names: HashSet<String> = all.iter().map(|table| table.name.to_ascii_lowercase()).collect();
+        let mut tail = set_sequences(&tables, sequences, &names);
+        // Those of applications keep their names.
+        let (first, rest): (Vec<&Table>, Vec<&Table>) = settled.iter().partition(|table| table.has_sqlite_types());
+        tail.extend(first.into_iter().chain(rest).flat_map(|table| create_indexes(table, &mut names)));
+        for table in &views {
+            if let Some(version) = table.user_version() {
+                tail += &format!("PRAGMA user_version = {version};\n");
+                continue;
+            }
+            tail.extend(table.view().map(|view| escape(&create_view(&table.name, view, &view.select)) + ";\n"));
+        }
+        // Triggers come last, so that no row fires them. Their order decides which fires first.
+        tail.extend(settled.iter().flat_map(Table::triggers).map(|trigger| escape(&trigger.sql) + ";\n"));
+        if settled.iter().any(has_exact_check) {
+            head += "PRAGMA ignore_check_constraints = ON;\n";
+            tail += "PRAGMA ignore_check_constraints = OFF;\n";
+        }
+        (head, tail + "COMMIT;\n")
+    }
+}
+
+impl Iterator for Dump {
+    type Item = Result<Vec<u8>, StoreError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut piece = Vec::new();
+        while piece.len() < PIECE_BYTES {
+            match self.0.next() {
+                Some(Ok(text)) => piece.extend_from_slice(text.as_bytes()),
+                Some(Err(error)) => {
+                    self.0 = Box::new(std::iter::empty());
+                    return Some(Err(error));
+                }
+                None => break,
+            }
+        }
+        (!piece.is_empty()).then_some(Ok(piece))
+    }
+}
+
+/// Why SQLite cannot have the names of a table or view.
+fn bad_name(table: &Table, references: &References) -> Option<String> {
+    let name = &table.name;
+    if is_reserved(name) {
+        return Some(format!("the name \"{name}\" begins with sqlite_, which SQLite reserves"));
+    }
+    if let Some(view) = table.view() {
+        if let Some(schema) = foreign_schema(&view.select) {
+            return Some(format!(
+                "view \"{name}\" reads from schema \"{}\", which does not exist",
+                excerpt(&schema, 80)
+            ));
+        }
+        return (!can_escape(&create_view(name, view, &view.select)))
+            .then(|| format!("view \"{name}\" {MANGLED_NAME}"));
+    }
+    if let Some(trigger) = table.triggers().find(|trigger| !can_escape(&trigger.sql)) {
+        return Some(format!("trigger \"{}\" of table \"{name}\" {MANGLED_NAME}", trigger.name));
+    }
+    let columns = table.columns.iter().map(|column| column.name.as_str());
+    let column = first_repeated(references.shows_row_id(table).then_some("row_id").into_iter().chain(columns))?;
+    Some(format!("column \"{column}\" of table \"{name}\" {SAME_IN_SQL}"))
+}
+
+/// The first schema other than `main` in which a query names a table. SQLite refuses to create such a view.
+fn foreign_schema(select: &str) -> Option<String> {
+    use sqlite3_parser::dialect::TokenType::*;
+    // For each open parenthesis: whether a comma there separates tables.
+    let (mut in_from, mut is_table, mut previous) = (vec![false], false, TK_EOF);
+    let mut tokens = lex(select).filter_map(|(range, kind)| Some((range, kind.ok()?))).peekable();
+    while let Some((range, kind)) = tokens.next() {
+        let name = unquote(&select[range]);
+        if is_table && matches!(tokens.peek(), Some((_, TK_DOT))) && !name.eq_ignore_ascii_case("main") {
+            return Some(name.into());
+        }
+        let starts_from = kind == TK_FROM && previous != TK_DISTINCT;
+        match kind {
+            TK_LP => in_from.push(is_table),
+            TK_RP => _ = in_from.pop(),
+            TK_FROM if starts_from => *in_from.last_mut()? = true,
+            TK_SELECT | TK_VALUES | TK_WHERE | TK_GROUP | TK_ORDER | TK_LIMIT => *in_from.last_mut()? = false,
+            _ => {}
+        }
+        is_table = starts_from || matches!(kind, TK_JOIN | TK_COMMA | TK_LP) && *in_from.last()?;
+        previous = kind;
+    }
+    None
+}
+
+fn first_repeated<'n>(mut names: impl Iterator<Item = &'n str>) -> Option<&'n str> {
+    let mut seen = HashSet::new();
+    names.find(|name| !seen.insert(name.to_ascii_lowercase()))
+}
+
+/// Whether a check has values that SQLite takes for others, so that its shell might leave out valid rows.
+fn has_exact_check(table: &Table) -> bool {
+    let mut places = table.checks().flat_map(|check| check.expression.columns()).filter_map(|id| table.place_of(id));
+    places.any(|place| {
+        matches!(table.columns[place].kind, ColumnType::Decimal(_) | ColumnType::Timestamp | ColumnType::Json)
+    })
+}
+
+fn create_table(table: &Table, references: &References) -> String {
+    let (shows_row_id, is_kept) =
+        (references.shows_row_id(table), |key: &ForeignKey| references.is_enforceable(table, key));
+    // An import enforces all keys, and these may not hold.
+    let others: String = table
+        .foreign_keys()
+        .filter(|key| !is_kept(key))
+        .map(|key| format!("-- not enforced: {}\n", foreign_key(table, key)))
+        .collect();
+    let generated =
+        || generate::create_table(table, Layout { shows_row_id, is_as_declared: table.has_sqlite_types() }, is_kept);
+    if !table.has_sqlite_types() {
+        return format!("{};\n{others}", escape(&generated()));
+    }
+    let source = table.source_sql().filter(|sql| others.is_empty() && !shows_row_id && can_escape(sql));
+    let statement = escape(&source.map_or_else(generated, String::from));
+    format!("PRAGMA sqlite_types = ON;\n{statement};\nPRAGMA sqlite_types = OFF;\n{others}")
+}
+
+/// The statements for the other indexes of a table; `taken` has the names so far, in lower case.
+fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
+    let create = |index: &Index| {
+        let name = free_index_name(table, index, taken);
+        let source =
+            table.has_sqlite_types().then(|| generate::index_sql(table, index, &name)).filter(|sql| can_escape(sql));
+        source.map_or_else(|| generate::create_index(table, index, &name), |sql| escape(&sql)) + ";\n"
+    };
+    separate_indexes(table).map(create).collect()
+}
+
+/// The statement for a row of `table`, with the columns of `settled`.
+fn insert(table: &Table, settled: &Table, shows_row_id: bool, row: &Row) -> String {
+    let is_written = |id| settled.place_of(id).is_some_and(|place| settled.generated(place).is_none());
+    let cells = table.columns.iter().zip(&row.values).filter(|(column, _)| is_written(column.id));
+    let values = shows_row_id
+        .then(|| sql_literal(&row.id))
+        .into_iter()
+        .chain(cells.map(|(column, value)| literal(column.kind, value)));
+    format!("INSERT INTO {} VALUES({});\n", quote_if_needed(&table.name), values.collect::<Vec<_>>().join(","))
+}
+
+/// The statements that replace the rows of `sqlite_sequence` by these; `taken` has the names in use, in lower case.
+fn set_sequences(tables: &[&Arc<Table>], rows: &str, taken: &HashSet<String>) -> String {
+    let has_sequence = tables.iter().any(|table| {
+        if table.has_sqlite_types() {
+            generate::has_autoincrement(table)
+        } else {
+            (0..table.columns.len()).any(|place| is_integer_key(table, place))
+        }
+    });
+    // SQLite has that table only once there was one with AUTOINCREMENT.
+    let create = if has_sequence {
+        String::new()
+    } else {
+        let mut name = "_numbered".to_string();
+        while taken.contains(&name) {
+            name.push('_');
+        }
+        format!("CREATE TABLE {name} (id INTEGER PRIMARY KEY AUTOINCREMENT);\nDROP TABLE {name};\n")
+    };
+    if rows.is_empty() { String::new() } else { format!("{create}DELETE FROM sqlite_sequence;\n{rows}") }
+}

@@ -1,0 +1,13 @@
+//! SQLite files for imports and exports, and dumps of whole schemas as SQL.
+
+mod dump;
+mod read_sqlite_file;
+mod write_sqlite_file;
+
+pub use dump::{Dump, StagedDump};
+pub use read_sqlite_file::SqliteFile;
+pub use write_sqlite_file::SqliteTable;
+
+pub(crate) use dump::{is_mangled, without_affinity};
+pub(crate) use read_sqlite_file::quoted;
+pub(crate) use write_sqlite_file::declared;

@@ -1,0 +1,111 @@
+//! The end of a query: by its timeout, or because its client has gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use rustix::time::{ClockId, clock_gettime};
+
+use crate::query::{Scan, Scans};
+
+/// A new connection needs less than half of this at once.
+const MAX_INLINE_BLOCK_BYTES: usize = 256 << 10;
+
+/// Stops a query from outside; it is checked regularly while the query runs.
+#[derive(Debug)]
+pub struct QueryCancellation {
+    began: Instant,
+    time: Duration,
+    /// How long the query waited for its reader, in microseconds, which does not count.
+    waited: AtomicU64,
+    closed: AtomicBool,
+    /// For a query on a thread that others need: the CPU time of that thread when it began.
+    cpu_began: Option<Duration>,
+    /// What the query has read, which is also of interest if it is ended.
+    pub(crate) scans: Scans,
+    /// The tables that the query uses, even if it has not read them yet.
+    pub(crate) tables: Mutex<BTreeSet<String>>,
+}
+
+/// Why a query was ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ended {
+    /// Its time was over.
+    Late,
+    /// Its client has gone.
+    Unwanted,
+}
+
+impl QueryCancellation {
+    /// A query may run for this long, from now on.
+    pub fn new(time: Duration) -> QueryCancellation {
+        let (waited, closed, scans, tables) = Default::default();
+        QueryCancellation { began: Instant::now(), time, waited, closed, cpu_began: None, scans, tables }
+    }
+
+    /// A query that runs on this thread, which others need. It may use this much CPU time, and no large blocks of memory,
+    /// with which a single step could take long.
+    pub fn inline(time: Duration) -> QueryCancellation {
+        QueryCancellation { cpu_began: Some(thread_cpu_time()), ..QueryCancellation::new(time) }
+    }
+
+    /// Whether SQLite may allocate a block of this size. If not, the query is ended.
+    pub(super) fn allows_block(&self, bytes: usize) -> bool {
+        let is_allowed = self.cpu_began.is_none() || bytes <= MAX_INLINE_BLOCK_BYTES;
+        if !is_allowed {
+            self.close();
+        }
+        is_allowed
+    }
+
+    /// Whether the query has to end.
+    pub fn has_ended(&self) -> bool {
+        self.ended().is_some()
+    }
+
+    /// What the query has read so far, by table.
+    pub fn scans(&self) -> BTreeMap<String, Scan> {
+        self.scans.all()
+    }
+
+    /// The tables that the query uses; complete once it was prepared.
+    pub fn tables(&self) -> Vec<String> {
+        self.tables.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+    }
+
+    /// Ends the query because its client has gone.
+    pub fn close(&self) {
+        self.closed.store(true, Ordering::Relaxed);
+    }
+
+    /// Waits for the reader of the answer, without counting the time.
+    pub fn waiting<T>(&self, wait: impl FnOnce() -> T) -> T {
+        let began = Instant::now();
+        let done = wait();
+        let took = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
+        self.waited.fetch_add(took, Ordering::Relaxed);
+        done
+    }
+
+    /// How long the query may run.
+    pub(crate) fn time(&self) -> Duration {
+        self.time
+    }
+
+    /// Whether the query has to end, and why.
+    pub(crate) fn ended(&self) -> Option<Ended> {
+        if self.closed.load(Ordering::Relaxed) {
+            return Some(Ended::Unwanted);
+        }
+        let waited = Duration::from_micros(self.waited.load(Ordering::Relaxed));
+        let is_late = self.began.elapsed().saturating_sub(waited) >= self.time
+            && self.cpu_began.is_none_or(|began| thread_cpu_time().saturating_sub(began) >= self.time);
+        is_late.then_some(Ended::Late)
+    }
+}
+
+/// The CPU time that this thread has used.
+pub fn thread_cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
+}

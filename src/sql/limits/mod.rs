@@ -1,0 +1,22 @@
+//! What a statement may do and use.
+//!
+//! `authorizer` limits what it may do, `memory` what it may hold, and `cancellation` ends it. The `watchdog` enforces
+//! the last two inside SQLite, through its `allocator`; `value_limit` bounds what it cannot stop.
+
+mod allocator;
+pub(crate) mod authorizer;
+mod cancellation;
+mod memory;
+pub(crate) mod value_limit;
+mod watchdog;
+
+#[cfg(test)]
+mod limit_tests;
+
+pub use cancellation::{QueryCancellation, thread_cpu_time};
+pub use memory::{Reservation, transaction_too_large};
+
+pub(crate) use allocator::install;
+pub(crate) use cancellation::Ended;
+pub(crate) use memory::Budget;
+pub(crate) use watchdog::{spare_next_allocation, supervise};

@@ -1,0 +1,413 @@
+//! The statements of a request, all parsed and checked before the first one runs.
+
+use std::collections::{HashMap, HashSet};
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::clauses::Statement;
+use super::parse_statement::cut;
+use super::split_statements::{Names, Piece, numbered, position_of, split};
+use super::unsupported::refused_as;
+use crate::catalog::Pragma;
+use crate::ddl::translate_ddl::Declared;
+use crate::errors::{at_statement, ended};
+use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
+use crate::query::{PoolKey, Purpose};
+use crate::text::{ParameterFlags, TextCache, Tokens, with_normalized_names, words};
+use crate::transaction::{Overrides, Setting};
+use ddb_model::{Alteration, Failure, Part, SqlAction, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value};
+
+/// How long parsing may take outside of a request.
+const PARSE_TIME: Duration = Duration::from_secs(60);
+
+/// The memory for a parameter in the request and here, besides its text.
+const PARAMETER_BYTES: usize = 128;
+
+/// Statements that run as one transaction.
+pub struct Statements {
+    syntax: Arc<Syntax>,
+    /// That of their connection, if they have one.
+    #[doc(hidden)]
+    pub context: SqlContext,
+    /// With shards, if they read the catalog.
+    #[doc(hidden)]
+    pub cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
+    /// The values of the parameters, by the names in the statements.
+    pub(crate) given: HashMap<String, Value>,
+    pub(crate) flags: ParameterFlags,
+    /// Under which their connection is kept, if it is.
+    pub(crate) pool_key: Option<PoolKey>,
+    /// The request's budget, and the part of it that these statements take.
+    pub(crate) budget: Budget,
+    _memory: Reservation,
+}
+
+impl Deref for Statements {
+    type Target = Syntax;
+
+    fn deref(&self) -> &Syntax {
+        &self.syntax
+    }
+}
+
+/// All of the statements that follows from their text.
+#[derive(Default)]
+pub struct Syntax {
+    pub(crate) all: Vec<Statement>,
+    /// For each statement, what the PRAGMAs before it have set.
+    overrides: Vec<Overrides>,
+    parameters: Names,
+    /// The words of the text as written.
+    pub(crate) words: Arc<HashSet<String>>,
+    /// The line and column at which each statement begins.
+    pub(crate) places: Vec<(usize, usize)>,
+    /// Whether the text is a single query, without BEGIN or PRAGMA around it.
+    is_query: bool,
+    /// Whether the request ends with COMMIT or ROLLBACK.
+    pub(super) ends_transaction: bool,
+    /// Whether it ends with ROLLBACK.
+    pub(crate) rolls_back: bool,
+    /// Whether it has `PRAGMA enforce_keys`: keys are enforced even if they are declared while keys are off.
+    pub(crate) enforces_keys: bool,
+    /// The length of the longest statement.
+    pub(crate) longest: usize,
+    pub(crate) text: Box<str>,
+}
+
+static PARSED: TextCache<Syntax> = TextCache::new();
+
+impl Statements {
+    /// Parses the statements of a request.
+    ///
+    /// # Errors
+    /// `bad_sql`: a statement is invalid, or ddb does not support it.
+    pub fn parse(query: &SqlQuery) -> Result<Statements, Failure> {
+        Statements::parse_until(query, &Arc::new(QueryCancellation::new(PARSE_TIME)))
+    }
+
+    /// As `parse`, until the request is cancelled.
+    ///
+    /// # Errors
+    /// As `parse`; or there is no time or memory left.
+    pub fn parse_until(query: &SqlQuery, cancellation: &Arc<QueryCancellation>) -> Result<Statements, Failure> {
+        // A blank text tells a script that its generator has failed; an empty migration has at least a comment.
+        if query.text.chars().all(|c| c.is_ascii_whitespace() || matches!(c, ';' | '\u{feff}')) {
+            let hint = "write, for example: UPDATE students SET grade = 'A' WHERE id = 7";
+            return Err(refused_as(SqlErrorKind::Syntax, "there is no statement in it", hint));
+        }
+        let budget = Budget::default();
+        let mut memory = budget.empty();
+        let text = with_normalized_names(&query.text);
+        let (syntax, given) = match PARSED.get(&text) {
+            Some(syntax) => (syntax.clone(), given(&query.params, &syntax.parameters, &mut memory)?),
+            None => {
+                let (pieces, parameters) = split(&text, &mut memory)?;
+                let given = given(&query.params, &parameters, &mut memory)?;
+                let mut syntax = Syntax {
+                    parameters,
+                    words: Arc::new(words::spelled(&text, &mut memory)?),
+                    is_query: pieces.len() == 1,
+                    longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
+                    text: text.as_ref().into(),
+                    ..Syntax::default()
+                };
+                supervise(syntax.longest, cancellation, &budget, || syntax.add_all(pieces, &budget, cancellation))?;
+                (PARSED.insert(&text, syntax), given)
+            }
+        };
+        let flags = ParameterFlags::of(&query.params);
+        let pool_key = PoolKey::new(&text, Purpose::Script, flags).filter(|_| !syntax.declare());
+        Ok(Statements {
+            syntax,
+            context: SqlContext::default(),
+            cluster_catalog: None,
+            given,
+            flags,
+            pool_key,
+            budget,
+            _memory: memory,
+        })
+    }
+
+    /// The settings under which a statement runs.
+    pub(crate) fn settings(&self, index: usize) -> SqlContext {
+        self.overrides[index].apply(self.context)
+    }
+}
+
+impl Syntax {
+    fn add_all(
+        &mut self,
+        pieces: Vec<Piece>,
+        budget: &Budget,
+        cancellation: &QueryCancellation,
+    ) -> Result<(), Failure> {
+        let (mut overrides, mut has_begun, mut has_ended) = (Overrides::default(), false, false);
+        let mut was_off_at_begin = false;
+        let several = pieces.iter().filter(|piece| !piece.is_frame).count() > 1;
+        for piece in pieces {
+            if cancellation.ended().is_some() {
+                return Err(ended(cancellation));
+            }
+            let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, budget)?);
+            if tokens.len() == 2 && tokens.is_any(0, &["pragma"]) && tokens.is_any(1, &["enforce_keys"]) {
+                (self.enforces_keys, self.is_query) = (true, false);
+                continue;
+            }
+            let statement = cut(&tokens, piece.place.0)
+                .map_err(|failure| if several { at_statement(failure, piece.place) } else { failure })
+                .map_err(|failure| if several && !piece.is_frame { place.says(failure) } else { failure })?;
+            self.is_query &= matches!(statement, Statement::Read(_)) && !words::ask_for_last_write(&tokens);
+            match statement {
+                // SQLite ignores it after BEGIN, so it must not turn on actions that delete rows.
+                Statement::Set(Setting::ForeignKeys, _) if was_off_at_begin => {}
+                Statement::Set(setting, value) => overrides.set(setting, value),
+                Statement::Begin if !has_begun && self.all.iter().all(has_no_effect) => {
+                    (self.all, self.places, self.overrides) = Default::default();
+                    (has_begun, was_off_at_begin) = (true, overrides.apply(SqlContext::default()).key_mode.is_off)
+                }
+                Statement::Commit | Statement::Rollback if !has_ended => {
+                    has_ended = true;
+                    self.rolls_back = matches!(statement, Statement::Rollback);
+                }
+                Statement::Begin | Statement::Commit | Statement::Rollback => return Err(one_transaction()),
+                Statement::CheckKeys(_) if has_ended => {
+                    return Err(one_transaction().hint("write PRAGMA foreign_key_check before COMMIT"));
+                }
+                Statement::Statistics => {}
+                _ if has_ended => return Err(one_transaction()),
+                // Dumps empty this table before they fill it. A new table has no last id.
+                Statement::Delete(delete) if delete.dml.is_numbering() => {}
+                statement => {
+                    self.all.push(statement);
+                    self.places.push(piece.place);
+                    self.overrides.push(overrides);
+                }
+            }
+        }
+        self.ends_transaction = has_ended;
+        if has_begun && !has_ended {
+            // As in SQLite, where the end of the text is the end of the transaction.
+            return Err(refused_as(
+                SqlErrorKind::TransactionState,
+                "the transaction has a BEGIN and no COMMIT",
+                "write COMMIT at the end, if this is all",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether there is a single statement, without BEGIN or PRAGMA, which only reads the tables.
+    pub fn is_query(&self) -> bool {
+        self.is_query
+    }
+
+    pub(crate) fn check_stays_open(&self) -> Result<(), Failure> {
+        let message = "COMMIT and ROLLBACK cannot be among the statements of an open transaction";
+        if self.ends_transaction {
+            Err(refused_as(
+                SqlErrorKind::TransactionState,
+                message,
+                "leave them out, and end the transaction where it began",
+            ))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// The tables whose rows or schemas they change, also by the names that they give them.
+    #[doc(hidden)]
+    pub fn written_tables(&self) -> impl Iterator<Item = String> {
+        let new_names = self.all.iter().filter_map(|statement| match statement.declared()? {
+            Declared::Rename { to, .. } => Some(to.clone()),
+            _ => None,
+        });
+        self.actions()
+            .into_iter()
+            .filter(|action| !matches!(action.action, "drop_index" | "drop_trigger"))
+            .filter_map(|action| action.name)
+            .chain(new_names)
+    }
+
+    /// Whether a statement may return rows.
+    #[doc(hidden)]
+    pub fn returns_rows(&self) -> bool {
+        self.all.iter().any(|own| own.dml().map_or(own.declared().is_none(), |dml| dml.returning.is_some()))
+    }
+
+    /// The length of the whole text.
+    pub fn text_bytes(&self) -> usize {
+        self.text.len()
+    }
+
+    /// The number of statements.
+    pub fn count(&self) -> usize {
+        self.all.len()
+    }
+
+    /// Whether no statement writes, or everything is rolled back at the end.
+    pub fn writes_nothing(&self) -> bool {
+        self.rolls_back
+            || self.all.iter().all(|statement| matches!(statement, Statement::Read(_) | Statement::CheckKeys(_)))
+    }
+
+    /// Whether everything is rolled back at the end.
+    pub fn roll_back(&self) -> bool {
+        self.rolls_back
+    }
+
+    /// The index, if there is a single statement that creates one: its table and its name.
+    pub fn created_index(&self) -> Option<(&str, &str)> {
+        let [only] = self.all.as_slice() else { return None };
+        match only.declared()? {
+            Declared::Index { table, name, .. } => Some((table, name)),
+            _ => None,
+        }
+    }
+
+    /// The table, if there is a single statement that may leave its rows to be checked.
+    pub fn checked_table(&self) -> Option<&str> {
+        match self.all.as_slice().first().filter(|_| self.all.len() == 1)?.declared()? {
+            _ if self.rolls_back => None,
+            Declared::Redefine { table, .. } => Some(table),
+            Declared::Index { table, index, unique: true, .. } if index.as_columns().is_none() => Some(table),
+            Declared::Alter { table, change, constraints }
+                if !constraints.is_empty() || matches!(change, Some(Alteration::Constrain(_))) =>
+            {
+                Some(table)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether one of them renames a table.
+    pub(crate) fn rename_a_table(&self) -> bool {
+        self.all.iter().any(|statement| matches!(statement.declared(), Some(Declared::Rename { .. })))
+    }
+
+    /// Whether there is a single statement, which takes the next row of a queue.
+    pub fn takes_next(&self) -> bool {
+        match self.all.as_slice() {
+            [Statement::Update(own)] => own.selection.next.is_some(),
+            [Statement::Delete(own)] => own.selection.next.is_some(),
+            _ => false,
+        }
+    }
+
+    /// The tables whose rows they change, sorted, each once.
+    pub fn changed_tables(&self) -> Vec<String> {
+        let name = |statement: &Statement| Some(statement.dml()?.table.to_lowercase());
+        let mut names: Vec<String> = self.all.iter().filter_map(name).collect();
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+
+    /// Whether they change a schema.
+    pub fn declare(&self) -> bool {
+        self.all.iter().any(|statement| matches!(statement, Statement::Declare(..)))
+    }
+
+    /// The actions of the statements, for a dry run; empty if everything is rolled back at the end.
+    pub fn actions(&self) -> Vec<SqlAction> {
+        let action = |statement: &Statement| {
+            let (action, name, all_rows) = match statement {
+                Statement::Insert(own) => ("insert", &own.dml.table, false),
+                Statement::Update(own) => ("update", &own.dml.table, own.selection.is_whole),
+                Statement::Delete(own) => ("delete", &own.dml.table, own.selection.is_whole),
+                Statement::Declare(own, _) => match &**own {
+                    Declared::Table(table) => ("create_table", &table.name, false),
+                    Declared::View { name, .. } => ("create_view", name, false),
+                    Declared::DropView { name, .. } => ("drop_view", name, false),
+                    Declared::UserVersion(_) => {
+                        return SqlAction { action: "set_user_version", name: None, all_rows: false };
+                    }
+                    Declared::Redefine { table, .. }
+                    | Declared::Alter { table, .. }
+                    | Declared::Rename { table, .. } => ("alter_table", table, false),
+                    Declared::DropTable { name, .. } => ("drop_table", name, true),
+                    Declared::Index { table, .. } => ("create_index", table, false),
+                    Declared::Trigger { table, .. } => ("create_trigger", table, false),
+                    Declared::DropTrigger { name, .. } => ("drop_trigger", name, false),
+                    Declared::DropIndex { name, .. } => ("drop_index", name, false),
+                },
+                _ => return SqlAction { action: "select", name: None, all_rows: false },
+            };
+            SqlAction { action, name: Some(name.clone()), all_rows }
+        };
+        if self.rolls_back { Vec::new() } else { self.all.iter().map(action).collect() }
+    }
+
+    /// The first column that they drop: its table and its name.
+    pub fn dropped_column(&self) -> Option<(&str, &str)> {
+        self.all.iter().find_map(|statement| match statement.declared()? {
+            Declared::Alter { table, change: Some(Alteration::Drop { column }), .. } => {
+                Some((table.as_str(), column.as_str()))
+            }
+            _ => None,
+        })
+    }
+
+    /// The line and column, from 1, at which the statement with this index begins. BEGIN and PRAGMA do not count.
+    pub fn start_of(&self, index: usize) -> Option<(usize, usize)> {
+        self.places.get(index).copied()
+    }
+
+    /// An operation that is often a mistake: dropping a table, or changing all of its rows.
+    pub fn careless(&self) -> Option<String> {
+        self.all.iter().find_map(|statement| match statement {
+            Statement::Update(own) if own.selection.is_whole => Some(format!("update all rows of {}", own.dml.table)),
+            Statement::Delete(own) if own.selection.is_whole => Some(format!("delete all rows of {}", own.dml.table)),
+            other => match other.declared()? {
+                Declared::DropTable { name, .. } => Some(format!("drop table {name} with all its rows")),
+                _ => None,
+            },
+        })
+    }
+}
+
+fn one_transaction() -> Failure {
+    refused_as(
+        SqlErrorKind::TransactionState,
+        "all statements of a request are one transaction, and another one begins or ends in it",
+        "write BEGIN at the beginning and COMMIT at the end, or neither; send other transactions apart",
+    )
+}
+
+/// The values of the parameters by name. Every value must be used, and every parameter must have one.
+fn given(params: &SqlParams, names: &Names, memory: &mut Reservation) -> Result<HashMap<String, Value>, Failure> {
+    let values: Box<dyn Iterator<Item = (String, &Value)>> = match params {
+        SqlParams::Listed(values) => Box::new((1..).map(numbered).zip(values)),
+        SqlParams::Named(values) => Box::new(values.iter().map(|(name, value)| (name.clone(), value))),
+    };
+    let shown = |name: &str| match position_of(name) {
+        Some(number) => format!("number {number}"),
+        None => format!("\":{name}\""),
+    };
+    let mut given = HashMap::new();
+    for (name, value) in values {
+        if !names.used.contains(&name) {
+            return Err(refused_as(
+                SqlErrorKind::ParameterMismatch,
+                format!("no statement has the parameter {}", shown(&name)),
+                "leave its value out",
+            ));
+        }
+        memory.grow(PARAMETER_BYTES + 2 * value.size())?;
+        given.insert(name, value.clone());
+    }
+    match names.used.iter().find(|name| !given.contains_key(*name)) {
+        Some(name) => Err(refused_as(
+            SqlErrorKind::ParameterMismatch,
+            format!("no value was given for the parameter {}", shown(name)),
+            "over HTTP they stand in \"params\"; for ddb sql write :name, and --param name=VALUE",
+        )),
+        None => Ok(given),
+    }
+}
+
+/// Whether it is a PRAGMA such as `journal_mode`, which many scripts have before their `BEGIN`.
+fn has_no_effect(statement: &Statement) -> bool {
+    matches!(statement, Statement::Read(text) if Pragma::parse(text).is_some_and(|pragma| pragma.has_no_effect()))
+}

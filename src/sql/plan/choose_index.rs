@@ -1,0 +1,316 @@
+//! The access path of a virtual table: a full scan, the row id, or an index.
+//!
+//! SQLite asks for the best one before any value is known.
+
+use std::cmp::Ordering;
+use std::ffi::c_int;
+
+use super::index_order::{SortTerm, index_walk};
+use ddb_model::{ColumnType, Ids, IndexState, Table, Value, Walk, covered_columns};
+
+/// A column of a virtual table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum VtabColumn {
+    RowId,
+    Column(usize),
+    Revision,
+}
+
+impl VtabColumn {
+    /// The column at this position of the table.
+    pub(crate) fn at(table: &Table, position: usize) -> VtabColumn {
+        if table.id_column() == Some(position) { VtabColumn::RowId } else { VtabColumn::Column(position) }
+    }
+
+    pub(crate) fn position(self) -> Option<usize> {
+        if let VtabColumn::Column(position) = self { Some(position) } else { None }
+    }
+
+    /// The type of its values.
+    pub(crate) fn kind(self, table: &Table) -> ColumnType {
+        match self {
+            VtabColumn::Column(position) => table.columns[position].kind,
+            VtabColumn::RowId if table.ids() == Ids::Text => ColumnType::Text,
+            VtabColumn::RowId | VtabColumn::Revision => ColumnType::Int,
+        }
+    }
+
+    pub(crate) fn is_nocase(self, table: &Table) -> bool {
+        matches!(self, VtabColumn::Column(position) if table.is_nocase(position))
+    }
+
+    pub(crate) fn name(self, table: &Table) -> &str {
+        match self {
+            VtabColumn::RowId if table.id_column().is_some() => "id",
+            VtabColumn::RowId => "row_id",
+            VtabColumn::Column(column) => &table.columns[column].name,
+            VtabColumn::Revision => "_revision",
+        }
+    }
+}
+
+/// A comparison operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub(crate) enum Sign {
+    /// `=`, with a value that is known only when the query runs.
+    Equal,
+    /// `=`, with a literal number.
+    Literal,
+    /// `IN`: equal to any value of a list, which is passed as a whole.
+    AnyOf,
+    Greater,
+    AtLeast,
+    Less,
+    AtMost,
+    /// `IS NULL` and `IS NOT NULL`. They are never sent to another shard.
+    Null,
+    NotNull,
+}
+
+impl Sign {
+    const WORDS: [(&'static str, Sign); 9] = [
+        ("=", Sign::Equal),
+        ("==", Sign::Literal),
+        ("=any", Sign::AnyOf),
+        (">", Sign::Greater),
+        (">=", Sign::AtLeast),
+        ("<", Sign::Less),
+        ("<=", Sign::AtMost),
+        ("is null", Sign::Null),
+        ("is not null", Sign::NotNull),
+    ];
+
+    /// The operator in the text of a plan.
+    pub(crate) fn word(self) -> &'static str {
+        Self::WORDS.iter().find(|(_, sign)| *sign == self).map_or("=", |(word, _)| word)
+    }
+
+    pub(crate) fn is_equal(self) -> bool {
+        matches!(self, Sign::Equal | Sign::Literal | Sign::AnyOf | Sign::Null)
+    }
+
+    pub(crate) fn is_null_test(self) -> bool {
+        matches!(self, Sign::Null | Sign::NotNull)
+    }
+
+    /// Whether a value with this ordering relative to the other one passes.
+    pub(crate) fn holds(self, order: Ordering) -> bool {
+        match self {
+            Sign::Equal | Sign::Literal | Sign::AnyOf | Sign::Null => order.is_eq(),
+            Sign::NotNull => order.is_ne(),
+            Sign::Greater => order.is_gt(),
+            Sign::AtLeast => order.is_ge(),
+            Sign::Less => order.is_lt(),
+            Sign::AtMost => order.is_le(),
+        }
+    }
+}
+
+/// A condition that SQLite offers to the virtual table.
+#[derive(Clone, Debug)]
+pub(crate) struct Asked {
+    /// Its position among all conditions offered.
+    pub(crate) at: usize,
+    pub(crate) place: VtabColumn,
+    pub(crate) sign: Sign,
+    /// The other side, if it is a literal.
+    pub(crate) literal: Option<Value>,
+    /// Whether an index on the column finds all rows that pass.
+    pub(crate) is_indexable: bool,
+    /// Whether the other side may be a column of another table.
+    pub(crate) is_join: bool,
+    /// The share of the rows that pass, if there is a sample.
+    pub(crate) selectivity: Option<f64>,
+}
+
+impl Asked {
+    /// The estimated number of rows that pass, out of `rows`. A bound leaves a quarter, as SQLite assumes as well.
+    fn narrow(&self, rows: f64) -> f64 {
+        match self.selectivity {
+            Some(selectivity) => rows * selectivity,
+            None if self.sign.is_equal() => rows.sqrt(),
+            None if self.sign == Sign::NotNull => rows,
+            None => rows / 4.0,
+        }
+        .max(1.0)
+    }
+}
+
+/// The cost of a row that is looked up after its entry in an index.
+const LOOKUP_COST: f64 = 3.0;
+
+/// The cost of sorting a row.
+const SORT_COST: f64 = 2.0;
+
+/// A plan to read a table.
+#[derive(Debug)]
+pub(crate) struct ScanPlan {
+    pub(crate) number: c_int,
+    /// The position of the index; `None` to read by row id.
+    pub(crate) index: Option<usize>,
+    /// The conditions whose values are needed.
+    pub(crate) taken: Vec<Asked>,
+    /// The estimated number of rows read.
+    pub(crate) rows: f64,
+    /// The estimated cost, in rows read sequentially.
+    pub(crate) cost: f64,
+    /// Whether at most one row can match.
+    pub(crate) one: bool,
+    /// How it is read, if that gives the order that SQLite needs.
+    pub(crate) walk: Option<Walk>,
+    /// Whether the index has all the columns that are needed.
+    pub(crate) is_covering: bool,
+}
+
+/// What SQLite needs of the rows.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Needs<'a> {
+    pub(crate) order: &'a [SortTerm],
+    /// After about how many rows it may stop.
+    pub(crate) limit: Option<f64>,
+    /// The positions of the columns besides the id; `None` for whole rows.
+    pub(crate) columns: Option<&'a [usize]>,
+}
+
+impl ScanPlan {
+    /// The conditions that do not narrow what it reads.
+    pub(crate) fn others<'a>(&self, asked: &'a [Asked]) -> impl Iterator<Item = &'a Asked> {
+        asked.iter().filter(|asked| self.taken.iter().all(|taken| taken.at != asked.at))
+    }
+
+    /// The estimated number of rows that pass all conditions.
+    pub(crate) fn matching_rows(&self, asked: &[Asked]) -> f64 {
+        self.others(asked).fold(self.rows, |rows, asked| asked.narrow(rows))
+    }
+
+    /// Its cost if the rows are needed in an order, and perhaps only the first ones.
+    pub(super) fn ordered_cost(&self, asked: &[Asked], limit: Option<f64>) -> f64 {
+        match (self.walk, limit) {
+            // In the inner loop of a join it would be read to its end.
+            (Some(_), Some(limit)) if !self.others(asked).any(|asked| asked.is_join) => {
+                self.cost * (limit / self.matching_rows(asked)).min(1.0)
+            }
+            (Some(_), _) => self.cost,
+            (None, _) => self.cost + SORT_COST * (self.matching_rows(asked) - 1.0),
+        }
+    }
+
+    /// Its cost with a hash index for these conditions. SQLite knows no cost of building one, so a part is in each lookup.
+    pub(crate) fn hashed_cost(&self, hashed: &[Asked]) -> f64 {
+        let rows = hashed.iter().fold(self.rows, |rows, asked| asked.narrow(rows));
+        if hashed.is_empty() { self.cost } else { self.cost.min(self.cost.sqrt() + (LOOKUP_COST + 1.0) * rows) }
+    }
+}
+
+/// The cheapest plan to read `table`, which has `all` rows, with these conditions.
+pub(crate) fn best(table: &Table, all: u64, asked: &[Asked], needs: Needs<'_>) -> ScanPlan {
+    let (all, Needs { order, limit, .. }) = (all.max(1) as f64, needs);
+    let total_cost = |plan: &ScanPlan| if order.is_empty() { plan.cost } else { plan.ordered_cost(asked, limit) };
+    let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
+    let indexes = ready.filter_map(|index| through(table, index, all, asked, needs));
+    let by_id = by_row_id(table, all, asked, order);
+    let mut least_cost = by_id.cost;
+    let is_useful =
+        |plan: &ScanPlan| !plan.taken.is_empty() || plan.walk.is_some() && (limit.is_some() || plan.is_covering);
+    let best = indexes.filter(is_useful).fold(by_id, |best, plan| {
+        least_cost = least_cost.min(plan.cost);
+        if total_cost(&plan) < total_cost(&best) { plan } else { best }
+    });
+    // SQLite does not count that an ordered plan stops early, and must not avoid it for its full cost.
+    ScanPlan { cost: least_cost, ..best }
+}
+
+pub(crate) fn by_row_id(table: &Table, all: f64, asked: &[Asked], order: &[SortTerm]) -> ScanPlan {
+    let own = || asked.iter().filter(|own| own.place == VtabColumn::RowId);
+    let equal = own().filter(|own| own.sign.is_equal()).min_by_key(|own| own.sign == Sign::AnyOf);
+    let own: Vec<&Asked> = match equal {
+        Some(equal) => vec![equal],
+        None => own().collect(),
+    };
+    let equal = own.first().filter(|own| own.sign.is_equal());
+    let (number, rows) = match equal {
+        Some(_) => (1, 1.0),
+        None if own.is_empty() => (0, all),
+        None => (2, own.iter().fold(all, |rows, bound| bound.narrow(rows))),
+    };
+    // A number that is not a literal may equal several texts: "7" and "07".
+    let one = equal.is_some_and(|own| match own.sign {
+        Sign::AnyOf => false,
+        sign => sign == Sign::Literal || table.id_type() == Some(ColumnType::Int),
+    });
+    // The rows are like an index without columns.
+    let walk = index_walk(table, &[], 0, order);
+    ScanPlan {
+        number,
+        index: None,
+        taken: own.into_iter().cloned().collect(),
+        rows,
+        cost: rows,
+        one,
+        walk,
+        is_covering: false,
+    }
+}
+
+/// The plan to use an index; `None` for one on expressions.
+pub(crate) fn through(table: &Table, position: usize, all: f64, asked: &[Asked], needs: Needs<'_>) -> Option<ScanPlan> {
+    let index = Some(&table.indexes[position]).filter(|index| !index.columns.is_empty())?;
+    let columns = index.columns.iter().map(|id| Some(VtabColumn::at(table, table.place_of(*id)?)));
+    let columns: Vec<VtabColumn> = columns.collect::<Option<_>>()?;
+    let (mut taken, mut fixed) = (Vec::<Asked>::new(), 0);
+    for column in columns.iter().take_while(|column| **column != VtabColumn::RowId) {
+        let fitting = || asked.iter().filter(|own| own.place == *column && own.is_indexable);
+        let Some(equal) = fitting().find(|own| own.sign.is_equal()) else {
+            taken.extend(fitting().cloned());
+            break;
+        };
+        taken.push(equal.clone());
+        fixed += 1;
+    }
+    let has = |sign: Sign| taken.iter().any(|own| own.sign == sign);
+    let is_unique = index.unique && fixed == columns.len() && !has(Sign::Null);
+    let rows = if is_unique { 1.0 } else { taken.iter().fold(all, |rows, own| own.narrow(rows)) };
+    // The columns of an index often depend on each other. Lookups that cannot multiply rows should come first in a join.
+    let is_underestimated = !is_unique && fixed > 1 && taken.iter().all(|own| own.is_join && own.selectivity.is_some());
+    let rows = if is_underestimated { rows.max(taken[0].narrow(all).sqrt()) } else { rows };
+    let is_number =
+        |column: &VtabColumn| matches!(column.kind(table), ColumnType::Int | ColumnType::Float | ColumnType::Bool);
+    // A sample may be outdated, and a parameter may have a rare value. So an index that narrows anything beats a scan.
+    let looked_up = if taken.iter().any(|own| own.selectivity.is_some() && own.sign != Sign::NotNull) {
+        rows / (1.0 + LOOKUP_COST * rows / all)
+    } else {
+        rows
+    };
+    let walk = index_walk(table, &columns, fixed, needs.order).filter(|_| !has(Sign::AnyOf));
+    let is_covered = |needed: &usize| covered_columns(table, index).any(|position| position == *needed);
+    let is_covering =
+        walk.is_none_or(|walk| walk == Walk::Forward) && needs.columns.is_some_and(|all| all.iter().all(is_covered));
+    Some(ScanPlan {
+        number: 3,
+        index: Some(position),
+        rows,
+        cost: 1.0 + if is_covering { looked_up } else { LOOKUP_COST * looked_up },
+        one: is_unique && columns.iter().all(is_number) && !has(Sign::AnyOf),
+        walk,
+        is_covering,
+        taken,
+    })
+}
+
+/// Whether an index on a column of this type finds all rows that pass the condition in SQL.
+pub(crate) fn serves(kind: ColumnType, sign: Sign) -> bool {
+    match kind {
+        ColumnType::Int
+        | ColumnType::Float
+        | ColumnType::Text
+        | ColumnType::Timestamp
+        | ColumnType::Date
+        | ColumnType::Bytes
+        | ColumnType::Variant
+        | ColumnType::Decimal(_) => true,
+        ColumnType::Bool => sign.is_equal() || sign == Sign::NotNull,
+        // In SQL numbers come before all texts; in an index, texts that are numbers are sorted among them.
+        ColumnType::Any => sign.is_equal() || sign == Sign::NotNull,
+        ColumnType::Json => false,
+    }
+}

@@ -1,0 +1,30 @@
+//! Chooses how a table is read: by a scan, by row ids or by an index.
+//!
+//! `choose_index` picks the access path of a `read_plan`, and `rows_to_read` is the part that is read. Plans use
+//! `statistics`, the `index_order`, each `partial_index` that applies, and `hints` from the text. `search_plan` makes
+//! the same choice for searches.
+
+mod anti_join;
+mod choose_index;
+mod hints;
+mod index_order;
+mod partial_index;
+mod read_plan;
+mod rows_to_read;
+mod search_plan;
+mod statistics;
+
+#[cfg(test)]
+mod index_tests;
+#[cfg(test)]
+mod plan_tests;
+
+pub use search_plan::search_index;
+
+pub(crate) use choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, best, by_row_id, serves, through};
+pub(crate) use hints::PlanHints;
+pub(crate) use index_order::{SortTerm, compare_rows, keeps_order, ordered_ranges};
+pub(crate) use partial_index::with_implied_indexes;
+pub(crate) use read_plan::{Comparison, ReadPlan};
+pub(crate) use rows_to_read::{BYTES_PER_VALUE, RowsToRead, Sought, apart, combined_bytes, filter, reach};
+pub(crate) use statistics::{MIN_ROWS, add_estimates};

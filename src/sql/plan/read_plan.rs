@@ -1,0 +1,73 @@
+//! How a cursor reads its table, with columns and indexes by number.
+//!
+//! SQLite can only pass a text from planning to the cursor. That text is shown by `EXPLAIN` and is the key under which
+//! the plan is found again; it is never parsed.
+
+use super::choose_index::{Sign, VtabColumn};
+use super::index_order::SortTerm;
+use ddb_model::{Table, Walk};
+
+/// A comparison of a column with a value that is known when the cursor starts.
+pub(crate) type Comparison = (VtabColumn, Sign);
+
+/// The plan for a cursor.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct ReadPlan {
+    /// The position of the index; `None` to read by row id.
+    pub(crate) index: Option<usize>,
+    /// If that is a partial index: the table in which it looks like an ordinary one.
+    pub(crate) partial: Option<Table>,
+    /// The order of the rows that SQLite was promised, and the direction that gives it.
+    pub(crate) order: Vec<SortTerm>,
+    pub(crate) walk: Option<Walk>,
+    /// If the index has all the columns that the query uses: how many of its first ones include them.
+    pub(crate) covered: Option<usize>,
+    /// Whether one row is enough for each combination of their values.
+    pub(crate) skips_duplicates: bool,
+    /// The columns of a temporary hash index, each with the position of its value.
+    pub(crate) hashed: Vec<(VtabColumn, usize)>,
+    /// The comparisons that narrow the access path.
+    pub(crate) bounds: Vec<Comparison>,
+    /// The positions of the bounds that SQLite does not test again (`exact_bounds`).
+    pub(crate) exact: Vec<usize>,
+    /// The comparisons to test on each row.
+    pub(crate) tests: Vec<Comparison>,
+    /// The columns to group by, and the other ones that are needed.
+    pub(crate) grouping: Option<(Vec<VtabColumn>, Vec<VtabColumn>)>,
+    /// For a table in other shards: the positions of the columns that the query uses.
+    pub(crate) columns: Vec<usize>,
+}
+
+impl ReadPlan {
+    /// Describes the plan.
+    pub(crate) fn describe(&self, table: &Table) -> String {
+        let comparisons = |all: &[Comparison]| {
+            let one = |(column, sign): &Comparison| match column {
+                VtabColumn::RowId => sign.word().to_string(),
+                column => format!("{} {}", column.name(table), sign.word()),
+            };
+            all.iter().map(one).collect::<Vec<_>>().join(" and ")
+        };
+        let names = |all: &[VtabColumn]| all.iter().map(|column| column.name(table)).collect::<Vec<_>>().join(", ");
+        let mut text = match self.index {
+            Some(index) if self.bounds.is_empty() => format!("index {}", table.indexes[index].name),
+            Some(index) => format!("index {}: {}", table.indexes[index].name, comparisons(&self.bounds)),
+            None if self.bounds.is_empty() => "all rows".into(),
+            None => format!("row id {}", comparisons(&self.bounds)),
+        };
+        if !self.tests.is_empty() {
+            text += &format!(" where {}", comparisons(&self.tests));
+        }
+        if self.walk.is_some_and(|walk| walk != Walk::Forward) {
+            text += " backwards";
+        }
+        if !self.hashed.is_empty() {
+            text +=
+                &format!(" hashed by {}", names(&self.hashed.iter().map(|(column, _)| *column).collect::<Vec<_>>()));
+        }
+        if let Some((by, kept)) = &self.grouping {
+            text += &format!(" grouped by {} with {}", names(by), names(kept));
+        }
+        text
+    }
+}

@@ -1,0 +1,68 @@
+//! The index for a search, chosen by the same estimates and costs as for SQL.
+
+use std::sync::Arc;
+
+use super::choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, through};
+use super::partial_index::with_implied_indexes;
+use super::statistics::{MIN_ROWS, add_estimates};
+use crate::query::estimate;
+use ddb_model::{ColumnType, Condition, IndexPlan, Op, Order, Table, Value};
+use ddb_store::{StoreError, View};
+
+/// The cheapest of the indexes that serve a search. Where there is a choice, this may have to take samples.
+///
+/// # Errors
+/// The store cannot be read.
+pub fn search_index(
+    view: &View,
+    table: &Arc<Table>,
+    conditions: &[Condition],
+    order: Option<&Order>,
+    limit: Option<u64>,
+) -> Result<Option<IndexPlan>, StoreError> {
+    let mut asked: Vec<Asked> = conditions.iter().enumerate().filter_map(constraint).collect();
+    let partial = with_implied_indexes(table, &asked);
+    let planned = partial.as_ref().unwrap_or(table);
+    // A search sorts long texts as an index does only in columns that have an ordinary one.
+    let may_be_long = |position: usize| {
+        matches!(
+            table.columns[position].kind,
+            ColumnType::Text | ColumnType::Any | ColumnType::Variant | ColumnType::Bytes
+        )
+    };
+    let may_order = |index: usize| {
+        !table.indexes[index].columns.is_empty()
+            || !planned.indexes[index].columns.iter().filter_map(|id| table.place_of(*id)).any(may_be_long)
+    };
+    let mut candidates: Vec<IndexPlan> = (0..table.indexes.len())
+        .filter_map(|index| IndexPlan::of(planned, index, conditions, order.filter(|_| may_order(index))))
+        .collect();
+    if candidates.len() < 2 {
+        return Ok(candidates.pop());
+    }
+    let rows = estimate(view.rows(table)?);
+    add_estimates(view, table, rows, &mut asked);
+    let costs = candidates.into_iter().filter_map(|candidate| {
+        // A search orders nulls and untyped values as an index does, and SQL does not.
+        let is_ordered = if order.is_some() { candidate.ordered } else { candidate.by_row_id };
+        let plan = through(planned, candidate.index, rows.max(MIN_ROWS) as f64, &asked, Needs::default())?;
+        let plan = ScanPlan { walk: is_ordered.then_some(candidate.walk), ..plan };
+        Some((plan.ordered_cost(&asked, limit.map(|limit| limit.max(1) as f64)), candidate))
+    });
+    Ok(costs.min_by(|(left, _), (right, _)| left.total_cmp(right)).map(|(_, candidate)| candidate))
+}
+
+/// What the planner can use of a search's condition.
+fn constraint((at, condition): (usize, &Condition)) -> Option<Asked> {
+    let (sign, literal) = match condition.comparison() {
+        (Op::Null, Some(Value::Bool(true))) => (Sign::Null, Some(Value::Null)),
+        (Op::Null | Op::Ne | Op::Contains, _) => (Sign::NotNull, None),
+        (Op::Eq, Some(Value::Bool(truth))) => (Sign::Equal, Some(Value::Int(truth.into()))),
+        (Op::Eq, literal) => (Sign::Equal, literal),
+        (Op::In, _) => (Sign::AnyOf, None),
+        (Op::Lt | Op::Le, literal) => (Sign::AtMost, literal),
+        (Op::Gt | Op::Ge | Op::Prefix, literal) => (Sign::AtLeast, literal),
+    };
+    let place = VtabColumn::Column(condition.column()?);
+    Some(Asked { at, place, sign, literal, is_indexable: true, is_join: false, selectivity: None })
+}

@@ -1,0 +1,193 @@
+//! A read-only SQLite connection with what was registered and prepared in it. It works for one request at a time, and
+//! keeps nothing of that request but its text.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rusqlite::Connection;
+use rusqlite::config::DbConfig;
+
+use super::notes::Notes;
+use crate::functions::Functions;
+use crate::limits::authorizer::Denied;
+use crate::limits::{QueryCancellation, authorizer};
+use crate::plan::PlanHints;
+use crate::text::Parameters;
+use crate::values::{Findings, moment};
+use ddb_model::{SqlColumn, Table};
+use ddb_store::{AllSchemas, View};
+
+/// The most statements that stay prepared in a connection.
+pub(super) const MAX_STATEMENTS: usize = 16;
+
+/// The request that a connection works for.
+#[derive(Clone)]
+pub(crate) struct Request {
+    /// Each statement of a script sees the changes of the previous ones.
+    pub(crate) view: View,
+    pub(crate) gate: Arc<QueryCancellation>,
+    pub(crate) notes: Arc<Notes>,
+}
+
+/// What a connection shares with the functions that SQLite calls.
+#[derive(Default)]
+pub(crate) struct Shared {
+    request: Mutex<Option<Request>>,
+    /// The request's time, and whether it was warned, for the collation of timestamps.
+    pub(crate) now_ms: AtomicU64,
+    pub(crate) has_warned: AtomicBool,
+    /// Whether ddb itself is creating a view, which the authorizer allows.
+    pub(crate) is_declaring: AtomicBool,
+    /// Whether something in the connection only suits the present request, such as a plan that depends on the rows.
+    pub(super) is_single_use: AtomicBool,
+    /// What SQLite has told while it prepared: the tables that it uses, and their columns that it compares with values.
+    used: Mutex<Vec<Arc<Table>>>,
+    filtered: Mutex<BTreeSet<(u32, String)>>,
+}
+
+/// The number of rows that plans assume: many are rounded to three binary digits, so that a kept plan is the one that would be
+/// made anew.
+pub(crate) fn estimate(rows: u64) -> u64 {
+    let dropped_bits = if rows < 256 { 0 } else { rows.ilog2() - 2 };
+    rows >> dropped_bits << dropped_bits
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Shared {
+    /// The present request; an idle connection has none.
+    pub(crate) fn request(&self) -> rusqlite::Result<Request> {
+        lock(&self.request).clone().ok_or_else(|| rusqlite::Error::ModuleError("the connection is idle".into()))
+    }
+
+    pub(crate) fn set_view(&self, view: View) {
+        lock(&self.request).as_mut().into_iter().for_each(|request| request.view = view.clone());
+    }
+
+    /// Records that SQLite uses a table.
+    pub(crate) fn use_table(&self, request: &Request, table: &Arc<Table>) {
+        lock(&self.used).push(table.clone());
+        request.note_table(table);
+    }
+
+    /// Records that a statement compares a column with values.
+    pub(crate) fn filter(&self, request: &Request, table: &Table, column: &str) {
+        lock(&self.filtered).insert((table.id, column.into()));
+        request.gate.scans.filter(table, column);
+    }
+}
+
+impl Request {
+    fn note_table(&self, table: &Table) {
+        lock(&self.gate.tables).extend((!self.notes.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
+        self.notes.reads.iter().for_each(|reads| reads.named(table));
+        lock(&self.notes.columns).extend(table.columns.iter().map(|column| column.name.clone()));
+    }
+}
+
+/// What is known about a prepared statement.
+pub(crate) struct Prepared {
+    /// Its text for SQLite.
+    pub(super) text: String,
+    pub(super) hints: Arc<PlanHints>,
+    pub(super) max_value_bytes: i32,
+    pub(super) parameters: Parameters,
+    pub(super) columns: Vec<SqlColumn>,
+    pub(super) findings: Findings,
+    /// Its text as it was written, if a write has to audit it.
+    pub(crate) audited_text: Option<String>,
+    /// With views: the length of all texts, by which its stack is sized.
+    pub(super) expanded_bytes: Option<usize>,
+}
+
+/// A connection, and all that its statements depend on.
+pub(crate) struct SqlConnection {
+    pub(crate) sqlite: Connection,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) denied: Denied,
+    pub(crate) functions: RefCell<Functions>,
+    /// Whether it has the functions of scripts.
+    pub(crate) is_for_scripts: Cell<bool>,
+    /// Whether it has the functions of `coercion`.
+    pub(super) has_conversions: Cell<bool>,
+    /// The relations of the catalog that it has.
+    pub(crate) relations: RefCell<BTreeSet<&'static str>>,
+    /// Each word that could be a name, in lower case, with the readable tables and views that it stood for.
+    pub(crate) names: RefCell<BTreeMap<String, Vec<Arc<Table>>>>,
+    /// The schemas with which the names were last compared.
+    schemas: Option<AllSchemas>,
+    /// The registered tables and views by their ids, and the number of rows for which plans were made.
+    pub(crate) registered: RefCell<BTreeMap<u32, (Arc<Table>, u64)>>,
+    /// The texts of writes that SQLite has accepted, with the tables that they change.
+    pub(crate) validated: RefCell<HashMap<String, Table>>,
+    /// By the texts that ddb was asked to prepare.
+    pub(crate) prepared: RefCell<HashMap<String, Arc<Prepared>>>,
+}
+
+impl SqlConnection {
+    /// A new connection for a request.
+    pub(crate) fn open(request: Request) -> rusqlite::Result<SqlConnection> {
+        let (mut sqlite, shared) = (authorizer::open()?, Arc::<Shared>::default());
+        sqlite.set_prepared_statement_cache_capacity(MAX_STATEMENTS);
+        // Otherwise SQLite prepares a statement with `LIMIT ?` again for each request.
+        sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
+        moment::add(&sqlite, shared.clone())?;
+        let denied = authorizer::close_in(&mut sqlite, shared.clone())?;
+        let functions = RefCell::new(Functions::new(request.gate.clone(), request.notes.parameters.has_slow_pattern));
+        let (is_for_scripts, names, schemas, registered, validated, prepared) = Default::default();
+        SqlConnection {
+            sqlite,
+            shared,
+            denied,
+            functions,
+            is_for_scripts,
+            has_conversions: Cell::new(false),
+            relations: RefCell::default(),
+            names,
+            schemas,
+            registered,
+            validated,
+            prepared,
+        }
+        .attach(request)
+    }
+
+    /// Whether its statements are right for this view and its reader: each name stands for the same tables with the same
+    /// schemas, and with about as many rows.
+    pub(super) fn suits(&mut self, view: &View) -> bool {
+        let earlier = std::mem::replace(&mut self.schemas, view.all_schemas());
+        (earlier.is_some_and(|earlier| view.has_same_schemas(&earlier))
+            || self.names.borrow().iter().all(|(name, tables)| view.readable_ignoring_case(name) == *tables))
+            && self.registered.borrow().values().all(|(table, then)| {
+                table.view().is_some() || view.rows(table).is_ok_and(|rows| estimate(rows) == *then)
+            })
+    }
+
+    /// Makes it work for a request, which learns what SQLite has told earlier ones.
+    pub(super) fn attach(mut self, request: Request) -> rusqlite::Result<SqlConnection> {
+        authorizer::end_by(&mut self.sqlite, request.gate.clone())?;
+        self.functions.get_mut().end_by(request.gate.clone());
+        self.shared.now_ms.store(request.notes.now_ms, Relaxed);
+        self.shared.has_warned.store(false, Relaxed);
+        *lock(&self.denied) = None;
+        for table in lock(&self.shared.used).iter() {
+            request.note_table(table);
+            let filtered = lock(&self.shared.filtered);
+            let columns = filtered.iter().filter(|(id, _)| *id == table.id);
+            columns.for_each(|(_, column)| request.gate.scans.filter(table, column));
+        }
+        *lock(&self.shared.request) = Some(request);
+        Ok(self)
+    }
+
+    /// Ends its request; `None` if it cannot serve another one.
+    pub(super) fn detach(mut self) -> Option<SqlConnection> {
+        *lock(&self.shared.request) = None;
+        let is_bound = self.shared.is_single_use.load(Relaxed) || self.functions.get_mut().know_the_request();
+        (!is_bound).then_some(self)
+    }
+}

@@ -1,0 +1,41 @@
+//! Runs a query on an SQLite connection.
+//!
+//! `run` runs it in a `session`, on a `connection` from the `pool`. `shortcut` answers without a scan, and
+//! `foreign_key_check` that PRAGMA. `views` adds the views that a statement names. `scans` records what was read, for
+//! the log. `notes` is what a request shares with its virtual tables.
+
+mod connection;
+mod describe;
+mod foreign_key_check;
+mod notes;
+mod pool;
+pub(crate) mod run;
+mod scans;
+mod session;
+mod shortcut;
+mod views;
+
+#[cfg(test)]
+mod many_tests;
+#[cfg(test)]
+mod tests;
+
+pub use describe::describe;
+pub use run::{Answered, Sink, run};
+pub use scans::Scan;
+
+pub(crate) use connection::{Request, Shared, SqlConnection, estimate};
+pub(crate) use foreign_key_check::KeyCheck;
+pub(crate) use notes::Notes;
+pub(crate) use pool::{PoolKey, Purpose};
+pub(crate) use run::run_with;
+pub(crate) use scans::Scans;
+pub(crate) use session::{Query, Session};
+pub(crate) use views::create_view;
+
+#[cfg(test)]
+pub(crate) use session::columns;
+#[cfg(test)]
+pub(crate) use tests::{
+    Collected, LONG, NOW_MS, QUERIES, Spec, TABLES, ask, ask_within, oracle, same, same_as, tables_of,
+};

@@ -1,0 +1,101 @@
+//! The state that a request shares with its virtual tables and collations, which SQLite calls.
+
+use std::collections::{BTreeSet, HashSet};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::dml::LastWrite;
+use crate::limits::Budget;
+use crate::plan::PlanHints;
+use crate::remote::Remote;
+use crate::text::ParameterFlags;
+use crate::transaction::ReadSet;
+use crate::values::{Audit, TypeProbe};
+use ddb_model::Failure;
+use ddb_store::StoreError;
+
+/// The most warnings for a request.
+const MAX_WARNINGS: usize = 100;
+
+/// Information from the text of a query, and results that are read after it has ended.
+#[derive(Default)]
+pub(crate) struct Notes {
+    /// Its words as written.
+    pub(crate) spelled: Arc<HashSet<String>>,
+    /// The columns that it sorts or compares, in lower case.
+    pub(crate) sized: Arc<HashSet<String>>,
+    /// Those of them that have no type and contain numeric texts.
+    pub(crate) texts: Mutex<BTreeSet<String>>,
+    /// Whether rows may be grouped here, and whether that needed more memory than there is.
+    pub(crate) groups: bool,
+    pub(crate) crowded: AtomicBool,
+    /// The columns of the tables that it uses.
+    pub(crate) columns: Mutex<Vec<String>>,
+    /// The failure of a read.
+    pub(crate) error: Mutex<Option<StoreError>>,
+    /// The tables, if they are in other shards, and why a row could not be fetched.
+    pub(crate) remote: Option<Remote>,
+    pub(crate) failure: Mutex<Option<Failure>>,
+    /// With shards, if it reads the catalog.
+    pub(crate) cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
+    /// What a script reads, to be checked when it is applied; `None` for a query.
+    pub(crate) reads: Option<Arc<ReadSet>>,
+    /// The time that `'now'` means, in milliseconds since 1970.
+    pub(crate) now_ms: u64,
+    pub(crate) parameters: ParameterFlags,
+    /// Set if numeric texts are to be compared as numbers.
+    pub(crate) audit: Option<Audit>,
+    /// The first comparison of the current query that cannot mean what it says.
+    pub(crate) mismatch: Mutex<Option<Failure>>,
+    /// Whether the client gets no warnings, so that a time that is compared with a number of unknown unit is an error.
+    pub(crate) is_strict: bool,
+    /// Whether the statements are those of a trigger.
+    pub(crate) is_trigger: bool,
+    /// What the statements of a script have written so far.
+    pub(crate) last: LastWrite,
+    pub(crate) budget: Budget,
+    pub(crate) probe: TypeProbe,
+    /// The hints for the statement that SQLite plans.
+    pub(crate) hints: Mutex<Arc<PlanHints>>,
+    pub(crate) warnings: Mutex<Vec<String>>,
+}
+
+impl Notes {
+    pub(crate) fn hints(&self) -> Arc<PlanHints> {
+        self.hints.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_hints(&self, hints: &Arc<PlanHints>) {
+        *self.hints.lock().unwrap_or_else(PoisonError::into_inner) = hints.clone();
+    }
+
+    /// Adds a warning to the answer, once.
+    pub(crate) fn warn(&self, warning: String) {
+        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
+            warnings.push(warning);
+        }
+    }
+
+    /// Warns about a comparison for which a write is refused.
+    pub(crate) fn report(&self, mismatch: Failure) {
+        self.warn(format!("{}; {}", mismatch.message, mismatch.hint.as_deref().unwrap_or_default()));
+        self.mismatch.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(mismatch);
+    }
+
+    pub(crate) fn take_mismatch(&self) -> Option<Failure> {
+        self.mismatch.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    /// Warnings about values that filters treat differently, and all others.
+    pub(crate) fn take_warnings(&self) -> Vec<String> {
+        let texts = std::mem::take(&mut *self.texts.lock().unwrap_or_else(PoisonError::into_inner));
+        let loose = texts.iter().map(|name| {
+            format!(
+                "column \"{name}\" has no type, and SQL compares the numbers in it that are texts as texts; \
+                 write CAST(\"{name}\" AS NUMERIC)"
+            )
+        });
+        loose.chain(std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))).collect()
+    }
+}

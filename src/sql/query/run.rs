@@ -1,0 +1,291 @@
+//! Running a query: its parameters, and its rows one by one.
+
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::foreign_key_check::KeyCheck;
+use super::notes::Notes;
+use super::pool::{PoolKey, Purpose};
+use super::session::{Query, Session};
+use super::shortcut;
+use crate::catalog::{Scope, select_for};
+use crate::errors::{SqlError, ended, invalid};
+use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
+use crate::remote::{Remote, RemoteTables};
+use crate::text::{ParameterFlags, TextCache, Tokens, with_normalized_names, words};
+use crate::values::value;
+use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
+use ddb_store::View;
+
+/// Receives an answer. Each method returns whether to continue.
+pub trait Sink {
+    /// The columns, which precede all rows.
+    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool;
+    /// The next row, with a value per column.
+    fn row(&mut self, row: &[Value]) -> bool;
+    /// Whether it takes values as SQLite has them, and not as clients get them.
+    fn is_verbatim(&self) -> bool {
+        false
+    }
+    /// Whether its client never sees the warnings of the answer.
+    #[doc(hidden)]
+    fn drops_warnings(&self) -> bool {
+        false
+    }
+    /// In a cluster with shards: the tables of all of them, if the query reads the catalog.
+    #[doc(hidden)]
+    fn cluster_catalog(&self) -> Option<Arc<crate::ClusterCatalog>> {
+        None
+    }
+}
+
+/// The end of an answer.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Answered {
+    /// The number of rows.
+    pub rows: u64,
+    /// Warnings about the result.
+    pub warnings: Vec<String>,
+}
+
+/// What the tokens of a query tell.
+struct Analysis {
+    spelled: Arc<HashSet<String>>,
+    sized: Arc<HashSet<String>>,
+    /// Its words, if it is short enough for a `shortcut`.
+    words: Vec<String>,
+    key_check: Option<KeyCheck>,
+    asks_for_last_write: bool,
+}
+
+static ANALYSES: TextCache<Analysis> = TextCache::new();
+
+impl Analysis {
+    fn new(text: &str, budget: &Budget, memory: &mut Reservation) -> Result<Analysis, Failure> {
+        let (spelled, tokens) = (words::spelled(text, memory)?.into(), Tokens::new(text, budget)?);
+        Ok(Analysis {
+            spelled,
+            sized: words::sized(&tokens).into(),
+            words: shortcut::words(&tokens),
+            key_check: KeyCheck::parse(&tokens),
+            asks_for_last_write: words::ask_for_last_write(&tokens),
+        })
+    }
+}
+
+/// Runs a query on `view` until `gate` ends it; blocks. `now_ms` is the current time since 1970.
+///
+/// # Errors
+/// An error in the query, an exceeded limit, or an unreadable store. Some rows may already have been passed to the
+/// sink.
+pub fn run(
+    view: &View,
+    query: &SqlQuery,
+    gate: &Arc<QueryCancellation>,
+    now_ms: u64,
+    sink: &mut dyn Sink,
+) -> Result<Answered, SqlError> {
+    run_with((view, None), query, gate, now_ms, sink)
+}
+
+/// As `run`. With remote tables, the view only has their schemas and numbers of rows.
+///
+/// # Errors
+/// As `run`; a shard does not answer.
+pub(crate) fn run_with(
+    (view, remote): (&View, Option<&Arc<dyn RemoteTables>>),
+    query: &SqlQuery,
+    gate: &Arc<QueryCancellation>,
+    now_ms: u64,
+    sink: &mut dyn Sink,
+) -> Result<Answered, SqlError> {
+    let budget = Budget::default();
+    let normalized = match with_normalized_names(&query.text) {
+        text if let Some(text) = select_for(&text, &Default::default()) => {
+            Some(SqlQuery { text, params: query.params.clone() })
+        }
+        Cow::Owned(text) => Some(SqlQuery { text, params: query.params.clone() }),
+        Cow::Borrowed(_) => None,
+    };
+    let query = normalized.as_ref().unwrap_or(query);
+    let mut memory = budget.reserve(query.text.len())?;
+    let analysis = match ANALYSES.get(&query.text) {
+        Some(analysis) => analysis,
+        None => ANALYSES.insert(&query.text, Analysis::new(&query.text, &budget, &mut memory)?),
+    };
+    let flags = ParameterFlags::of(&query.params);
+    let (mut begun, mut groups) = (Begun { sink, columns: false, rows: false }, true);
+    if let Some(check) = &analysis.key_check {
+        let notes = Notes {
+            cluster_catalog: begun.sink.cluster_catalog(),
+            remote: remote.cloned().map(Remote::new),
+            ..Notes::default()
+        };
+        return list_orphans(&Scope::new(view.clone(), &notes), check, gate, &mut begun);
+    }
+    loop {
+        let notes = Arc::new(Notes {
+            sized: analysis.sized.clone(),
+            spelled: analysis.spelled.clone(),
+            groups,
+            cluster_catalog: begun.sink.cluster_catalog(),
+            is_strict: begun.sink.drops_warnings(),
+            now_ms,
+            parameters: flags,
+            budget: budget.clone(),
+            remote: remote.cloned().map(Remote::new),
+            ..Notes::default()
+        });
+        warn_about_text(&analysis, query, &notes)?;
+        let attempt = || attempt(view, query, &analysis.words, gate, &notes, &mut begun);
+        match supervise(query.text.len(), gate, &notes.budget, attempt) {
+            // Without grouping SQLite has more memory.
+            Err(_) if notes.crowded.load(Ordering::Relaxed) && !begun.rows => groups = false,
+            answered => return answered,
+        }
+    }
+}
+
+/// Answers `PRAGMA foreign_key_check`.
+fn list_orphans(
+    scope: &Scope,
+    check: &KeyCheck,
+    gate: &QueryCancellation,
+    sink: &mut dyn Sink,
+) -> Result<Answered, SqlError> {
+    let (mut rows, is_wanted) = (0, sink.columns(KeyCheck::columns()));
+    check.run(scope, false, gate, |row| {
+        rows += 1;
+        if is_wanted && sink.row(&row) { Ok(()) } else { Err(ended(gate).into()) }
+    })?;
+    Ok(Answered { rows, warnings: Vec::new() })
+}
+
+/// A sink that collects the answer.
+struct Begun<'s> {
+    sink: &'s mut dyn Sink,
+    columns: bool,
+    rows: bool,
+}
+
+impl Sink for Begun<'_> {
+    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
+        std::mem::replace(&mut self.columns, true) || self.sink.columns(columns)
+    }
+
+    fn row(&mut self, row: &[Value]) -> bool {
+        self.rows = true;
+        self.sink.row(row)
+    }
+}
+
+fn attempt(
+    view: &View,
+    query: &SqlQuery,
+    words: &[String],
+    gate: &Arc<QueryCancellation>,
+    notes: &Arc<Notes>,
+    sink: &mut Begun<'_>,
+) -> Result<Answered, SqlError> {
+    let key = PoolKey::new(&query.text, Purpose::Query { groups: notes.groups }, notes.parameters);
+    let session = Session::open(view.clone(), gate, notes, key.filter(|_| notes.remote.is_none()))?;
+    answer(&session, (view, query, words), gate, sink).inspect(|_| session.finish())
+}
+
+fn answer(
+    session: &Session,
+    (view, query, words): (&View, &SqlQuery, &[String]),
+    gate: &QueryCancellation,
+    sink: &mut Begun<'_>,
+) -> Result<Answered, SqlError> {
+    let notes = &session.notes;
+    let mut statement = session.prepare(&query.text)?;
+    bind(&mut statement, &query.params)?;
+    if !sink.columns(statement.columns.clone()) {
+        return Err(ended(gate).into());
+    }
+    if let Some(row) = shortcut::answer(view, words, notes.remote.is_none())? {
+        return if sink.row(&row) { Ok(Answered { rows: 1, warnings: Vec::new() }) } else { Err(ended(gate).into()) };
+    }
+    let (mut values, mut number, mut widest_row) = (Vec::new(), 0, notes.budget.empty());
+    let is_verbatim = sink.sink.is_verbatim();
+    statement.for_each(|row, columns| {
+        values.clear();
+        // The previous rows may still wait for the client.
+        widest_row.require_readmission();
+        let mut bytes = 0;
+        for (at, column) in columns.iter().enumerate() {
+            let own = row.get_ref(at).map_err(|error| session.map_error(&error))?;
+            bytes += value::answer_bytes(own);
+            widest_row.grow_to(bytes)?;
+            values.push(if is_verbatim { value::verbatim(own) } else { value::told(column.kind, own) });
+        }
+        number += 1;
+        if sink.row(&values) { Ok(()) } else { Err(ended(gate).into()) }
+    })?;
+    Ok(Answered { rows: number, warnings: notes.take_warnings() })
+}
+
+/// Warns about parameters and functions that do not do what they seem to.
+fn warn_about_text(analysis: &Analysis, query: &SqlQuery, notes: &Notes) -> Result<(), Failure> {
+    if query.params.values().any(|value| matches!(value, Value::Json(_))) {
+        for name in words::lists(&Tokens::new(&query.text, &notes.budget)?, &query.params) {
+            notes.warn(format!(
+                "IN takes {name} for one text, not for a list; write IN (SELECT value FROM json_each({name}))"
+            ));
+        }
+    }
+    if analysis.asks_for_last_write {
+        let alone = "a query knows of no INSERT before it, so last_insert_rowid() and changes() are 0; \
+                     write INSERT … RETURNING id";
+        notes.warn(alone.into());
+    }
+    Ok(())
+}
+
+/// Binds the parameters of the query.
+fn bind(statement: &mut Query<'_>, params: &SqlParams) -> Result<(), SqlError> {
+    let prepared = statement.prepared.clone();
+    let names = &prepared.parameters.names;
+    let wanted = names.len();
+    match params {
+        SqlParams::Listed(values) => {
+            if values.len() != wanted {
+                let given = values.len();
+                let failure = invalid(
+                    SqlErrorKind::ParameterMismatch,
+                    &format!("it has {wanted} parameters, and {given} values were given"),
+                );
+                return Err(failure
+                    .hint("over HTTP they stand in \"params\"; for ddb sql write :name, and --param name=VALUE")
+                    .into());
+            }
+            statement.bind(|index, _| Some(value::given(&values[index])))
+        }
+        SqlParams::Named(values) => {
+            let known: HashSet<&String> = names.iter().collect();
+            if let Some((name, _)) = values.iter().find(|(name, _)| !known.contains(name)) {
+                return Err(no_such_parameter(name, names).into());
+            }
+            let values: HashMap<&str, &Value> = values.iter().map(|(name, value)| (name.as_str(), value)).collect();
+            if let Some((at, name)) = (1..).zip(names).find(|(_, name)| !values.contains_key(name.as_str())) {
+                let shown = if name.is_empty() { format!("number {at}") } else { format!("\"{name}\"") };
+                let failure =
+                    invalid(SqlErrorKind::ParameterMismatch, &format!("no value was given for its parameter {shown}"));
+                let name = if name.is_empty() { "name" } else { name };
+                return Err(failure.hint(format!("write :{name} in the query, and --param {name}=VALUE")).into());
+            }
+            statement.bind(|_, name| values.get(name).copied().map(value::given))
+        }
+    }
+}
+
+fn no_such_parameter(name: &str, known: &[String]) -> Failure {
+    let failure = invalid(SqlErrorKind::ParameterMismatch, &format!("it has no parameter \":{name}\""));
+    match suggestion(name, known.iter().map(String::as_str)) {
+        Some(hint) => failure.hint(hint),
+        None => failure,
+    }
+}

@@ -1,0 +1,67 @@
+//! What a query reads, for the log of slow requests: tables, compared columns and access paths, but no values.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+use crate::plan::ReadPlan;
+use ddb_model::Table;
+
+/// How a query reads a table.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Scan {
+    /// The columns that are compared with values.
+    pub columns: BTreeSet<String>,
+    /// The access paths: `point`, `range`, `scan`, `index NAME`.
+    pub access: BTreeSet<String>,
+    /// The number of rows read.
+    pub rows: u64,
+}
+
+/// The scans of a query, by table.
+#[derive(Debug, Default)]
+pub(crate) struct Scans {
+    scans: Mutex<BTreeMap<String, Scan>>,
+    /// The columns in conditions, after their tables.
+    filtered: Mutex<BTreeSet<(String, String)>>,
+}
+
+impl Scans {
+    /// Records that the query compares a column with values, whoever tests that.
+    pub(crate) fn filter(&self, table: &Table, column: &str) {
+        let mut filtered = self.filtered.lock().unwrap_or_else(PoisonError::into_inner);
+        filtered.insert((table.name.clone(), column.into()));
+    }
+
+    /// Records that `rows` rows were read by `plan`.
+    pub(crate) fn note(&self, table: &Table, plan: &ReadPlan, rows: u64) {
+        let mut scans = self.scans.lock().unwrap_or_else(PoisonError::into_inner);
+        let scan = scans.entry(table.name.clone()).or_default();
+        scan.rows += rows;
+        scan.access.insert(match plan.index {
+            Some(index) => format!("index {}", table.indexes[index].name),
+            None if plan.bounds.is_empty() => "scan".into(),
+            None if plan.bounds.iter().any(|(_, sign)| sign.is_equal()) => "point".into(),
+            None => "range".into(),
+        });
+        scan.columns.extend(plan.bounds.iter().chain(&plan.tests).map(|(column, _)| column.name(table).to_string()));
+    }
+
+    /// A column that the largest full scan compared, for a message.
+    pub(crate) fn missing_index(&self) -> Option<String> {
+        let scans = self.all().into_iter().filter(|(_, scan)| scan.access.contains("scan"));
+        let candidates = scans.filter_map(|(table, scan)| Some((scan.rows, table, scan.columns.into_iter().next()?)));
+        let (_, table, column) = candidates.max()?;
+        Some(format!("column \"{column}\" of table \"{table}\""))
+    }
+
+    /// All scans so far.
+    pub(crate) fn all(&self) -> BTreeMap<String, Scan> {
+        let mut scans = self.scans.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        for (table, column) in &*self.filtered.lock().unwrap_or_else(PoisonError::into_inner) {
+            if let Some(scan) = scans.get_mut(table) {
+                scan.columns.insert(column.clone());
+            }
+        }
+        scans
+    }
+}

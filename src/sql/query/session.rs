@@ -1,0 +1,418 @@
+//! A read-only SQLite connection over a view, and the statements prepared in it.
+//!
+//! Tables and functions are registered when a statement names them, so a request's cost does not grow with the number
+//! of tables.
+
+use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use rusqlite::config::DbConfig;
+use rusqlite::limits::Limit;
+use rusqlite::types::ToSqlOutput;
+use rusqlite::{CachedStatement, Error, ErrorCode, Row, Statement, StatementStatus};
+use sqlite3_parser::dialect::TokenType::{TK_FROM, TK_IN, TK_NULL, TK_STRING};
+
+use super::connection::{MAX_STATEMENTS, Prepared, Request, SqlConnection, estimate};
+use super::notes::Notes;
+use super::pool;
+use super::pool::PoolKey;
+use super::views::definitions;
+use crate::catalog;
+use crate::catalog::{Relation, with_module_names, without_module_names};
+use crate::errors::{ErrorContext, SqlError, bad, ended, in_whole_text};
+use crate::limits::authorizer::{Denied, LENGTH};
+use crate::limits::{QueryCancellation, supervise, value_limit};
+use crate::plan::PlanHints;
+use crate::text::instants::{COLLATE, COMPARED_AS_TEXT};
+use crate::text::{Parameters, Tokens, instants, resolve};
+use crate::values::{NOT_CONVERTED, coercion};
+use crate::vtab::vtab;
+use crate::vtab::vtab::Registration;
+use ddb_model::{Failure, SqlColumn, Table};
+use ddb_store::{View, check_completed};
+
+/// A connection is only kept if no statement has more bytes than this, and its tables no more columns.
+const MAX_KEPT_STATEMENT_BYTES: i32 = 32 << 10;
+const MAX_KEPT_COLUMNS: usize = 200;
+
+/// The connection of one request.
+pub(crate) struct Session {
+    pub(crate) connection: SqlConnection,
+    /// Under which the connection may be kept for later requests.
+    key: Option<PoolKey>,
+    view: RefCell<View>,
+    cancellation: Arc<QueryCancellation>,
+    pub(crate) notes: Arc<Notes>,
+    /// The line and column that errors name, instead of a position in the prepared text.
+    pub(crate) position: Cell<Option<(usize, usize)>>,
+}
+
+/// A prepared statement.
+pub(crate) struct Query<'s> {
+    session: &'s Session,
+    statement: Handle<'s>,
+    pub(crate) prepared: Arc<Prepared>,
+    pub(crate) columns: Vec<SqlColumn>,
+    /// A comparison that cannot mean what it says, by the text or the bound parameters.
+    pub(crate) mismatch: Option<Failure>,
+}
+
+/// SQLite's statement, which may stay in the connection when this is dropped.
+enum Handle<'s> {
+    Once(Statement<'s>),
+    Kept(CachedStatement<'s>),
+}
+
+impl<'s> Handle<'s> {
+    fn get(&self) -> &Statement<'s> {
+        match self {
+            Handle::Once(statement) => statement,
+            Handle::Kept(statement) => statement,
+        }
+    }
+
+    fn get_mut(&mut self) -> &mut Statement<'s> {
+        match self {
+            Handle::Once(statement) => statement,
+            Handle::Kept(statement) => statement,
+        }
+    }
+}
+
+impl Session {
+    /// Opens a connection, or takes one that was kept under `key`. The schemas of the view must not change while it is
+    /// used.
+    pub(crate) fn open(
+        view: View,
+        cancellation: &Arc<QueryCancellation>,
+        notes: &Arc<Notes>,
+        key: Option<PoolKey>,
+    ) -> Result<Self, SqlError> {
+        let context = ErrorContext { view: &view, gate: cancellation, denied: &Denied::default(), notes, place: None };
+        let request = Request { view: view.clone(), gate: cancellation.clone(), notes: notes.clone() };
+        let connection = match key.as_ref().and_then(|key| pool::take(key, &view)) {
+            Some(idle) => idle.attach(request),
+            None => SqlConnection::open(request),
+        };
+        Ok(Session {
+            connection: connection.map_err(|error| context.map_error(&error))?,
+            key,
+            view: RefCell::new(view),
+            cancellation: cancellation.clone(),
+            notes: notes.clone(),
+            position: Cell::new(None),
+        })
+    }
+
+    /// Ends a request that has succeeded, and keeps its connection for the next one.
+    pub(crate) fn finish(self) {
+        let columns: usize = self.connection.registered.borrow().values().map(|(table, _)| table.columns.len()).sum();
+        // On a thread that must not wait, plans may have been made without their samples.
+        if let Some(key) = self.key.filter(|_| columns <= MAX_KEPT_COLUMNS && check_completed().is_ok()) {
+            pool::put(key, self.connection);
+        }
+    }
+
+    fn view(&self) -> View {
+        self.view.borrow().clone()
+    }
+
+    /// Makes statements read this view from their next run on.
+    pub(crate) fn set_view(&self, view: View) {
+        self.connection.shared.set_view(view.clone());
+        self.view.replace(view);
+    }
+
+    /// Converts an error of SQLite.
+    pub(crate) fn map_error(&self, error: &Error) -> SqlError {
+        let Session { cancellation, connection: SqlConnection { denied, .. }, notes, position, .. } = self;
+        ErrorContext { view: &self.view(), gate: cancellation, denied, notes, place: position.get() }.map_error(error)
+    }
+
+    /// Fails if the request has ended.
+    pub(crate) fn check_cancelled(&self) -> Result<(), SqlError> {
+        self.cancellation.ended().map_or(Ok(()), |_| Err(ended(&self.cancellation).into()))
+    }
+
+    /// Prepares a SELECT, unless the connection has it.
+    pub(crate) fn prepare(&self, text: &str) -> Result<Query<'_>, SqlError> {
+        let known = self.connection.prepared.borrow().get(text).filter(|_| self.keeps_statements()).cloned();
+        let (statement, prepared) = match known {
+            Some(prepared) => {
+                self.notes.set_hints(&prepared.hints);
+                let compile = || self.compile(&prepared.text).map_err(|error| self.map_error(&error));
+                (self.with_stack(prepared.expanded_bytes, compile)?, prepared)
+            }
+            None => {
+                let (statement, prepared) = self.prepare_anew(text)?;
+                let (prepared, mut all) = (Arc::new(prepared), self.connection.prepared.borrow_mut());
+                if all.len() == MAX_STATEMENTS
+                    || statement.get().get_status(StatementStatus::MemUsed) > MAX_KEPT_STATEMENT_BYTES
+                {
+                    self.connection.shared.is_single_use.store(true, Ordering::Relaxed);
+                } else if self.keeps_statements() {
+                    all.insert(text.into(), prepared.clone());
+                }
+                (statement, prepared)
+            }
+        };
+        prepared.findings.warnings.iter().for_each(|warning| self.notes.warn((*warning).into()));
+        prepared.findings.mismatch.iter().for_each(|mismatch| self.notes.report(mismatch.clone()));
+        Ok(Query {
+            session: self,
+            statement,
+            columns: prepared.columns.clone(),
+            mismatch: prepared.findings.mismatch.clone(),
+            prepared,
+        })
+    }
+
+    /// Whether the connection may serve later requests.
+    pub(crate) fn keeps_statements(&self) -> bool {
+        self.key.is_some() && !self.connection.shared.is_single_use.load(Ordering::Relaxed)
+    }
+
+    /// Has SQLite prepare a text, unless it has kept the statement.
+    fn compile(&self, text: &str) -> Result<Handle<'_>, Error> {
+        let sqlite = &self.connection.sqlite;
+        // The cache trims the text, which would cut a space that SQLite does not know, and move the position of an error.
+        if self.keeps_statements()
+            && text.trim() == text.trim_ascii()
+            && let Ok(kept) = sqlite.prepare_cached(text)
+        {
+            return Ok(Handle::Kept(kept));
+        }
+        sqlite.prepare(text).map(Handle::Once).map_err(|error| in_whole_text(error, text))
+    }
+
+    /// Runs `work` on a stack for this many bytes of text, if views have added any to those of the request.
+    fn with_stack<T>(
+        &self,
+        text_bytes: Option<usize>,
+        work: impl FnOnce() -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
+        match text_bytes {
+            Some(text_bytes) => supervise(text_bytes, &self.cancellation, &self.notes.budget, work),
+            None => work(),
+        }
+    }
+
+    fn prepare_anew(&self, text: &str) -> Result<(Handle<'_>, Prepared), SqlError> {
+        let tokens = Tokens::new(text, &self.notes.budget)?;
+        let mut named = self.named_tables(&tokens)?;
+        let views = self.find_views(&named)?;
+        // What is registered and planned for a statement has to suit its views as well.
+        let expanded = (!views.is_empty()).then(|| definitions(&views) + text);
+        let expanded_tokens = expanded.as_ref().map(|text| Tokens::new(text, &self.notes.budget)).transpose()?;
+        if let Some(expanded_tokens) = &expanded_tokens {
+            named = self.named_tables(expanded_tokens)?;
+        }
+        let (tables, whole) = (self.register_tables(named)?, expanded_tokens.as_ref().unwrap_or(&tokens));
+        self.register_catalog(whole, &tables)?;
+        let collated = instants::collate(&tokens, &tables, self.notes.parameters.has_relative_time);
+        let needs_collation = !collated.after.is_empty();
+        let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
+        let rewritten = analysis.rewrite(&tokens, collated.after)?;
+        self.register_functions(whole, &tables, analysis.has_edits).map_err(|error| self.map_error(&error))?;
+        let hints = Arc::new(PlanHints::new(whole, &tables, std::mem::take(&mut analysis.compared)));
+        self.notes.set_hints(&hints);
+        let (is_complex, expanded_bytes) = (value_limit::is_complex(whole), expanded.as_ref().map(String::len));
+        drop(expanded_tokens);
+        let (anonymous, parameters) = match &rewritten {
+            Some(rewritten) => Parameters::anonymize(Tokens::new(rewritten, &self.notes.budget)?).unzip(),
+            None => Parameters::anonymize(tokens).unzip(),
+        };
+        let prepare = |text: &str| {
+            let text = &*self.with_catalog(text);
+            let statement = self.compile(text)?;
+            let limit =
+                is_complex.then(|| value_limit::max_value_bytes(&self.connection.sqlite, statement.get(), text));
+            let kept = if self.keeps_statements() { text.to_string() } else { String::new() };
+            Ok((statement, limit.transpose()?.unwrap_or(LENGTH), kept))
+        };
+        let (is_adapted, (statement, max_value_bytes, kept)) = self.with_stack(expanded_bytes, || {
+            self.register_views(&views, &mut analysis)?;
+            // Errors always refer to the text as it was written.
+            let adapted = anonymous.as_ref().or(rewritten.as_ref()).and_then(|adapted| prepare(adapted).ok());
+            Ok((adapted.is_some(), adapted.map_or_else(|| prepare(text), Ok).map_err(|error| self.map_error(&error))?))
+        })?;
+        let mut findings = analysis.findings;
+        findings
+            .warnings
+            .extend((collated.is_incomplete || needs_collation && !is_adapted).then_some(COMPARED_AS_TEXT));
+        findings.warnings.extend((analysis.has_edits && rewritten.is_some() && !is_adapted).then_some(NOT_CONVERTED));
+        let mut columns = columns(statement.get());
+        if columns.is_empty() {
+            return Err(bad("there is no SELECT in it").into());
+        }
+        if is_adapted || !views.is_empty() {
+            columns.iter_mut().for_each(|column| column.name = column.name.replace(COLLATE, ""));
+        }
+        let parameters = parameters.filter(|_| is_adapted).unwrap_or_else(|| Parameters::of(statement.get()));
+        let audited_text = (findings.needs_audit && self.notes.reads.is_some()).then(|| text.into());
+        Ok((
+            statement,
+            Prepared {
+                text: kept,
+                hints,
+                max_value_bytes,
+                parameters,
+                columns,
+                findings,
+                audited_text,
+                expanded_bytes,
+            },
+        ))
+    }
+
+    /// Registers the relations of the catalog that a statement names, unless a table or column has that name.
+    fn register_catalog(&self, tokens: &Tokens<'_>, tables: &[Arc<Table>]) -> Result<(), SqlError> {
+        let SqlConnection { sqlite, shared, relations, .. } = &self.connection;
+        for at in tokens.indexes().filter(|at| tokens.is_word(*at) || tokens.kind(*at) == TK_STRING) {
+            let Some(relation) = Relation::named(&tokens.name(at)) else { continue };
+            let is_column = || tables.iter().any(|table| crate::transaction::column_of(table, relation.name).is_ok());
+            if !relations.borrow().contains(relation.name)
+                && !is_column()
+                && self.view().readable_ignoring_case(relation.name).is_empty()
+            {
+                relations.borrow_mut().insert(relation.name);
+                catalog::vtab::add(sqlite, shared.clone(), relation).map_err(|error| self.map_error(&error))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn with_catalog<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        if self.connection.relations.borrow().is_empty() { text.into() } else { with_module_names(text).into() }
+    }
+
+    fn register_functions(&self, tokens: &Tokens<'_>, tables: &[Arc<Table>], converts: bool) -> Result<(), Error> {
+        let SqlConnection { sqlite, shared, functions, has_conversions, .. } = &self.connection;
+        if converts && !has_conversions.replace(true) {
+            coercion::register_functions(sqlite, shared, self.notes.audit.is_some())?;
+        }
+        if tokens.indexes().any(|at| tokens.is_any(at, &["like", "glob"])) {
+            // A pattern can only use an index if SQLite looks at its value.
+            sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, false)?;
+        }
+        functions.borrow_mut().register(sqlite, tokens, tables)
+    }
+
+    /// Runs a statement of ddb's own that changes the connection's schema.
+    pub(crate) fn declare(&self, text: &str) -> Result<(), SqlError> {
+        self.connection.shared.is_declaring.store(true, Ordering::Relaxed);
+        let result = self.connection.sqlite.execute(&self.with_catalog(text), []);
+        self.connection.shared.is_declaring.store(false, Ordering::Relaxed);
+        result.map(drop).map_err(|error| self.map_error(&error))
+    }
+
+    /// The views and readable tables whose names occur in a statement, each with whether its name is ambiguous.
+    pub(crate) fn named_tables(&self, tokens: &Tokens<'_>) -> Result<Vec<(Arc<Table>, bool)>, SqlError> {
+        let (view, mut found, mut has_from) = (self.view(), BTreeMap::new(), false);
+        for at in tokens.indexes() {
+            if at % 4_096 == 4_095 {
+                self.check_cancelled()?;
+            }
+            has_from |= tokens.kind(at) == TK_FROM;
+            let may_be_table = match tokens.kind(at) {
+                // SQLite accepts a text where only a name can stand.
+                TK_STRING => has_from || tokens.previous(tokens.qualified_start(at)) == TK_IN,
+                kind => kind != TK_NULL && tokens.is_word(at),
+            };
+            let Some(name) = may_be_table.then(|| tokens.name(at).to_ascii_lowercase()) else { continue };
+            if found.contains_key(&name) {
+                continue;
+            }
+            let alike = view.readable_ignoring_case(&name);
+            if self.key.is_some() {
+                self.connection.names.borrow_mut().entry(name.clone()).or_insert_with(|| alike.clone());
+            }
+            let names: Vec<&str> = alike.iter().map(|table| table.name.as_str()).collect();
+            let meant = resolve(&names, &self.notes.spelled);
+            if let Some(table) = alike.iter().find(|table| meant.is_none_or(|meant| meant == table.name)) {
+                found.insert(name, (table.clone(), meant.is_none()));
+            }
+        }
+        Ok(found.into_values().collect())
+    }
+
+    /// Registers the tables that a statement may use, and returns them. SQLite only reads those that it does use.
+    fn register_tables(&self, mut named: Vec<(Arc<Table>, bool)>) -> Result<Vec<Arc<Table>>, SqlError> {
+        named.retain(|(table, _)| table.view().is_none());
+        for (table, is_ambiguous) in &named {
+            let mut registered = self.connection.registered.borrow_mut();
+            let Entry::Vacant(entry) = registered.entry(table.id) else { continue };
+            let (name, rows) = (&table.name, estimate(self.view().rows(table)?));
+            entry.insert((table.clone(), rows));
+            let source = Registration {
+                shared: self.connection.shared.clone(),
+                table: table.clone(),
+                rows,
+                clash: is_ambiguous
+                    .then(|| format!("there is another table \"{name}\" but for case, which SQL does not tell apart")),
+                plans: Arc::default(),
+            };
+            vtab::add(&self.connection.sqlite, source).map_err(|error| self.map_error(&error))?;
+        }
+        Ok(named.into_iter().map(|(table, _)| table).collect())
+    }
+}
+
+impl Query<'_> {
+    /// Binds each parameter for whose index and name there is a value. The others keep theirs.
+    pub(crate) fn bind<'v>(&mut self, value: impl Fn(usize, &str) -> Option<ToSqlOutput<'v>>) -> Result<(), SqlError> {
+        for (slot, index) in (1..).zip(&self.prepared.parameters.slots) {
+            if let Some(value) = value(*index, &self.prepared.parameters.names[*index]) {
+                if let Some(mismatch) = self.prepared.findings.check_parameter(index + 1, &value) {
+                    self.session.notes.report(self.mismatch.insert(mismatch).clone());
+                }
+                self.statement
+                    .get_mut()
+                    .raw_bind_parameter(slot, value)
+                    .map_err(|error| self.session.map_error(&error))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// For each result column, whether it is taken straight from a table.
+    pub(crate) fn is_table_column(&self) -> impl Iterator<Item = bool> {
+        self.statement.get().columns().map(|column| column.decl_type().is_some())
+    }
+
+    /// Runs the statement, and calls `each` for every row.
+    pub(crate) fn for_each(
+        &mut self,
+        mut each: impl FnMut(&Row<'_>, &[SqlColumn]) -> Result<(), SqlError>,
+    ) -> Result<(), SqlError> {
+        // SQLite may plan again with the values of the parameters.
+        self.session.notes.set_hints(&self.prepared.hints);
+        let (session, max_bytes) = (self.session, self.prepared.max_value_bytes);
+        let map_error = |error: Error| match error.sqlite_error_code() {
+            Some(ErrorCode::TooBig) if max_bytes < LENGTH => value_limit::too_long(max_bytes).into(),
+            _ => session.map_error(&error),
+        };
+        let set_limit =
+            |bytes: i32| session.connection.sqlite.set_limit(Limit::SQLITE_LIMIT_LENGTH, bytes).map_err(map_error);
+        let (previous, mut rows) = (set_limit(max_bytes)?, self.statement.get_mut().raw_query());
+        let run = || {
+            while let Some(row) = rows.next().map_err(map_error)? {
+                each(row, &self.columns)?;
+            }
+            Ok(())
+        };
+        session.with_stack(self.prepared.expanded_bytes, run).and(set_limit(previous).map(drop))
+    }
+}
+
+pub(crate) fn columns(statement: &Statement<'_>) -> Vec<SqlColumn> {
+    let describe = |column: rusqlite::Column<'_>| {
+        let (kind, declared_type) = vtab::parse_type(column.decl_type().unwrap_or_default());
+        SqlColumn { name: without_module_names(column.name()).into(), kind, declared_type }
+    };
+    statement.columns().map(describe).collect()
+}

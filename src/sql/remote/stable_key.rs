@@ -1,0 +1,56 @@
+//! Whether the shard key of statements is the same in every run. Otherwise a retry would look for its answer in another shard,
+//! and take effect again.
+
+use std::collections::BTreeSet;
+
+use sqlite3_parser::dialect::TokenType::{TK_CTIME_KW, TK_LP};
+
+use crate::parse::Statements;
+use crate::text::{TableReferences, lex, unquote};
+use ddb_model::Distribution;
+use ddb_store::View;
+
+/// Their results may differ from run to run, or from shard to shard.
+const VOLATILE_FUNCTIONS: [&str; 11] = [
+    "date",
+    "datetime",
+    "julianday",
+    "last_insert_rowid",
+    "random",
+    "randomblob",
+    "strftime",
+    "time",
+    "timediff",
+    "total_changes",
+    "unixepoch",
+];
+
+impl Statements {
+    /// Whether the key is that of their first constant id, or they have nothing volatile to compute it from.
+    pub(crate) fn is_stable_key(&self, view: &View, distribution: Distribution, key: &str) -> bool {
+        let id_position = |name: &str, values: usize| {
+            let table = view.named_ignoring_case(name).pop()?;
+            table.id_column().or((values > table.columns.len()).then_some(0))
+        };
+        let is_key = |id: &str| {
+            distribution.shard_key(id) == key
+                || id.trim().trim_end_matches(".0").parse::<i64>().is_ok_and(|number| number.to_string() == key)
+        };
+        let first_id = TableReferences::of(&self.text)
+            .ok()
+            .and_then(|references| references.first_id.resolve(|name| self.given.get(name), id_position));
+        first_id.is_some_and(|hint| is_key(&hint.id)) || !is_volatile(&self.text, view)
+    }
+}
+
+/// Whether a text calls a volatile function, or names a view, which might.
+fn is_volatile(text: &str, view: &View) -> bool {
+    let views: BTreeSet<String> = view.all_views().map(|own| own.name.to_ascii_lowercase()).collect();
+    let mut follows_function = false;
+    lex(text).any(|(bytes, kind)| {
+        let name = unquote(&text[bytes]).to_ascii_lowercase();
+        let is_call = follows_function && matches!(kind, Ok(TK_LP));
+        follows_function = VOLATILE_FUNCTIONS.contains(&name.as_str());
+        is_call || matches!(kind, Ok(TK_CTIME_KW)) || views.contains(&name)
+    })
+}

@@ -1,0 +1,153 @@
+//! Binds a driver's arguments by SQLite's rules: every parameter has a number, and may be given by it or by its name.
+
+use super::lexer::Boundary;
+use std::collections::HashMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use sqlite3_parser::dialect::TokenType::{TK_SEMI, TK_VARIABLE};
+
+use super::lexer::{Tokens, lex};
+use super::parameters::MAX_PARAMETERS;
+use super::text_cache::TextCache;
+use super::words::ask_for_last_write;
+use crate::errors::{bad, invalid};
+use crate::limits::Budget;
+use crate::parse::Control;
+use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value};
+
+static CACHE: TextCache<DriverStatement> = TextCache::new();
+
+/// The parameters of a single statement.
+#[derive(Default)]
+pub struct DriverStatement {
+    /// By SQLite's numbers, with their signs; `None` for `?` and for unused numbers.
+    pub names: Vec<Option<String>>,
+    /// Whether it only reads tables, and needs nothing of its connection.
+    pub is_query: bool,
+    /// The indexes in `names` that are used, in the order of their first use.
+    used: Vec<usize>,
+    /// The text with the parameters numbered in that order, unless all are `?`.
+    renumbered: Option<String>,
+}
+
+fn mismatch(reason: &str) -> Failure {
+    invalid(SqlErrorKind::ParameterMismatch, reason)
+}
+
+impl DriverStatement {
+    /// Finds the parameters in a text.
+    ///
+    /// # Errors
+    /// It has several statements, or too many parameters.
+    pub fn parse(text: &str) -> Result<Arc<DriverStatement>, Failure> {
+        if let Some(known) = CACHE.get(text) {
+            return Ok(known);
+        }
+        let DriverStatement { mut names, mut used, .. } = DriverStatement::default();
+        let (mut by_name, mut numbers, mut renumbered, mut copied) = (HashMap::new(), HashMap::new(), String::new(), 0);
+        let mut tokens =
+            lex(text).map(|(range, kind)| (range, kind.ok())).skip_while(|(_, kind)| *kind == Some(TK_SEMI));
+        let mut boundary = Boundary::default();
+        let own = tokens.by_ref().take_while(|(_, kind)| !kind.is_some_and(|kind| boundary.advance(kind)));
+        for (Range { start, end }, _) in own.filter(|(_, kind)| *kind == Some(TK_VARIABLE)) {
+            let token = &text[start..end];
+            let index = match token.strip_prefix('?') {
+                Some("") => names.len(),
+                Some(number) => number.parse::<usize>().unwrap_or(0).wrapping_sub(1),
+                None => *by_name.entry(token).or_insert(names.len()),
+            };
+            if index >= MAX_PARAMETERS {
+                return Err(bad(&format!("variable number must be between ?1 and ?{MAX_PARAMETERS}")));
+            }
+            names.resize(names.len().max(index + 1), None);
+            if token != "?" {
+                names[index].get_or_insert_with(|| token.to_string());
+            }
+            let number = *numbers.entry(index).or_insert_with(|| {
+                used.push(index);
+                used.len()
+            });
+            renumbered.extend([&text[std::mem::replace(&mut copied, end)..start], "?", &number.to_string()]);
+        }
+        if tokens.any(|(_, kind)| kind != Some(TK_SEMI)) {
+            return Err(bad("there is more than one statement").hint("send them as a batch, or as a script"));
+        }
+        let renumbered = names.iter().any(Option::is_some).then(|| renumbered + &text[copied..]);
+        let is_query = Control::is_select(text) && !ask_for_last_write(&Tokens::new(text, &Budget::default())?);
+        Ok(CACHE.insert(text, DriverStatement { names, is_query, used, renumbered }))
+    }
+
+    /// The query for the same text with these arguments. A name may lack its sign; unknown names are ignored.
+    ///
+    /// # Errors
+    /// A parameter has no value, or there are too many values.
+    pub fn bind(&self, text: &str, listed: Vec<Value>, named: &[(String, Value)]) -> Result<SqlQuery, Failure> {
+        let (wanted, given) = (self.names.len(), listed.len());
+        if given > wanted || given < wanted && (named.is_empty() || self.renumbered.is_none()) {
+            return Err(mismatch(&format!("the statement has {wanted} parameters, but {given} values were supplied")));
+        }
+        let Some(renumbered) = &self.renumbered else {
+            return Ok(SqlQuery { text: text.into(), params: SqlParams::Listed(listed) });
+        };
+        let named: HashMap<&str, &Value> = named.iter().map(|(name, value)| (name.as_str(), value)).collect();
+        let value = |index: &usize| {
+            let name = self.names[*index].as_deref();
+            let by_name = name.and_then(|name| named.get(name).or_else(|| named.get(&name[1..])).copied());
+            let missing = || mismatch(&format!("no value was supplied for parameter {}", name.unwrap_or("?")));
+            by_name.or(listed.get(*index)).cloned().ok_or_else(missing)
+        };
+        Ok(SqlQuery {
+            text: renumbered.clone(),
+            params: SqlParams::Listed(self.used.iter().map(value).collect::<Result<_, _>>()?),
+        })
+    }
+
+    /// Restores the parameters in the names of result columns, which SQLite takes from the rewritten text.
+    pub fn restore_names(&self, columns: &mut [SqlColumn]) {
+        for SqlColumn { name, .. } in columns.iter_mut().filter(|column| column.name.contains(['?', ':'])) {
+            let (mut restored, mut copied) = (String::new(), 0);
+            for (range, _) in lex(name).filter(|(_, kind)| matches!(kind, Ok(TK_VARIABLE))) {
+                let number = name[range.clone()].trim_start_matches(":_p").trim_start_matches('?').parse::<usize>();
+                if let Some(index) = number.ok().and_then(|number| self.used.get(number.wrapping_sub(1))) {
+                    restored.extend([&name[copied..range.start], self.names[*index].as_deref().unwrap_or("?")]);
+                    copied = range.end;
+                }
+            }
+            *name = restored + &name[copied..];
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_parameters_as_sqlite_does() {
+        let sqlite = crate::limits::authorizer::open().unwrap();
+        for text in ["SELECT ?, ?", "SELECT ?3, ?, :a, @a, :a, ?1", "SELECT $2, $1, '?'", "SELECT :a, ?1;"] {
+            let (own, mut expected) = (DriverStatement::parse(text).unwrap(), sqlite.prepare(text).unwrap());
+            let numbers = 1..=expected.parameter_count();
+            assert!(
+                own.names.iter().map(Option::as_deref).eq(numbers.clone().map(|at| expected.parameter_name(at))),
+                "{text}"
+            );
+            let query = own.bind(text, numbers.clone().map(|at| Value::Int(at as i64)).collect(), &[]).unwrap();
+            let width = expected.column_count();
+            let values = |row: &rusqlite::Row<'_>| {
+                (0..width).map(|at| row.get(at)).collect::<Result<Vec<rusqlite::types::Value>, _>>()
+            };
+            assert_eq!(
+                sqlite
+                    .query_row(
+                        &query.text,
+                        rusqlite::params_from_iter(query.params.values().map(crate::values::value::given)),
+                        values
+                    )
+                    .unwrap(),
+                expected.query_row(rusqlite::params_from_iter(numbers.map(|at| at as i64)), values).unwrap(),
+            );
+        }
+    }
+}

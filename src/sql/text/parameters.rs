@@ -1,0 +1,92 @@
+//! The parameters of a statement. SQLite searches a list for each one that has a name or a number, which takes
+//! quadratic time. So if there are many, it gets a plain `?` for each use.
+
+use std::collections::{BTreeSet, HashMap};
+
+use rusqlite::Statement;
+use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
+
+use super::lexer::Tokens;
+use crate::functions::has_slow_pattern;
+use crate::values::has_ambiguous_number;
+use crate::values::moment::is_relative;
+use ddb_model::{SqlParams, Value};
+
+/// Up to this many uses, parameters stay as they are written.
+const MAX_KEPT: usize = 500;
+
+/// SQLite's limit on the number of parameters.
+pub(super) const MAX_PARAMETERS: usize = 32_766;
+
+/// Whether the value of any parameter is a text that passes `predicate`.
+pub(crate) fn any_text(params: &SqlParams, predicate: fn(&str) -> bool) -> bool {
+    params.values().any(|value| matches!(value, Value::Text(text) | Value::Json(text) if predicate(text)))
+}
+
+/// What the values of a request's parameters change about how its statements are prepared.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct ParameterFlags {
+    /// Whether one would be slow as a pattern of LIKE or GLOB.
+    pub(crate) has_slow_pattern: bool,
+    /// Whether one is a time such as `now`.
+    pub(crate) has_relative_time: bool,
+    /// Whether one is a number that may have to be converted to or from a text.
+    pub(crate) has_ambiguous_number: bool,
+}
+
+impl ParameterFlags {
+    pub(crate) fn of(params: &SqlParams) -> ParameterFlags {
+        ParameterFlags {
+            has_slow_pattern: has_slow_pattern(params),
+            has_relative_time: any_text(params, is_relative),
+            has_ambiguous_number: has_ambiguous_number(params),
+        }
+    }
+}
+
+/// The parameters as the user wrote them, and as SQLite knows them.
+#[derive(Default)]
+pub(crate) struct Parameters {
+    /// The names without their signs, in SQLite's numbering of the user's text; empty for `?`.
+    pub(crate) names: Vec<String>,
+    /// For each parameter of the prepared statement, its index in `names`.
+    pub(crate) slots: Vec<usize>,
+}
+
+impl Parameters {
+    /// The parameters of a statement in which they were not replaced.
+    pub(crate) fn of(statement: &Statement<'_>) -> Parameters {
+        let name = |slot: &usize| statement.parameter_name(slot + 1).map_or("", |name| &name[1..]).to_string();
+        let slots: Vec<usize> = (0..statement.parameter_count()).collect();
+        Parameters { names: slots.iter().map(name).collect(), slots }
+    }
+
+    /// The text with `?` for its parameters, and what these stand for; `None` if the text should stay as it is.
+    pub(crate) fn anonymize(tokens: Tokens<'_>) -> Option<(String, Parameters)> {
+        let uses = || tokens.indexes().filter(|at| tokens.kind(*at) == TK_VARIABLE);
+        if !tokens.is_reliable || !(MAX_KEPT + 1..=MAX_PARAMETERS).contains(&uses().count()) {
+            return None;
+        }
+        let Parameters { mut names, mut slots } = Parameters::default();
+        let (mut named, mut kept, mut replaced) = (HashMap::new(), BTreeSet::new(), BTreeSet::new());
+        for at in uses() {
+            let (sign, name) = tokens.text(at).split_at(1);
+            let index = match (sign, name) {
+                ("?", "") => names.len(),
+                ("?", number) => number.parse().ok().filter(|number| (1..=MAX_PARAMETERS).contains(number))? - 1,
+                _ => *named.entry((sign, name)).or_insert(names.len()),
+            };
+            names.resize(names.len().max(index + 1), String::new());
+            if names[index].is_empty() {
+                names[index] = name.into();
+            }
+            // Outside of parentheses it may be the name of a result column.
+            let is_replaced = sign == "?" || tokens.enclosing(at).is_some();
+            let is_new = if is_replaced { replaced.insert(at) } else { kept.insert(index) };
+            if is_new {
+                slots.push(index);
+            }
+        }
+        Some((tokens.rewrite(tokens.len(), |at| replaced.contains(&at).then_some("?")), Parameters { names, slots }))
+    }
+}

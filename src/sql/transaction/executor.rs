@@ -1,0 +1,428 @@
+//! Runs statements over a draft of the tables, in order.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use rusqlite::functions::FunctionFlags;
+
+use super::read_set::ReadSet;
+use super::write_set::WriteSet;
+use crate::catalog::generate::integer_key;
+use crate::catalog::{Scope, select_for};
+use crate::ddl::IndexOwners;
+use crate::dml::{LastWrite, NewIds};
+use crate::errors::{SqlError, at_statement, mistake};
+use crate::files::quoted;
+use crate::limits::{Budget, QueryCancellation, Reservation};
+use crate::parse::{Statement, Statements};
+use crate::query::{KeyCheck, Notes, PoolKey, Query, Session, SqlConnection};
+use crate::values::{ROWID_NAMES, row_value, value};
+use ddb_model::{
+    ColumnType, Effect, Failure, Part, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, THIRD_EDITION, Table,
+    TableRight, Value, Write,
+};
+use ddb_store::{Draft, StoreError, View};
+
+/// The beginning of the names of ddb's own parameters, which a number follows.
+pub(crate) const INPUT: &str = "_ddb_";
+
+/// The value of such a parameter, after the type of its column.
+pub(crate) type Input<'v> = (ColumnType, &'v Value);
+
+/// Rows are written to the draft this many at a time; limits are checked in between.
+const ROWS_PER_BATCH: usize = 16;
+
+/// The memory for a result, and for each of its columns, besides names and rows.
+const RESULT_BYTES: usize = 128;
+
+/// What a transaction has read and written so far.
+pub(crate) struct Workspace {
+    pub(super) draft: Draft,
+    pub(super) read_set: Arc<ReadSet>,
+    pub(crate) write_set: WriteSet,
+    last: LastWrite,
+    pub(super) index_owners: Option<IndexOwners>,
+    /// The memory for the results, and for the draft.
+    pub(super) result_memory: Reservation,
+    pub(super) draft_memory: Reservation,
+    budget: Budget,
+    /// The time that `'now'` means, in milliseconds since 1970.
+    pub(super) now_ms: u64,
+}
+
+impl Workspace {
+    pub(super) fn new(view: &View, budget: &Budget, now_ms: u64) -> Result<Workspace, StoreError> {
+        Ok(Workspace {
+            draft: Draft::new(view)?,
+            read_set: Arc::new(ReadSet::new(view)),
+            write_set: WriteSet::new(budget.empty(), view.edition()),
+            last: LastWrite::default(),
+            index_owners: None,
+            result_memory: budget.empty(),
+            draft_memory: budget.empty(),
+            budget: budget.clone(),
+            now_ms,
+        })
+    }
+}
+
+/// Runs some statements in the workspace of a transaction, with a SQLite of its own.
+pub(crate) struct Executor<'a> {
+    pub(crate) statements: &'a Statements,
+    /// Whether the transaction consists of a single statement.
+    pub(crate) is_single_statement: bool,
+    /// Whether its writes will be discarded.
+    pub(crate) is_dry_run: bool,
+    /// Whether the transaction stays open after these statements.
+    pub(crate) is_interactive: bool,
+    pub(crate) firing: crate::trigger::Firing,
+    /// Those of the current statement.
+    pub(crate) settings: SqlContext,
+    pub(crate) draft: &'a mut Draft,
+    pub(crate) ids: &'a mut NewIds,
+    pub(crate) cancellation: &'a Arc<QueryCancellation>,
+    pub(crate) notes: Arc<Notes>,
+    pub(crate) last: &'a LastWrite,
+    /// It reads the draft. A statement holds a clone while its queries are prepared and the draft changes.
+    pub(crate) session: Rc<Session>,
+    pub(crate) steps: &'a mut WriteSet,
+    /// Known from the first `DROP INDEX` on.
+    pub(crate) index_owners: &'a mut Option<IndexOwners>,
+    /// The memory for the results, and for the draft.
+    pub(crate) answers: &'a mut Reservation,
+    draft_memory: &'a mut Reservation,
+}
+
+impl<'a> Executor<'a> {
+    pub(crate) fn new(
+        workspace: &'a mut Workspace,
+        ids: &'a mut NewIds,
+        statements: &'a Statements,
+        cancellation: &'a Arc<QueryCancellation>,
+    ) -> Result<Executor<'a>, SqlError> {
+        if statements.context.is_driver {
+            workspace.last.resume(&statements.context);
+        }
+        let notes = Arc::new(Notes {
+            spelled: statements.words.clone(),
+            reads: Some(workspace.read_set.clone()),
+            now_ms: workspace.now_ms,
+            parameters: statements.flags,
+            budget: workspace.budget.clone(),
+            last: workspace.last.clone(),
+            cluster_catalog: statements.cluster_catalog.clone(),
+            is_strict: statements.context.is_driver,
+            ..Notes::default()
+        });
+        Ok(Executor {
+            session: open(&workspace.draft, cancellation, &notes, statements.pool_key.clone())?,
+            statements,
+            is_single_statement: false,
+            is_interactive: false,
+            firing: Default::default(),
+            settings: statements.context,
+            is_dry_run: statements.rolls_back,
+            draft: &mut workspace.draft,
+            ids,
+            cancellation,
+            notes,
+            last: &workspace.last,
+            steps: &mut workspace.write_set,
+            index_owners: &mut workspace.index_owners,
+            answers: &mut workspace.result_memory,
+            draft_memory: &mut workspace.draft_memory,
+        })
+    }
+
+    /// Ends statements that have succeeded.
+    pub(crate) fn finish(self) {
+        self.firing.finish();
+        Rc::into_inner(self.session).into_iter().for_each(Session::finish);
+    }
+
+    /// Runs the statements in order.
+    pub(crate) fn run(&mut self) -> Result<Vec<SqlResult>, SqlError> {
+        let (statements, mut results) = (self.statements, Vec::new());
+        for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
+            // What SQLite runs was put together anew, so its own positions mean nothing to users.
+            self.session.position.set(Some(*place));
+            results.push(self.statement(statement, statements.settings(index)).map_err(|error| match error {
+                SqlError::Refused(failure) if statements.all.len() > 1 => {
+                    Part::Statement(index).says(at_statement(failure, *place)).into()
+                }
+                error => error,
+            })?);
+        }
+        if statements.context.is_driver && matches!(statements.all[..], [Statement::Insert(_)]) {
+            results.push(self.last.to_result());
+        }
+        Ok(results)
+    }
+
+    fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
+        let key_mode = settings.key_mode;
+        self.settings = settings;
+        self.notes.reads.iter().for_each(|reads| reads.depend_on_actions());
+        if key_mode != self.draft.key_mode() && self.draft.view().edition() >= THIRD_EDITION {
+            self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
+        }
+        self.begin_statement(statement)?;
+        let result = match statement {
+            Statement::Read(text) => {
+                let session = self.session.clone();
+                let mut query = self.prepare(&session, select_for(text, &settings).as_ref().unwrap_or(text))?;
+                SqlResult { rows: self.answer(&mut query, &[])?, columns: query.columns, changed: None }
+            }
+            Statement::Insert(own) => self.insert(own)?,
+            Statement::Update(own) if own.dml.is_numbering() => self.update_sequence(own)?,
+            Statement::Update(own) => self.update(own)?,
+            Statement::Delete(own) => self.delete(own)?,
+            Statement::Declare(own, original) => self.declare_with_source(own, original)?,
+            Statement::CheckKeys(check) => self.list_orphans(check)?,
+            // They only enclose the others, and were checked before.
+            Statement::Begin | Statement::Commit | Statement::Rollback | Statement::Set(..) | Statement::Statistics => {
+                SqlResult::default()
+            }
+        };
+        check_keys(self.draft, false)?;
+        result.changed.iter().for_each(|rows| self.last.changed(*rows));
+        let columns = result.columns.iter().map(|column| RESULT_BYTES + 2 * column.name.len());
+        self.answers.grow(RESULT_BYTES + columns.sum::<usize>())?;
+        self.session.check_cancelled().map(|()| result)
+    }
+
+    /// The result of `PRAGMA foreign_key_check`.
+    fn list_orphans(&mut self, check: &KeyCheck) -> Result<SqlResult, SqlError> {
+        let (mut rows, view) = (Vec::new(), self.draft.view());
+        check.run(&Scope::new(view, &self.notes), self.draft.has_key_work(), self.cancellation, |row| {
+            self.answers.grow(row.iter().map(|value| size_of::<Value>() + value.size()).sum())?;
+            rows.push(row);
+            Ok(())
+        })?;
+        Ok(SqlResult { columns: KeyCheck::columns(), rows, changed: None })
+    }
+
+    /// Applies a write that does not count as a changed row.
+    pub(crate) fn step(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
+        self.step_with_effect(table, write).map(drop)
+    }
+
+    pub(crate) fn step_with_effect(&mut self, table: &str, write: Write) -> Result<Option<Effect>, SqlError> {
+        let writes = std::slice::from_ref(&write);
+        self.admit(table, writes)?;
+        let effect = self.apply(table, writes)?.pop().transpose().map_err(|refusal| self.refused(&refusal))?;
+        self.steps.push(table, write).map(|()| effect)
+    }
+
+    /// Checks and records the rights for the next steps. Triggers and temporary tables need none.
+    fn admit(&mut self, table: &str, writes: &[Write]) -> Result<(), SqlError> {
+        self.steps.is_temporary = self.is_for_temporary(table, writes);
+        if !self.steps.is_temporary && !self.draft.is_privileged() {
+            self.draft.check(writes)?;
+            writes.iter().for_each(|write| self.steps.rights.add_write(write));
+        }
+        Ok(())
+    }
+
+    /// Prepares a SELECT, with the values of the user's parameters.
+    pub(crate) fn prepare<'s>(&self, session: &'s Session, text: &str) -> Result<Query<'s>, SqlError> {
+        let mut query = session.prepare(text)?;
+        query.bind(|_, name| self.statements.given.get(name).map(value::given))?;
+        Ok(query)
+    }
+
+    /// Binds ddb's own parameters, by their numbers.
+    pub(crate) fn bind(&self, query: &mut Query<'_>, inputs: &[Input<'_>]) -> Result<(), SqlError> {
+        self.session.check_cancelled()?;
+        // That of an earlier query, which only read.
+        self.notes.take_mismatch();
+        query.bind(|_, name| {
+            let (kind, value) = match name.strip_prefix(INPUT)?.parse::<usize>() {
+                Ok(number) => *inputs.get(number)?,
+                Err(_) => self.firing.input(name)?,
+            };
+            Some(self.notes.probe.shown(kind, value.into()))
+        })
+    }
+
+    /// Warns about a mistake that has had no effect yet.
+    pub(crate) fn warn_about(&self, consequence: &str, failure: &Failure) {
+        self.notes.warn(format!("{consequence}: {}", mistake(failure)));
+    }
+
+    pub(crate) fn named(&self, name: &str) -> Result<Arc<Table>, SqlError> {
+        self.table(TableRight::Read, name)
+    }
+
+    /// The table of this name, in any case, if the sender has this right.
+    pub(crate) fn table(&self, right: TableRight, name: &str) -> Result<Arc<Table>, SqlError> {
+        let view = self.draft.view();
+        let mut alike = view.tables_ignoring_case(name);
+        if alike.is_empty() {
+            // The right to insert does not include the right to see.
+            alike = view.permitted_ignoring_case(right, name);
+        }
+        let table = match &alike[..] {
+            [only] if !view.has_table(name) => only.clone(),
+            [only] => view.table_to(right, name).unwrap_or_else(|_| only.clone()),
+            _ => view.table_to(right, name)?,
+        };
+        if let Some(reads) = &self.notes.reads {
+            reads.named(&table);
+        }
+        Ok(table)
+    }
+
+    /// Applies writes to one table of the draft, without making them steps.
+    pub(crate) fn apply(&mut self, table: &str, writes: &[Write]) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
+        self.session.check_cancelled()?;
+        let effects = self.draft.apply_to(table, writes)?;
+        if let Some(reads) = &self.notes.reads {
+            reads.add_intermediate(self.draft.take_intermediate_tables());
+            if effects.iter().any(Result::is_err) {
+                // The statement may go on, because an action has deleted the row.
+                reads.depend_on_actions();
+            }
+        }
+        self.check_draft_size()?;
+        // No conflict clause may skip such a row.
+        if let Some(refusal) =
+            effects.iter().filter_map(|effect| effect.as_ref().err()).find(|refusal| refusal.reason().is_over_budget())
+        {
+            return Err(self.refused(refusal));
+        }
+        self.draft_memory.grow_to(self.draft.bytes())?;
+        self.session.set_view(self.draft.view());
+        Ok(effects)
+    }
+
+    /// Applies writes to rows of one table; returns the effect or refusal of each.
+    pub(crate) fn write(
+        &mut self,
+        table: &Table,
+        writes: Vec<Write>,
+    ) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
+        if let Some(keys) = self.notes.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()) {
+            writes.iter().for_each(|write| write.each_row(&mut |_, id| keys.note_id(table, id)));
+        }
+        self.admit(&table.name, &writes)?;
+        let mut effects = self.apply(&table.name, &writes)?;
+        for (write, effect) in writes.into_iter().zip(&mut effects) {
+            match effect {
+                Ok(_) => self.steps.push_row(&table.name, write)?,
+                // Statements have no operations that a message could name.
+                Err(refusal) => *refusal = refusal.reason().clone().into(),
+            }
+        }
+        Ok(effects)
+    }
+
+    /// As `write`, for writes that must all succeed.
+    pub(crate) fn write_all(&mut self, table: &Table, writes: Vec<Write>) -> Result<(), SqlError> {
+        match self.write(table, writes)?.into_iter().find_map(Result::err) {
+            Some(refusal) => Err(self.refused(&refusal)),
+            None => Ok(()),
+        }
+    }
+
+    /// The error for a refused write, as the sender may see it.
+    pub(crate) fn refused(&self, refusal: &Refusal) -> SqlError {
+        refusal.redacted(|table| self.draft.view().may_see(table)).into()
+    }
+
+    /// As `write_all`, for any number of rows, whose writes are made as they are needed.
+    pub(crate) fn write_each<T>(
+        &mut self,
+        table: &Table,
+        rows: impl IntoIterator<Item = T>,
+        mut write: impl FnMut(&Self, T) -> Result<Write, SqlError>,
+    ) -> Result<(), SqlError> {
+        let mut rows = rows.into_iter().peekable();
+        while rows.peek().is_some() {
+            let batch = rows.by_ref().take(ROWS_PER_BATCH).map(|row| write(self, row)).collect::<Result<_, _>>()?;
+            self.write_all(table, batch)?;
+        }
+        Ok(())
+    }
+
+    /// Records that a row was looked up, or will be changed.
+    pub(crate) fn note(&self, table: &Table, row_id: &str, changes: bool) {
+        if let (Some(reads), Ok(key)) = (&self.notes.reads, RowKey::new(table, row_id)) {
+            if changes { reads.changed(table, key) } else { reads.row(table, key) }
+        }
+    }
+
+    /// Reopens SQLite with the current schemas.
+    pub(crate) fn reopen(&mut self) -> Result<(), SqlError> {
+        self.notes.columns.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clear();
+        self.firing.forget_programs();
+        self.session = open(self.draft, self.cancellation, &self.notes, None)?;
+        Ok(())
+    }
+}
+
+/// Checks the foreign keys that are due at the end of a statement, or all at the end of the transaction.
+pub(super) fn check_keys(draft: &mut Draft, is_end: bool) -> Result<(), SqlError> {
+    // Statements have no operations that a message could name.
+    Ok(draft.check_keys(is_end)?.map_err(|refusal| Failure::from(Refusal::from(refusal.reason().clone())))?)
+}
+
+pub(crate) fn open(
+    draft: &Draft,
+    cancellation: &Arc<QueryCancellation>,
+    notes: &Arc<Notes>,
+    key: Option<PoolKey>,
+) -> Result<Rc<Session>, SqlError> {
+    let session = Session::open(draft.view(), cancellation, notes, key)?;
+    let SqlConnection { sqlite, shared, is_for_scripts, .. } = &session.connection;
+    if !is_for_scripts.replace(true) {
+        let own = shared.clone();
+        sqlite
+            .create_scalar_function("random", 0, FunctionFlags::SQLITE_UTF8, move |_| {
+                Ok(own.request()?.notes.probe.random())
+            })
+            .and_then(|()| LastWrite::add(sqlite, shared))
+            .and_then(|()| row_value::register(sqlite))
+            .and_then(|()| crate::trigger::register_raise(sqlite, shared))
+            .map_err(|error| session.map_error(&error))?;
+    }
+    Ok(Rc::new(session))
+}
+
+/// The changed table in a FROM. With its schema, no name of a WITH can hide it.
+pub(crate) fn target(table: &Table, alias: &str) -> String {
+    format!("main.{} AS {alias}", quoted(&table.name))
+}
+
+/// The WHERE for the row whose id is the first input.
+pub(crate) fn by_id(table: &Table, alias: &str) -> String {
+    format!(" WHERE {alias}.{} = :{INPUT}0", id_of(table))
+}
+
+/// The name of the row id in SQL.
+pub(crate) fn id_of(table: &Table) -> &'static str {
+    if table.id_column().is_some() { "id" } else { "row_id" }
+}
+
+/// The position of a column, whose name is case-insensitive.
+pub(crate) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
+    let exact = table.column(name);
+    if exact.is_ok() {
+        return Ok(exact?);
+    }
+    let mut alike = (0..table.columns.len()).filter(|place| table.columns[*place].name.eq_ignore_ascii_case(name));
+    match (alike.next(), alike.next()) {
+        (Some(place), None) => Ok(place),
+        _ => Ok(exact?),
+    }
+}
+
+/// The position of a column to write; `None` for the row id.
+pub(crate) fn place(table: &Table, name: &str) -> Result<Option<usize>, Failure> {
+    if name.eq_ignore_ascii_case(id_of(table)) {
+        return Ok(None);
+    }
+    let rowid = || integer_key(table).filter(|_| ROWID_NAMES.iter().any(|rowid| rowid.eq_ignore_ascii_case(name)));
+    let place = column_of(table, name).or_else(|failure| rowid().ok_or(failure))?;
+    Ok(Some(place).filter(|place| Some(*place) != table.id_column()))
+}

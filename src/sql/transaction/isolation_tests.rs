@@ -1,0 +1,208 @@
+//! Tests that transactions are serializable however much they read, and indexes that are created within them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{Rng as _, SeedableRng as _};
+
+use super::open_transaction::{ExecutionContext, ScriptOutput, Transaction};
+use super::tests::Tables;
+use crate::dml::NewIds;
+use crate::parse::Statements;
+use crate::{QueryCancellation, SqlError};
+use ddb_model::{
+    Code, Detail, Failure, IndexState, Proposal, Reason, SqlParams, SqlQuery, THIRD_EDITION, Thresholds, Write,
+};
+use ddb_store::{RaftMetadata, try_nonblocking};
+
+/// A table `t` with this many rows, in edition 3.
+fn filled(rows: u32) -> Tables {
+    let tables = Tables::new();
+    tables.apply(Write::RaiseEdition { to: THIRD_EDITION }, None).unwrap();
+    let create = "CREATE TABLE t (id INTEGER PRIMARY KEY, a INT, b INT, s TEXT, f REAL); CREATE INDEX by_a ON t (a);
+        CREATE TABLE log (id INTEGER PRIMARY KEY, v)";
+    tables.write(create).unwrap();
+    for first in (1..=rows).step_by(5_000) {
+        let numbers = format!("SELECT {first} UNION ALL SELECT x + 1 FROM c WHERE x < {}", rows.min(first + 4_999));
+        let insert = "INSERT INTO t SELECT 2 * x, x % 8, x % 7, char(97 + x % 5), x % 6 / 2.0 FROM c";
+        tables.write(&format!("WITH RECURSIVE c(x) AS ({numbers}) {insert}")).unwrap();
+    }
+    tables
+}
+
+fn write_of(tables: &Tables, text: &str) -> Write {
+    let ScriptOutput { script, filters, reads, guards, .. } = tables.run(text).unwrap();
+    script.into_checked_write(filters, reads, guards)
+}
+
+fn is_refused_as(failure: &Failure, reason: &Reason) -> bool {
+    failure.detail() == Some(&Detail::Refusal(reason.clone()))
+}
+
+#[test]
+fn a_large_read_conflicts_only_with_changes_that_it_would_have_seen() {
+    let tables = filled(2_000);
+    let book = "INSERT INTO log (v) SELECT 'booked' WHERE NOT EXISTS (SELECT 1 FROM t WHERE b = 9 AND s || '' = 'x')";
+    let copy = "CREATE TABLE o (id INTEGER PRIMARY KEY); INSERT INTO o SELECT id FROM t WHERE id < 3000";
+    let lookups = "INSERT INTO log (v) SELECT count(u.a) FROM t JOIN t u ON u.id = t.id + 2001 WHERE t.id < 2200";
+    for (own, other, is_conflict) in [
+        (book, "INSERT INTO t (b, s) VALUES (8, 'x')", false),
+        (book, "UPDATE t SET s = 'x' WHERE id = 2", false),
+        (book, "UPDATE t SET b = 9 WHERE id = 4", true),
+        (book, "DELETE FROM t WHERE id = 4", true),
+        (book, "INSERT INTO t (b, s) VALUES (9, 'x')", true),
+        (copy, "INSERT INTO t (id) VALUES (2999)", true),
+        (copy, "INSERT INTO t (id) VALUES (3001)", false),
+        (lookups, "UPDATE t SET a = 1 WHERE id = 3002", false),
+        (lookups, "INSERT INTO t (id, a) VALUES (3003, 1)", true),
+    ] {
+        let write = write_of(&tables, own);
+        assert!(matches!(write, Write::CheckedScript { .. }), "{own}");
+        tables.write(other).unwrap();
+        let code = tables.apply(write, None).err().map(|failure| failure.code);
+        assert_eq!(code, is_conflict.then_some(Code::Conflict), "{own}\n{other}");
+    }
+}
+
+#[test]
+fn a_read_that_cannot_be_checked_is_a_conflict() {
+    let (tables, count) = (filled(2_000), "UPDATE t SET s = (SELECT sum(b) FROM t) WHERE id = 2");
+    let write = write_of(&tables, count);
+    tables.write("INSERT INTO log (v) VALUES (1)").unwrap();
+    tables.apply(Write::TrimHistory { through: u64::MAX }, None).unwrap();
+    assert!(is_refused_as(&tables.apply(write, None).unwrap_err(), &Reason::ReadTooOld {}));
+
+    let write = write_of(&tables, count);
+    for _ in 0..17 {
+        tables.write("INSERT INTO log (v) VALUES (hex(zeroblob(500000)))").unwrap();
+    }
+    assert!(is_refused_as(&tables.apply(write, Some("key")).unwrap_err(), &Reason::ReadTooOld {}));
+    assert!(tables.apply(write_of(&tables, count), Some("key")).is_ok(), "the conflict is not stored");
+}
+
+/// Whatever commits after another write must be what would have run after it.
+#[test]
+fn a_transaction_that_commits_has_read_what_a_later_run_reads() {
+    const READS: [&str; 14] = [
+        "SELECT id FROM t WHERE a = ?",
+        "SELECT id FROM t WHERE a > ? AND b = ?",
+        "SELECT id FROM t WHERE b < ? AND s = 'c'",
+        "SELECT id FROM t WHERE f >= ?.5 AND id > ?0",
+        "SELECT id FROM t WHERE b = '?'",
+        "SELECT id FROM t WHERE b = ? LIMIT 2",
+        "SELECT id FROM t WHERE a >= ? AND b != ? ORDER BY a LIMIT 9",
+        "SELECT s, count(*) FROM t WHERE b > ? GROUP BY s LIMIT 1",
+        "SELECT t.id, u.id FROM t JOIN t u ON u.b = t.a WHERE t.id < ?",
+        "SELECT t.id, u.s FROM t LEFT JOIN t u ON u.id = 3 * t.id + ? WHERE t.b = ?",
+        "SELECT id FROM t WHERE a IN (?, ?) AND f = ?",
+        "UPDATE t SET b = ? WHERE b = ?; SELECT id FROM t WHERE b = ?",
+        "ALTER TABLE t RENAME b TO c; ALTER TABLE t RENAME f TO b; SELECT id FROM t WHERE b = ?; \
+         ALTER TABLE t RENAME b TO f; ALTER TABLE t RENAME c TO b",
+        "CREATE INDEX by_b ON t (b); SELECT id FROM t WHERE b = ?; DROP INDEX by_b",
+    ];
+    const WRITES: [&str; 4] = [
+        "REPLACE INTO t VALUES (??, ?, ?, char(97 + ? / 2), ? / 2.0)",
+        "UPDATE t SET a = ?, f = ? WHERE id = ??",
+        "UPDATE t SET b = nullif(?, 0) WHERE id = ??",
+        "DELETE FROM t WHERE id = ??",
+    ];
+    Thresholds { seen_rows: 4, ..Thresholds::NONE }.install();
+    let (tables, mut rng, mut commits) = (filled(40), StdRng::seed_from_u64(1), 0);
+    let mut random = |texts: &[&str]| -> String {
+        let text = texts.choose(&mut rng).unwrap();
+        text.chars().map(|char| if char == '?' { char::from(rng.random_range(b'0'..b'8')) } else { char }).collect()
+    };
+    for _ in 0..500 {
+        let (own, other) = (format!("{}; REPLACE INTO log VALUES (1, 1)", random(&READS)), random(&WRITES));
+        let ScriptOutput { results, script, filters, reads, guards, .. } = tables.run(&own).unwrap();
+        let (write, other_write) = (script.into_checked_write(filters, reads, guards), write_of(&tables, &other));
+        // In one batch, the other change is not in the stored history yet.
+        let is_one_batch = random(&["?"]).as_str() < "4";
+        let serial = || tables.run(&own).unwrap().results;
+        let (answer, expected) = if is_one_batch && !own.starts_with("UPDATE") {
+            let both = [other_write, write].map(|write| Proposal { write, key: None, at_ms: 0 });
+            (tables.store.apply(&both, RaftMetadata::default()).unwrap().remove(1), serial())
+        } else {
+            tables.apply(other_write, None).unwrap();
+            let expected = serial();
+            (tables.apply(write, None), expected)
+        };
+        match answer {
+            Ok(_) => assert_eq!(results, expected, "{own}\n{other}"),
+            Err(failure) => assert_eq!(failure.code, Code::Conflict),
+        }
+        commits += usize::from(results == expected && tables.line("SELECT count(*) FROM log") == "1");
+        tables.write("DELETE FROM log").unwrap();
+    }
+    assert!((300..480).contains(&commits), "{commits}");
+}
+
+fn states_of_indexes(tables: &Tables) -> Vec<IndexState> {
+    tables.store.view().table("t").unwrap().indexes.iter().map(|index| index.state.clone()).collect()
+}
+
+#[test]
+fn an_index_among_other_statements_is_built_or_refused_with_them() {
+    let tables = filled(20);
+    let migration =
+        |values: &str| format!("ALTER TABLE t ADD n INT; UPDATE t SET n = {values}; CREATE UNIQUE INDEX i ON t (n)");
+    assert_eq!(tables.write(&migration("b")).unwrap_err().code, Code::UniqueViolation);
+    // A duplicate that arrives meanwhile is found when the index is built.
+    let write = write_of(&tables, "INSERT INTO log (v) VALUES (1); CREATE UNIQUE INDEX i ON t (a, b)");
+    tables.write("INSERT INTO t (a, b) VALUES (1, 1)").unwrap();
+    assert_eq!(tables.apply(write, None).unwrap_err().code, Code::Conflict);
+    assert_eq!((states_of_indexes(&tables).len(), tables.line("SELECT count(*) FROM log")), (1, "0".into()));
+
+    tables
+        .write(&format!("{}; INSERT INTO t (n) VALUES (2) ON CONFLICT (n) DO UPDATE SET s = 'met'", migration("id")))
+        .unwrap();
+    assert_eq!(states_of_indexes(&tables), [IndexState::Ready, IndexState::Ready]);
+    assert_eq!(tables.line("SELECT id, s FROM t WHERE n = 2"), "2,met");
+}
+
+#[test]
+fn an_index_over_many_rows_is_built_afterwards_unless_it_is_unique() {
+    let tables = filled(10_001);
+    let failure = tables.write("ALTER TABLE t ADD n INT; CREATE UNIQUE INDEX i ON t (n)").unwrap_err();
+    assert!(is_refused_as(&failure, &Reason::TooManyRowsToCheck { table: "t".into() }), "{failure:?}");
+    tables.write("ALTER TABLE t ADD n INT; CREATE INDEX i ON t (n)").unwrap();
+    assert_eq!(states_of_indexes(&tables), [IndexState::Ready, IndexState::Building]);
+}
+
+#[test]
+fn an_unfinished_or_failed_unique_index_does_not_count_as_existing() {
+    let (tables, create) = (filled(20), "CREATE UNIQUE INDEX IF NOT EXISTS i ON t (b)");
+    let migration = format!("{create}; INSERT INTO log (v) VALUES (1)");
+    tables.write(create).unwrap();
+    assert_eq!(tables.write(&migration).unwrap_err().code, Code::UniqueViolation);
+    tables.apply(Write::BuildIndex { table: "t".into(), index: "i".into(), rows: 100 }, None).unwrap();
+    assert_eq!(tables.write(&migration).unwrap_err().code, Code::UniqueViolation);
+    tables.write(&format!("UPDATE t SET b = id; {migration}")).unwrap();
+    assert_eq!(states_of_indexes(&tables), [IndexState::Ready, IndexState::Ready]);
+}
+
+#[test]
+fn a_scan_that_fails_after_its_first_rows_ends_with_the_error() {
+    // Some reads of the simulated disk would block.
+    let tables =
+        Tables::on(ddb_store::Store::in_file(ddb_disk::SimDisk::new().open_or_create("store").unwrap()).unwrap());
+    tables.apply(Write::RaiseEdition { to: THIRD_EDITION }, None).unwrap();
+    let numbers = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000)";
+    tables.write("CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT)").unwrap();
+    tables.write(&format!("{numbers} INSERT INTO t SELECT x, hex(zeroblob(100)) FROM c")).unwrap();
+    tables.store.checkpoint().unwrap();
+    tables.store.set_memory(0);
+    tables.store.set_memory(64 << 20);
+    // Only the first page is cached.
+    assert_eq!(tables.line("SELECT id FROM t LIMIT 1"), "1");
+
+    let query = SqlQuery { text: "DELETE FROM t WHERE length(s) = 1".into(), params: SqlParams::Listed(Vec::new()) };
+    let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
+    let transaction = Transaction::begin(tables.store.view(), NewIds::new(String::new), 0).unwrap();
+    let context = ExecutionContext { cancellation: &cancellation, choices: 4 };
+    let statements = Statements::parse(&query).unwrap();
+    let run = || assert!(matches!(transaction.execute_all(&statements, context), Err(SqlError::Store(_))));
+    assert!(try_nonblocking(run).is_none());
+}

@@ -1,0 +1,39 @@
+//! Runs statements over a draft of the tables, and turns their changes into one write for the log. SQLite only reads
+//! here as well.
+//!
+//! An `open_transaction` has its `executor` run the statements in order. The draft follows the rules of the store.
+//! `write_set` collects the changes, and `read_set` what they depend on. An `interactive` transaction gets its
+//! statements one by one. Any can become `large`.
+
+mod encoded_steps;
+mod executor;
+mod interactive;
+mod large;
+mod open_transaction;
+mod read_ranges;
+mod read_set;
+mod settings;
+mod write_set;
+
+#[cfg(test)]
+mod differential;
+#[cfg(test)]
+mod isolation_tests;
+#[cfg(test)]
+mod large_tests;
+#[cfg(test)]
+mod pipeline_tests;
+#[cfg(test)]
+mod tests;
+
+pub use interactive::InteractiveTransaction;
+pub use large::LargeLimits;
+pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
+pub use settings::{Overrides, Setting};
+
+pub(crate) use executor::{Executor, INPUT, Input, by_id, column_of, id_of, open, place, target};
+pub(crate) use read_set::ReadSet;
+pub(crate) use write_set::creates_table;
+
+#[cfg(test)]
+pub(crate) use tests::{Tables, school, shown};

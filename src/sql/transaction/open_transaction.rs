@@ -1,0 +1,277 @@
+//! A transaction as a value: it owns its draft of the tables, its read set and its write set, from the first statement
+//! until it becomes a script for the log. It can move between threads, and stay open between statements.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::executor::{Executor, Workspace, check_keys};
+use crate::dml::{NewIds, Taken};
+use crate::errors::SqlError;
+use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
+use crate::parse::Statements;
+use crate::remote::ShardKeys;
+use ddb_model::{Answer, Filter, Guard, IdempotencyKey, RangeRead, Script, SqlResult, THIRD_EDITION, TableRight};
+use ddb_store::{StoreError, View};
+
+/// What a transaction has to commit.
+#[derive(Debug)]
+pub struct ScriptOutput {
+    /// The result of each statement, if `execute_all` ran them.
+    pub results: Vec<SqlResult>,
+    /// The script to apply, without its answer.
+    pub script: Script,
+    /// The results for each of the script's choices.
+    pub choices: Vec<Vec<SqlResult>>,
+    /// The filters that the rows of a queue pass.
+    pub filters: Vec<Filter>,
+    /// What it has read beyond what the script lists.
+    pub reads: Vec<RangeRead>,
+    /// What else has to hold when it is applied.
+    pub guards: Vec<Guard>,
+    /// Whether it has only read rows by their ids, and not their revisions. Nothing else can be checked if it has run on
+    /// the view of a `Pipeline`.
+    pub reads_only_by_id: bool,
+    /// Warnings about the statements.
+    pub warnings: Vec<String>,
+    /// The memory for the script and the results.
+    pub memory: Reservation,
+    /// The pieces of a large script, which have to be in the log before it.
+    #[doc(hidden)]
+    pub pieces: Option<ddb_store::PieceWriter>,
+}
+
+/// What statements need besides their transaction.
+pub struct ExecutionContext<'a> {
+    /// Ends the statements.
+    pub cancellation: &'a Arc<QueryCancellation>,
+    /// For a queue, the number of rows to offer.
+    pub choices: usize,
+}
+
+/// An open transaction. All its methods may block.
+pub struct Transaction {
+    /// The snapshot that it reads.
+    pub(crate) view: View,
+    pub(crate) workspace: Workspace,
+    pub(crate) ids: NewIds,
+    pub(crate) budget: Budget,
+    now_ms: u64,
+    is_dry_run: bool,
+    /// Whether its statements arrive one by one, and so never run again.
+    pub(crate) is_interactive: bool,
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Transaction {
+    /// Begins a transaction over `view`, in which `'now'` is `now_ms`.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn begin(view: View, ids: NewIds, now_ms: u64) -> Result<Transaction, StoreError> {
+        let budget = Budget::default();
+        let workspace = Workspace::new(&view, &budget, now_ms)?;
+        Ok(Transaction {
+            view,
+            workspace,
+            ids,
+            budget,
+            now_ms,
+            is_dry_run: false,
+            is_interactive: false,
+            warnings: Vec::new(),
+        })
+    }
+
+    /// Says whether it will be discarded. It then only warns about rows that a comparison has found by mistake.
+    #[doc(hidden)]
+    pub fn set_dry_run(&mut self, is_dry_run: bool) {
+        self.is_dry_run = is_dry_run;
+    }
+
+    /// Tells, also after its end, whether it has not reached a row of a hashed table, which decides its shard.
+    #[doc(hidden)]
+    pub fn lacks_shard_key(&self) -> impl Fn() -> bool + use<> {
+        let reads = self.workspace.read_set.clone();
+        move || reads.shard_keys.as_ref().is_some_and(ShardKeys::is_undecided)
+    }
+
+    /// The answer of the transaction that has used this idempotency key before, if there is one.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn stored_answer(&mut self, key: &IdempotencyKey) -> Result<Option<Answer>, StoreError> {
+        self.workspace.draft.recall(key)
+    }
+
+    /// Runs statements, which see the writes of those before them. An error ends the transaction, because a statement
+    /// may have done a part of its writes.
+    ///
+    /// # Errors
+    /// A statement is invalid, a write would be refused, a limit was exceeded, or the store cannot be read.
+    pub fn execute(
+        mut self,
+        statements: &Statements,
+        cancellation: &Arc<QueryCancellation>,
+    ) -> Result<(Transaction, Vec<SqlResult>), SqlError> {
+        statements.check_stays_open()?;
+        let results = self.with_executor(statements, cancellation, Executor::run)?;
+        // The results are the caller's from now on.
+        self.workspace.result_memory.shrink_to(0);
+        Ok((self, results))
+    }
+
+    /// Runs the only statements of a new transaction, and finishes it. Returns the generator of ids as well.
+    ///
+    /// # Errors
+    /// As for `execute`.
+    pub fn execute_all(
+        mut self,
+        statements: &Statements,
+        ExecutionContext { cancellation, choices }: ExecutionContext<'_>,
+    ) -> Result<(ScriptOutput, NewIds), SqlError> {
+        if statements.takes_next()
+            && self.budget.limit().is_none()
+            && !statements.rolls_back
+            && statements.context.key_mode == Default::default()
+        {
+            match self
+                .with_executor(statements, cancellation, |executor| executor.take_next(&statements.all[0], choices))
+            {
+                Ok(Some(taken)) => return self.into_output(Vec::new(), taken),
+                // The error may be that of a row which would not be taken.
+                Ok(None) | Err(SqlError::Refused(_)) => {}
+                Err(error) => return Err(error),
+            }
+            self.workspace = Workspace::new(&self.view, &self.budget, self.now_ms)?;
+            self.warnings.clear();
+        }
+        let results = self.with_executor(statements, cancellation, |executor| {
+            executor.is_single_statement = statements.count() == 1;
+            executor.run()
+        })?;
+        if !statements.rolls_back {
+            check_keys(&mut self.workspace.draft, true)?;
+        }
+        let (mut output, ids) = self.into_output(results, Taken::default())?;
+        if statements.rolls_back {
+            (output.script.steps, output.pieces) = (Vec::new(), None);
+        }
+        Ok((output, ids))
+    }
+
+    /// Ends the transaction with the script that commits it.
+    ///
+    /// # Errors
+    /// A deferred foreign key does not hold, or the store cannot be read.
+    pub fn finish(mut self) -> Result<ScriptOutput, SqlError> {
+        check_keys(&mut self.workspace.draft, true)?;
+        self.into_output(Vec::new(), Taken::default()).map(|(output, _)| output)
+    }
+
+    pub(crate) fn with_executor<'a, T>(
+        &'a mut self,
+        statements: &'a Statements,
+        cancellation: &'a Arc<QueryCancellation>,
+        work: impl FnOnce(&mut Executor<'a>) -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
+        let Transaction { view, workspace, ids, budget, warnings, is_dry_run, is_interactive, .. } = self;
+        let reads = workspace.read_set.clone();
+        let is_first = !*is_interactive && reads.shard_keys.as_ref().is_some_and(ShardKeys::is_undecided);
+        let is_stable = |shards, key: &str| !is_first || statements.is_stable_key(view, shards, key);
+        let result = budget.including(&statements.budget, || {
+            supervise(statements.longest, cancellation, budget, move || {
+                let mut executor = Executor::new(workspace, ids, statements, cancellation)?;
+                executor.is_dry_run |= *is_dry_run;
+                executor.is_interactive = *is_interactive;
+                let result = work(&mut executor).map_err(|error| match error {
+                    SqlError::Refused(failure)
+                        if let Some(limits) = executor.steps.large
+                            && failure.needs_large_transaction() =>
+                    {
+                        crate::transaction_too_large(limits.bytes).into()
+                    }
+                    SqlError::Refused(failure) if statements.context.is_driver => {
+                        statements.driver_error(failure, &executor.draft.view()).into()
+                    }
+                    error => error,
+                })?;
+                warnings.extend(executor.notes.take_warnings());
+                executor.finish();
+                Ok(result)
+            })
+        });
+        // A change of the schema is sent alone, and made in all shards.
+        reads.shard_keys.iter().filter(|_| !statements.declare()).try_for_each(|keys| keys.check(is_stable))?;
+        result
+    }
+
+    /// The guards that the ids which it has generated are still unused.
+    pub(super) fn id_guards(&self) -> Vec<Guard> {
+        let (Transaction { view, workspace, ids, .. }, mut guards) = (self, Vec::new());
+        // A table that the script has created or replaced has no earlier ids.
+        let table_id = |view: &View, name: &str| view.schema_for_write(name).map(|table| table.id);
+        for (table, id) in ids.unreserved.iter().filter(|_| view.edition() >= THIRD_EDITION) {
+            if table_id(view, table).is_some_and(|own| Some(own) == table_id(&workspace.draft.view(), table)) {
+                guards.push(Guard::UnusedId { table: table.clone(), id: *id });
+            }
+        }
+        guards
+    }
+
+    pub(crate) fn into_output(self, results: Vec<SqlResult>, taken: Taken) -> Result<(ScriptOutput, NewIds), SqlError> {
+        let (mut id_guards, read_set) = (self.id_guards(), &self.workspace.read_set);
+        let (has_catalog, has_user_version) =
+            (read_set.has_catalog.load(Relaxed), read_set.has_user_version.load(Relaxed));
+        if self.view.edition() >= ddb_model::FOURTH_EDITION {
+            // The write lock does not keep others from creating tables, and an open transaction cannot run again.
+            let uses_schemas = has_catalog || read_set.has_actions.load(Relaxed) && self.budget.limit().is_none();
+            id_guards.extend((uses_schemas && !self.is_interactive).then(|| self.view.schema_guard()));
+            id_guards.extend(has_user_version.then(|| Guard::UserVersion(self.view.user_version())));
+        }
+        let Transaction { view, mut workspace, ids, warnings, .. } = self;
+        drop(workspace.draft);
+        let Taken { choices, answers, filters } = taken;
+        let has_header = workspace.write_set.is_privileged || workspace.write_set.large.is_some();
+        let (seen, reads, mut guards) =
+            workspace.read_set.seen(&if has_header { view.privileged() } else { view.clone() })?;
+        let header = has_header.then(|| {
+            let mut rights = std::mem::take(&mut workspace.write_set.rights);
+            seen.iter()
+                .filter(|seen| view.may_see(&seen.table))
+                .for_each(|seen| rights.insert(TableRight::Read, &seen.table));
+            // The draft has counted less for the actions before it was large.
+            let action_bytes = workspace.write_set.large.map(|limits| limits.bytes as u64 + (64 << 20));
+            ddb_model::ScriptHeader { rights, action_bytes, command: None, answer: None }.into_step()
+        });
+        let reads_only_by_id = reads.is_empty()
+            && !has_catalog
+            && seen.iter().all(|seen| seen.parts.is_empty())
+            && !workspace.read_set.has_revision.load(Relaxed);
+        guards.extend(id_guards);
+        let (mut steps, pieces, mut memory) = workspace.write_set.finish()?;
+        steps.splice(..0, header);
+        if !choices.is_empty() {
+            steps = Vec::new();
+        }
+        // Applying the script needs as much as the draft did.
+        memory.merge(workspace.draft_memory);
+        memory.merge(workspace.result_memory);
+        let script = Script { revision: view.revision(), seen, steps, choices, answer: None };
+        let results = answers.first().cloned().unwrap_or(results);
+        Ok((
+            ScriptOutput {
+                results,
+                script,
+                choices: answers,
+                filters,
+                reads,
+                guards,
+                reads_only_by_id,
+                warnings,
+                memory,
+                pieces,
+            },
+            ids,
+        ))
+    }
+}

@@ -1,0 +1,102 @@
+//! The settings of a connection, which PRAGMAs read and change.
+
+use ddb_model::{Failure, SqlContext};
+
+use crate::errors::bad;
+use crate::parse::refused;
+
+/// A setting of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum Setting {
+    /// `busy_timeout`, in milliseconds.
+    BusyTimeout,
+    /// `foreign_keys`.
+    ForeignKeys,
+    /// `defer_foreign_keys`.
+    DeferForeignKeys,
+    /// `sqlite_types`.
+    SqliteTypes,
+    /// `legacy_alter_table`.
+    LegacyAlterTable,
+    /// `read_uncommitted`.
+    ReadUncommitted,
+}
+
+/// In the order of the variants.
+const NAMES: [(&str, Setting); 6] = [
+    ("busy_timeout", Setting::BusyTimeout),
+    ("foreign_keys", Setting::ForeignKeys),
+    ("defer_foreign_keys", Setting::DeferForeignKeys),
+    ("sqlite_types", Setting::SqliteTypes),
+    ("legacy_alter_table", Setting::LegacyAlterTable),
+    ("read_uncommitted", Setting::ReadUncommitted),
+];
+
+impl Setting {
+    pub(crate) fn named(name: &str) -> Option<Setting> {
+        NAMES.iter().find(|(known, _)| *known == name).map(|(_, setting)| *setting)
+    }
+
+    /// The name of its PRAGMA.
+    pub fn name(self) -> &'static str {
+        NAMES[self as usize].0
+    }
+
+    /// The name of the column in which it is answered.
+    pub fn column(self) -> &'static str {
+        if self == Setting::BusyTimeout { "timeout" } else { self.name() }
+    }
+
+    pub(crate) fn parse(self, word: &str) -> Result<u32, Failure> {
+        match word.to_ascii_lowercase().as_str() {
+            _ if self == Setting::BusyTimeout => {
+                Ok(word.parse::<f64>().map_err(|_| bad("busy_timeout is a number of milliseconds"))? as u32)
+            }
+            "off" | "0" | "no" | "false" => Ok(0),
+            "on" | "1" | "yes" | "true" => Ok(1),
+            _ => Err(refused(format!("{} is on or off", self.name()), &format!("write: PRAGMA {} = OFF", self.name()))),
+        }
+    }
+
+    /// Its value.
+    pub fn get(self, context: &SqlContext) -> u32 {
+        match self {
+            Setting::BusyTimeout => context.busy_timeout_ms,
+            Setting::ForeignKeys => (!context.key_mode.is_off).into(),
+            Setting::DeferForeignKeys => context.key_mode.is_deferred.into(),
+            Setting::SqliteTypes => context.sqlite_types.into(),
+            Setting::LegacyAlterTable => context.legacy_alter_table.into(),
+            Setting::ReadUncommitted => context.read_uncommitted.into(),
+        }
+    }
+
+    /// Changes its value.
+    pub fn set(self, context: &mut SqlContext, value: u32) {
+        match self {
+            Setting::BusyTimeout => context.busy_timeout_ms = value,
+            Setting::ForeignKeys => context.key_mode.is_off = value == 0,
+            Setting::DeferForeignKeys => context.key_mode.is_deferred = value != 0,
+            Setting::SqliteTypes => context.sqlite_types = value != 0,
+            Setting::LegacyAlterTable => context.legacy_alter_table = value != 0,
+            Setting::ReadUncommitted => context.read_uncommitted = value != 0,
+        }
+    }
+}
+
+/// The settings that PRAGMAs have changed so far, in a script or an open transaction.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Overrides([Option<u32>; NAMES.len()]);
+
+impl Overrides {
+    /// Changes one.
+    pub fn set(&mut self, setting: Setting, value: u32) {
+        self.0[setting as usize] = Some(value);
+    }
+
+    /// The settings of a connection with these changes.
+    pub fn apply(&self, mut context: SqlContext) -> SqlContext {
+        let changes = NAMES.iter().zip(self.0).filter_map(|((_, setting), value)| Some((setting, value?)));
+        changes.for_each(|(setting, value)| setting.set(&mut context, value));
+        context
+    }
+}

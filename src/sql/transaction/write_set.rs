@@ -1,0 +1,298 @@
+//! The writes of a transaction so far, within its limits.
+
+use super::encoded_steps::EncodedSteps;
+use super::large::LargeLimits;
+use ddb_store::PieceWriter;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::errors::SqlError;
+use crate::limits::Reservation;
+use ddb_model::{
+    Cell, Definition, FOURTH_EDITION, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation,
+    Precondition, PutMode, PutRow, Reason, Refusal, RightSet, ScriptStep, TableRight, Thresholds, Write,
+};
+
+/// The position of a step. The second number orders steps that were inserted after the same one.
+type Position = (usize, usize);
+
+/// Writes in the order in which they will be applied.
+pub(crate) struct WriteSet {
+    all: BTreeMap<Position, Write>,
+    /// The steps of each table since it was last created.
+    by_table: BTreeMap<String, Vec<Position>>,
+    /// For a rollback, the lists that the step at each position has replaced by creating or renaming a table.
+    replaced: Vec<(usize, String, Vec<Position>)>,
+    /// The numbers of changed rows and of written bytes.
+    rows: usize,
+    bytes: usize,
+    memory: Reservation,
+    /// The most rows while it is small.
+    pub(crate) max_rows: usize,
+    /// Once it is set, steps are added to `tail`.
+    pub(crate) large: Option<LargeLimits>,
+    tail: EncodedSteps,
+    /// Whether the next steps are for a temporary table, and those in `all` that are. They only serve to rebuild a draft.
+    pub(super) is_temporary: bool,
+    temporary: BTreeSet<Position>,
+    /// The number of steps that change a stored table.
+    effects: usize,
+    /// The rights that the sender's own writes need.
+    pub(super) rights: RightSet,
+    /// Whether anything was read or written that needs no rights.
+    pub(crate) is_privileged: bool,
+}
+
+/// The size of a write set between two statements.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct WriteSetMark {
+    steps: usize,
+    rows: usize,
+    bytes: usize,
+    memory: usize,
+    tail: usize,
+    effects: usize,
+}
+
+impl WriteSet {
+    pub(super) fn new(memory: Reservation, edition: u32) -> WriteSet {
+        let max_rows = if edition < FOURTH_EDITION {
+            MAX_SCRIPT_ROWS
+        } else {
+            MAX_SCRIPT_ROWS.min(Thresholds::current().script_rows)
+        };
+        let (all, by_table, replaced, tail, temporary, rights) = Default::default();
+        WriteSet {
+            all,
+            by_table,
+            replaced,
+            rows: 0,
+            bytes: 0,
+            memory,
+            max_rows,
+            large: None,
+            tail,
+            is_temporary: false,
+            temporary,
+            effects: 0,
+            rights,
+            is_privileged: false,
+        }
+    }
+
+    /// Refuses more rows than it may change, before they are all in memory.
+    pub(crate) fn check_count(&self, rows: usize) -> Result<(), SqlError> {
+        if rows > self.max_rows && self.large.is_none() { Err(too_large()) } else { Ok(()) }
+    }
+
+    /// Adds the write of one more row.
+    pub(super) fn push_row(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
+        self.rows += 1;
+        self.check_count(self.rows)?;
+        plain(write).into_iter().try_for_each(|step| self.push(table, step))
+    }
+
+    /// Adds a step that changes no row, or one that was counted before.
+    pub(crate) fn push(&mut self, table: &str, step: Write) -> Result<(), SqlError> {
+        self.effects +=
+            usize::from(!self.is_temporary && !matches!(&step, Write::Step(step) if step.table().is_none()));
+        if self.large.is_some() {
+            return Ok(self.memory.grow(self.tail.push(table, &(step, self.is_temporary))?)?);
+        }
+        let bytes = weight(&step);
+        self.bytes += bytes;
+        if self.bytes > MAX_TRANSACTION_BYTES {
+            return Err(too_large());
+        }
+        let cells = if let Write::Put { cells, .. } = &step { &cells[..] } else { &[] };
+        let names: usize = cells.iter().map(|(name, _)| name.len()).sum();
+        self.memory.grow(2 * size_of::<Write>() + size_of_val(cells) + names + bytes)?;
+        let (position, positions) = ((self.all.len(), 0), self.by_table.entry(table.into()).or_default());
+        if creates_table(&step) {
+            self.replaced.push((position.0, table.into(), std::mem::take(positions)));
+        }
+        positions.push(position);
+        self.temporary.extend(self.is_temporary.then_some(position));
+        self.all.insert(position, step);
+        Ok(())
+    }
+
+    /// Inserts a step after the first `count` of its table, which must be at least one.
+    pub(crate) fn insert(&mut self, table: &str, count: usize, step: Write) {
+        let positions = self.by_table.entry(table.into()).or_default();
+        let position = (positions[count - 1].0, self.all.len());
+        positions.insert(count, position);
+        self.all.insert(position, step);
+    }
+
+    /// Counts the steps of a table as those of its new name.
+    pub(crate) fn rename(&mut self, from: &str, to: &str) {
+        if self.large.is_some() {
+            self.tail.ends.insert(to.into(), self.tail.len());
+            return;
+        }
+        let positions = self.by_table.remove(from).unwrap_or_default();
+        let (step, earlier) = (self.all.len() - 1, self.by_table.insert(to.into(), positions));
+        self.replaced.push((step, to.into(), earlier.unwrap_or_default()));
+    }
+
+    pub(crate) fn mark(&self) -> WriteSetMark {
+        WriteSetMark {
+            steps: self.all.len(),
+            rows: self.rows,
+            bytes: self.bytes,
+            memory: self.memory.bytes(),
+            tail: self.tail.len(),
+            effects: self.effects,
+        }
+    }
+
+    /// Removes the steps after a mark. None may have been inserted, as only edition 2 does.
+    pub(crate) fn truncate(&mut self, mark: WriteSetMark) {
+        let removed = self.all.split_off(&(mark.steps, 0));
+        while let Some((step, table, earlier)) = self.replaced.pop_if(|(step, ..)| *step >= mark.steps) {
+            let later = self.by_table.insert(table, earlier).unwrap_or_default();
+            if let Some((from, _)) = removed.get(&(step, 0)).and_then(Write::renamed_table) {
+                self.by_table.insert(from.into(), later);
+            }
+        }
+        for positions in self.by_table.values_mut() {
+            positions.truncate(positions.partition_point(|position| position.0 < mark.steps));
+        }
+        self.temporary.split_off(&(mark.steps, 0));
+        self.tail.truncate(mark.tail);
+        (self.rows, self.bytes, self.effects) = (mark.rows, mark.bytes, mark.effects);
+        self.memory.shrink_to(mark.memory);
+    }
+
+    pub(super) fn between(
+        &self,
+        from: WriteSetMark,
+        to: WriteSetMark,
+    ) -> impl Iterator<Item = Result<Cow<'_, Write>, Failure>> {
+        let tail = self.tail.range(from.tail..to.tail).map(|entry| entry.map(|(step, _)| Cow::Owned(step)));
+        self.all.range((from.steps, 0)..(to.steps, 0)).map(|(_, step)| Ok(Cow::Borrowed(step))).chain(tail)
+    }
+
+    /// The tables that have steps after a mark.
+    pub(super) fn tables_since(&self, mark: WriteSetMark) -> BTreeSet<String> {
+        let later =
+            self.by_table.iter().filter(|(_, positions)| positions.last().is_some_and(|last| last.0 >= mark.steps));
+        let in_tail = self.tail.ends.iter().filter(|(_, end)| **end > mark.tail).map(|(table, _)| table);
+        later.map(|(table, _)| table).chain(in_tail).cloned().collect()
+    }
+
+    /// About the size of its pieces, if it is large.
+    pub(super) fn staged_bytes(&self) -> usize {
+        self.bytes + self.tail.len()
+    }
+
+    pub(super) fn has_effect(&self) -> bool {
+        self.effects > 0
+    }
+
+    pub(crate) fn has_temporary_tables(&self) -> bool {
+        !self.temporary.is_empty() || self.large.is_some()
+    }
+
+    /// The steps of a table, from its creation on if that is one of them.
+    pub(crate) fn of(&self, table: &str) -> impl Iterator<Item = &Write> {
+        self.by_table.get(table).into_iter().flatten().map(|position| &self.all[position])
+    }
+
+    /// The writes for the log, the pieces that they refer to, and their memory.
+    pub(super) fn finish(mut self) -> Result<(Vec<Write>, Option<PieceWriter>, Reservation), SqlError> {
+        if !self.has_effect() {
+            return Ok((Vec::new(), None, self.memory));
+        }
+        // Of the sources of one table, the last replaces all.
+        let sets_source =
+            |position: &&Position| matches!(self.all.get(position), Some(Write::Define(Definition::SetSource { .. })));
+        let outdated: Vec<&Position> =
+            self.by_table.values().flat_map(|positions| positions.iter().rev().filter(sets_source).skip(1)).collect();
+        outdated.into_iter().chain(&self.temporary).for_each(|position| drop(self.all.remove(position)));
+
+        let head = together(self.all.into_values());
+        let Some(limits) = self.large else { return Ok((head, None, self.memory)) };
+        let (mut steps, mut pieces) = (Vec::new(), PieceWriter::new(limits.transaction));
+        for chunk in [Ok(head)].into_iter().chain(self.tail.into_chunks()) {
+            for step in together(chunk?.into_iter()) {
+                // Shards and editions have to see the changes of schemas.
+                let mut changes_schema = false;
+                step.each_table(|right, _| changes_schema |= right == TableRight::Schema);
+                if changes_schema {
+                    steps.extend(pieces.seal().into_iter().chain([step]))
+                } else {
+                    pieces.push(&step)?
+                }
+            }
+        }
+        steps.extend(pieces.seal());
+        Ok((steps, Some(pieces), self.memory))
+    }
+}
+
+pub(crate) fn creates_table(step: &Write) -> bool {
+    matches!(
+        step,
+        Write::CreateTable { .. } | Write::CreateKeyless { .. } | Write::Define(Definition::CreateTable { .. })
+    )
+}
+
+pub(super) fn too_large() -> SqlError {
+    let reason = Reason::ScriptTooLarge { rows: MAX_SCRIPT_ROWS as u64, mib: MAX_TRANSACTION_BYTES as u64 >> 20 };
+    Failure::from(Refusal::from(reason)).into()
+}
+
+/// The steps for a write: those of a transaction are written one by one, because all steps take effect or none.
+fn plain(write: Write) -> Vec<Write> {
+    let Write::Transaction { operations, .. } = write else { return vec![write] };
+    let when = Precondition::Always;
+    let step = |operation| match operation {
+        Operation::Put { table, row_id, cells, mode } => Some(Write::Put { table, row_id, cells, mode, when }),
+        Operation::Delete { table, row_id, .. } => Some(Write::Delete { table, row_id, when }),
+        Operation::Get { .. } => None,
+    };
+    operations.into_iter().filter_map(step).collect()
+}
+
+/// The approximate size of a step's values in bytes.
+fn weight(step: &Write) -> usize {
+    let cell = |(_, cell): &(String, Cell)| match cell {
+        Cell::Exact(value) | Cell::Increment(value) => value.size(),
+        Cell::Text(text) => 8 + text.len(),
+        Cell::Default(default) => default.value.size(),
+    };
+    match step {
+        Write::Define(Definition::CreateView { view, .. }) => view.select.len(),
+        Write::Put { row_id, cells, .. } | Write::Step(ScriptStep::MoveRow { row_id, cells, .. }) => {
+            row_id.len() + cells.iter().map(cell).sum::<usize>()
+        }
+        _ => 0,
+    }
+}
+
+/// Combines consecutive inserts into one table.
+fn together(steps: impl ExactSizeIterator<Item = Write>) -> Vec<Write> {
+    let mut all: Vec<Write> = Vec::with_capacity(steps.len().min(64));
+    for step in steps {
+        let Write::Put { table, row_id, cells, mode: PutMode::Insert, when: Precondition::Always } = step else {
+            all.push(step);
+            continue;
+        };
+        let names = || cells.iter().map(|(name, _)| name);
+        let is_alike = match all.last() {
+            Some(Write::PutRows { table: last, columns, .. }) => *last == table && columns.iter().eq(names()),
+            _ => false,
+        };
+        if !is_alike {
+            let (columns, on_conflict) = (names().cloned().collect(), OnConflict::Error);
+            all.push(Write::PutRows { table, columns, rows: Vec::new(), on_conflict });
+        }
+        if let Some(Write::PutRows { rows, .. }) = all.last_mut() {
+            let cells = (0..).zip(cells).map(|(at, (_, cell))| (at, cell)).collect();
+            rows.push(PutRow { line: rows.len() as u64 + 1, row_id, cells });
+        }
+    }
+    all
+}

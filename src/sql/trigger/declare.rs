@@ -1,0 +1,209 @@
+//! Creates and drops triggers, and makes them follow renames. SQLite checks and rewrites their texts.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::catalog::generate::table_sql;
+use crate::catalog::{Kind, Scratch};
+use crate::ddl::alike;
+use crate::errors::{bad, said};
+use crate::files::quoted;
+use crate::parse::refused;
+use crate::text::{lex, unquote};
+use crate::transaction::Executor;
+use crate::{SqlError, TableReferences};
+use ddb_model::{Alteration, Definition, Effect, Failure, Need, Table, Trigger, Write, quote_if_needed};
+use ddb_store::View;
+
+/// The most triggers of a table, and the most bytes of their texts. Each change of its schema writes them again.
+const MAX_TRIGGERS: usize = 200;
+const MAX_BYTES: usize = 512 << 10;
+
+/// The tables and views that a text names, also through views.
+fn used_tables(view: &View, sql: &str) -> Result<BTreeSet<String>, Failure> {
+    let (mut found, mut pending) = (BTreeSet::new(), Vec::from_iter(TableReferences::of(sql)?.tables.iter().cloned()));
+    while let Some(name) = pending.pop() {
+        let table = view.named_ignoring_case(&name).into_iter().min_by_key(|table| table.name != name);
+        if found.insert(table.as_ref().map_or(name, |table| table.name.clone()))
+            && let Some(definition) = table.as_deref().and_then(Table::view)
+        {
+            pending.extend(TableReferences::of(&definition.select)?.tables.iter().cloned());
+        }
+    }
+    Ok(found)
+}
+
+fn alterations(write: &Write) -> &[Alteration] {
+    match write {
+        Write::AlterTable { changes, .. } | Write::Define(Definition::AlterTable { changes, .. }) => changes,
+        _ => &[],
+    }
+}
+
+/// The warning if a write renames a table or column that views use. They keep their texts.
+pub fn stale_views(view: &View, write: &Write) -> Option<String> {
+    let table = write.changed_names()?;
+    let is_renamed = |word: &str| {
+        alterations(write).iter().any(|change| matches!(change, Alteration::Rename { from, .. } if alike(from, word)))
+    };
+    let is_stale = |select: &str| match write.renamed_table() {
+        Some(_) => TableReferences::of(select).is_ok_and(|found| found.tables.iter().any(|name| alike(name, table))),
+        None => {
+            lex(select).any(|(range, _)| is_renamed(&unquote(&select[range])))
+                && used_tables(view, select).is_ok_and(|names| names.contains(table))
+        }
+    };
+    let views = view.views().filter(|table| table.view().is_some_and(|definition| is_stale(&definition.select)));
+    let names: Vec<String> = views.map(|table| format!("\"{}\"", table.name)).collect();
+    (!names.is_empty())
+        .then(|| format!("these views still use the old name, and have to be created again: {}", names.join(", ")))
+}
+
+/// The statements that change the same names as a write.
+fn alter_statements(table: &Table, write: &Write) -> Vec<String> {
+    let columns = alterations(write).iter().filter_map(|change| match change {
+        Alteration::Add(spec) => Some(format!("ADD COLUMN {}", quoted(&spec.name))),
+        Alteration::Rename { from, to } => Some(format!("RENAME COLUMN {} TO {}", quoted(from), quote_if_needed(to))),
+        Alteration::Drop { column } => Some(format!("DROP COLUMN {}", quoted(column))),
+        _ => None,
+    });
+    let changes = columns.chain(write.renamed_table().map(|(_, to)| format!("RENAME TO {}", quoted(to))));
+    changes.map(|change| format!("ALTER TABLE {} {change}", quoted(&table.name))).collect()
+}
+
+/// The declaration of a view, or of a table with nothing but its names.
+fn outline(table: &Table) -> String {
+    let names =
+        table.columns.iter().map(|column| column.name.as_str()).chain(table.id_column().is_none().then_some("row_id"));
+    match table.view() {
+        Some(_) => table_sql(table),
+        None => format!(
+            "CREATE TABLE {} ({}, _revision)",
+            quoted(&table.name),
+            names.map(quoted).collect::<Vec<_>>().join(", ")
+        ),
+    }
+}
+
+impl Executor<'_> {
+    /// The tables that have a `selected` trigger.
+    fn owners(&self, selected: impl Fn(&Trigger) -> bool) -> Vec<Arc<Table>> {
+        let mut owners: Vec<_> = self
+            .draft
+            .view()
+            .triggers()
+            .filter(|(_, trigger)| selected(trigger))
+            .map(|(table, _)| table.clone())
+            .collect();
+        owners.dedup_by_key(|table| table.id);
+        owners
+    }
+
+    pub(crate) fn create_trigger(
+        &mut self,
+        table: &str,
+        trigger: &Trigger,
+        if_not_exists: bool,
+    ) -> Result<(), SqlError> {
+        self.draft.view().check(Need::ALL_SCHEMAS)?;
+        let table = self.altered(table)?;
+        if table.is_temporary() {
+            return Err(refused("a temporary table has no triggers", "create an ordinary table").into());
+        } else if !self.owners(|other| alike(&other.name, &trigger.name)).is_empty() {
+            return if if_not_exists {
+                Ok(())
+            } else {
+                Err(bad(&format!("trigger {} already exists", trigger.name)).into())
+            };
+        }
+        self.trigger_text(&[outline(&table), trigger.sql.clone()])?;
+        let trigger = Arc::new(trigger.clone());
+        if let Err(failure) = super::program::Program::new(&table, &trigger, &self.notes)?.steps {
+            self.warn_about(&format!("trigger \"{}\" will fail when it fires", trigger.name), &failure);
+        }
+        let triggers: Vec<_> = table.triggers().cloned().chain([trigger]).collect();
+        if triggers.len() > MAX_TRIGGERS || triggers.iter().map(|trigger| trigger.sql.len()).sum::<usize>() > MAX_BYTES
+        {
+            let limit = format!("a table can have {MAX_TRIGGERS} triggers, with {} KiB together", MAX_BYTES >> 10);
+            return Err(refused(limit, "drop or merge some of them").into());
+        }
+        self.set_triggers(&table.name, triggers)
+    }
+
+    pub(crate) fn drop_trigger(&mut self, name: &str, if_exists: bool) -> Result<(), SqlError> {
+        let owner = self.owners(|trigger| alike(&trigger.name, name)).pop();
+        if owner.is_none() && if_exists {
+            return Ok(());
+        }
+        self.draft.view().check(Need::ALL_SCHEMAS)?;
+        let table = owner.ok_or_else(|| bad(&format!("no such trigger: {name}")))?;
+        self.set_triggers(
+            &table.name,
+            table.triggers().filter(|trigger| !alike(&trigger.name, name)).cloned().collect(),
+        )
+    }
+
+    /// Replaces the triggers of a table, and finds out what each uses now.
+    pub(crate) fn set_triggers(&mut self, name: &str, mut triggers: Vec<Arc<Trigger>>) -> Result<(), SqlError> {
+        self.altered(name)?;
+        self.notes.reads.iter().for_each(|reads| reads.note_catalog(Kind::Master));
+        for trigger in &mut triggers {
+            Arc::make_mut(trigger).tables = used_tables(&self.draft.view(), &trigger.sql)?;
+        }
+        self.step(name, Write::Define(Definition::SetTriggers { name: name.into(), triggers }))
+    }
+
+    /// Adds the tables of a new view to the triggers that name it.
+    pub(crate) fn follow_view(&mut self, name: &str) -> Result<(), SqlError> {
+        self.owners(|trigger| trigger.uses(name))
+            .iter()
+            .try_for_each(|table| self.set_triggers(&table.name, table.triggers().cloned().collect()))
+    }
+
+    /// The text of the only trigger after these statements.
+    fn trigger_text(&self, statements: &[String]) -> Result<String, SqlError> {
+        let text = Scratch::with(statements, (self.cancellation, &self.notes.budget), Scratch::trigger_sql)?;
+        Ok(text.map_err(|error| bad(&said(&error).0))?)
+    }
+
+    /// Alters or renames a table. If names change, the triggers that use it follow.
+    pub(crate) fn change_names(&mut self, table: &Table, write: Write) -> Result<Option<Effect>, SqlError> {
+        if write.changed_names().is_none() {
+            return self.step_with_effect(&table.name, write);
+        }
+        let (view, new_name) = (self.draft.view(), write.renamed_table().map(|(_, to)| to.to_string()));
+        let (owners, changes) = (
+            self.owners(|trigger| !table.is_temporary() && trigger.uses(&table.name)),
+            alter_statements(table, &write),
+        );
+        stale_views(&view, &write).into_iter().for_each(|warning| self.notes.warn(warning));
+        self.set_triggers_handled(!owners.is_empty())?;
+        let effect = self.step_with_effect(&table.name, write)?;
+        if !owners.is_empty() && matches!(effect, Some(Effect::Altering(_))) {
+            return Err(refused(
+                "triggers cannot follow a rename that waits for a change of types",
+                "make the changes one by one",
+            )
+            .into());
+        }
+        if let Some(to) = &new_name {
+            self.steps.rename(&table.name, to);
+            self.notes.reads.iter().for_each(|reads| reads.renamed(table));
+        }
+        for owner in owners {
+            let mut triggers: Vec<_> = owner.triggers().cloned().collect();
+            for trigger in triggers.iter_mut().filter(|trigger| trigger.uses(&table.name)) {
+                let used = used_tables(&view, &trigger.sql)?;
+                let mut statements: Vec<_> =
+                    used.iter().filter_map(|name| view.schema_for_write(name)).map(|table| outline(table)).collect();
+                statements.extend([
+                    trigger.sql.clone(),
+                    format!("PRAGMA legacy_alter_table = {}", self.settings.legacy_alter_table),
+                ]);
+                Arc::make_mut(trigger).sql = self.trigger_text(&[&statements[..], &changes].concat())?;
+            }
+            self.set_triggers(new_name.as_ref().filter(|_| owner.id == table.id).unwrap_or(&owner.name), triggers)?;
+        }
+        Ok(effect)
+    }
+}

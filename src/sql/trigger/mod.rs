@@ -1,0 +1,23 @@
+//! Triggers. They run here, on the draft, so the log has only the resulting rows.
+//!
+//! `parse` cuts a `CREATE TRIGGER` into its parts, and `declare` stores it and makes it follow renames. A `program` is its
+//! statements with parameters for `NEW` and `OLD`. `rows` changes one row at a time, with the actions of foreign keys, and
+//! has `fire` run the programs. `commands` does that for writes other than SQL.
+
+mod commands;
+mod declare;
+mod fire;
+mod parse;
+mod privileges;
+mod program;
+mod rows;
+
+#[cfg(test)]
+mod tests;
+
+pub use commands::{CommandOutput, run_with_triggers};
+pub use declare::stale_views;
+
+pub(crate) use fire::Firing;
+pub(crate) use parse::{TriggerParts, parse_create};
+pub(crate) use program::{RowParameter, register_raise};

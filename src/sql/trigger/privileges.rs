@@ -1,0 +1,50 @@
+//! Keeps the sender of a write from using the rights of its triggers.
+
+use super::program::Program;
+use crate::catalog::RELATIONS;
+use crate::errors::bad;
+use crate::text::TABLE_FUNCTIONS;
+use crate::transaction::Executor;
+use ddb_model::{Failure, Reason, Refusal, TableRight, Trigger};
+use ddb_store::View;
+
+/// Refuses a trigger that would read a table or view instead of a built-in one, since anyone may have created that.
+fn check_builtins(view: &View, trigger: &Trigger) -> Result<(), Failure> {
+    let exists = |name: &str| !view.named_ignoring_case(name).is_empty();
+    let relations = RELATIONS.iter().filter(|relation| exists(relation.name) || exists(&relation.module()));
+    for name in relations.map(|relation| relation.name).chain(TABLE_FUNCTIONS.into_iter().filter(|name| exists(name))) {
+        let mentions = |text: &str| text.to_ascii_lowercase().contains(name);
+        let mut used = trigger.tables.iter().flat_map(|table| view.named_ignoring_case(table));
+        if mentions(&trigger.sql) || used.any(|table| table.view().is_some_and(|own| mentions(&own.select))) {
+            return Err(bad(&format!("a table or view hides the built-in {name}")).hint("rename or drop it"));
+        }
+    }
+    Ok(())
+}
+
+impl Executor<'_> {
+    /// Refuses a trigger whose table is missing. A temporary one cannot stand in for it.
+    pub(super) fn check_tables(&self, program: &Program) -> Result<(), Failure> {
+        let view = self.draft.view();
+        check_builtins(&view, &program.trigger)?;
+        let missing = program
+            .trigger
+            .tables
+            .iter()
+            .find(|name| view.named_ignoring_case(name).iter().all(|table| table.is_temporary()));
+        missing.map_or(Ok(()), |table| Err(Refusal::from(Reason::TableNotFound { table: table.clone() }).into()))
+    }
+
+    pub(super) fn is_visible(&self, program: &Program) -> bool {
+        let view = self.draft.view();
+        let mut tables = program.trigger.tables.iter().flat_map(|name| view.named_ignoring_case(name));
+        tables.all(|table| self.draft.sender_may_see(&table.name))
+    }
+
+    pub(super) fn sender_may_write(&mut self, table: &str) -> bool {
+        let was_privileged = self.draft.set_privileged(false);
+        let view = self.draft.view();
+        self.draft.set_privileged(was_privileged);
+        !view.permitted_ignoring_case(TableRight::Write, table).is_empty()
+    }
+}

@@ -1,0 +1,169 @@
+//! Turns the condition and the body of a trigger into ordinary statements: `NEW.x` and `OLD.x` become parameters, and
+//! `RAISE` a function.
+
+use std::cell::OnceCell;
+use std::fmt;
+use std::ops::Range;
+use std::rc::Rc;
+use std::sync::{Arc, PoisonError};
+
+use rusqlite::functions::FunctionFlags;
+use sqlite3_parser::dialect::TokenType::*;
+
+use super::parse::{Timing, TriggerParts};
+
+use crate::dml::text_of;
+use crate::errors::rowid_hint;
+use crate::parse::{Statement, cut};
+use crate::query::{Notes, Session, Shared};
+use crate::text::{ParameterFlags, TextCache, Tokens, instants, words};
+use crate::transaction::{INPUT, place};
+use crate::values::value;
+use ddb_model::{Code, ColumnType, Failure, Ids, Reason, Refusal, Table, Trigger, TriggerEvent, Value, sql_literal};
+
+const RAISE: &str = "_ddb_raise";
+/// The most characters of its message, which may be stored as an answer.
+const MAX_MESSAGE_CHARS: usize = 2_000;
+
+static PARSED: TextCache<Statement> = TextCache::new();
+
+/// The parameter for a column of `NEW` or `OLD`. Its name has all that a prepared statement depends on.
+pub(crate) struct RowParameter {
+    pub(super) is_new: bool,
+    /// `None` for the row id.
+    pub(crate) place: Option<usize>,
+    /// The type by which it is compared.
+    pub(crate) kind: ColumnType,
+    pub(crate) is_nocase: bool,
+}
+
+impl RowParameter {
+    pub(crate) fn parse(name: &str) -> Option<RowParameter> {
+        let mut parts = name.strip_prefix(INPUT)?.split('_');
+        let (is_new, place) = (parts.next()? == "new", parts.next()?.parse().ok());
+        Some(RowParameter { is_new, place, kind: ColumnType::parse(parts.next()?)?, is_nocase: parts.next().is_some() })
+    }
+
+    fn of(table: &Table, is_new: bool, column: &str) -> Option<RowParameter> {
+        let place = place(table, column).ok()?;
+        let kind = match place.map(|place| table.columns[place].kind) {
+            None if table.ids() == Ids::Int => ColumnType::Int,
+            None | Some(ColumnType::Decimal(_)) => ColumnType::Variant,
+            Some(kind) => kind,
+        };
+        Some(RowParameter { is_new, place, kind, is_nocase: place.is_some_and(|place| table.is_nocase(place)) })
+    }
+}
+
+impl fmt::Display for RowParameter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (row, place) =
+            (if self.is_new { "new" } else { "old" }, self.place.map_or("id".into(), |place| place.to_string()));
+        let suffix = match self.kind {
+            ColumnType::Timestamp => instants::COLLATE,
+            _ if self.is_nocase => "_nocase",
+            _ => "",
+        };
+        write!(f, ":{INPUT}{row}_{place}_{}{suffix} ", self.kind)
+    }
+}
+
+/// A trigger within one request.
+pub(super) struct Program {
+    pub(super) trigger: Arc<Trigger>,
+    pub(super) timing: Timing,
+    pub(super) columns: Vec<String>,
+    pub(super) notes: Arc<Notes>,
+    /// As in SQLite, a mistake only counts for the writes that reach it.
+    pub(super) steps: Result<Vec<Step>, Failure>,
+}
+
+/// A statement of a trigger, with the connection in which it stays prepared.
+pub(super) struct Step {
+    pub(super) text: String,
+    pub(super) statement: Arc<Statement>,
+    /// Whether it is the query for `WHEN`, without whose row the others do not run.
+    pub(super) is_condition: bool,
+    pub(super) session: OnceCell<Rc<Session>>,
+}
+
+impl Program {
+    pub(super) fn new(table: &Table, trigger: &Arc<Trigger>, outer: &Notes) -> Result<Program, Failure> {
+        let tokens = Tokens::new(&trigger.sql, &outer.budget)?;
+        let TriggerParts { timing, columns, condition, body, .. } = TriggerParts::parse(&tokens, tokens.indexes())?;
+        let step = |(range, is_condition): (Range<usize>, bool)| {
+            let text = substitute(&Tokens::new(tokens.span(range), &outer.budget)?, table, trigger.event)?;
+            let text = if is_condition { format!("SELECT 1 WHERE ({text})") } else { text };
+            let statement = match PARSED.get(&text) {
+                Some(known) => known,
+                None => PARSED.insert(&text, cut(&Tokens::new(&text, &outer.budget)?, 1)?),
+            };
+            Ok(Step { text, statement, is_condition, session: OnceCell::new() })
+        };
+        let steps = condition
+            .map(|range| (range, true))
+            .into_iter()
+            .chain(body.into_iter().map(|range| (range, false)))
+            .map(step)
+            .collect();
+        let notes = Arc::new(Notes {
+            spelled: Arc::new(words::spelled(&trigger.sql, &mut outer.budget.empty())?),
+            reads: outer.reads.clone(),
+            now_ms: outer.now_ms,
+            // Any value of a row may be a pattern.
+            parameters: ParameterFlags { has_slow_pattern: true, ..ParameterFlags::default() },
+            budget: outer.budget.clone(),
+            last: outer.last.clone(),
+            is_trigger: true,
+            ..Notes::default()
+        });
+        Ok(Program { trigger: trigger.clone(), timing, columns, notes, steps })
+    }
+}
+
+fn substitute(tokens: &Tokens<'_>, table: &Table, event: TriggerEvent) -> Result<String, Failure> {
+    let (mut replaced_until, mut unknown) = (0, None);
+    let is_raise = |at: usize| tokens.kind(at) == TK_RAISE && tokens.kind(at + 1) == TK_LP;
+    let text = tokens.rewrite(tokens.len(), |at| {
+        let is_new = event != TriggerEvent::Delete && tokens.is_any(at, &["new"]);
+        let is_row = is_new || event != TriggerEvent::Insert && tokens.is_any(at, &["old"]);
+        if at < replaced_until {
+            Some(String::new())
+        } else if is_row && tokens.kind(at + 1) == TK_DOT && tokens.previous(at) != TK_DOT {
+            replaced_until = at + 3;
+            let parameter = RowParameter::of(table, is_new, &tokens.name(at + 2));
+            unknown = unknown.or(parameter.is_none().then_some(at));
+            parameter.map(|parameter| parameter.to_string())
+        } else if is_raise(at) {
+            replaced_until = at + 3;
+            Some(format!("{RAISE}('{}'", tokens.text(at + 2).to_ascii_lowercase()))
+        } else {
+            // A message may stand in double quotes.
+            let is_message = at >= 4 && is_raise(at - 4) && (tokens.kind(at), tokens.kind(at + 1)) == (TK_ID, TK_RP);
+            (is_message && tokens.text(at).starts_with('"')).then(|| sql_literal(&Value::Text(tokens.name(at).into())))
+        }
+    });
+    unknown.map_or(Ok(text), |at| {
+        let failure = Failure::new(Code::UnknownColumn, format!("no such column: {}", tokens.span(at..at + 3)));
+        Err(Failure { hint: rowid_hint(&tokens.name(at + 2)), ..failure })
+    })
+}
+
+/// Adds the function that stands for `RAISE`.
+pub(crate) fn register_raise(connection: &rusqlite::Connection, shared: &Arc<Shared>) -> rusqlite::Result<()> {
+    let shared = shared.clone();
+    connection.create_scalar_function(RAISE, -1, FunctionFlags::SQLITE_UTF8, move |call| {
+        let text = |at: usize| {
+            (at < call.len()).then(|| text_of(&value::answered(call.get_raw(at)))).flatten().unwrap_or_default()
+        };
+        let message = text(1).chars().take(MAX_MESSAGE_CHARS).collect();
+        let reason = match text(0).as_str() {
+            "ignore" => Reason::TriggerIgnored {},
+            "rollback" => Reason::TriggerRolledBack { message },
+            _ => Reason::TriggerAborted { message },
+        };
+        *shared.request()?.notes.failure.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(Refusal::from(reason).into());
+        Err::<i64, _>(rusqlite::Error::UserFunctionError("RAISE".into()))
+    })
+}

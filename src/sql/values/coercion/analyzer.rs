@@ -1,0 +1,263 @@
+//! The state of the analysis: what a query shares with its views, and the position in one text.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Range;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use sqlite3_parser::dialect::TokenType::{self, TK_EOF, TK_SELECT, TK_SEMI, TK_VALUES, TK_WITH};
+
+use super::edits::Edits;
+use super::mismatch::has_alternatives;
+use super::scope::{Columns, Scope};
+use super::select::{CommonTable, Usage, renamed};
+use super::types::ColumnRef;
+use crate::errors::{bad, ended};
+use crate::limits::{QueryCancellation, Reservation};
+use crate::query::Notes;
+use crate::text::Tokens;
+use crate::text::instants::{COLLATE, collate};
+use ddb_model::{Failure, Table, ViewDefinition};
+
+/// The most levels of expressions, subqueries and views together. SQLite accepts fewer.
+const MAX_DEPTH: usize = 6_000;
+
+/// The stack that one level may need, and the size of each further piece of stack.
+const STACK_RED_ZONE: usize = 64 << 10;
+const STACK_SEGMENT: usize = 1 << 20;
+
+/// The number of steps between two checks whether the request has ended.
+const CHECK_INTERVAL: usize = 256;
+
+/// The warning for a valid query that could not be analyzed or rewritten.
+pub(crate) const NOT_CONVERTED: &str =
+    "the values in this query could not be converted to the types of their columns; write them as ddb prints them";
+
+/// What plans and cursors have to know about the columns that a query compares.
+#[derive(Debug, Default)]
+pub(crate) struct ComparedColumns {
+    /// Untyped columns in which a numeric text deserves a warning.
+    pub(crate) with_numbers: BTreeSet<ColumnRef>,
+    /// Untyped columns that are looked up by a parameter both as a text and as a number.
+    pub(crate) with_both_forms: BTreeSet<ColumnRef>,
+    /// Columns that are compared with a value that depends on other columns, as in a join.
+    pub(crate) with_columns: BTreeSet<ColumnRef>,
+    /// Columns that are compared with a volatile value, each with whether that is for equality.
+    pub(crate) with_volatile: BTreeSet<(ColumnRef, bool)>,
+}
+
+/// What the analysis has to say about a query.
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    pub(crate) warnings: BTreeSet<&'static str>,
+    /// A comparison that cannot mean what it says: a warning for a query, and the error of a write.
+    pub(crate) mismatch: Option<Failure>,
+    /// The numbers, from 1, of the parameters that are ordered against numbers.
+    pub(super) numeric_parameters: BTreeSet<usize>,
+    /// Whether its rows may depend on numbers that are compared as texts.
+    pub(crate) needs_audit: bool,
+}
+
+/// Why the analysis of a text ends early.
+pub(super) enum Stop {
+    /// The text is no valid query.
+    Syntax,
+    Failed(Box<Failure>),
+}
+
+impl From<Failure> for Stop {
+    fn from(failure: Failure) -> Stop {
+        Stop::Failed(Box::new(failure))
+    }
+}
+
+pub(super) type Step<T = ()> = Result<T, Stop>;
+
+/// The analysis of a query and its views.
+pub(crate) struct Context<'a> {
+    pub(super) notes: &'a Notes,
+    cancellation: &'a QueryCancellation,
+    pub(super) tables: &'a [Arc<Table>],
+    views: &'a [Arc<Table>],
+    /// The tables and views by their names in lower case.
+    pub(super) by_name: HashMap<String, &'a Table>,
+    view_columns: BTreeMap<u32, Columns>,
+    /// The rewritten queries of the views, by their ids.
+    pub(crate) view_texts: BTreeMap<u32, String>,
+    pub(crate) compared: ComparedColumns,
+    pub(crate) findings: Findings,
+    /// Whether any text has edits other than collations.
+    pub(crate) has_edits: bool,
+    depth: usize,
+    steps: usize,
+    memory: Reservation,
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn new(
+        (tables, views): (&'a [Arc<Table>], &'a [Arc<Table>]),
+        notes: &'a Notes,
+        cancellation: &'a QueryCancellation,
+    ) -> Context<'a> {
+        Context {
+            notes,
+            cancellation,
+            tables,
+            views,
+            by_name: tables.iter().chain(views).map(|table| (table.name.to_ascii_lowercase(), &**table)).collect(),
+            view_columns: BTreeMap::new(),
+            view_texts: BTreeMap::new(),
+            compared: ComparedColumns::default(),
+            findings: Findings::default(),
+            has_edits: false,
+            depth: 0,
+            steps: 0,
+            memory: notes.budget.empty(),
+        }
+    }
+
+    /// The query with its conversions, and with the collation of timestamps after the tokens in `collated`; `None` if it
+    /// needs neither.
+    ///
+    /// # Errors
+    /// The request has no time or memory left, or the query is nested too deeply.
+    pub(crate) fn rewrite(
+        &mut self,
+        tokens: &Tokens<'_>,
+        collated: BTreeSet<usize>,
+    ) -> Result<Option<String>, Failure> {
+        if self.by_name.is_empty() && !self.notes.is_trigger && !self.notes.parameters.has_ambiguous_number {
+            return Ok(None);
+        }
+        let (text, _) = self.analyze(tokens, collated, Usage::Statement)?;
+        if !self.findings.numeric_parameters.is_empty() && has_alternatives(tokens) {
+            self.findings.numeric_parameters.clear();
+        }
+        // A view that it only seems to name is declared as well, and a later statement may read it.
+        let findings = std::mem::take(&mut self.findings);
+        for (id, view) in self.views.iter().filter_map(|table| Some((table.id, table.view()?))) {
+            self.view_columns(id, view)?;
+        }
+        self.findings = findings;
+        Ok(text)
+    }
+
+    fn analyze(
+        &mut self,
+        tokens: &Tokens<'_>,
+        collated: BTreeSet<usize>,
+        usage: Usage,
+    ) -> Result<(Option<String>, Columns), Failure> {
+        let memory = self.notes.budget.reserve(collated.len() * 3 * COLLATE.len())?;
+        // After `EXPLAIN QUERY PLAN`.
+        let start = tokens.indexes().find(|at| matches!(tokens.kind(*at), TK_SELECT | TK_WITH | TK_VALUES));
+        let mut analyzer = Analyzer {
+            is_audit: self.notes.audit.is_some(),
+            context: self,
+            tokens,
+            at: start.unwrap_or_default(),
+            edits: Edits::new(tokens, collated, memory),
+            scopes: Vec::new(),
+            common_tables: Vec::new(),
+            is_negated: false,
+        };
+        let columns = match analyzer.select(usage, None) {
+            Ok(output) if tokens.is_reliable && matches!(analyzer.peek(), TK_SEMI | TK_EOF) => output.columns.into(),
+            Ok(_) | Err(Stop::Syntax) => {
+                analyzer.context.findings.warnings.insert(NOT_CONVERTED);
+                analyzer.edits.clear(tokens.indexes());
+                Columns::default()
+            }
+            Err(Stop::Failed(failure)) => return Err(*failure),
+        };
+        analyzer.context.has_edits |= analyzer.edits.has_any(tokens.indexes());
+        let text = analyzer.edits.apply().filter(|_| tokens.is_reliable);
+        let memory = analyzer.edits.memory;
+        self.memory.merge(memory);
+        Ok((text, columns))
+    }
+
+    /// The columns of a view, which is analyzed at its first use.
+    pub(super) fn view_columns(&mut self, id: u32, view: &ViewDefinition) -> Result<Columns, Failure> {
+        if let Some(columns) = self.view_columns.get(&id) {
+            return Ok(columns.clone());
+        }
+        // SQLite reports a view that reads itself.
+        self.view_columns.insert(id, Columns::default());
+        let tokens = Tokens::new(&view.select, &self.notes.budget)?;
+        let names: BTreeSet<String> = tokens.indexes().map(|at| tokens.name(at).to_ascii_lowercase()).collect();
+        let is_named = |table: &&Arc<Table>| names.contains(&table.name.to_ascii_lowercase());
+        let tables: Vec<Arc<Table>> = self.tables.iter().filter(is_named).cloned().collect();
+        let (text, columns) = self.analyze(&tokens, collate(&tokens, &tables, false).after, Usage::Table)?;
+        let columns = renamed(&columns, view.columns.iter().map(|name| Rc::from(name.as_str())));
+        self.view_texts.extend(text.map(|text| (id, text)));
+        self.view_columns.insert(id, columns.clone());
+        Ok(columns)
+    }
+}
+
+/// The analysis of one text.
+pub(super) struct Analyzer<'a, 'c> {
+    pub(super) context: &'a mut Context<'c>,
+    pub(super) tokens: &'a Tokens<'a>,
+    /// The next token.
+    pub(super) at: usize,
+    pub(super) edits: Edits<'a>,
+    /// The enclosing SELECTs and WITH clauses, the innermost last.
+    pub(super) scopes: Vec<Scope<'c>>,
+    pub(super) common_tables: Vec<HashMap<String, CommonTable>>,
+    /// Whether it is inside a `NOT`, where a comparison that fails selects rows.
+    pub(super) is_negated: bool,
+    /// Whether it writes the query of an audit.
+    pub(super) is_audit: bool,
+}
+
+impl Analyzer<'_, '_> {
+    pub(super) fn peek(&self) -> TokenType {
+        self.tokens.kind(self.at)
+    }
+
+    /// Consumes the next token if it is of this kind.
+    pub(super) fn accept(&mut self, kind: TokenType) -> bool {
+        let is_next = self.peek() == kind;
+        self.at += usize::from(is_next);
+        is_next
+    }
+
+    pub(super) fn expect(&mut self, kind: TokenType) -> Step {
+        if self.accept(kind) { Ok(()) } else { Err(Stop::Syntax) }
+    }
+
+    /// The beginning of these tokens in one line, for a message.
+    pub(super) fn quote(&self, range: Range<usize>) -> String {
+        self.tokens.span(range).chars().take(80).map(|c| if c.is_control() { ' ' } else { c }).collect()
+    }
+
+    pub(super) fn warn(&mut self, warning: &'static str) {
+        self.context.findings.warnings.insert(warning);
+    }
+
+    /// Runs one level of the recursion, within the limits of the request.
+    pub(super) fn descend<T>(&mut self, level: impl FnOnce(&mut Self) -> Step<T>) -> Step<T> {
+        let Context { depth, steps, cancellation, .. } = &mut *self.context;
+        *steps += 1;
+        if *depth == MAX_DEPTH {
+            return Err(bad("it is nested too deeply").hint("split it into several statements").into());
+        } else if steps.is_multiple_of(CHECK_INTERVAL) && cancellation.ended().is_some() {
+            return Err(ended(cancellation).into());
+        }
+        *depth += 1;
+        let result = stacker::maybe_grow(STACK_RED_ZONE, STACK_SEGMENT, || level(self));
+        self.context.depth -= 1;
+        result
+    }
+
+    /// Analyzes what a `NOT` applies to, if `is_negated` says that there is one.
+    pub(super) fn negated<T>(&mut self, is_negated: bool, inner: impl FnOnce(&mut Self) -> Step<T>) -> Step<T> {
+        let outer = self.is_negated;
+        self.is_negated |= is_negated;
+        let result = inner(self);
+        self.is_negated = outer;
+        result
+    }
+}

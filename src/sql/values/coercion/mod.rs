@@ -1,0 +1,36 @@
+//! Type coercion in comparisons: a value means the same beside a column as it does when it is written to that column.
+//!
+//! SQLite knows neither ddb's types, nor that every argument from a shell is a text. So before it prepares a query, the
+//! `analyzer` infers the `types` of all operands, by following the tokens of each `select` and `expression`, also through
+//! views. `comparison` decides which operands have to be converted, and `edits` puts that into the user's text: a literal
+//! is replaced, and anything else is passed through a function of `convert`. `mismatch` finds what cannot be converted.
+//!
+//! Numbers that are stored as texts still compare as texts. For a write, `audit` makes a second query in which they
+//! compare as numbers, so that the write can be refused if it depends on the difference.
+//!
+//! The analysis reads tokens because the parser's syntax tree has no positions. It reports no errors in the query, which
+//! are left to SQLite. Not here: the collation of timestamps (`instants`), and checks and indexes (`convert_constants`).
+
+mod analyzer;
+mod audit;
+mod comparison;
+mod convert;
+mod edits;
+mod expression;
+mod minimum;
+mod mismatch;
+mod scope;
+mod select;
+mod trigger_row;
+mod types;
+
+#[cfg(test)]
+mod tests;
+
+pub(crate) use analyzer::{ComparedColumns, Context, Findings, NOT_CONVERTED};
+pub(crate) use audit::Audit;
+pub(crate) use convert::{
+    WHOLE_DECIMAL, comparand, has_ambiguous_number, is_converted, parse_number, register_functions,
+};
+pub(crate) use expression::TIME_AS_NUMBER;
+pub(crate) use scope::ROWID_NAMES;

@@ -1,0 +1,105 @@
+//! Resolves the names of columns, and SQLite's names for an integer primary key.
+
+use std::collections::HashSet;
+use std::rc::Rc;
+
+use ddb_model::Table;
+
+use super::analyzer::{Analyzer, Step};
+use super::types::Type;
+use crate::catalog::generate::integer_key;
+use crate::errors::bad;
+use crate::files::quoted;
+use crate::plan::VtabColumn;
+
+pub(crate) const ROWID_NAMES: [&str; 3] = ["rowid", "_rowid_", "oid"];
+
+/// The name and type of a result column.
+pub(super) type Column = (Rc<str>, Type);
+pub(super) type Columns = Rc<[Column]>;
+
+pub(super) enum Source<'c> {
+    Table(&'c Table),
+    Derived(Columns),
+}
+
+/// An item of a FROM.
+pub(super) struct Relation<'c> {
+    pub(super) name: String,
+    pub(super) source: Source<'c>,
+    /// The lower-case columns of `USING` or `NATURAL`, which `*` leaves out.
+    pub(super) joined: HashSet<String>,
+}
+
+/// The names that one SELECT defines.
+#[derive(Default)]
+pub(super) struct Scope<'c> {
+    pub(super) relations: Vec<Relation<'c>>,
+    pub(super) results: Vec<Column>,
+    /// The first token of each `ON` condition, which may use all these names.
+    pub(super) join_conditions: Vec<usize>,
+}
+
+pub(super) fn find(columns: &[Column], name: &str) -> Option<Type> {
+    columns.iter().find(|(column, _)| column.eq_ignore_ascii_case(name)).map(|(_, ty)| *ty)
+}
+
+impl Relation<'_> {
+    pub(super) fn column(&self, name: &str) -> Option<Type> {
+        let table = match &self.source {
+            Source::Derived(columns) => return find(columns, name),
+            Source::Table(table) => table,
+        };
+        let all = (0..table.columns.len()).map(VtabColumn::Column).chain([VtabColumn::RowId, VtabColumn::Revision]);
+        let namesakes = all.filter(|column| column.name(table).eq_ignore_ascii_case(name));
+        namesakes.min_by_key(|column| column.name(table) != name).map(|column| Type::of_column(table, column))
+    }
+
+    /// The columns of `table.*`.
+    pub(super) fn columns(&self) -> Vec<Column> {
+        let table = match &self.source {
+            Source::Derived(columns) => return columns.to_vec(),
+            Source::Table(table) => table,
+        };
+        let row_id = (table.id_column().is_none() && !table.hides_ids()).then_some(VtabColumn::RowId);
+        let all = row_id.into_iter().chain((0..table.columns.len()).map(VtabColumn::Column));
+        all.map(|column| (column.name(table).into(), Type::of_column(table, column))).collect()
+    }
+}
+
+impl Analyzer<'_, '_> {
+    /// The type of a column; `None` if there is no such column.
+    pub(super) fn resolve(&self, qualifier: Option<&str>, name: &str) -> Option<Type> {
+        let is_meant =
+            |relation: &&Relation<'_>| qualifier.is_none_or(|table| relation.name.eq_ignore_ascii_case(table));
+        self.scopes.iter().rev().find_map(|scope| {
+            let column = scope.relations.iter().filter(is_meant).find_map(|relation| relation.column(name));
+            column.or_else(|| find(&scope.results, name).filter(|_| qualifier.is_none()))
+        })
+    }
+
+    /// As `resolve`, for the `rowid` at this token, which is replaced by its table's key. The virtual tables have no rowid, so
+    /// SQLite refuses one that stays. In release 0.3 it meant a column of an outer query, so that only yields to `sqlite_types`.
+    pub(super) fn resolve_rowid(&mut self, qualifier: Option<&str>, token: usize) -> Step<Option<Type>> {
+        let (word, column) = (self.tokens.name(token), self.resolve(qualifier, &self.tokens.name(token)));
+        let is_meant =
+            |relation: &&Relation<'_>| qualifier.is_none_or(|table| relation.name.eq_ignore_ascii_case(table));
+        let mut scopes =
+            self.scopes.iter().rev().take_while(|scope| qualifier.is_some() || find(&scope.results, &word).is_none());
+        let innermost = scopes.find(|scope| scope.relations.iter().any(|relation| is_meant(&relation)));
+        let relations: Vec<_> = innermost.iter().flat_map(|scope| &scope.relations).filter(is_meant).collect();
+        let [relation @ Relation { name, source: Source::Table(table), .. }] = relations[..] else { return Ok(column) };
+        if column.is_some() && (!table.has_sqlite_types() || relation.column(&word).is_some()) {
+            return Ok(column);
+        }
+        let Some(place) = integer_key(table) else {
+            let ambiguous =
+                || bad(&format!("ambiguous column name: {word}")).hint("put the name of its table in front");
+            return column.map_or(Ok(None), |_| Err(ambiguous().into()));
+        };
+        let (key, ty) = (quoted(&table.columns[place].name), Type::of_column(table, VtabColumn::Column(place)));
+        let text = if qualifier.is_some() { key } else { format!("{}.{key}", quoted(name)) };
+        self.edits.replace(token, text)?;
+        Ok(Some(ty))
+    }
+}

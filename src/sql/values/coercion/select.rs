@@ -1,0 +1,436 @@
+//! Follows the clauses of a SELECT, and resolves the names of columns by SQLite's rules of scope.
+
+use std::collections::{HashMap, HashSet};
+use std::ops::Range;
+use std::rc::Rc;
+
+use sqlite3_parser::dialect::TokenType::{self, *};
+
+use super::analyzer::{Analyzer, Step, Stop};
+use super::scope::{Column, Columns, ROWID_NAMES, Relation, Scope, Source, find};
+use super::types::{Kind, Operand, Type};
+use crate::catalog;
+use crate::files::quoted;
+use crate::text::Tokens;
+
+/// SQLite's limits on the columns of a result and on the tables of a FROM.
+const MAX_COLUMNS: usize = 2_000;
+const MAX_RELATIONS: usize = 200;
+
+/// What a SELECT is used as.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Usage {
+    Statement,
+    /// A view, a common table, or a subquery in FROM.
+    Table,
+    /// A subquery in an expression, whose columns need no names.
+    Operand,
+}
+
+/// The result of a SELECT.
+#[derive(Default)]
+pub(super) struct Output {
+    pub(super) columns: Vec<Column>,
+    /// For an operand: the result of each SELECT of a compound, and each row of `VALUES`.
+    pub(super) rows: Vec<Operand>,
+}
+
+/// A table of a WITH.
+pub(super) struct CommonTable {
+    /// The tokens of its list of columns.
+    names: Range<usize>,
+    /// The first token of its query, until the analysis of that begins.
+    pending: Option<usize>,
+    columns: Columns,
+}
+
+/// A common table by the position of its WITH and its name.
+type CommonTableKey<'n> = (usize, &'n str);
+
+/// The columns under other names, as far as there are any.
+pub(super) fn renamed(columns: &[Column], mut names: impl Iterator<Item = Rc<str>>) -> Columns {
+    columns.iter().map(|(name, ty)| (names.next().unwrap_or_else(|| name.clone()), *ty)).collect()
+}
+
+/// The token after the `ON` condition that begins at `start`.
+fn join_condition_end(tokens: &Tokens<'_>, start: usize) -> usize {
+    let is_end = |at: &usize| match tokens.kind(*at) {
+        TK_JOIN_KW => tokens.previous(*at) != TK_DOT && matches!(tokens.kind(at + 1), TK_JOIN | TK_JOIN_KW),
+        TK_WINDOW => tokens.kind(at + 2) == TK_AS,
+        kind => begins_clause(kind) || matches!(kind, TK_JOIN | TK_COMMA | TK_RP | TK_SEMI),
+    };
+    tokens.top_level(start..tokens.len()).find(is_end).unwrap_or(tokens.len())
+}
+
+fn begins_clause(kind: TokenType) -> bool {
+    matches!(kind, TK_WHERE | TK_GROUP | TK_HAVING | TK_ORDER | TK_LIMIT | TK_UNION | TK_EXCEPT | TK_INTERSECT)
+}
+
+impl<'c> Analyzer<'_, 'c> {
+    fn scope(&mut self) -> Step<&mut Scope<'c>> {
+        self.scopes.last_mut().ok_or(Stop::Syntax)
+    }
+
+    pub(super) fn is_select(&self, at: usize) -> bool {
+        matches!(self.tokens.kind(at), TK_SELECT | TK_VALUES | TK_WITH)
+    }
+
+    /// A whole query, which may be that of the common table `defined`.
+    pub(super) fn select(&mut self, usage: Usage, defined: Option<CommonTableKey<'_>>) -> Step<Output> {
+        self.descend(|this| {
+            let (outer, mut output, mut is_subtracted) = (this.common_tables.len(), Output::default(), false);
+            let mut first_scope = None;
+            if this.accept(TK_WITH) {
+                this.with()?;
+            }
+            loop {
+                this.scopes.push(Scope::default());
+                this.negated(is_subtracted, |this| this.select_core(usage, &mut output))?;
+                first_scope = first_scope.or(this.scopes.pop());
+                // A recursive query reads the rows of its first part.
+                if let Some(table) = defined.and_then(|(level, name)| this.common_tables[level].get_mut(name)) {
+                    let names = table.names.clone().step_by(2).map(|at| this.tokens.name(at).into());
+                    table.columns = renamed(&output.columns, names);
+                }
+                is_subtracted = this.accept(TK_EXCEPT);
+                if !(is_subtracted || this.accept(TK_UNION) || this.accept(TK_INTERSECT)) {
+                    break;
+                }
+                this.accept(TK_ALL);
+            }
+            this.scopes.extend(first_scope);
+            this.order_and_limit(usage)?;
+            this.scopes.pop();
+            this.common_tables.truncate(outer);
+            this.edits.memory.grow(2 * size_of_val(&output.columns[..]))?;
+            Ok(output)
+        })
+    }
+
+    fn with(&mut self) -> Step {
+        let (tokens, mut tables, mut order) = (self.tokens, HashMap::new(), Vec::new());
+        self.accept(TK_RECURSIVE);
+        while order.is_empty() || self.accept(TK_COMMA) {
+            let (name, names) = (tokens.name(self.at).to_ascii_lowercase(), tokens.inside(self.at + 1));
+            self.at = names.as_ref().map_or(self.at, |names| names.end) + 1;
+            self.expect(TK_AS)?;
+            self.accept(TK_NOT);
+            self.accept(TK_MATERIALIZED);
+            let query = tokens.inside(self.at).ok_or(Stop::Syntax)?;
+            self.at = query.end + 1;
+            self.edits.memory.grow(4 * size_of::<CommonTable>() + 2 * name.len())?;
+            let names = names.unwrap_or_default();
+            tables.insert(name.clone(), CommonTable { names, pending: Some(query.start), columns: Columns::default() });
+            order.push(name);
+        }
+        self.common_tables.push(tables);
+        order.iter().try_for_each(|name| self.common_table(name).map(drop))
+    }
+
+    /// The columns of the common table with this name, if there is one. An earlier one may read it.
+    fn common_table(&mut self, name: &str) -> Step<Option<Columns>> {
+        let Some(level) = self.common_tables.iter().rposition(|tables| tables.contains_key(name)) else {
+            return Ok(None);
+        };
+        if let Some(start) = self.common_tables[level].get_mut(name).and_then(|table| table.pending.take()) {
+            let (resume, inner) = (std::mem::replace(&mut self.at, start), self.common_tables.split_off(level + 1));
+            self.select(Usage::Table, Some((level, name)))?;
+            self.expect(TK_RP)?;
+            self.common_tables.extend(inner);
+            self.at = resume;
+        }
+        Ok(self.common_tables[level].get(name).map(|table| table.columns.clone()))
+    }
+
+    /// One part of a compound query.
+    fn select_core(&mut self, usage: Usage, output: &mut Output) -> Step {
+        if self.accept(TK_VALUES) {
+            return self.values(usage, output);
+        }
+        self.expect(TK_SELECT)?;
+        let _ = self.accept(TK_DISTINCT) || self.accept(TK_ALL);
+        let (tokens, results) = (self.tokens, self.at);
+        let clause = |keyword| {
+            let is_within = |at: &usize| !matches!(tokens.kind(*at), TK_RP | TK_UNION | TK_EXCEPT | TK_INTERSECT);
+            let mut own_tokens = tokens.top_level(results..tokens.len()).take_while(is_within);
+            own_tokens.find(|at| tokens.kind(*at) == keyword && tokens.previous(*at) != TK_DISTINCT)
+        };
+        let from = clause(TK_FROM);
+        if let Some(from) = from {
+            self.at = from + 1;
+            self.joins()?;
+        }
+        let after_from = std::mem::replace(&mut self.at, results);
+        let (names, row): (Vec<_>, Vec<_>) = self.results(usage)?.into_iter().unzip();
+        self.scope()?.results = names.iter().cloned().zip(row.iter().map(|operand| operand.ty)).collect();
+        self.add_row(output, usage, names.into_iter(), row)?;
+        if self.peek() == TK_FROM {
+            for start in std::mem::take(&mut self.scope()?.join_conditions) {
+                self.at = start;
+                self.expression()?;
+            }
+            self.at = after_from;
+        }
+        let has_limit = clause(TK_LIMIT).is_some();
+        if self.accept(TK_WHERE) {
+            self.condition(!self.is_negated && (usage == Usage::Statement || has_limit))?;
+        }
+        if let (Some(from), [Relation { name, source: Source::Table(table), .. }]) =
+            (from, &self.scope()?.relations[..])
+        {
+            let (table, alias) = (*table, name.clone());
+            self.seek_minimum((table, &alias), results, from + 1..after_from)?;
+        }
+        if self.accept(TK_GROUP) && self.accept(TK_BY) {
+            self.expressions()?;
+        }
+        if self.accept(TK_HAVING) {
+            self.expression()?;
+        }
+        while self.accept(TK_WINDOW) || self.accept(TK_COMMA) {
+            self.at += 2;
+            self.window()?;
+        }
+        Ok(())
+    }
+
+    fn order_and_limit(&mut self, usage: Usage) -> Step {
+        let tokens = self.tokens;
+        let next = tokens
+            .top_level(self.at..tokens.len())
+            .map(|at| tokens.kind(at))
+            .find(|kind| matches!(kind, TK_LIMIT | TK_RP));
+        self.order_by(next == Some(TK_LIMIT) || usage == Usage::Operand)?;
+        while self.accept(TK_LIMIT) || self.accept(TK_OFFSET) {
+            self.expressions()?;
+        }
+        Ok(())
+    }
+
+    fn values(&mut self, usage: Usage, output: &mut Output) -> Step {
+        while self.accept(TK_LP) {
+            let row = self.expressions()?;
+            self.add_row(output, usage, (1..=MAX_COLUMNS).map(|number| format!("column{number}").into()), row)?;
+            self.expect(TK_RP)?;
+            self.accept(TK_COMMA);
+        }
+        Ok(())
+    }
+
+    fn add_row(
+        &mut self,
+        output: &mut Output,
+        usage: Usage,
+        names: impl Iterator<Item = Rc<str>>,
+        mut row: Vec<Operand>,
+    ) -> Step {
+        output.columns.iter_mut().zip(&row).for_each(|((_, ty), operand)| *ty = ty.union(operand.ty));
+        if output.columns.is_empty() {
+            output.columns = row.iter().zip(names).map(|(operand, name)| (name, operand.ty)).collect();
+        }
+        if usage == Usage::Operand {
+            self.edits.memory.grow((row.len() + 1) * size_of::<Operand>())?;
+            output.rows.push(if row.len() == 1 {
+                row.remove(0)
+            } else {
+                Operand { elements: row, ..Operand::default() }
+            });
+        }
+        Ok(())
+    }
+
+    fn results(&mut self, usage: Usage) -> Step<Vec<(Rc<str>, Operand)>> {
+        let (tokens, mut results) = (self.tokens, Vec::new());
+        loop {
+            let last = tokens.qualified_end(self.at);
+            if tokens.kind(last) == TK_STAR {
+                let qualifier = (last > self.at).then(|| tokens.name(last - 2));
+                for relation in &self.scope()?.relations {
+                    let columns = relation.columns().into_iter().filter(|(name, _)| match &qualifier {
+                        Some(qualifier) => relation.name.eq_ignore_ascii_case(qualifier),
+                        None => relation.joined.is_empty() || !relation.joined.contains(&name.to_ascii_lowercase()),
+                    });
+                    results.extend(columns.map(|(name, ty)| (name, Operand::new(0..0, ty))));
+                }
+                self.at = last + 1;
+            } else {
+                let operand = self.expression()?;
+                results.push((self.result_name(&operand.range, usage)?, operand));
+            }
+            if results.len() > MAX_COLUMNS {
+                return Err(Stop::Syntax);
+            } else if !self.accept(TK_COMMA) {
+                return Ok(results);
+            }
+        }
+    }
+
+    /// The name of the result column with these tokens. Without an alias SQLite takes its text, so an edited one gets an
+    /// alias.
+    fn result_name(&mut self, range: &Range<usize>, usage: Usage) -> Step<Rc<str>> {
+        let (tokens, inner) = (self.tokens, self.tokens.without_parentheses(range.clone()));
+        if let Some(alias) = self.alias() {
+            return Ok(alias.into());
+        }
+        // A statement's `rowid` has the name of its key.
+        let last = tokens.qualified_end(inner.start);
+        if last + 1 == inner.end && tokens.is_any(last, &ROWID_NAMES) {
+            if usage == Usage::Table && self.edits.has_any(range.clone()) {
+                self.edits.wrap(range, "", &format!(" AS {}", tokens.text(last)))?;
+            }
+            if usage != Usage::Table {
+                return Ok(Rc::default());
+            }
+        } else if usage != Usage::Operand && self.edits.has_any(range.clone()) {
+            let text = tokens.source[tokens.bytes(range.start).start..tokens.bytes(range.end).start].trim_ascii_end();
+            self.edits.wrap(range, "", &format!(" AS {}", quoted(text)))?;
+        }
+        Ok(if last + 1 == inner.end && tokens.is_word(last) { tokens.name(last).into() } else { Rc::default() })
+    }
+
+    fn alias(&mut self) -> Option<String> {
+        let is_alias = self.accept(TK_AS)
+            || match self.peek() {
+                TK_FROM | TK_JOIN | TK_JOIN_KW | TK_ON | TK_USING | TK_INDEXED | TK_NOT => false,
+                TK_WINDOW => self.tokens.kind(self.at + 2) != TK_AS,
+                kind => kind == TK_STRING || self.tokens.is_word(self.at) && !begins_clause(kind),
+            };
+        self.at += usize::from(is_alias);
+        is_alias.then(|| self.tokens.name(self.at - 1).into_owned())
+    }
+
+    /// The items of a FROM, which are added to the scope.
+    fn joins(&mut self) -> Step {
+        let (tokens, mut is_natural) = (self.tokens, false);
+        loop {
+            let first = self.scope()?.relations.len();
+            self.descend(Self::relation)?;
+            let mut joined = HashSet::new();
+            if self.accept(TK_ON) {
+                let end = join_condition_end(tokens, self.at);
+                let start = std::mem::replace(&mut self.at, end);
+                self.scope()?.join_conditions.push(start);
+            } else if self.accept(TK_USING) {
+                let names = tokens.inside(self.at).ok_or(Stop::Syntax)?;
+                self.at = names.end + 1;
+                joined.extend(names.step_by(2).take(MAX_COLUMNS).map(|at| tokens.name(at).to_ascii_lowercase()));
+            }
+            let (left, right) = self.scope()?.relations.split_at_mut(first);
+            let is_shared = |name: &str| left.iter().any(|relation| relation.column(name).is_some());
+            for relation in right.iter_mut().filter(|_| is_natural || !joined.is_empty()) {
+                let names = relation.columns().into_iter().map(|(name, _)| name.to_ascii_lowercase());
+                relation.joined.extend(names.filter(|name| joined.contains(name) || is_natural && is_shared(name)));
+            }
+            let names = right.iter().flat_map(|relation| &relation.joined);
+            let columns =
+                names.flat_map(|name| left.iter().chain(&*right).filter_map(|relation| relation.column(name)?.origin));
+            let columns: Vec<_> = columns.collect();
+            self.context.compared.with_columns.extend(columns);
+            is_natural = false;
+            while self.accept(TK_JOIN_KW) {
+                is_natural |= tokens.is_any(self.at - 1, &["natural"]);
+            }
+            if first >= MAX_RELATIONS || !(self.accept(TK_JOIN) || self.accept(TK_COMMA)) {
+                return Ok(());
+            }
+        }
+    }
+
+    fn relation(&mut self) -> Step {
+        let (name, source) = if !self.accept(TK_LP) {
+            self.named_source()?
+        } else if self.is_select(self.at) {
+            // It does not see the other items of this FROM.
+            let scope = std::mem::take(self.scope()?);
+            let columns = self.select(Usage::Table, None)?.columns;
+            *self.scope()? = scope;
+            self.expect(TK_RP)?;
+            (String::new(), Source::Derived(columns.into()))
+        } else {
+            let first = self.scope()?.relations.len();
+            self.joins()?;
+            self.expect(TK_RP)?;
+            if let Some(alias) = self.alias() {
+                self.scope()?.relations[first..].iter_mut().for_each(|relation| relation.name.clone_from(&alias));
+            }
+            return Ok(());
+        };
+        let name = self.alias().unwrap_or(name);
+        self.at += match self.peek() {
+            TK_INDEXED => 3,
+            TK_NOT => 2,
+            _ => 0,
+        };
+        self.scope()?.relations.push(Relation { name, source, joined: HashSet::new() });
+        Ok(())
+    }
+
+    /// A table, view, common table or table function.
+    fn named_source(&mut self) -> Step<(String, Source<'c>)> {
+        let last = self.tokens.qualified_end(self.at);
+        let (name, has_schema) = (self.tokens.name(last).to_ascii_lowercase(), last > self.at);
+        self.at = last + 1;
+        if self.accept(TK_LP) && !self.accept(TK_RP) {
+            self.expressions()?;
+            self.expect(TK_RP)?;
+        }
+        let common = if has_schema { None } else { self.common_table(&name)? };
+        let source = match (common, self.context.by_name.get(&name).copied()) {
+            (Some(columns), _) => Source::Derived(columns),
+            (None, Some(table)) => match table.view() {
+                Some(view) => Source::Derived(self.context.view_columns(table.id, view)?),
+                None => Source::Table(table),
+            },
+            (None, None) if let Some(relation) = catalog::Relation::named(&name) => {
+                Source::Derived(relation.columns().map(|(name, _)| (name.into(), Type::default())).collect())
+            }
+            // The other table functions are `json_each` and its like.
+            (None, None) => {
+                let names = ["key", "value", "type", "atom", "id", "parent", "fullkey", "path"];
+                Source::Derived(
+                    names.map(|name| (name.into(), Type { has_affinity: true, ..Type::new(Kind::Dynamic) })).into(),
+                )
+            }
+        };
+        Ok((name, source))
+    }
+
+    /// The type of the first column of the table in `x IN table`.
+    pub(super) fn table_operand(&mut self) -> Step<Type> {
+        let (name, source) = self.named_source()?;
+        Ok(Relation { name, source, joined: HashSet::new() }.columns().first().map(|(_, ty)| *ty).unwrap_or_default())
+    }
+
+    /// The definition of a window, in its parentheses.
+    pub(super) fn window(&mut self) -> Step {
+        let inside = self.tokens.inside(self.at).ok_or(Stop::Syntax)?;
+        // The name of another window may come first, and a frame has only constants.
+        self.at = inside.start + usize::from(self.tokens.kind(inside.start + 2) == TK_BY && inside.len() > 2);
+        if self.accept(TK_PARTITION) && self.accept(TK_BY) {
+            self.expressions()?;
+        }
+        self.order_by(true)?;
+        self.at = inside.end + 1;
+        Ok(())
+    }
+
+    /// An `ORDER BY`, if one follows.
+    pub(super) fn order_by(&mut self, decides_rows: bool) -> Step {
+        let mut has_term = self.accept(TK_ORDER) && self.accept(TK_BY);
+        while has_term {
+            let mut term = self.expression()?;
+            if term.range.len() == 1 {
+                let (name, results) = (self.tokens.name(term.range.start), &self.scope()?.results);
+                let numbered = name.parse().ok().and_then(|number: usize| results.get(number.checked_sub(1)?));
+                term.ty = numbered.map(|(_, ty)| *ty).or_else(|| find(results, &name)).unwrap_or(term.ty);
+            }
+            if decides_rows {
+                self.audit_order(&term)?;
+            }
+            let _ = self.accept(TK_ASC) || self.accept(TK_DESC);
+            self.at += if self.peek() == TK_NULLS { 2 } else { 0 };
+            has_term = self.accept(TK_COMMA);
+        }
+        Ok(())
+    }
+}

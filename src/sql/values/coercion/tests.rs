@@ -1,0 +1,299 @@
+//! Comparisons of converted values, of parameters from a shell, and of numbers that are stored as texts.
+
+use crate::QueryCancellation;
+use crate::query::{LONG, ask_within, oracle};
+use crate::transaction::{Tables, shown};
+use crate::values::value;
+use ddb_model::{Code, SqlParams, Value};
+
+const SESSIONS: &str = r#"
+    CREATE TABLE s (id INTEGER PRIMARY KEY, expires DATETIME, deleted DATETIME DEFAULT 0, live BOOLEAN, k BLOB, j JSON, nr NUMERIC, day DATE);
+    CREATE INDEX by_expiry ON s (expires);
+    INSERT INTO s (id, expires, live, k, j, nr, day) VALUES
+      (1, 1600000000000, 't', 'abc', '{"a": 1}', 12345, '2024-06-01 00:00:00'),
+      (2, 1900000000000, 'f', 'abd', '{"a": 9}', 1.5, '2024-06-02 00:00:00');
+    INSERT INTO s (id, deleted) VALUES (3, NULL);
+    CREATE TABLE other (id INTEGER PRIMARY KEY, expires INT, live TEXT);
+    INSERT INTO other VALUES (1, 1900000000000, 't');
+    CREATE VIEW renamed (n, ends) AS SELECT id, expires FROM s;
+    CREATE VIEW expired AS SELECT n FROM renamed WHERE ends < 1750000000000"#;
+
+const UNTYPED: &str = "
+    CREATE TABLE t (id, age, least, name TEXT);
+    INSERT INTO t VALUES ('1', '9', '10', '9'), ('2', '30', '4', '30'), ('10', '100', '100', 'x');
+    CREATE TABLE copy (id INTEGER PRIMARY KEY, age);
+    CREATE VIEW adults AS SELECT id FROM t WHERE age > 20";
+
+fn named(text: &str) -> SqlParams {
+    SqlParams::Named(vec![("p".into(), Value::Text(text.into()))])
+}
+
+/// The rows of a query, and its warnings.
+fn query(tables: &Tables, text: &str, params: SqlParams) -> (String, String) {
+    let answer = ask_within(&tables.store.view(), text, params, QueryCancellation::new(LONG));
+    let answer = answer.unwrap_or_else(|failure| panic!("{text}: {failure}"));
+    (shown(&answer.rows), answer.warnings.join("\n"))
+}
+
+fn no_params() -> SqlParams {
+    SqlParams::Listed(Vec::new())
+}
+
+#[test]
+fn converted_values_compare_as_they_do_unconverted_in_sqlite() {
+    let (tables, sqlite) = (Tables::with(SESSIONS), oracle());
+    // With the index SQLite would return rows in another order.
+    sqlite.execute_batch(&format!("{SESSIONS}; DROP INDEX by_expiry")).unwrap();
+    let values = [
+        ("expires", "1600000000000"),
+        ("expires", "1750000000000"),
+        ("expires", "1900000000000.0"),
+        ("deleted", "0"),
+        ("live", "'t'"),
+        ("k", "'abc'"),
+        ("j", r#"'{"a": 1}'"#),
+        ("day", "'2024-06-01 00:00:00'"),
+    ];
+    let queries = [
+        "SELECT id FROM s WHERE # = @ ORDER BY id",
+        "SELECT id, #<>@, @ < s.#, # IS NOT DISTINCT FROM @, NOT # >= (@) FROM s",
+        "SELECT id, # BETWEEN @ AND @, # NOT IN (@, @), (id, #) = (1, @) FROM s",
+        "SELECT id, CASE # WHEN @ THEN 1 END, nullif(#, @) IS NULL, coalesce(#, @) = @ FROM s",
+        "SELECT id, # IN (SELECT @), (#, id) IN (VALUES (@, 1)), @ IN (SELECT # FROM s WHERE id < 3) FROM s",
+        "SELECT max(#) > @, count(*) FILTER (WHERE # <= @), (SELECT min(#) FROM s) = @ FROM s",
+        "WITH b AS (SELECT * FROM a), a (n, v) AS (SELECT id, # FROM s) SELECT n FROM b WHERE v = @ ORDER BY n",
+        "SELECT n FROM (SELECT id n, # v FROM s UNION ALL SELECT 9, NULL) WHERE v >= @ ORDER BY n",
+        "SELECT id FROM s WHERE # = @ AND EXISTS (SELECT 1 FROM other WHERE live = 't' AND expires > 1750000000000)",
+        "SELECT x.id FROM other o JOIN s x ON x.# <= @ AND x.expires <= o.expires ORDER BY 1",
+        "SELECT o.id FROM other o JOIN other p ON z.# = @ JOIN s z ON (z.#, z.id) = (SELECT @, 1)",
+        "SELECT # = @ FROM s UNION SELECT 5 ORDER BY # = @",
+        "SELECT id, lag(#) OVER w = @ FROM s, expired WINDOW w AS (ORDER BY id)",
+    ];
+    for ((column, literal), template) in values.iter().flat_map(|value| queries.map(|template| (value, template))) {
+        let text = template.replace('#', column).replace('@', literal);
+        let mut statement = sqlite.prepare(&text).unwrap();
+        let names: Vec<String> = statement.column_names().map(String::from).collect();
+        let row = |row: &rusqlite::Row<'_>| (0..names.len()).map(|at| row.get_ref(at).map(value::answered)).collect();
+        let expected: Vec<Vec<Value>> = statement.query_map([], row).unwrap().map(Result::unwrap).collect();
+        let expected = (shown(&expected), String::new());
+        assert_eq!(query(&tables, &text, no_params()), expected, "{text}");
+        let columns = tables.run(&text).unwrap().results.remove(0).columns;
+        assert_eq!(columns.into_iter().map(|column| column.name).collect::<Vec<_>>(), names);
+        let text = template.replace('#', column).replace('@', ":p");
+        assert_eq!(query(&tables, &text, named(literal.trim_matches('\''))), expected, "{text} with {literal}");
+    }
+}
+
+#[test]
+fn prefixes_patterns_and_division_are_not_converted() {
+    let tables = Tables::with(SESSIONS);
+    let text =
+        "SELECT expires >= '2024', expires < 2024, expires > -1, expires LIKE '2020-%', nr / 100 FROM s WHERE id = 1";
+    assert_eq!(query(&tables, text, no_params()), ("0,1,1,1,123.45".into(), String::new()));
+}
+
+#[test]
+fn a_join_on_computed_dates_keeps_its_index() {
+    let text = "EXPLAIN QUERY PLAN
+        WITH c(x) AS (SELECT min(day) FROM s UNION ALL SELECT date(x, '+1 day') FROM c WHERE x < '2027-01-01')
+        SELECT count(n) FROM c LEFT JOIN (SELECT date(expires) y, count(*) n FROM s GROUP BY 1) ON y = x";
+    let tables = Tables::with(SESSIONS);
+    tables
+        .write("WITH c(x) AS (SELECT 1 UNION SELECT x + 1 FROM c LIMIT 300) INSERT INTO s (nr) SELECT x FROM c")
+        .unwrap();
+    assert!(tables.line(text).contains("AUTOMATIC COVERING INDEX"));
+}
+
+#[test]
+fn new_checks_and_indexes_convert_their_constants() {
+    let tables = Tables::with(SESSIONS);
+    tables.write("CREATE UNIQUE INDEX one ON s (k) WHERE deleted = 0; SELECT 1").unwrap();
+    assert_eq!(tables.write("INSERT INTO s (k) VALUES ('abc')").unwrap_err().code, Code::UniqueViolation);
+    let upsert = "INSERT INTO s (k, live) VALUES ('abc', 'yes') ON CONFLICT (k) WHERE deleted = 0
+                  DO UPDATE SET nr = 7 WHERE excluded.live = 't' RETURNING id";
+    assert_eq!(shown(&tables.write(upsert).unwrap()[0].rows), "1");
+    tables
+        .write("CREATE TABLE c (at DATETIME CHECK (coalesce(at, 0) < 1750000000000), ok BOOLEAN CHECK (ok IN ('t')))")
+        .unwrap();
+    tables.write("INSERT INTO c (at, ok) VALUES (1600000000000, 't'), (NULL, 1)").unwrap();
+    assert_eq!(tables.write("INSERT INTO c (at) VALUES (1900000000000)").unwrap_err().code, Code::CheckViolation);
+}
+
+#[test]
+fn times_as_numbers_warn_in_queries_and_refuse_writes() {
+    let tables = Tables::with(SESSIONS);
+    for condition in [
+        "expires + 86400000 < 1750000000000",
+        "datetime(expires / 1000, 'unixepoch') < '2025-01-01'",
+        "expires > 1750000000",
+        "expires > strftime('%s', '2025-01-01')",
+        "day < 20240101",
+        "strftime('%s', 'now') - expires > 86400",
+        "unixepoch(expires) < datetime('now', '-30 days')",
+    ] {
+        assert!(query(&tables, &format!("SELECT id FROM s WHERE {condition}"), no_params()).1.contains("unixepoch"));
+        let failure = tables.run(&format!("DELETE FROM s WHERE {condition}")).unwrap_err();
+        assert_eq!(failure.code, Code::TypeMismatch, "{condition}");
+    }
+    for condition in ["CAST(expires AS INT) > 2019", "2026 - day >= 2", "expires BETWEEN 0 AND 9007199254740991"] {
+        assert_eq!(tables.run(&format!("DELETE FROM s WHERE {condition}")).unwrap().results[0].changed, Some(2));
+    }
+    for (condition, parameter) in [("unixepoch(expires) < :p", ""), ("strftime('%s', expires) < :p", "946684800")] {
+        let failure = tables.run_with(&format!("DELETE FROM s WHERE {condition}"), named(parameter)).unwrap_err();
+        assert_eq!(failure.code, Code::TypeMismatch, "{condition}");
+    }
+    tables.run_with("DELETE FROM s WHERE :p = '' OR id < :p", named("")).unwrap();
+    for (value, advice) in [("1750000000", "unixepoch"), ("86400000", "/ 1000"), ("'0000-00-00 00:00:00'", "NULL")] {
+        let failure = tables.run(&format!("INSERT INTO s (expires) VALUES ({value})")).unwrap_err();
+        assert!(failure.hint.unwrap().contains(advice), "{value}");
+    }
+}
+
+#[test]
+fn whole_decimals_as_text_warn() {
+    let tables = Tables::with(SESSIONS);
+    assert!(query(&tables, "SELECT 'INV-' || nr FROM s", no_params()).1.contains("whole decimal"));
+    assert_eq!(
+        query(&tables, "SELECT 'INV-' || nr FROM s WHERE id = 2", no_params()),
+        ("INV-1.5".into(), String::new())
+    );
+    assert!(tables.run("INSERT INTO other (live) SELECT nr FROM s").unwrap().warnings[0].contains("whole decimal"));
+}
+
+#[test]
+fn numeric_text_parameters_count_as_numbers_beside_numbers() {
+    let tables = Tables::with(
+        r#"CREATE TABLE m (id INTEGER PRIMARY KEY, ms INT, at DATETIME, doc JSON, v, zip TEXT); CREATE INDEX by_v ON m (v);
+           INSERT INTO m VALUES (1, 9000, '2020-01-01', '{"n":7}', 7, '007'), (2, 40, '2030-01-01', '{"n":30}', '7', '7'),
+                                (3, 1, NULL, '{"n":"x"}', 30, NULL)"#,
+    );
+    for (text, parameter, expected) in [
+        ("SELECT max(ms) FROM m HAVING max(ms) > :p", "500", "9000"),
+        ("SELECT id FROM m WHERE unixepoch(at) < :p", "1750000000", "1"),
+        ("WITH a AS (SELECT :p AS n) SELECT id FROM m, a WHERE ms * 2 > coalesce(n, 0)", "99.5", "1"),
+        ("SELECT min(ms, :p), :p = 50, :p FROM m WHERE id = 1", "050", "50,1,050"),
+        ("SELECT id FROM m WHERE doc ->> 'n' < :p", "10", "1"),
+        ("SELECT id FROM m WHERE json_extract(doc, '$.n') BETWEEN :p AND 99", "10", "2"),
+        ("SELECT id FROM m WHERE :p IN (SELECT value FROM json_each(doc))", "30", "2"),
+        ("SELECT id FROM m WHERE v = :p ORDER BY id", "7", "1 2"),
+        ("SELECT count(*) FROM m WHERE v = :p OR doc ->> 'n' = :p", "007", "0"),
+        ("WITH c(x) AS (SELECT :p UNION ALL SELECT x - 2 FROM c WHERE x >= :p LIMIT 9) SELECT x FROM c", "5", "5 3"),
+        ("SELECT id FROM m WHERE v NOT IN (:p, 'x')", "7", "3"),
+        ("SELECT id FROM m WHERE zip = :p OR lower(zip) = :p", "007", "1"),
+        ("SELECT id FROM m WHERE strftime('%Y', at) = :p", "2030", "2"),
+    ] {
+        assert_eq!(query(&tables, text, named(parameter)), (expected.into(), String::new()), "{text}");
+    }
+    let listed = SqlParams::Listed(["10", "$.n", "7", "1"].map(|text| Value::Text(text.into())).into());
+    assert_eq!(query(&tables, "SELECT id FROM m WHERE ? > doc ->> ? AND v = ? AND id = ?", listed).0, "1");
+    // The index is used for both forms, so another value is no conflict.
+    tables
+        .write("WITH c(x) AS (SELECT 100 UNION SELECT x + 1 FROM c LIMIT 99) INSERT INTO m (v) SELECT x FROM c")
+        .unwrap();
+    let output = tables.run_with("DELETE FROM m WHERE v = :p", named("7")).unwrap();
+    tables.write("INSERT INTO m (v) VALUES (8)").unwrap();
+    assert_eq!(output.results[0].changed, Some(2));
+    tables.apply(output.script.into_checked_write(output.filters, output.reads, output.guards), None).unwrap();
+}
+
+#[test]
+fn writes_that_depend_on_numbers_as_text_are_refused() {
+    let tables = Tables::with(UNTYPED);
+    for text in [
+        "DELETE FROM t WHERE id < 3",
+        "DELETE FROM t WHERE id BETWEEN 1 AND 2",
+        "DELETE FROM t WHERE id < :p",
+        "DELETE FROM t WHERE age > 20",
+        "DELETE FROM t WHERE age >= :p",
+        "DELETE FROM t WHERE age < least",
+        "DELETE FROM t WHERE age <> 9",
+        "DELETE FROM t WHERE NOT age = 9",
+        "DELETE FROM t WHERE (age = 9) IS NOT TRUE",
+        "DELETE FROM t WHERE trim(age) > 20",
+        "DELETE FROM t WHERE id < (SELECT max(id) FROM t)",
+        "DELETE FROM t WHERE age NOT IN (9, 30)",
+        "DELETE FROM t WHERE length(name) < '2'",
+        "DELETE FROM t WHERE id IN (SELECT id FROM adults)",
+        "DELETE FROM t WHERE age = (SELECT max(age) FROM t)",
+        "DELETE FROM t WHERE id NOT IN (SELECT id FROM t ORDER BY age DESC LIMIT 2)",
+        "DELETE FROM t WHERE id = (SELECT id FROM t WHERE age > 20 LIMIT 1)",
+        "UPDATE t SET name = 'adult' WHERE coalesce(age, 0) > 20",
+        "INSERT INTO copy (age) SELECT age FROM t WHERE age > 20",
+        "INSERT INTO t (id, age) VALUES ('2', '4') ON CONFLICT DO UPDATE SET age = excluded.age WHERE excluded.age > age",
+    ] {
+        let params =
+            || if text.contains(":p") { named(if text.contains("age") { "20" } else { "3" }) } else { no_params() };
+        let failure = tables.run_with(text, params()).expect_err(text);
+        assert!(failure.code == Code::TypeMismatch && failure.hint.unwrap().contains("CAST"), "{text}");
+        let tried = tables.run_with(&format!("BEGIN; {text}; ROLLBACK"), params()).unwrap();
+        assert!(tried.warnings.iter().any(|warning| warning.contains("only because")), "{text}");
+    }
+}
+
+#[test]
+fn writes_that_take_the_right_rows_are_not_refused() {
+    let tables = Tables::with(UNTYPED);
+    let changed = |text: &str| tables.run(text).expect(text).results[0].changed.unwrap();
+    for (text, expected) in [
+        ("DELETE FROM t WHERE id = 10 OR id IN (1, 5)", 2),
+        ("DELETE FROM t WHERE id <> 10", 2),
+        ("DELETE FROM t WHERE id NOT IN (SELECT value FROM json_each('[1,2]'))", 1),
+        ("INSERT INTO copy (age) SELECT random() FROM t ORDER BY age LIMIT 5", 3),
+        ("DELETE FROM t WHERE id < '3'", 3),
+        ("DELETE FROM t WHERE id < 3 ORDER BY id LIMIT 1", 1),
+        ("DELETE FROM t WHERE id < 3 OR id > 5", 3),
+        ("DELETE FROM t WHERE CAST(age AS NUMERIC) > 20", 2),
+        ("UPDATE t SET name = random() WHERE age > 20 AND id <> 1", 2),
+        ("DELETE FROM t WHERE age > 5", 3),
+        ("DELETE FROM t WHERE name > 40", 2),
+        ("DELETE FROM t WHERE id = (SELECT id FROM t WHERE age > 20 ORDER BY id DESC LIMIT 1)", 1),
+    ] {
+        assert_eq!(changed(text), expected, "{text}");
+    }
+    assert!(tables.run("DELETE FROM t WHERE age < 20").unwrap().warnings[0].contains("\"age\" has no type"));
+    tables.write("INSERT INTO t (id) VALUES ('abc')").unwrap();
+    assert_eq!(changed("DELETE FROM t WHERE id < 3"), 3);
+}
+
+#[test]
+fn a_random_key_is_evaluated_once() {
+    let tables = Tables::with(
+        "CREATE TABLE w (id INTEGER PRIMARY KEY, n INT, k INT UNIQUE, name TEXT UNIQUE, plain INT);
+         WITH c(x) AS (SELECT 1 UNION SELECT x + 1 FROM c LIMIT 8) INSERT INTO w SELECT x, 0, x, x, x % 2 FROM c",
+    );
+    for condition in ["id = #", "# = k", "name = #", "id IN (#, 0)", "id = # OR id = 0", "id = CAST(# AS TEXT)"] {
+        let condition = condition.replace('#', "abs(random()) % 8 + 1");
+        for _ in 0..20 {
+            assert_eq!(tables.line(&format!("SELECT count(*) FROM w WHERE {condition}")), "1", "{condition}");
+            let output = tables.run(&format!("UPDATE w SET n = n + 1 WHERE {condition}")).unwrap();
+            assert_eq!(output.results[0].changed, Some(1), "{condition}");
+        }
+    }
+    for _ in 0..20 {
+        assert_eq!(tables.line("SELECT count(*) + min(id) FROM w WHERE id >= abs(random()) % 8 + 1"), "9");
+        assert_eq!(tables.line("SELECT count(*) FROM w a CROSS JOIN w b ON b.id = abs(random()) % a.id + 1"), "8");
+    }
+    // Without an index each row gets its own number: half of 4,096 match, give or take 32.
+    let text = "SELECT count(*) > 1500 FROM w a, w b, w c CROSS JOIN w d WHERE d.plain = abs(random()) % 2";
+    assert_eq!(tables.line(text), "1");
+}
+
+#[test]
+fn deep_views_are_refused_on_a_small_stack() {
+    let view = |depth: usize| format!("CREATE VIEW v{} AS SELECT a{} AS a FROM v{depth};", depth + 1, "+1".repeat(900));
+    let tables = Tables::with(&format!(
+        "CREATE TABLE v0 (id INTEGER PRIMARY KEY, a INT); {}",
+        (0..14).map(view).collect::<String>()
+    ));
+    let run = move || {
+        for depth in 2..=14 {
+            let select = format!("SELECT a FROM v{depth}");
+            let read = crate::query::ask(&tables.store.view(), &select).map(drop);
+            let write = tables.run(&format!("INSERT INTO v0 (a) {select}")).map(drop);
+            for result in [read, write] {
+                assert!(result.map_or_else(|failure| failure.code == Code::BadSql, |()| depth < 14), "{depth}");
+            }
+        }
+    };
+    std::thread::Builder::new().stack_size(768 << 10).spawn(run).unwrap().join().unwrap();
+}

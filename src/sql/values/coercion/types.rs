@@ -1,0 +1,168 @@
+//! What is known about the value of an expression before the query runs.
+
+use std::ops::Range;
+
+use super::convert::is_converted;
+use crate::plan::VtabColumn;
+use ddb_model::{ColumnType, Table};
+
+/// The class of an expression's values.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// Compared as SQLite does, without any conversion.
+    #[default]
+    Opaque,
+    Null,
+    Parameter,
+    Number,
+    Text,
+    /// A text that spells a number, such as `'7'` or `strftime('%s')`.
+    Digits,
+    /// A time as SQLite's functions write it.
+    TimeText,
+    /// The result of arithmetic on a timestamp, which SQLite does with its year.
+    TimeArithmetic,
+    /// A number in some rows and a text in others, as from `json_extract`.
+    Dynamic,
+    /// A row id without a declared type, which is always a text.
+    UntypedId,
+    /// A value of a column.
+    Stored(ColumnType),
+}
+
+impl Kind {
+    pub(super) fn is_number(self) -> bool {
+        use ColumnType::{Bool, Decimal, Float, Int};
+        matches!(self, Kind::Number | Kind::TimeArithmetic | Kind::Stored(Int | Float | Bool | Decimal(_)))
+    }
+
+    pub(super) fn is_dynamic(self) -> bool {
+        matches!(self, Kind::Dynamic | Kind::Stored(ColumnType::Any))
+    }
+
+    pub(super) fn is_untyped(self) -> bool {
+        matches!(self, Kind::UntypedId | Kind::Stored(ColumnType::Any))
+    }
+
+    pub(super) fn is_time(self) -> bool {
+        matches!(self, Kind::Stored(ColumnType::Timestamp | ColumnType::Date))
+    }
+
+    /// The kind of a value that is of either kind.
+    fn union(self, other: Kind) -> Kind {
+        use Kind::{Dynamic, Null, Number, Opaque, Parameter, Stored, Text, TimeArithmetic, UntypedId};
+        let is_column = |kind: Kind| matches!(kind, Stored(_) | UntypedId);
+        match (self, other) {
+            _ if self == other => self,
+            (Null, kind) | (kind, Null) => kind,
+            (Parameter, kind) | (kind, Parameter) => kind,
+            (Opaque, _) | (_, Opaque) => Opaque,
+            (TimeArithmetic, _) | (_, TimeArithmetic) => TimeArithmetic,
+            _ if self.is_time() && other.is_time() => Stored(ColumnType::Timestamp),
+            (Stored(stored), kind) | (kind, Stored(stored)) if is_converted(stored) && !is_column(kind) => {
+                Stored(stored)
+            }
+            (Stored(ColumnType::Any), _) | (_, Stored(ColumnType::Any)) => Stored(ColumnType::Any),
+            (UntypedId, kind) | (kind, UntypedId) if !is_column(kind) => UntypedId,
+            (Stored(stored), Number) | (Number, Stored(stored)) if Stored(stored).is_number() => Stored(stored),
+            _ if self.is_number() && other.is_number() => Number,
+            _ if [self, other].iter().any(|kind| kind.is_number() || kind.is_dynamic()) => Dynamic,
+            _ => Text,
+        }
+    }
+}
+
+/// A column, after the id of its table.
+pub(crate) type ColumnRef = (u32, VtabColumn);
+
+/// The inferred type of an expression.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Type {
+    pub(super) kind: Kind,
+    /// The column that the value comes from; the first, if there are several.
+    pub(super) origin: Option<ColumnRef>,
+    /// Whether SQLite gives it an affinity, as it does for a column or a `CAST`.
+    pub(super) has_affinity: bool,
+    pub(super) is_nocase: bool,
+    /// Whether some values are not of its kind, as the 0 in `coalesce(deleted_at, 0)`.
+    pub(super) is_mixed: bool,
+    /// Whether the value may be that of a parameter.
+    pub(super) may_be_parameter: bool,
+    /// Whether the value may be a quoted text.
+    pub(super) may_be_literal: bool,
+    /// Whether it is computed from a column.
+    pub(super) varies_by_row: bool,
+    /// Whether each evaluation may give another value.
+    pub(super) is_volatile: bool,
+}
+
+impl Type {
+    pub(super) fn new(kind: Kind) -> Type {
+        Type { kind, may_be_parameter: kind == Kind::Parameter, ..Type::default() }
+    }
+
+    pub(super) fn of_column(table: &Table, column: VtabColumn) -> Type {
+        let column = if table.id_column().map(VtabColumn::Column) == Some(column) { VtabColumn::RowId } else { column };
+        let kind = match column {
+            VtabColumn::Column(position) if table.columns[position].kind == ColumnType::Variant => Kind::Opaque,
+            VtabColumn::Column(position) => Kind::Stored(table.columns[position].kind),
+            VtabColumn::RowId if table.has_untyped_ids() => Kind::UntypedId,
+            VtabColumn::RowId => Kind::Stored(table.id_type().unwrap_or(ColumnType::Text)),
+            VtabColumn::Revision => Kind::Stored(ColumnType::Int),
+        };
+        let is_nocase = column.is_nocase(table);
+        Type { kind, origin: Some((table.id, column)), has_affinity: true, is_nocase, ..Type::default() }
+    }
+
+    /// The type of a value that is of either type.
+    pub(super) fn union(self, other: Type) -> Type {
+        let kind = self.kind.union(other.kind);
+        let is_mixed =
+            |side: Type| side.is_mixed || side.kind != kind && !matches!(side.kind, Kind::Null | Kind::TimeText);
+        Type {
+            kind,
+            origin: if self.kind == kind { self.origin } else { other.origin },
+            has_affinity: self.has_affinity && other.has_affinity,
+            is_nocase: self.is_nocase,
+            is_mixed: is_mixed(self) || is_mixed(other),
+            may_be_parameter: self.may_be_parameter || other.may_be_parameter,
+            may_be_literal: self.may_be_literal || other.may_be_literal,
+            varies_by_row: self.varies_by_row || other.varies_by_row,
+            is_volatile: self.is_volatile || other.is_volatile,
+        }
+    }
+
+    /// The type of a function that returns one of these operands.
+    pub(super) fn one_of<'o>(operands: impl IntoIterator<Item = &'o Operand>) -> Type {
+        operands.into_iter().fold(Type::new(Kind::Null), |union, operand| union.union(operand.ty))
+    }
+}
+
+/// An expression in the query.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Operand {
+    /// Its tokens; empty for a column that `*` stands for.
+    pub(super) range: Range<usize>,
+    pub(super) ty: Type,
+    /// The elements, if it is a row value.
+    pub(super) elements: Vec<Operand>,
+}
+
+impl Operand {
+    pub(super) fn new(range: Range<usize>, ty: Type) -> Operand {
+        Operand { range, ty, elements: Vec::new() }
+    }
+}
+
+/// The kind of the result of a function that computes a new value. Its name is in lower case.
+pub(super) fn result_kind(function: &str) -> Kind {
+    const NUMERIC: &str = "abs avg changes count cume_dist dense_rank glob instr json_array_length json_error_position \
+        json_valid julianday last_insert_rowid length like ntile octet_length percent_rank random rank round row_number \
+        median percentile percentile_cont percentile_disc sign sum total total_changes unicode unixepoch";
+    match function {
+        "json_extract" | "jsonb_extract" => Kind::Dynamic,
+        "date" | "datetime" | "time" => Kind::TimeText,
+        _ if NUMERIC.split(' ').chain(crate::functions::names()).any(|name| name == function) => Kind::Number,
+        _ => Kind::Text,
+    }
+}

@@ -1,0 +1,394 @@
+//! A cursor over a virtual table. Its trait is unsafe to implement for the same reason as that of the table.
+
+mod memoize;
+mod temporary_index;
+
+use std::ffi::c_int;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+
+use rusqlite::fallible_iterator::FallibleIterator as _;
+use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::vtab::{Context, Filters, VTabCursor, sqlite3_vtab_cursor};
+use rusqlite::{Error, Result, ffi};
+
+use super::exact_bounds::ExactBound;
+use super::grouped::Grouped;
+use super::pushdown::Test;
+use super::vtab::Source;
+use crate::errors::stopped;
+use crate::limits::authorizer::LONG_VALUE;
+use crate::limits::{Reservation, spare_next_allocation};
+use crate::plan::{
+    BYTES_PER_VALUE, ReadPlan, RowsToRead, Sign, Sought, VtabColumn, combined_bytes, keeps_order, ordered_ranges, reach,
+};
+use crate::remote::FoundRows;
+use crate::values::value;
+use ddb_model::{ColumnType, Failure, RowIdPlan, Walk};
+use ddb_store::{RowCursor, StoreError, View};
+use temporary_index::HashIndex;
+
+/// The number of skipped rows between checks whether the query has to end: SQLite does not check while it gets no rows.
+const LOOK: u32 = 1_000;
+
+/// The most memory for the values that a cursor searches for. For more it reads all rows, which SQLite then tests.
+const MAX_SOUGHT_BYTES: usize = 48 << 20;
+
+#[repr(C)]
+pub(super) struct Cursor {
+    /// SQLite's part, which must come first.
+    base: sqlite3_vtab_cursor,
+    source: Source,
+    view: View,
+    places: Arc<[VtabColumn]>,
+    /// The columns without a type in which no numeric text has been found yet, although it would matter.
+    watched: Vec<VtabColumn>,
+    rows: RowCursor,
+    /// If the table is in other shards: the rows for `rows`.
+    fetched: Option<FoundRows>,
+    /// The last plan, after its description. In a join it is used for each row of the outer table.
+    plan: Option<(String, Arc<ReadPlan>)>,
+    /// The conditions that rows must pass before SQLite sees them.
+    tests: Vec<Test>,
+    exact_bounds: Vec<ExactBound>,
+    /// The rows, if they are grouped here.
+    grouped: Option<Grouped>,
+    /// Whether there is a current row; false at the end.
+    there: bool,
+    /// The rows that it reads, if reads are recorded.
+    reach: Option<(RowsToRead, Walk)>,
+    hash_index: HashIndex,
+    memo: memoize::Memo,
+    /// The column by which it is anti-joined, and whether the current lookup therefore ends after one row.
+    anti_join: Option<VtabColumn>,
+    stops_at_first: bool,
+    /// How many rows it has read.
+    examined: u64,
+    /// The memory for the values that it searches for.
+    memory: Reservation,
+}
+
+impl Drop for Cursor {
+    fn drop(&mut self) {
+        self.note_reads();
+        // Without a plan it was never used.
+        if let Some((_, plan)) = &self.plan {
+            self.source.gate.scans.note(&self.source.table, plan, self.examined);
+        }
+    }
+}
+
+impl Cursor {
+    pub(crate) fn new(source: Source, view: View, places: Arc<[VtabColumn]>) -> Cursor {
+        let columns = source.table.columns.iter().enumerate();
+        let loose = columns.filter(|(_, column)| column.kind == ColumnType::Any);
+        let sized = loose.filter(|(_, column)| source.notes.sized.contains(&column.name.to_lowercase()));
+        let hints = source.notes.hints();
+        let compared = hints.compared.with_numbers.iter().filter(|(table, _)| *table == source.table.id);
+        let watched =
+            sized.map(|(index, _)| VtabColumn::Column(index)).chain(compared.map(|(_, column)| *column)).collect();
+        let is_local_query = source.notes.reads.is_none() && source.notes.remote.is_none();
+        let anti_join = hints.anti_join.filter(|(table, _)| *table == source.table.id && is_local_query);
+        let rows = view.cursor(&source.table);
+        let (base, plan, tests) = (sqlite3_vtab_cursor::default(), None, Vec::new());
+        let memory = source.notes.budget.empty();
+        let (grouped, there, reach, examined) = (None, false, None, 0);
+        Cursor {
+            base,
+            source,
+            view,
+            places,
+            watched,
+            rows,
+            fetched: None,
+            plan,
+            tests,
+            exact_bounds: Vec::new(),
+            grouped,
+            there,
+            reach,
+            hash_index: HashIndex::default(),
+            memo: memoize::Memo::new(),
+            anti_join: anti_join.map(|(_, position)| VtabColumn::Column(position)),
+            stops_at_first: false,
+            examined,
+            memory,
+        }
+    }
+
+    /// Starts reading what a plan needs with these values.
+    fn seek(&mut self, plan: &ReadPlan, values: &[Sought]) -> Result<()> {
+        let Source { table, notes, .. } = &self.source;
+        let (planned, sought) = (plan.partial.as_ref().unwrap_or(table), &values[..plan.bounds.len()]);
+        let unordered = || reach(planned, plan, sought, notes.now_ms);
+        let reach = match plan.index.filter(|_| plan.walk.is_some()) {
+            None => unordered(),
+            Some(index) => {
+                // A value that is too long to be in order may have been written since the plan was made.
+                let is_sorted =
+                    keeps_order(&self.view, table, index, &plan.order).map_err(|error| self.noted(error))?;
+                let Some(ranges) = ordered_ranges(planned, index, plan, sought, notes.now_ms).filter(|_| is_sorted)
+                else {
+                    return self.sort(unordered(), plan, sought).map(|keys| self.rows.look_up(keys));
+                };
+                RowsToRead::Index(index, ranges)
+            }
+        };
+        match self.probe(&reach, plan, values)? {
+            Some(mut keys) if self.source.notes.remote.is_some() => {
+                keys.sort_unstable();
+                self.begin(RowsToRead::Rows(RowIdPlan::Point(keys)), plan)?;
+            }
+            Some(keys) => self.rows.look_up(keys),
+            None => self.begin(reach, plan)?,
+        }
+        Ok(())
+    }
+
+    /// Starts reading these rows.
+    fn begin(&mut self, reach: RowsToRead, plan: &ReadPlan) -> Result<()> {
+        let Source { table, notes, .. } = &self.source;
+        let walk = plan.walk.unwrap_or(Walk::Forward);
+        if let Some(reads) = &notes.reads {
+            reads.depend_on_actions();
+            reads.shard_keys.iter().for_each(|keys| keys.note_rows(table, &reach));
+            self.reach = Some((reach.clone(), walk));
+        }
+        if let (RowsToRead::Index(index, ranges), Some(columns)) = (&reach, plan.covered) {
+            self.rows.scan_covering(&table.indexes[*index], ranges, columns, plan.skips_duplicates);
+            return Ok(());
+        }
+        let Some(remote) = &notes.remote else {
+            let opened = self.memoized(&reach, plan).and_then(|keys| {
+                let reach = keys.map_or(reach, |keys| RowsToRead::Rows(RowIdPlan::Point(keys)));
+                reach.open(&mut self.rows, &self.view, &self.source.table, walk)
+            });
+            return opened.map_err(|error| self.noted(error));
+        };
+        let count = self.view.rows(table).map_err(|error| self.noted(error))?;
+        self.fetched = None;
+        let rows = remote.read((table, count), reach, (&self.tests, plan), notes);
+        self.fetched = Some(rows.map_err(|failure| self.failed(failure))?);
+        Ok(())
+    }
+
+    /// Moves to the next row; false at the end.
+    fn step(&mut self) -> Result<bool> {
+        let Some(fetched) = &mut self.fetched else {
+            return self.rows.advance().map_err(|error| self.noted(error));
+        };
+        let row = fetched.next().transpose().map_err(|failure| self.failed(failure))?;
+        Ok(row.map(|row| self.rows.stand_on(row)).is_some())
+    }
+
+    /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
+    fn note_reads(&mut self) {
+        if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.notes.reads) {
+            let Source { table, notes, .. } = &self.source;
+            // Rows that are grouped here have all been read.
+            let last = if self.there && self.grouped.is_none() { self.rows.row().ok() } else { None };
+            let filters = self.tests.iter().filter_map(|test| test.to_filter(table, notes.now_ms));
+            reads.note(table, reach, filters, last);
+        }
+    }
+
+    fn advance(&mut self) -> Result<()> {
+        let Some(grouped) = &mut self.grouped else { return self.find() };
+        self.there = grouped.advance();
+        Ok(())
+    }
+
+    /// Collects all rows that may match, to return them group by group.
+    fn gather(&mut self, mut grouped: Grouped) -> Result<()> {
+        let mut key = Vec::new();
+        for found in 1_u32.. {
+            self.find()?;
+            if !self.there {
+                break;
+            }
+            if !grouped.add(&self.rows, &mut key).map_err(|error| self.noted(error))? {
+                self.source.notes.crowded.store(true, Ordering::Relaxed);
+                return Err(stopped(ffi::SQLITE_NOMEM));
+            }
+            self.look(found)?;
+        }
+        grouped.sort();
+        self.grouped = Some(grouped);
+        Ok(())
+    }
+
+    /// Checks regularly whether the query has to end.
+    fn look(&self, rows: u32) -> Result<()> {
+        let ended = rows.is_multiple_of(LOOK) && self.source.gate.ended().is_some();
+        if ended { Err(stopped(ffi::SQLITE_INTERRUPT)) } else { Ok(()) }
+    }
+
+    /// Moves to the next row that may match.
+    fn find(&mut self) -> Result<()> {
+        for passed in 1_u32.. {
+            // After an error there is no current row, which `note_reads` would ask for.
+            self.there = false;
+            self.there = self.step()?;
+            self.examined += u64::from(self.there);
+            if !self.there || self.may_match().map_err(|error| self.noted(error))? {
+                break;
+            }
+            self.look(passed)?;
+        }
+        if self.there && !self.watched.is_empty() { self.watch().map_err(|error| self.noted(error)) } else { Ok(()) }
+    }
+
+    fn may_match(&self) -> Result<bool, StoreError> {
+        for bound in &self.exact_bounds {
+            if !bound.holds(&self.rows, self.source.notes.now_ms)? {
+                return Ok(false);
+            }
+        }
+        Ok(!Test::any_fails(&self.tests, &self.rows)?)
+    }
+
+    /// Records the columns that contain a numeric text in this row.
+    fn watch(&mut self) -> Result<(), StoreError> {
+        let Source { table, notes, .. } = &self.source;
+        let mut rest = Vec::new();
+        for column in self.watched.drain(..) {
+            if value::is_number_as_text(value::of(&self.rows, column)?) {
+                let name = column.name(table).into();
+                notes.texts.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
+            } else {
+                rest.push(column);
+            }
+        }
+        self.watched = rest;
+        Ok(())
+    }
+
+    /// Records why a row could not be read, for the result of the query.
+    fn noted(&self, error: StoreError) -> Error {
+        let said = Error::ModuleError(error.to_string());
+        self.source.notes.error.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+        said
+    }
+
+    /// The same for rows of another shard.
+    fn failed(&self, failure: Failure) -> Error {
+        let said = Error::ModuleError(failure.message.clone());
+        self.source.notes.failure.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(failure);
+        said
+    }
+
+    /// The value of the column with SQLite's number.
+    fn shown(&self, at: c_int) -> Result<ToSqlOutput<'_>, StoreError> {
+        let Some(place) = usize::try_from(at).ok().and_then(|at| self.places.get(at)) else {
+            return Ok(ToSqlOutput::Borrowed(ValueRef::Null));
+        };
+        let own = match &self.grouped {
+            Some(grouped) => grouped.value(*place),
+            None => value::of(&self.rows, *place)?,
+        };
+        Ok(match place {
+            VtabColumn::Column(column) => self.source.notes.probe.shown(self.source.table.columns[*column].kind, own),
+            VtabColumn::Revision => {
+                self.source.notes.reads.iter().for_each(|reads| reads.has_revision.store(true, Ordering::Relaxed));
+                value::revision(own, self.view.revision())
+            }
+            VtabColumn::RowId => value::given(own),
+        })
+    }
+}
+
+/// The values for the comparisons of a plan. If there is no memory for them, they restrict nothing.
+fn sought_values(plan: &ReadPlan, given: &Filters<'_>, memory: &mut Reservation) -> Result<Vec<Sought>> {
+    let unknown = || Ok(vec![Sought::One(None); given.len()]);
+    let size = |value: ValueRef<'_>| BYTES_PER_VALUE + 2 * value.as_bytes().map_or(0, <[u8]>::len);
+    let mut bytes = 0;
+    let mut fits = |more: usize| {
+        bytes += more;
+        bytes <= MAX_SOUGHT_BYTES && memory.grow_to(bytes).is_ok()
+    };
+    if !fits(given.iter().map(size).sum()) {
+        return unknown();
+    }
+    let mut values: Vec<Sought> = given.iter().map(|own| Sought::One(value::sought(own))).collect();
+    for (at, _) in plan.bounds.iter().enumerate().filter(|(_, (_, sign))| *sign == Sign::AnyOf) {
+        let (mut list, mut rest) = (Vec::new(), given.in_values(at)?);
+        while let Some(own) = rest.next()? {
+            if !fits(size(own)) {
+                return unknown();
+            }
+            list.push(value::sought(own));
+        }
+        values[at] = Sought::AnyOf(list);
+    }
+    if plan.index.is_some() && !fits(combined_bytes(&values[..plan.bounds.len()])) { unknown() } else { Ok(values) }
+}
+
+/// Catches panics, which would end the process if they reached C. Every error with a message must pass through here.
+pub(crate) fn catch_panic<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
+    let broken = |_| Err(Error::ModuleError("a row could not be read because of an internal error".into()));
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(broken).inspect_err(|_| spare_next_allocation())
+}
+
+#[expect(unsafe_code, reason = "SQLite accesses the struct through a pointer to its first field")]
+unsafe impl VTabCursor for Cursor {
+    fn filter(&mut self, _: c_int, plan: Option<&str>, given: &Filters<'_>) -> Result<()> {
+        let text = plan.unwrap_or_default();
+        if self.plan.as_ref().is_none_or(|(last, _)| last != text) {
+            let plans = self.source.plans.lock().unwrap_or_else(PoisonError::into_inner);
+            self.plan = plans.get(text).map(|plan| (text.into(), plan.clone()));
+            self.hash_index = HashIndex::default();
+            // The hint of a timeout needs it while the cursor is still open.
+            if let Some((_, plan)) = self.plan.as_ref().filter(|(_, plan)| plan.bounds.is_empty()) {
+                self.source.gate.scans.note(&self.source.table, plan, 0);
+            }
+        }
+        // It is only missing if SQLite had no memory for its description.
+        let plan = self.plan.as_ref().ok_or_else(|| stopped(ffi::SQLITE_NOMEM))?.1.clone();
+        catch_panic(|| {
+            self.note_reads();
+            self.there = false;
+            let Source { table, notes, .. } = &self.source;
+            let mut values = sought_values(&plan, given, &mut self.memory)?;
+            let exact = plan.exact.iter().map(|at| ExactBound::new(table, plan.bounds[*at], &mut values[*at]));
+            let unsearchable = || Error::ModuleError("a random value is infinite, too large or not valid UTF-8".into());
+            self.exact_bounds = exact.collect::<Option<_>>().ok_or_else(unsearchable)?;
+            self.tests = Test::bind(&plan.tests, &values[plan.bounds.len()..]);
+            let grouped = plan.grouping.clone().map(|grouping| Grouped::new(grouping, notes.budget.empty()));
+            self.seek(&plan, &values)?;
+            // An index finds exactly the rows with an integer, so the first one is a match.
+            self.stops_at_first = self.anti_join.is_some_and(|column| plan.bounds == [(column, Sign::Equal)])
+                && plan.index.is_some()
+                && plan.walk.is_none()
+                && matches!(values[..], [Sought::One(Some(ddb_model::Value::Int(_)))]);
+            self.grouped = None;
+            grouped.map_or(Ok(()), |grouped| self.gather(grouped))?;
+            self.advance()
+        })
+    }
+
+    fn next(&mut self) -> Result<()> {
+        if self.stops_at_first {
+            self.there = false;
+            return Ok(());
+        }
+        catch_panic(|| self.advance())
+    }
+
+    fn eof(&self) -> bool {
+        !self.there
+    }
+
+    fn column(&self, context: &mut Context, at: c_int) -> Result<()> {
+        let value = self.shown(at).map_err(|error| self.noted(error))?;
+        if matches!(value, ToSqlOutput::Borrowed(ValueRef::Text(text) | ValueRef::Blob(text)) if text.len() > LONG_VALUE)
+        {
+            self.look(LOOK)?;
+        }
+        context.set_result(value)
+    }
+
+    fn rowid(&self) -> Result<i64> {
+        catch_panic(|| Err(Error::ModuleError("the tables have no rowid".into())))
+    }
+}

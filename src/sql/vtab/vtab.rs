@@ -1,0 +1,164 @@
+//! The virtual table: a ddb table as SQLite sees it.
+//!
+//! The traits for SQLite's C code are unsafe to implement: the first field must be SQLite's own, and the layout C's.
+//! There are no other requirements, and no unsafe code runs here.
+
+mod best_index;
+
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+use std::ffi::{CStr, CString, c_int};
+use std::sync::{Arc, Mutex};
+
+use rusqlite::vtab::{IndexInfo, Module, VTab, VTabConnection, sqlite3_vtab};
+use rusqlite::{Connection, Error, Result};
+
+use super::cursor::{Cursor, catch_panic};
+use crate::files::quoted;
+use crate::limits::QueryCancellation;
+use crate::plan::{ReadPlan, VtabColumn};
+use crate::query::{Notes, Request, Shared};
+use crate::text::distinct_names;
+use ddb_model::{ColumnType, Table};
+
+/// A table in a connection.
+pub(crate) struct Registration {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) table: Arc<Table>,
+    /// The number of rows.
+    pub(crate) rows: u64,
+    /// Why SQL cannot refer to the table, if it cannot.
+    pub(crate) clash: Option<String>,
+    /// The plans that SQLite was offered, by their descriptions.
+    pub(crate) plans: Arc<Mutex<HashMap<String, Arc<ReadPlan>>>>,
+}
+
+/// What a cursor reads, and for which request.
+pub(super) struct Source {
+    pub(crate) table: Arc<Table>,
+    pub(crate) gate: Arc<QueryCancellation>,
+    pub(crate) notes: Arc<Notes>,
+    pub(crate) plans: Arc<Mutex<HashMap<String, Arc<ReadPlan>>>>,
+}
+
+/// Registers the table of `source`.
+pub(crate) fn add(connection: &Connection, source: Registration) -> Result<()> {
+    const MODULE: &Module<'_, Tab> = &Module::eponymous_only_module();
+    let name = source.table.name.clone();
+    connection.create_module(name.as_str(), MODULE, Some(Arc::new(source)))
+}
+
+#[repr(C)]
+struct Tab {
+    /// SQLite's part, which must come first.
+    base: sqlite3_vtab,
+    source: Arc<Registration>,
+    places: Arc<[VtabColumn]>,
+    /// The position of the row id.
+    id: c_int,
+}
+
+/// The columns in the order of `SELECT *`, then the hidden one.
+fn places(table: &Table) -> Arc<[VtabColumn]> {
+    let own = table.id_column().is_none().then_some(VtabColumn::RowId);
+    own.into_iter().chain((0..table.columns.len()).map(VtabColumn::Column)).chain([VtabColumn::Revision]).collect()
+}
+
+/// The declaration of the table. The first word of a type is ours; the rest gives it an affinity that does not change
+/// our values. The user's name for the type precedes it in hexadecimal, which has no effect on the affinity.
+fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
+    let declared = |name: &str, kind: ColumnType| {
+        Cow::from(match (if name == "id" && !table.is_id_column(name) { "" } else { name }, kind) {
+            ("row_id", _) if table.hides_ids() => "any text hidden primary key",
+            ("id", ColumnType::Any) | ("row_id", _) => "any text primary key",
+            ("id", ColumnType::Int) => "int primary key",
+            ("id", _) => "text primary key",
+            (_, ColumnType::Any) => "any blob",
+            (_, ColumnType::Json) => "json blob",
+            (_, ColumnType::Timestamp) => "timestamp text collate INSTANT",
+            // A type name without "text" would convert texts to numbers.
+            (_, ColumnType::Date) => "date text",
+            (_, ColumnType::Bytes) => "bytes blob",
+            (_, ColumnType::Decimal(_)) => return Cow::from(kind.to_string()),
+            (_, ColumnType::Text | ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Variant) => {
+                kind.as_str()
+            }
+        })
+    };
+    let own = table.id_column().is_none().then_some(("row_id", ColumnType::Text));
+    let columns = own.into_iter().chain(table.columns.iter().map(|column| (column.name.as_str(), column.kind)));
+    let (names, mut kinds): (Vec<&str>, Vec<Cow<'_, str>>) =
+        columns.map(|(name, own)| (name, declared(name, own))).unzip();
+    for place in (0..table.columns.len()).filter(|place| table.is_nocase(*place)) {
+        kinds[usize::from(own.is_some()) + place] += " collate NOCASE";
+    }
+    for place in 0..table.columns.len() {
+        if let Some(source) = table.declared_type(place) {
+            let digits: String = source
+                .bytes()
+                .flat_map(|byte| [byte >> 4, byte & 15])
+                .filter_map(|digit| char::from_digit(digit.into(), 16))
+                .collect();
+            kinds[usize::from(own.is_some()) + place].to_mut().insert_str(0, &format!("_{digits} "));
+        }
+    }
+    let names = distinct_names(&names, spelled).map_err(|name| {
+        let table = &table.name;
+        let said =
+            format!("table \"{table}\" has another column \"{name}\" but for case, which SQL does not tell apart");
+        Error::ModuleError(said)
+    })?;
+    let columns: Vec<String> = names.iter().zip(kinds).map(|(name, kind)| format!("{} {kind}", quoted(name))).collect();
+    let text = format!("CREATE TABLE x({}, \"_revision\" int hidden) WITHOUT ROWID", columns.join(", "));
+    CString::new(text).map_err(|error| Error::ModuleError(error.to_string()))
+}
+
+/// The type of a column, and the user's name for it, from its `declaration`. SQLite may change that to upper case.
+pub(crate) fn parse_type(declared: &str) -> (ColumnType, Option<String>) {
+    let mut words = declared.split(' ').peekable();
+    let decode = |word: &str| {
+        let bytes = (1..word.len()).step_by(2).map(|at| u8::from_str_radix(word.get(at..at + 2)?, 16).ok());
+        String::from_utf8(bytes.collect::<Option<_>>()?).ok()
+    };
+    let source = words.next_if(|word| word.starts_with('_')).and_then(decode);
+    (words.next().and_then(|word| ColumnType::parse(&word.to_ascii_lowercase())).unwrap_or(ColumnType::Any), source)
+}
+
+#[expect(unsafe_code, reason = "SQLite accesses the struct through a pointer to its first field")]
+unsafe impl VTab<'_> for Tab {
+    type Aux = Arc<Registration>;
+    type Cursor = Cursor;
+
+    fn connect(
+        _: &mut VTabConnection,
+        source: Option<&Arc<Registration>>,
+        _: &[u8],
+        _: &[u8],
+        _: &[u8],
+        _: &[&[u8]],
+    ) -> Result<(Cow<'static, CStr>, Tab)> {
+        catch_panic(|| {
+            let source = source.ok_or_else(|| Error::ModuleError("a table came without its source".into()))?.clone();
+            let table = &source.table;
+            if let Some(why) = &source.clash {
+                return Err(Error::ModuleError(why.clone()));
+            }
+            let request = source.shared.request()?;
+            source.shared.use_table(&request, table);
+            let id = c_int::try_from(table.id_column().unwrap_or(0)).unwrap_or(0);
+            let declared = Cow::Owned(declaration(table, &request.notes.spelled)?);
+            let places = places(table);
+            Ok((declared, Tab { base: sqlite3_vtab::default(), source, places, id }))
+        })
+    }
+
+    fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
+        catch_panic(|| self.plan(info)).map(|()| true)
+    }
+
+    fn open(&mut self) -> Result<Cursor> {
+        let Request { view, gate, notes } = catch_panic(|| self.source.shared.request())?;
+        let (table, plans) = (self.source.table.clone(), self.source.plans.clone());
+        Ok(Cursor::new(Source { table, gate, notes, plans }, view, self.places.clone()))
+    }
+}

@@ -1,0 +1,333 @@
+//! Answers SQLite's planner: turns the conditions and the order that it offers into a plan with a cost.
+
+use std::ffi::c_int;
+use std::sync::{Arc, PoisonError};
+
+use rusqlite::Result;
+use rusqlite::types::ValueRef;
+use rusqlite::vtab::{DistinctMode, IndexConstraintOp, IndexFlags, IndexInfo, OrderBy};
+
+use super::Tab;
+use crate::limits::spare_next_allocation;
+use crate::plan::{
+    Asked, MIN_ROWS, Needs, PlanHints, ReadPlan, ScanPlan, Sign, SortTerm, VtabColumn, add_estimates, best, by_row_id,
+    keeps_order, serves, through, with_implied_indexes,
+};
+use crate::query::Request;
+use crate::values::{moment, value};
+use crate::vtab::{grouped, pushdown};
+use ddb_model::{ColumnType, IndexState, Table, Value, Walk, covered_columns};
+
+/// The most conditions that a plan considers. SQLite tests all of them anyway.
+const MAX_CONSTRAINTS: usize = 256;
+
+const ASSUMED_PATTERN_SELECTIVITY: f64 = 0.25;
+
+impl Tab {
+    /// The conditions that a plan may use.
+    fn constraints(&self, request: &Request, info: &IndexInfo, hints: &PlanHints) -> Result<Vec<Asked>> {
+        let table = &self.source.table;
+        let mut asked: Vec<Asked> = Vec::new();
+        for (at, constraint) in info.constraints().enumerate().take(MAX_CONSTRAINTS) {
+            let Some(place) = self.place(constraint.column()) else { continue };
+            if matches!(place, VtabColumn::Column(_)) && has_value(info, at, constraint.operator()) {
+                self.source.shared.filter(request, table, place.name(table));
+            }
+            let Some(mut sign) = sign(&constraint.operator()).filter(|_| constraint.is_usable()) else { continue };
+            // A condition with another collation than that of our keys is useless.
+            if !sign.is_null_test()
+                && !info.collation(at).is_ok_and(|name| name.eq_ignore_ascii_case(self.collation(place)))
+            {
+                continue;
+            }
+            if sign == Sign::Equal {
+                let kind =
+                    if let VtabColumn::Column(at) = place { Some(table.columns[at].kind) } else { table.id_type() };
+                let is_number = matches!(
+                    kind,
+                    Some(
+                        ColumnType::Int
+                            | ColumnType::Float
+                            | ColumnType::Variant
+                            | ColumnType::Bool
+                            | ColumnType::Decimal(_)
+                    )
+                );
+                match info.rhs_value(at).ok().flatten() {
+                    _ if info.is_in_constraint(at)? => sign = Sign::AnyOf,
+                    Some(ValueRef::Integer(_) | ValueRef::Real(_)) if is_number || !hints.casts_constants => {
+                        sign = Sign::Literal;
+                    }
+                    None if (!is_number || hints.has_distinct) && hints.is_in_row_value(place.name(table)) => continue,
+                    _ => {}
+                }
+            }
+            // A value in a list may be a number, and an index on an untyped column does not find all that equals one.
+            let is_untyped = matches!(place, VtabColumn::Column(at) if table.columns[at].kind == ColumnType::Any);
+            if sign == Sign::AnyOf && is_untyped && !hints.compared.with_both_forms.contains(&(table.id, place)) {
+                continue;
+            }
+            let literal = info
+                .rhs_value(at)
+                .ok()
+                .flatten()
+                .and_then(value::sought)
+                .or(sign.is_null_test().then_some(Value::Null));
+            let is_join =
+                literal.is_none() && sign != Sign::AnyOf && hints.compared.with_columns.contains(&(table.id, place));
+            // Row ids are never null.
+            if !sign.is_null_test() || matches!(place, VtabColumn::Column(_)) {
+                let is_indexable = serves(place.kind(table), sign);
+                asked.push(Asked { at, place, sign, literal, is_indexable, is_join, selectivity: None });
+            }
+        }
+        Ok(asked)
+    }
+
+    /// The best access path, and the table as it sees it if it has a partial index.
+    fn choose(&self, request: &Request, asked: &mut [Asked], needs: Needs<'_>) -> (ScanPlan, Option<Table>) {
+        let (table, rows, order) = (&*self.source.table, self.source.rows, needs.order);
+        if let Some(remote) = &request.notes.remote {
+            let plan = remote_plan(table, rows, asked, needs, remote.tables.supports_ordered_search());
+            let selectivity = |column| remote.selectivity(table, column, &request.notes.budget);
+            return (most_selective(table, rows, asked, plan, selectivity), None);
+        }
+        // A write to a hashed table finds its shard by the ids that it reads.
+        if request.notes.reads.is_some() && request.view.distribution(&table.name).is_hashed() {
+            let by_id: Vec<Asked> = asked.iter().filter(|asked| asked.place == VtabColumn::RowId).cloned().collect();
+            return (best(table, rows, &by_id, Needs { order, ..Needs::default() }), None);
+        }
+        if !asked.iter().any(|asked| asked.place == VtabColumn::RowId && asked.sign.is_equal()) {
+            add_estimates(&request.view, &self.source.table, rows, asked);
+        }
+        let partial = with_implied_indexes(table, asked);
+        let planned = partial.as_ref().unwrap_or(table);
+        let mut way = best(planned, rows, asked, needs);
+        let is_unsorted = |index| !keeps_order(&request.view, table, index, order).unwrap_or(false);
+        if way.walk.and(way.index).is_some_and(is_unsorted) {
+            way = best(planned, rows, asked, Needs::default());
+        }
+        let is_partial = way.index.is_some_and(|index| table.indexes[index].columns.is_empty());
+        way.is_covering &= !is_partial;
+        (way, partial.filter(|_| is_partial))
+    }
+
+    /// Offers SQLite the best plan.
+    pub(super) fn plan(&self, info: &mut IndexInfo) -> Result<()> {
+        let request = self.source.shared.request()?;
+        let (table, hints) = (&self.source.table, request.notes.hints());
+        let mut asked = self.constraints(&request, info, &hints)?;
+        let term = |by: OrderBy<'_>| Some((self.place(by.column())?, by.is_order_by_desc()));
+        let order: Vec<SortTerm> = info.order_bys().map(term).collect::<Option<_>>().unwrap_or_default();
+        let limit = hints.limit.filter(|_| matches!(info.distinct(), DistinctMode::Ordered));
+        // A read set is made of whole rows.
+        let columns = self.stored_columns(info.col_used()).filter(|_| request.notes.reads.is_none());
+        let (way, partial) =
+            self.choose(&request, &mut asked, Needs { order: &order, limit, columns: columns.as_deref() });
+        let is_volatile = |asked: &Asked| {
+            !asked.sign.is_null_test()
+                && hints.compared.with_volatile.contains(&((table.id, asked.place), asked.sign.is_equal()))
+        };
+        let mut tested = pushdown::tested(table, &asked, &way.taken);
+        tested.retain(|asked| !is_volatile(asked));
+        // Shards return the rows with given ids in ascending order only.
+        let is_remote_order = request.notes.remote.is_some() && way.walk == Some(Walk::Backward);
+        // The same rows would be read for each row of another table.
+        let repeats = !way.one && !is_remote_order && !way.taken.iter().any(|taken| taken.is_join);
+        let is_hashed = |asked: &&Asked| {
+            let is_equijoin = asked.is_join && asked.sign == Sign::Equal && asked.place != VtabColumn::Revision;
+            repeats && is_equijoin && !is_volatile(asked)
+        };
+        let hashed: Vec<Asked> = way.others(&asked).filter(is_hashed).cloned().collect();
+        let untested = hashed.iter().filter(|hashed| tested.iter().all(|tested| tested.at != hashed.at));
+        let arguments: Vec<&Asked> = way.taken.iter().chain(&tested).chain(untested).collect();
+        for (argument, own) in (1..).zip(&arguments) {
+            info.constraint_usage(own.at).set_argv_index(argument);
+            info.constraint_usage(own.at).set_omit(is_volatile(own));
+            // One by one, SQLite would compare the values without the types of both sides, and find rows twice.
+            if own.sign == Sign::AnyOf {
+                info.set_in_constraint(own.at, true)?;
+            }
+        }
+        if way.one {
+            info.set_idx_flags(IndexFlags::SQLITE_INDEX_SCAN_UNIQUE);
+        }
+        let may_group = way.walk.is_none() && request.notes.groups && !way.one;
+        let grouping = (may_group && self.groups(&order, &info.distinct(), &hints)).then(|| {
+            let by: Vec<VtabColumn> = order.iter().map(|(column, _)| *column).collect();
+            let kept = self.used(info.col_used()).filter(|place| !by.contains(place)).collect();
+            (by, kept)
+        });
+        let comparisons = |all: &[Asked]| all.iter().map(|own| (own.place, own.sign)).collect();
+        let used = self.used(info.col_used()).filter(|_| request.notes.remote.is_some());
+        let positions = arguments.iter().zip(0..).skip(way.taken.len());
+        let plan = ReadPlan {
+            index: way.index,
+            partial,
+            order: if way.walk.is_some() { order } else { Vec::new() },
+            walk: way.walk,
+            covered: covered_prefix(table, &way, columns.as_deref()),
+            skips_duplicates: hints.ignores_duplicates,
+            hashed: positions.filter(|(own, _)| is_hashed(own)).map(|(own, at)| (own.place, at)).collect(),
+            bounds: comparisons(&way.taken),
+            exact: (0..way.taken.len()).filter(|at| is_volatile(&way.taken[*at])).collect(),
+            tests: comparisons(&tested),
+            grouping,
+            columns: used.filter_map(VtabColumn::position).collect(),
+        };
+        info.set_idx_num(way.number);
+        info.set_estimated_rows((way.matching_rows(&asked) * pattern_selectivity(info)).max(1.0) as i64);
+        info.set_estimated_cost(way.hashed_cost(&hashed));
+        self.offer(plan, info);
+        Ok(())
+    }
+
+    /// Keeps a plan under its description, by which SQLite will ask for it.
+    fn offer(&self, plan: ReadPlan, info: &mut IndexInfo) {
+        let table = &self.source.table;
+        let (mut description, mut plans) =
+            (plan.describe(table), self.source.plans.lock().unwrap_or_else(PoisonError::into_inner));
+        // Names with spaces can make different plans read the same.
+        while plans.get(&description).is_some_and(|other| **other != plan) {
+            description.push(' ');
+        }
+        spare_next_allocation();
+        info.set_idx_str(&description);
+        info.set_order_by_consumed(plan.walk.is_some() || plan.grouping.is_some());
+        plans.insert(description, Arc::new(plan));
+    }
+
+    /// Whether to group rows here, if SQLite needs them in this order, or only grouped. With a limit, an order may be
+    /// needed for a few rows only, and SQLite keeps no others. In a join SQLite sorts the result instead: lookups in
+    /// the order of the scan find most rows in the page of the previous one.
+    fn groups(&self, order: &[SortTerm], wanted: &DistinctMode, hints: &PlanHints) -> bool {
+        !hints.has_join
+            && !order.is_empty()
+            && order
+                .iter()
+                .all(|(place, is_descending)| !is_descending && grouped::groups(&self.source.table, Some(*place)))
+            && match wanted {
+                DistinctMode::Grouped => true,
+                DistinctMode::Ordered => hints.groups_without_limit,
+                _ => false,
+            }
+    }
+
+    /// The columns that are used according to SQLite's mask, whose last bit stands for all further ones.
+    fn used(&self, mask: u64) -> impl Iterator<Item = VtabColumn> {
+        let last = u64::BITS as usize - 1;
+        self.places.iter().enumerate().filter(move |(at, _)| mask >> (*at).min(last) & 1 == 1).map(|(_, place)| *place)
+    }
+
+    /// The positions of the used columns besides the id; `None` if the revision is used.
+    fn stored_columns(&self, mask: u64) -> Option<Vec<usize>> {
+        let id = self.source.table.id_column().map_or(VtabColumn::RowId, VtabColumn::Column);
+        self.used(mask).filter(|column| *column != id).map(VtabColumn::position).collect()
+    }
+
+    /// The column with SQLite's number.
+    fn place(&self, column: c_int) -> Option<VtabColumn> {
+        let place = usize::try_from(column).ok().and_then(|column| self.places.get(column)).copied();
+        if column == self.id { Some(VtabColumn::RowId) } else { place }
+    }
+
+    /// The collation with the same order as our keys.
+    fn collation(&self, place: VtabColumn) -> &'static str {
+        match place {
+            VtabColumn::Column(index) if self.source.table.columns[index].kind == ColumnType::Timestamp => {
+                moment::COLLATION
+            }
+            VtabColumn::Column(index) if self.source.table.is_nocase(index) => "NOCASE",
+            _ => "BINARY",
+        }
+    }
+}
+
+/// The access path for a table in other shards, whose rows are merged by their ids.
+fn remote_plan(table: &Table, rows: u64, asked: &[Asked], needs: Needs<'_>, can_search: bool) -> ScanPlan {
+    let unordered = best(table, rows, asked, Needs::default());
+    let Some(order @ [(VtabColumn::RowId, is_descending)]) = needs.order.get(..1) else { return unordered };
+    let is_page = match unordered.index {
+        index if !can_search => index.is_none() && !is_descending,
+        None => !(*is_descending && unordered.taken.iter().any(|taken| taken.sign.is_equal())),
+        // Each shard finds the index again by the tests.
+        Some(_) => {
+            let is_tested = pushdown::tested(table, &unordered.taken, &[]).len() == unordered.taken.len();
+            needs.limit.is_some()
+                && is_tested
+                && !asked.iter().any(|asked| asked.is_join || asked.place == VtabColumn::RowId && asked.sign.is_equal())
+        }
+    };
+    if is_page {
+        ScanPlan { cost: unordered.cost, ..by_row_id(table, rows.max(1) as f64, asked, order) }
+    } else {
+        unordered
+    }
+}
+
+/// Chooses among the indexes of a remote table that seem as good for a join as that of `plan`. A sample costs a round
+/// trip, which is little beside repeating the wrong lookup for each row.
+fn most_selective(
+    table: &Table,
+    rows: u64,
+    asked: &[Asked],
+    plan: ScanPlan,
+    selectivity: impl Fn(usize) -> Option<f64>,
+) -> ScanPlan {
+    if rows < MIN_ROWS || plan.index.is_none() || !asked.iter().any(|asked| asked.is_join) {
+        return plan;
+    }
+    let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
+    let mut tied: Vec<ScanPlan> =
+        ready.filter_map(|index| through(table, index, rows as f64, asked, Needs::default())).collect();
+    tied.retain(|other| other.cost <= plan.cost);
+    if tied.len() < 2 || plan.rows <= 1.0 {
+        return plan;
+    }
+    let share = |plan: &ScanPlan| -> f64 {
+        plan.taken
+            .iter()
+            .filter(|taken| taken.sign.is_equal())
+            .filter_map(|taken| selectivity(taken.place.position()?))
+            .product()
+    };
+    tied.into_iter().min_by(|a, b| share(a).total_cmp(&share(b))).unwrap_or(plan)
+}
+
+/// How many leading columns of a covering index have to be decoded for the `used` ones.
+fn covered_prefix(table: &Table, plan: &ScanPlan, used: Option<&[usize]>) -> Option<usize> {
+    let (index, used) = plan.index.zip(used).filter(|_| plan.is_covering)?;
+    let needed = covered_columns(table, &table.indexes[index]).zip(1..).filter(|(position, _)| used.contains(position));
+    Some(needed.last().map_or(0, |(_, count)| count))
+}
+
+/// The share of the rows that pass `LIKE` and `GLOB`, which only SQLite tests.
+fn pattern_selectivity(info: &IndexInfo) -> f64 {
+    use IndexConstraintOp::{SQLITE_INDEX_CONSTRAINT_GLOB as GLOB, SQLITE_INDEX_CONSTRAINT_LIKE as LIKE};
+    let has_pattern = info.constraints().any(|term| term.is_usable() && matches!(term.operator(), LIKE | GLOB));
+    if has_pattern { ASSUMED_PATTERN_SELECTIVITY } else { 1.0 }
+}
+
+/// Whether a constraint compares a column with values, and not with another column.
+fn has_value(info: &IndexInfo, at: usize, operator: IndexConstraintOp) -> bool {
+    match operator {
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_LIMIT | IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_OFFSET => false,
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_ISNULL | IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_ISNOTNULL => {
+            true
+        }
+        _ => matches!(info.rhs_value(at), Ok(Some(_))) || info.is_in_constraint(at).unwrap_or_default(),
+    }
+}
+
+fn sign(operator: &IndexConstraintOp) -> Option<Sign> {
+    Some(match operator {
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ => Sign::Equal,
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_GT => Sign::Greater,
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_GE => Sign::AtLeast,
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_LT => Sign::Less,
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_LE => Sign::AtMost,
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_ISNULL => Sign::Null,
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_ISNOTNULL => Sign::NotNull,
+        _ => return None,
+    })
+}

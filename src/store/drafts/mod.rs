@@ -1,0 +1,7 @@
+//! Private copies of the tables, on which SQL runs before it is proposed.
+
+mod draft;
+mod pipeline;
+
+pub use draft::{Draft, DraftMark};
+pub use pipeline::{Pipeline, RowState, Ticket};

@@ -1,0 +1,24 @@
+//! Reads the change log: the changes of revisions, the versions of a row, the tables of the past, and the plan of an
+//! undo. `tables/change_log` writes it.
+
+mod changes;
+mod past;
+mod past_schemas;
+mod retained;
+mod timeline;
+mod undo;
+mod versions;
+
+#[cfg(test)]
+mod changes_tests;
+#[cfg(test)]
+mod retained_tests;
+
+pub use changes::{Changes, LogSize};
+pub use past::PastScope;
+pub use undo::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, UndropPlan};
+pub use versions::{Version, VersionCursor, Versions};
+
+pub(crate) use changes::Records;
+pub(crate) use retained::retained_tables;
+pub(crate) use timeline::{Stamp, Timeline, last_record};

@@ -1,0 +1,251 @@
+//! Finds the changes that an undo selects, and refuses those that cannot be reverted.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+use super::precheck::{SelectedCommand, UndoError, UndoScope};
+use crate::history::changes::Records;
+use crate::history::past_schemas::Schemas;
+use crate::tables::{Head, Logged, LoggedRow, decode, keys, row_revision};
+use crate::{StoreError, View};
+use ddb_model::{Code, Distribution, Failure, MAX_OPERATIONS, SchemaChange, ShardId, Table, TableRight, Thresholds};
+
+/// Identifies a row of any table in a fixed size.
+pub(super) type RowHash = u128;
+
+pub(super) fn row_hash(table: u32, key: &[u8]) -> RowHash {
+    xxh3_128_with_seed(key, table.into())
+}
+
+/// Which records are selected.
+pub(super) struct Selector {
+    /// They lie after `start`, up to `end`.
+    revisions: Range<u64>,
+    command: Option<SelectedCommand>,
+    by: Option<String>,
+}
+
+impl Selector {
+    fn new(view: &View, scope: &UndoScope) -> Result<Selector, UndoError> {
+        let (first, oldest) = (scope.from, view.oldest());
+        if first > view.revision() && scope.part.is_none() {
+            let message = format!("revision {first} does not exist yet: the last one is {}", view.revision());
+            return Err(Failure::new(Code::BadRequest, message).into());
+        }
+        if first <= oldest {
+            let message = format!("revision {first} is not in the history, which begins at revision {}", oldest + 1);
+            return Err(Failure::new(Code::Compacted, message).into());
+        }
+        let (by, before) = (scope.by.clone(), |revision: u64| (revision - 1).min(view.revision()));
+        if let Some(to) = scope.to {
+            return Ok(Selector { revisions: before(first)..to, command: None, by });
+        }
+        let command = match scope.part.clone() {
+            Some(command) => command,
+            None => {
+                let mut records = Records::new(view.snapshot(), first - 1)?;
+                // The first write of a command has no record if it changed nothing.
+                let head = records.next()?.map(|record| record.head).filter(|head| head.revision == first);
+                SelectedCommand { first: head.map_or(first, |head| head.command), by: head.map(|head| head.by.into()) }
+            }
+        };
+        if command.first <= oldest {
+            return Err(Failure::new(Code::Compacted, "the history no longer has all changes of that command").into());
+        }
+        Ok(Selector { revisions: before(command.first)..view.revision(), command: Some(command), by })
+    }
+
+    /// Refuses a selection that begins before a table's last move, as no shard has the changes from both sides of it.
+    fn check_not_moved(&self, view: &View, table: &str) -> Result<(), Failure> {
+        view.check_not_moved(table, self.revisions.start).map_err(|failure| {
+            let first = view.moved_at(table) + 1;
+            failure.with_consequence("nothing was written").hint(format!(
+                "only later changes can be reverted: ddb undo {first}..LAST --table {table}; a backup may have the rest"
+            ))
+        })
+    }
+
+    /// Refuses to go on alone if other shards have rows of these tables.
+    fn check_whole<'t>(
+        &self,
+        view: &View,
+        scope: &UndoScope,
+        tables: impl IntoIterator<Item = &'t str>,
+    ) -> Result<(), UndoError> {
+        let distributions = tables.into_iter().map(|table| view.distribution(table)).filter(|own| own.is_hashed());
+        let shards: BTreeSet<ShardId> = distributions.flat_map(Distribution::shards).collect();
+        match shards.is_empty() || scope.part.is_some() {
+            true => Ok(()),
+            false => Err(UndoError::Spread(self.command.clone().unwrap_or_default(), shards)),
+        }
+    }
+
+    pub(super) fn selects(&self, head: Head<'_>) -> bool {
+        let is_by = |user: &Option<String>| user.as_ref().is_none_or(|user| user == head.by);
+        // Clients name the command that they continue, and may not add to that of another user.
+        self.command.as_ref().is_none_or(|command| command.first == head.command && is_by(&command.by))
+            && is_by(&self.by)
+    }
+}
+
+/// What an undo selects.
+pub(super) struct Survey {
+    pub(super) selector: Selector,
+    /// The tables with selected rows, by id, as they are now.
+    pub(super) tables: BTreeMap<u32, Arc<Table>>,
+    /// The revisions with selected rows, in ranges of some hundred rows: after `start`, up to `end`.
+    pub(super) segments: Vec<Range<u64>>,
+    /// The rows that may have more than one selected change.
+    pub(super) rewritten: BTreeSet<RowHash>,
+    /// If a range has only a part of some command: the first and the last revision of one that has them whole.
+    whole_range: Option<(u64, u64)>,
+    /// Whether any change is selected, of whatever table.
+    pub(super) has_changes: bool,
+}
+
+impl Survey {
+    pub(super) fn new(view: &View, scope: &UndoScope) -> Result<Survey, UndoError> {
+        scope.table.iter().try_for_each(|table| view.table(table).map(drop))?;
+        let selector = Selector::new(view, scope)?;
+        scope.table.iter().try_for_each(|table| selector.check_not_moved(view, table))?;
+        selector.check_whole(view, scope, scope.table.as_deref())?;
+        let (snapshot, revisions) = (view.snapshot(), selector.revisions.clone());
+        let mut survey = Survey {
+            selector,
+            tables: BTreeMap::new(),
+            segments: Vec::new(),
+            rewritten: BTreeSet::new(),
+            whole_range: None,
+            has_changes: false,
+        };
+        let (mut records, mut schemas) = (Records::new(snapshot, revisions.start)?, Schemas::new(snapshot));
+        let wanted = |table: &Table| scope.table.as_ref().is_none_or(|name| *name == table.name);
+        let (mut with_deletions, mut segment_rows) = (BTreeSet::new(), 0);
+        while let Some(record) = records.next()?.filter(|record| record.head.revision <= revisions.end) {
+            let (revision, is_selected) = (record.head.revision, survey.selector.selects(record.head));
+            for change in record.changes(snapshot.file())? {
+                survey.has_changes |= is_selected;
+                let row = match change {
+                    Logged::Row(row) => row,
+                    Logged::Table { table, change, schema } => match schemas.change(table, revision, change, schema)? {
+                        Some((table, change)) if is_selected && wanted(&table) => {
+                            return Err(schema_changed(view, &table, change, revision)?.into());
+                        }
+                        _ => continue,
+                    },
+                };
+                if is_selected
+                    && let table = schemas.at(row.table, revision - 1)?
+                    && wanted(&table)
+                {
+                    if let Entry::Vacant(new) = survey.tables.entry(row.table) {
+                        survey.selector.check_not_moved(view, &table.name)?;
+                        new.insert(current_table(view, &table, revision)?);
+                        survey.selector.check_whole(view, scope, [table.name.as_str()])?;
+                    }
+                    survey.extend_segments(revision, &mut segment_rows);
+                    if was_written_after(view, &row, revisions.start, with_deletions.contains(&row.table))? {
+                        survey.rewritten.insert(row_hash(row.table, row.key));
+                    }
+                }
+                with_deletions.extend(row.tombstone.map(|_| row.table));
+            }
+        }
+        if scope.to.is_some() {
+            survey.whole_range = survey.whole_range(view)?;
+        }
+        if !survey.has_changes && scope.table.is_none() {
+            survey.selector.check_whole(view, scope, view.shown().map(|table| table.name.as_str()))?;
+        }
+        Ok(survey)
+    }
+
+    /// The warning if a range has only a part of some command.
+    pub(super) fn cut_warning(&self, view: &View) -> Option<String> {
+        let (from, to) = self.whole_range?;
+        Some(match self.tables.values().any(|table| view.moved_at(&table.name) >= from) {
+            true => "the range has only a part of a command; what it wrote before its table moved stays".into(),
+            false => format!("the range has only a part of a command; {from}..{to} has all of it"),
+        })
+    }
+
+    /// The range around the selected one that has all rows of its commands, unless that is the same.
+    fn whole_range(&self, view: &View) -> Result<Option<(u64, u64)>, StoreError> {
+        let Range { start, end } = self.selector.revisions;
+        let (mut records, mut range) = (Records::new(view.snapshot(), start)?, (start + 1, end));
+        while let Some(record) = records.next()? {
+            let Head { revision, command, .. } = record.head;
+            let is_cut = if revision <= end { command <= start } else { (range.0..=end).contains(&command) };
+            let is_selected =
+                |change: &Logged<'_>| matches!(change, Logged::Row(row) if self.tables.contains_key(&row.table));
+            if is_cut
+                && self.selector.selects(record.head)
+                && record.changes(view.snapshot().file())?.iter().any(is_selected)
+            {
+                range = (range.0.min(command), range.1.max(revision));
+            }
+        }
+        Ok(Some(range).filter(|range| *range != (start + 1, end)))
+    }
+
+    /// Counts a row of `revision`; `rows` is the number in the last segment.
+    fn extend_segments(&mut self, revision: u64, rows: &mut usize) {
+        let is_full = *rows >= (MAX_OPERATIONS / 4).min(Thresholds::current().batch_rows);
+        match self.segments.last_mut().filter(|last| last.end == revision || !is_full) {
+            Some(last) => (last.end, *rows) = (revision, *rows + 1),
+            None => {
+                self.segments.push(revision - 1..revision);
+                *rows = 1;
+            }
+        }
+    }
+}
+
+/// Whether the row may have been written after the revision `start`, and before this change.
+fn was_written_after(view: &View, row: &LoggedRow<'_>, start: u64, has_deletions: bool) -> Result<bool, StoreError> {
+    let (snapshot, file) = (view.snapshot(), view.snapshot().file());
+    let written = match row.before {
+        Some(before) => Some(row_revision(file, before)?),
+        None if has_deletions => snapshot.look(&keys::tombstone(row.table, row.key), |record| decode(file, record))?,
+        None => None,
+    };
+    Ok(written > Some(start))
+}
+
+fn schema_changed(view: &View, table: &Table, change: SchemaChange, revision: u64) -> Result<Failure, StoreError> {
+    if view.retained_drops(&table.name)?.contains(&revision) {
+        let message = format!("revision {revision} dropped or replaced a table, which a range cannot revert");
+        return Ok(Failure::new(Code::BadRequest, message).hint(format!("ddb undo {revision} brings it back")));
+    }
+    let message = format!("revision {revision} changed a table itself, which cannot be reverted");
+    let mut hint = "--table NAME reverts the rows of another table".to_string();
+    if change == SchemaChange::Altered {
+        hint = format!("ddb export TABLE --at {} shows it as it was; {hint}", revision - 1);
+    }
+    Ok(Failure::new(Code::BadRequest, message).hint(hint))
+}
+
+/// The table that `revision` changed, if it still exists and the reader may write it.
+fn current_table(view: &View, then: &Table, revision: u64) -> Result<Arc<Table>, UndoError> {
+    let now = match view.table(&then.name) {
+        Err(failure) if failure.code == Code::Forbidden => {
+            let message = format!("revision {revision} changed a table that this login may not read");
+            return Err(Failure::new(Code::Forbidden, message).into());
+        }
+        now => now.ok(),
+    };
+    if now.is_some_and(|now| now.id == then.id) {
+        return Ok(view.table_to(TableRight::Write, &then.name)?);
+    }
+    let name = &then.name;
+    let message = format!("table \"{name}\" was dropped or replaced after revision {revision}; nothing was written");
+    let hint = match view.retained_drops(name)?.into_iter().find(|dropped_at| *dropped_at > revision) {
+        Some(dropped_at) => format!("bring it back first: ddb undo {dropped_at}"),
+        None => "a backup may have it: ddb restore --table".into(),
+    };
+    Err(Failure::new(Code::TableNotFound, message).hint(hint).into())
+}

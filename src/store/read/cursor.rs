@@ -1,0 +1,282 @@
+//! A cursor over rows that decodes single values on demand.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use ddb_model::{Condition, Ids, Index, KeyRange, Row, RowKey, Table, Value, ValueRef};
+
+use super::reader::Lookup;
+use super::view::{IndexScan, bounds, decode_row};
+use crate::StoreError;
+use crate::engine::{Merge, Snapshot};
+use crate::tables::{CellPosition, CoveringScan, ReverseIndexScan, find, keys, row_revision};
+
+/// A cursor over rows of one table in one view. It begins before the first row.
+pub struct RowCursor {
+    snapshot: Arc<Snapshot>,
+    table: Arc<Table>,
+    ids: Ids,
+    id_column: Option<usize>,
+    rows: Rows,
+    lookup: Lookup,
+    /// The position in the current record from which values are read next.
+    place: Cell<CellPosition>,
+    /// Whether the table was altered in such a way that its rows have to be decoded completely.
+    altered: bool,
+    whole: Option<Arc<(RowKey, Row)>>,
+}
+
+/// The rows of the cursor.
+enum Rows {
+    None,
+    Range(Box<Merge>),
+    /// Rows with given keys: the keys, and the current key with its record.
+    Under(Keys, RowKey, Vec<u8>),
+    /// Index entries, each decoded into `whole`.
+    Covered(Box<CoveringScan>),
+}
+
+enum Keys {
+    Known(std::vec::IntoIter<RowKey>),
+    Index(Box<IndexScan>),
+    ReverseIndex(Box<ReverseIndexScan>),
+}
+
+impl Keys {
+    fn next(&mut self) -> Option<Result<RowKey, StoreError>> {
+        match self {
+            Keys::Known(keys) => keys.next().map(Ok),
+            Keys::Index(entries) => entries.next(),
+            Keys::ReverseIndex(entries) => entries.next(),
+        }
+    }
+}
+
+impl RowCursor {
+    pub(crate) fn new(snapshot: Arc<Snapshot>, table: Arc<Table>) -> RowCursor {
+        RowCursor {
+            ids: table.ids(),
+            id_column: table.id_column(),
+            altered: !table.is_as_declared(),
+            lookup: Lookup::new(snapshot.clone()),
+            snapshot,
+            table,
+            rows: Rows::None,
+            place: Cell::default(),
+            whole: None,
+        }
+    }
+
+    /// Continues with the rows whose keys are in `range`, in key order.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn scan(&mut self, range: &KeyRange) -> Result<(), StoreError> {
+        let (from, to) = bounds(&keys::rows(self.table.id), range);
+        (self.rows, self.whole) = (Rows::Range(Box::new(self.snapshot.range(from, to)?)), None);
+        Ok(())
+    }
+
+    /// As `scan`, in reverse order.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn scan_back(&mut self, range: &KeyRange) -> Result<(), StoreError> {
+        let (from, to) = bounds(&keys::rows(self.table.id), range);
+        (self.rows, self.whole) = (Rows::Range(Box::new(self.snapshot.range_back(from, to)?)), None);
+        Ok(())
+    }
+
+    /// Continues with the existing rows under these keys.
+    pub fn look_up(&mut self, keys: Vec<RowKey>) {
+        self.look_up_all(Keys::Known(keys.into_iter()));
+    }
+
+    /// Continues with the rows of these index entries.
+    pub fn look_up_entries(&mut self, entries: IndexScan) {
+        self.look_up_all(Keys::Index(Box::new(entries)));
+    }
+
+    /// Continues with the rows in these ranges of an index, each read backwards. With `by_values`, rows with equal values
+    /// still come by ascending id.
+    #[doc(hidden)]
+    pub fn look_up_back(&mut self, index: &Index, ranges: &[KeyRange], by_values: bool) {
+        let prefix = keys::index(self.table.id, index.id);
+        let ranges = ranges.iter().map(|range| bounds(&prefix, range)).collect();
+        self.look_up_all(Keys::ReverseIndex(Box::new(ReverseIndexScan::new(self.snapshot.clone(), ranges, by_values))));
+    }
+
+    /// Continues with the entries in these ranges of an index. Only the id and this many of the columns that it covers
+    /// can be read. With `skips_duplicates`, rows that repeat the values in these columns may be left out.
+    #[doc(hidden)]
+    pub fn scan_covering(&mut self, index: &Index, ranges: &[KeyRange], columns: usize, skips_duplicates: bool) {
+        self.rows = Rows::Covered(Box::new(CoveringScan::new(&self.table, index, ranges, columns, skips_duplicates)));
+    }
+
+    /// The key of the current row.
+    #[doc(hidden)]
+    pub fn key(&self) -> RowKey {
+        RowKey(self.pair().0.to_vec())
+    }
+
+    /// Stands on a row that another shard has sent.
+    pub fn stand_on(&mut self, row: Arc<(RowKey, Row)>) {
+        (self.rows, self.whole) = (Rows::None, Some(row));
+    }
+
+    fn look_up_all(&mut self, keys: Keys) {
+        // A join looks up one row after the other, and needs no new buffer for each.
+        let record = match &mut self.rows {
+            Rows::Under(_, _, record) => std::mem::take(record),
+            Rows::None | Rows::Range(_) | Rows::Covered(_) => Vec::new(),
+        };
+        (self.rows, self.whole) = (Rows::Under(keys, RowKey(Vec::new()), record), None);
+    }
+
+    /// Moves to the next row and returns whether there is one.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn advance(&mut self) -> Result<bool, StoreError> {
+        self.place.set(CellPosition::default());
+        let there = match &mut self.rows {
+            Rows::None => false,
+            Rows::Covered(entries) => {
+                let (table, snapshot) = (&*self.table, &self.snapshot);
+                let empty = || Row { id: Value::Null, values: vec![Value::Null; table.columns.len()], revision: 0 };
+                let whole = Arc::make_mut(self.whole.get_or_insert_with(|| Arc::new((RowKey(Vec::new()), empty()))));
+                let Some(is_decoded) = entries.advance(snapshot, whole)? else { return Ok(false) };
+                if !is_decoded {
+                    let decode = |record: &[u8]| decode_row(snapshot.file(), table, &whole.0, record);
+                    let missing = || StoreError::damaged(snapshot.file(), "an entry of an index has no row");
+                    whole.1 = self.lookup.look(table.id, &whole.0, decode)?.ok_or_else(missing)?;
+                }
+                return Ok(true);
+            }
+            Rows::Range(pairs) => pairs.advance()?,
+            Rows::Under(keys, key, record) => loop {
+                let Some(next) = keys.next() else { break false };
+                *key = next?;
+                let buffer = Cell::new(std::mem::take(record));
+                let copy = |found: &[u8]| {
+                    let mut copy = buffer.take();
+                    copy.clear();
+                    copy.extend_from_slice(found);
+                    Ok(copy)
+                };
+                match self.lookup.look(self.table.id, key, copy)? {
+                    Some(found) => {
+                        *record = found;
+                        break true;
+                    }
+                    None => *record = buffer.take(),
+                }
+            },
+        };
+        if there && self.altered {
+            let (key, record) = self.pair();
+            let key = RowKey(key.to_vec());
+            let row = decode_row(self.snapshot.file(), &self.table, &key, record)?;
+            self.whole = Some(Arc::new((key, row)));
+        }
+        Ok(there)
+    }
+
+    /// The row's key and record.
+    #[inline]
+    fn pair(&self) -> (&[u8], &[u8]) {
+        match &self.rows {
+            Rows::None | Rows::Covered(_) => (self.whole.as_ref().map_or(&[], |whole| &whole.0.0), &[]),
+            Rows::Range(pairs) => (keys::row_bytes(pairs.key()), pairs.value()),
+            Rows::Under(_, key, record) => (&key.0, record),
+        }
+    }
+
+    /// The row's record.
+    #[inline]
+    fn record(&self) -> &[u8] {
+        match &self.rows {
+            Rows::None | Rows::Covered(_) => &[],
+            Rows::Range(pairs) => pairs.value(),
+            Rows::Under(_, _, record) => record,
+        }
+    }
+
+    /// The row's id.
+    ///
+    /// # Errors
+    /// The store's file is damaged.
+    pub fn id(&self) -> Result<ValueRef<'_>, StoreError> {
+        let (key, _) = self.pair();
+        match key.try_into() {
+            Ok(bytes) if self.ids == Ids::Int => Ok(ValueRef::Int(RowKey::number(bytes))),
+            _ => std::str::from_utf8(key).map(ValueRef::Text).map_err(|_| self.damaged()),
+        }
+    }
+
+    /// The revision of the row's last change.
+    ///
+    /// # Errors
+    /// The store's file is damaged.
+    pub fn revision(&self) -> Result<u64, StoreError> {
+        self.whole
+            .as_ref()
+            .map_or_else(|| row_revision(self.snapshot.file(), self.record()), |whole| Ok(whole.1.revision))
+    }
+
+    /// The row's value in the column at `column`. Reading columns in ascending order takes a single pass.
+    ///
+    /// # Errors
+    /// The store's file is damaged.
+    #[inline(always)]
+    pub fn value(&self, column: usize) -> Result<ValueRef<'_>, StoreError> {
+        if self.id_column == Some(column) {
+            return self.id();
+        }
+        if let Some(whole) = &self.whole {
+            return Ok(whole.1.values.get(column).map_or(ValueRef::Null, ValueRef::from));
+        }
+        let mut place = self.place.get();
+        let found = find(self.record(), column, &mut place);
+        self.place.set(place);
+        match found {
+            Some(Some(value)) => Ok(value),
+            Some(None) => self.absent(column),
+            None => Err(self.damaged()),
+        }
+    }
+
+    /// The value of a column that the record does not contain.
+    fn absent(&self, column: usize) -> Result<ValueRef<'_>, StoreError> {
+        // Columns added later have no stored value.
+        let default = self.table.columns.get(column).is_some_and(|column| column.default.is_some());
+        let before = if default { self.table.before_it_was_there(column, self.revision()?) } else { None };
+        Ok(before.map_or(ValueRef::Null, ValueRef::from))
+    }
+
+    /// The current row.
+    ///
+    /// # Errors
+    /// The store's file is damaged.
+    pub fn row(&self) -> Result<(RowKey, Row), StoreError> {
+        let (key, record) = self.pair();
+        let key = RowKey(key.to_vec());
+        let row = decode_row(self.snapshot.file(), &self.table, &key, record)?;
+        Ok((key, row))
+    }
+
+    /// The current row if it passes all conditions; otherwise only the tested columns are decoded.
+    pub(super) fn passing(&self, conditions: &[Condition]) -> Result<Option<(RowKey, Row)>, StoreError> {
+        for condition in conditions {
+            if !condition.holds(condition.column().map_or_else(|| self.id(), |column| self.value(column))?) {
+                return Ok(None);
+            }
+        }
+        self.row().map(Some)
+    }
+
+    #[cold]
+    fn damaged(&self) -> StoreError {
+        StoreError::damaged(self.snapshot.file(), "a row in it is invalid")
+    }
+}

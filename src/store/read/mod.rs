@@ -1,0 +1,27 @@
+//! Reads the tables at one revision. A `view` has the rights of its `viewer`; `reader` and `cursor` return rows.
+
+mod cursor;
+mod filtered_scan;
+mod key_closure;
+mod reader;
+mod references;
+mod shard_view;
+mod snapshot_age;
+mod table_names;
+mod triggers;
+mod view;
+mod viewer;
+
+#[cfg(test)]
+mod cursor_tests;
+#[cfg(test)]
+mod reader_tests;
+
+pub use cursor::RowCursor;
+pub use filtered_scan::{Examined, FilteredScan};
+pub use reader::RowReader;
+pub use shard_view::{decode_schema, encode_schema};
+pub use table_names::{AllSchemas, VisibleSchemas};
+pub use view::{Build, Digest, IndexScan, Scan, TableSize, View};
+
+pub(crate) use view::bounds;

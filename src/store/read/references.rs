@@ -1,0 +1,99 @@
+//! What a view tells about foreign keys, numbered columns and the order of indexes.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use super::view::View;
+use crate::StoreError;
+use crate::tables::{Batch, ExistingKeyCache, Links, decode, keys, row_of};
+use ddb_model::{Entry, ForeignKey, Index, Link, RowKey, Table};
+
+impl View {
+    /// A key of `child`, bound to its parent even if the reader may not read that.
+    pub fn link(&self, child: &Arc<Table>, key: &ForeignKey) -> Link {
+        let mut alike = self.named_ignoring_case(&key.table);
+        alike.sort_by_key(|table| table.name != key.table);
+        Link::new(child.clone(), key, alike.into_iter().next().filter(|parent| parent.view().is_none()))
+    }
+
+    /// Whether a table has foreign keys, or any table has one to its name.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn has_keys(&self, table: &Table) -> Result<bool, StoreError> {
+        Ok(table.foreign_keys().any(|key| key.is_enforced)
+            || self.snapshot().look(&keys::referrers(&table.name), |_| Ok(()))?.is_some())
+    }
+
+    /// The enforced keys from and to a table.
+    pub(crate) fn links(&self, table: &Arc<Table>) -> Result<Links, StoreError> {
+        let snapshot = self.snapshot();
+        let enforced = |child: &Arc<Table>| -> Vec<Arc<Link>> {
+            child.foreign_keys().filter(|key| key.is_enforced).map(|key| Arc::new(self.link(child, key))).collect()
+        };
+        let referrers: Option<Vec<String>> =
+            snapshot.look(&keys::referrers(&table.name), |record| decode(snapshot.file(), record))?;
+        let referrers = referrers
+            .iter()
+            .flatten()
+            .flat_map(|name| self.named_ignoring_case(name).into_iter().filter(move |own| own.name == *name));
+        let is_to_table = |link: &Arc<Link>| link.parent.as_ref().is_some_and(|parent| parent.id == table.id);
+        Ok(Links {
+            parents: enforced(table),
+            children: referrers.flat_map(|child| enforced(&child)).filter(is_to_table).collect(),
+        })
+    }
+
+    /// Calls `each` for every row of the child, with whether it is without its parent, until it breaks off.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn check_children<T>(
+        &self,
+        link: &Link,
+        mut each: impl FnMut(RowKey, bool) -> ControlFlow<T>,
+    ) -> Result<Option<T>, StoreError> {
+        let mut known = ExistingKeyCache::default();
+        let batch = Batch::new(self.snapshot(), &mut known, 0);
+        batch.for_each_row(&link.child, |key, values| {
+            batch.is_orphan(link, &key, values).map(|is_orphan| each(key, is_orphan))
+        })
+    }
+
+    /// The row that has this entry of a unique index.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn holder(&self, table: &Table, index: &Index, entry: &Entry) -> Result<Option<RowKey>, StoreError> {
+        let place = keys::entry(table.id, index.id, &entry.key);
+        Ok(self.snapshot().look(&place, |value| Ok(row_of(place.clone(), value)))?.flatten())
+    }
+
+    /// Whether an index has had a text that is too long to be in order.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn has_long_values(&self, table: &Table, index: &Index) -> Result<bool, StoreError> {
+        Ok(self.snapshot().look(&keys::long_values(table.id, index.id), |_| Ok(()))?.is_some())
+    }
+
+    /// The highest value that the numbered column of a table has had, or else its highest deleted row id; 0 without any.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn last_number(&self, table: &Table) -> Result<i64, StoreError> {
+        let key = if table.auto_column().is_some() { keys::last_number(table.id) } else { keys::deleted_id(table.id) };
+        Ok(self.snapshot().look(&key, |record| decode(self.snapshot().file(), record))?.unwrap_or(0))
+    }
+
+    /// The highest row id of a table that was deleted or reserved; 0 without any.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn last_deleted_id(&self, table: &Table) -> Result<i64, StoreError> {
+        Ok(self
+            .snapshot()
+            .look(&keys::deleted_id(table.id), |record| decode(self.snapshot().file(), record))?
+            .unwrap_or(0))
+    }
+}

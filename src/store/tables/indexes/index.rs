@@ -1,0 +1,317 @@
+//! Schema changes and indexes: updating index entries with their rows, and building indexes over existing rows.
+//!
+//! Every write adds its rows to all indexes of the table, including those being built, whose steps skip existing
+//! entries. So an index is complete after the last step.
+
+use std::sync::Arc;
+
+use ddb_model::{
+    Effect, Entry, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, SECOND_EDITION, THIRD_EDITION, Table,
+    Value, WriteCost,
+};
+
+use crate::engine::Change;
+use crate::error::StoreError;
+use crate::tables::apply::{ApplyError, WriteExecutor};
+use crate::tables::batch::Pair;
+use crate::tables::change_log::TableChange;
+use crate::tables::keys;
+use crate::tables::records::{Progress, RowRecord, decode, encode, encode_table};
+
+/// The most bytes of rows that a step of building an index reads.
+pub(crate) const STEP_BYTES: usize = 1 << 20;
+
+impl WriteExecutor<'_, '_> {
+    /// The changes in the table's indexes when a row changes.
+    pub(crate) fn index_changes(
+        &self,
+        table: &Table,
+        key: &RowKey,
+        before: Option<&[Value]>,
+        after: Option<&[Value]>,
+    ) -> Result<Vec<Change>, ApplyError> {
+        let mut changes = self.awaited_changes(table, key, before, after)?;
+        for index in table.indexes.iter().filter(|index| !index.is_failed()) {
+            self.index_change(table, index, key, before, after, &mut changes)?;
+        }
+        Ok(changes)
+    }
+
+    /// The changes in one index when a row changes.
+    pub(crate) fn index_change(
+        &self,
+        table: &Table,
+        index: &Index,
+        key: &RowKey,
+        before: Option<&[Value]>,
+        after: Option<&[Value]>,
+        changes: &mut Vec<Change>,
+    ) -> Result<(), ApplyError> {
+        // A value that was too long for the index was never in it.
+        let old = before.and_then(|values| self.entry(table, index, key, values).ok()?);
+        let new = after.map(|values| self.entry(table, index, key, values)).transpose()?.flatten();
+        if old == new {
+            return Ok(());
+        }
+        if let Some(Entry { key: bytes, is_unique, .. }) = old {
+            let place = keys::entry(table.id, index.id, &bytes);
+            // While an index is being built, a row that is not in it yet may have the same values.
+            if index.state == IndexState::Ready || !is_unique || self.holder(&place)?.as_ref() == Some(key) {
+                changes.push((place, None));
+            }
+        }
+        if let Some(entry) = new {
+            changes.extend(self.long_mark(table, index, &entry).map(|mark| (mark, Some(Vec::new()))));
+            let (place, value) = self.enter(table, index, key, entry)?.map_err(|other| Reason::NotUnique {
+                table: table.name.clone(),
+                index: index.name.clone(),
+                columns: table.index_terms(index).iter().map(String::as_str).collect(),
+                row_id: key.text(table),
+                other: other.text(table),
+            })?;
+            changes.push((place, Some(value)));
+        }
+        Ok(())
+    }
+
+    /// The entry of a row, by the rules of the edition.
+    fn entry(&self, table: &Table, index: &Index, key: &RowKey, values: &[Value]) -> Result<Option<Entry>, Refusal> {
+        if self.catalog.edition < THIRD_EDITION {
+            index.check_lengths(table, values)?;
+        }
+        index.entry(table, key, values)
+    }
+
+    /// The key that marks the index as partly out of order, if this entry may be.
+    fn long_mark(&self, table: &Table, index: &Index, entry: &Entry) -> Option<Vec<u8>> {
+        (entry.is_long && self.catalog.edition >= THIRD_EDITION).then(|| keys::long_values(table.id, index.id))
+    }
+
+    /// The pair for a row's entry, or the row that already has the same values.
+    fn enter(
+        &self,
+        table: &Table,
+        index: &Index,
+        key: &RowKey,
+        entry: Entry,
+    ) -> Result<Result<Pair, RowKey>, StoreError> {
+        let place = keys::entry(table.id, index.id, &entry.key);
+        if !entry.is_unique {
+            return Ok(Ok((place, (key.0.len() as u16).to_be_bytes().to_vec())));
+        }
+        match self.holder(&place)? {
+            Some(other) if other != *key => Ok(Err(other)),
+            _ => Ok(Ok((place, holder_value(key)))),
+        }
+    }
+
+    /// The row with the values of a unique entry.
+    fn holder(&self, place: &[u8]) -> Result<Option<RowKey>, StoreError> {
+        self.batch.look(place, |value| Ok(held(value)))
+    }
+
+    /// The number of rows in a table.
+    pub(crate) fn row_count(&self, name: &str) -> u64 {
+        self.catalog.tables.get(name).map_or(0, |entry| entry.rows)
+    }
+
+    /// A table whose schema can change now.
+    pub(crate) fn settled(&self, name: &str) -> Result<Arc<Table>, Refusal> {
+        let table = self.table(name)?;
+        table.check_settled()?;
+        Ok(table)
+    }
+
+    /// Whether a table has reached the index limit of edition 3, which no longer holds.
+    pub(crate) fn needs_index_room(&self, refusal: &Refusal) -> bool {
+        self.catalog.edition >= ddb_model::FOURTH_EDITION && matches!(refusal.reason(), Reason::TooManyIndexes { .. })
+    }
+
+    /// Changes a schema, and raises its index limit if it has to.
+    pub(crate) fn with_index_room(
+        &self,
+        table: &Table,
+        change: impl Fn(&Table) -> Result<Table, Refusal>,
+    ) -> Result<Table, Refusal> {
+        match change(table) {
+            Err(refusal) if self.needs_index_room(&refusal) => change(&table.with_index_room()),
+            result => result,
+        }
+    }
+
+    pub(crate) fn create_index(&mut self, name: &str, spec: &IndexSpec) -> Result<Effect, ApplyError> {
+        let empty = self.catalog.tables.get(name).is_none_or(|entry| entry.rows == 0);
+        let mut table = self.with_index_room(&*self.settled(name)?, |table| {
+            let mut table = table.clone();
+            table.add_index(spec, empty)?;
+            table.update_key_indexes(empty).map(|()| table)
+        })?;
+        table.revision = self.revision;
+        self.put_table(name, table)
+    }
+
+    pub(crate) fn drop_index(&mut self, name: &str, index: &str) -> Result<Effect, ApplyError> {
+        let before = self.settled(name)?;
+        let mut table = Table::clone(&before);
+        let place = table.index(index)?;
+        if table.is_key_index(&table.indexes[place]) {
+            return Err(Reason::IndexOfKey { index: index.into() }.into());
+        }
+        table.remove_index(place);
+        table.update_key_indexes(self.row_count(name) == 0)?;
+        table.revision = self.revision;
+        let table = self.follow_parent(&before, table)?;
+        self.put_table(name, table)
+    }
+
+    /// Replaces a table's schema: starts building new indexes, and removes dropped ones.
+    pub(crate) fn put_table(&mut self, name: &str, table: Table) -> Result<Effect, ApplyError> {
+        let before = self.table(name)?;
+        self.catalog.check_parents(&table)?;
+        let ids = |table: &Table, wanted: &dyn Fn(&Index) -> bool| -> Vec<u32> {
+            table.indexes.iter().filter(|index| wanted(index)).map(|index| index.id).collect()
+        };
+        let (all, holds) = (|_: &Index| true, |index: &Index| !index.is_failed());
+        let builds = |index: &Index| index.state == IndexState::Building;
+        let (known, held, building) = (ids(&before, &all), ids(&table, &holds), ids(&table, &builds));
+        for id in ids(&before, &holds).into_iter().filter(|id| !held.contains(id)) {
+            self.batch.put(keys::dropped_index(table.id, id), Vec::new());
+        }
+        for id in ids(&before, &builds).into_iter().filter(|id| !building.contains(id)) {
+            self.batch.delete(keys::build(table.id, id));
+        }
+        for id in building.into_iter().filter(|id| !known.contains(id)) {
+            self.batch.put(keys::build(table.id, id), encode(self.batch.file(), &Progress::default())?);
+        }
+        self.batch.put(keys::table(name), encode_table(self.batch.file(), &table)?);
+        let shown =
+            |table: &Table| table.columns.iter().map(|column| (column.name.clone(), column.kind)).collect::<Vec<_>>();
+        let change = if shown(&before) == shown(&table) { TableChange::Kept } else { TableChange::Altered };
+        self.log_table(Some(&before), &table, change)?;
+        self.catalog.set_table(Arc::new(table.clone()));
+        if !before.foreign_keys().eq(table.foreign_keys()) {
+            self.list_as_referrer(&before, false)?;
+            self.list_as_referrer(&table, true)?;
+        }
+        if before.auto_column().is_some() && table.auto_column().is_none() {
+            self.batch.delete(keys::last_number(table.id));
+        }
+        Ok(described(table))
+    }
+
+    /// Adds the next rows to an index that is being built. Ends after the last row, or at one that cannot be added.
+    pub(crate) fn build_index(&mut self, name: &str, index: &str, rows: u32) -> Result<Effect, ApplyError> {
+        let table = self.table(name)?;
+        let place = table.index(index)?;
+        let index = &table.indexes[place];
+        if index.state != IndexState::Building {
+            return Err(Reason::IndexNotBuilding { table: name.into(), index: index.name.clone() }.into());
+        }
+        let file = self.batch.file();
+        let progress = self.batch.look(&keys::build(table.id, index.id), |record| decode::<Progress>(file, record))?;
+        let mut progress = progress.unwrap_or_default();
+        let prefix = keys::rows(table.id);
+        let from = progress.after.as_ref().map_or(prefix.clone(), |last| [keys::row(table.id, last), vec![0]].concat());
+        let found = self.batch.range(&from, &keys::end(&prefix), rows as usize, STEP_BYTES)?;
+        let last = found.is_empty();
+        for (place, record) in found {
+            let key = keys::row_key(&place);
+            let values = RowRecord::read(self.batch.file(), &table, &record)?.values;
+            let entered = match self.entry(&table, index, &key, &values) {
+                Ok(Some(entry)) => {
+                    self.long_mark(&table, index, &entry).into_iter().for_each(|mark| self.batch.put(mark, Vec::new()));
+                    self.enter(&table, index, &key, entry)?.map(Some).map_err(|other| {
+                        let (row_id, other) = (key.text(&table), other.text(&table));
+                        Reason::SameValues { table: table.name.clone(), row_id, other }.into()
+                    })
+                }
+                Ok(None) => Ok(None),
+                Err(refusal) => Err(refusal),
+            };
+            match entered {
+                Ok(pair) => pair.into_iter().for_each(|(place, value)| {
+                    self.catalog.meter.write += WriteCost::pair(place.len() + value.len());
+                    self.batch.put(place, value);
+                }),
+                Err(refusal) => {
+                    let state = self.refused(refusal);
+                    return self.end_building(&table, index.id, state);
+                }
+            }
+            progress.rows += 1;
+            progress.after = Some(key);
+        }
+        if last {
+            return self.end_building(&table, index.id, IndexState::Ready);
+        }
+        self.batch.put(keys::build(table.id, index.id), encode(self.batch.file(), &progress)?);
+        Ok(Effect::Built)
+    }
+
+    fn refused(&self, why: Refusal) -> IndexState {
+        match self.catalog.edition {
+            edition if edition < SECOND_EDITION => IndexState::Failed(why.why(edition)),
+            _ => IndexState::Refused(why),
+        }
+    }
+
+    fn end_building(&mut self, table: &Table, id: u32, state: IndexState) -> Result<Effect, ApplyError> {
+        let mut table = table.clone();
+        table.revision = self.revision;
+        for index in table.indexes.iter_mut().filter(|index| index.id == id) {
+            index.state = state.clone();
+        }
+        // Only adding an index can fail, and no more are needed than before.
+        let _ = table.update_key_indexes(false);
+        let name = table.name.clone();
+        self.put_table(&name, table)?;
+        Ok(Effect::Built)
+    }
+}
+
+/// The answer to a change of a schema. It must be the same when it is stored, which keeps only parts of a `Table`.
+pub(crate) fn described(table: Table) -> Effect {
+    let (options, table) =
+        (table.rules().cloned().collect::<Vec<_>>(), table.with(Retype::default()).with_options(Vec::new()));
+    if options.is_empty() { Effect::Altered(table) } else { Effect::Defined(table, options) }
+}
+
+/// The value of a unique entry, whose key has only the values.
+fn holder_value(key: &RowKey) -> Vec<u8> {
+    // Longer than the two bytes of a length, whatever the key is.
+    [&[0, 0], key.0.as_slice()].concat()
+}
+
+fn held(value: &[u8]) -> RowKey {
+    RowKey(value.get(2..).unwrap_or_default().to_vec())
+}
+
+/// The row of an entry.
+pub(crate) fn row_of(mut place: Vec<u8>, value: &[u8]) -> Option<RowKey> {
+    if value.len() > 2 {
+        return Some(held(value));
+    }
+    place.drain(..row_start(&place, value)?);
+    Some(RowKey(place))
+}
+
+/// The values of an entry, and its row.
+pub(crate) fn values_and_row(mut place: Vec<u8>, value: &[u8]) -> Option<(Vec<u8>, RowKey)> {
+    if value.len() > 2 {
+        return Some((place, held(value)));
+    }
+    let row = place.split_off(row_start(&place, value)?);
+    Some((place, RowKey(row)))
+}
+
+/// As `values_and_row`, without copies and without the prefix of the index.
+pub(crate) fn split_entry<'e>(place: &'e [u8], value: &'e [u8]) -> Option<(&'e [u8], &'e [u8])> {
+    let (values, row) = if value.len() > 2 { (place, &value[2..]) } else { place.split_at(row_start(place, value)?) };
+    Some((values.get(keys::INDEX_HEAD..)?, row))
+}
+
+/// The start of the row's key in the key of an entry that ends with it.
+fn row_start(place: &[u8], value: &[u8]) -> Option<usize> {
+    let length = usize::from(u16::from_be_bytes(value.try_into().ok()?));
+    place.len().checked_sub(length).filter(|start| *start >= keys::INDEX_HEAD)
+}

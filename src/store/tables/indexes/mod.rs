@@ -1,0 +1,9 @@
+//! Maintains, builds and scans secondary indexes.
+
+mod covering_scan;
+mod index;
+mod reverse_index_scan;
+
+pub(crate) use covering_scan::CoveringScan;
+pub(crate) use index::{STEP_BYTES, described, row_of};
+pub(crate) use reverse_index_scan::ReverseIndexScan;

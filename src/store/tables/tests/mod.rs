@@ -1,0 +1,13 @@
+//! Tests of what writes do to tables.
+
+mod cascades;
+mod child_index;
+mod existing_keys;
+mod garbage_collection;
+mod goldens;
+mod imports;
+mod indexes;
+mod limits;
+mod refusals;
+mod restore;
+mod retype;

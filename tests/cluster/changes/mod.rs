@@ -1,0 +1,8 @@
+//! Watch, history and undo.
+
+mod changes;
+mod dropped_tables;
+mod history;
+mod past;
+mod undo;
+mod watchers;

@@ -1,0 +1,19 @@
+//! Members, monitoring, backups and repairs.
+
+mod alarms;
+mod backup;
+mod bench;
+mod care;
+mod damage;
+mod divergence;
+mod doctor;
+mod drain;
+mod health;
+mod identity;
+mod leadership;
+mod members;
+mod recover;
+mod recover_in_place;
+
+pub(crate) use alarms::{await_raised, await_status};
+pub(crate) use health::await_alarm;

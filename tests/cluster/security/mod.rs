@@ -1,0 +1,9 @@
+//! Logins, rights, TLS and the audit log.
+
+mod access;
+mod audit;
+mod logins;
+mod tls;
+mod tokens;
+
+pub(crate) use logins::{PASSWORD, ask, closed, saved_token, say, token};

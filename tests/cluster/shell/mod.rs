@@ -1,0 +1,11 @@
+//! The command line: commands, the shell, completion and contexts.
+
+mod choose_cluster;
+mod cli_commands;
+mod completion;
+mod contexts;
+mod escaping;
+mod lasting_commands;
+mod learned_addresses;
+mod shell;
+mod shell_transactions;

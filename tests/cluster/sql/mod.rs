@@ -1,0 +1,11 @@
+//! SQL, large transactions and triggers.
+
+mod isolation;
+mod large_transaction_faults;
+mod large_transactions;
+mod sql;
+mod sql_writes;
+mod trigger_rights;
+mod triggers;
+
+pub(crate) use triggers::AUDIT;

@@ -1,0 +1,10 @@
+//! What earlier releases stored and offered, and the answers of later ones.
+
+mod crate_api;
+mod formats;
+mod newer_nodes;
+mod release_0_3;
+mod release_0_4;
+mod release_fixture;
+
+pub(crate) use formats::copy;

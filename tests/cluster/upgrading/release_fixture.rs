@@ -1,0 +1,73 @@
+//! The files that a release has stored, and the checks that they still give the same rows and answers.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot read its fixture has failed")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::formats::{copy, read};
+use crate::harness::Cluster;
+
+/// A directory with the files of one cluster; `tests/data/README.md` describes them.
+pub(crate) struct Fixture(pub(crate) PathBuf);
+
+impl Fixture {
+    pub(crate) fn new(name: &str) -> Fixture {
+        Fixture(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats").join(name))
+    }
+
+    fn json<T: DeserializeOwned>(&self, name: &str) -> T {
+        serde_json::from_slice(&read(&self.0.join(name))).unwrap()
+    }
+
+    /// The nodes of a shard with their stored data, not yet started.
+    pub(crate) fn prepare(&self, shard: u64, nodes: u64) -> Cluster {
+        let cluster = Cluster::prepare(nodes, json!({"cluster": "bar", "shard": shard}));
+        for id in cluster.ids() {
+            copy(&self.0.join(format!("cluster/node-{id}")), &cluster.data(id));
+        }
+        cluster
+    }
+
+    pub(crate) async fn assert_rows(&self, cluster: &Cluster) {
+        self.assert_rows_by(cluster, |line| line).await;
+    }
+
+    /// Compares the part of each exported line that `select` returns.
+    pub(crate) async fn assert_rows_by(&self, cluster: &Cluster, select: fn(&str) -> &str) {
+        for file in fs::read_dir(self.0.join("tables")).unwrap().map(|entry| entry.unwrap().path()) {
+            let (table, expected) = (file.file_prefix().unwrap().display(), String::from_utf8(read(&file)).unwrap());
+            for id in cluster.ids() {
+                let export = cluster.get(id, &format!("/v1/tables/{table}/export?timeout=20s")).await.expect(200);
+                let is_equal = export.text.split('\n').map(select).eq(expected.split('\n').map(select));
+                assert!(is_equal, "table {table} differs on node {id}");
+            }
+        }
+    }
+
+    pub(crate) fn answers(&self) -> Vec<(Vec<String>, String)> {
+        self.json("answers.json")
+    }
+
+    /// Runs the writes that show constraints, defaults, locks and migrations at work.
+    pub(crate) fn assert_rules(&self, cluster: &Cluster) {
+        for (args, code, stdout) in self.json::<Vec<(Vec<String>, i32, String)>>("rules.json") {
+            cluster.ddb(&["--timeout", "60s"]).current_dir(&self.0).args(args).assert().code(code).stdout(stdout);
+        }
+    }
+
+    pub(crate) async fn assert_retry_gets_stored_answer(&self, cluster: &Cluster) {
+        let insert = json!({"table_name": "students", "row_id": "900", "data": {"name": "keyed"}});
+        let answer = cluster.send(1, "POST", "/insert", &[("idempotency-key", "kept-key")], Some(insert)).await;
+        assert_eq!(answer.unwrap().json, self.json::<Value>("keyed.json"));
+    }
+
+    pub(crate) async fn assert_backup_restores(&self, cluster: &Cluster) {
+        cluster.ddb(&["restore", "--timeout", "60s"]).arg(self.0.join("backup.ddb")).assert().success();
+        self.assert_rows(cluster).await;
+        self.assert_rules(cluster);
+    }
+}
