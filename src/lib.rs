@@ -256,14 +256,16 @@ pub mod watch {
 
 /// The network, clock, randomness and threads of a node.
 pub mod world {
+    pub use ddb_world::threads::{spawn_blocking, spawn_low_priority};
+    #[doc(hidden)]
+    pub use ddb_world::threads::{spawn_blocking as work, spawn_low_priority as background};
     pub use ddb_world::{
         Chance, Clock, Dialled, Listener, Network, Origin, Stream, Tcp, WallClock, World, is_throttled, random_bytes,
-        random_u64, random_uuid, simulate, simulated, spawn_blocking, spawn_low_priority, stop_throttling, throttle,
-        time_uuid, time_uuids,
+        random_u64, random_uuid, simulate, simulated, stop_throttling, throttle, time_uuid, time_uuids,
     };
     #[doc(hidden)]
     pub use ddb_world::{
-        is_throttled as has_time, random_u64 as number, random_uuid as name, spawn_blocking as work,
-        spawn_low_priority as background, stop_throttling as hurry, throttle as breathe,
+        is_throttled as has_time, random_u64 as number, random_uuid as name, stop_throttling as hurry,
+        throttle as breathe,
     };
 }

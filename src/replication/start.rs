@@ -171,22 +171,22 @@ impl Group {
         if core.is_quarantined() {
             core.clone().fence().await;
         } else {
-            tokio::spawn(super::leadership::elect_and_hand_back::run(core.clone()));
+            ddb_world::spawn(super::leadership::elect_and_hand_back::run(core.clone()));
         }
-        tokio::spawn(super::directory::checkpoint_timer::run(core.clone()));
-        tokio::spawn(super::members::follow::run(core.clone()));
-        tokio::spawn(super::members::steps::run(core.clone()));
-        tokio::spawn(super::members::find_members(core.clone()));
+        ddb_world::spawn(super::directory::checkpoint_timer::run(core.clone()));
+        ddb_world::spawn(super::members::follow::run(core.clone()));
+        ddb_world::spawn(super::members::steps::run(core.clone()));
+        ddb_world::spawn(super::members::find_members(core.clone()));
         let (here, there, round) = (core.clone(), core.clone(), core.clone());
         let local = Batcher::start(false, move |batch, _, place| here.clone().propose_here(batch, place));
         let remote = Batcher::start(true, move |batch, count, place| there.clone().forward(batch, count, place));
         let barrier = Barrier::start(move || round.clone().read_index());
         let group = Group { core, dialer, local, remote, barrier };
         group.set_memory_limits(&group.core.config);
-        tokio::spawn(super::health::catch_up::run(group.clone()));
-        tokio::spawn(super::health::monitor::run(group.clone()));
+        ddb_world::spawn(super::health::catch_up::run(group.clone()));
+        ddb_world::spawn(super::health::monitor::run(group.clone()));
         if knows.edition >= THIRD_EDITION {
-            tokio::spawn(super::consistency::monitor::run(group.clone()));
+            ddb_world::spawn(super::consistency::monitor::run(group.clone()));
         }
         Ok(group)
     }

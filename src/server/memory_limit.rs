@@ -74,7 +74,7 @@ pub(super) async fn monitor(group: Group) {
         if last_pressure.is_some_and(|at| at.elapsed() < RELEASE_PERIOD) && Instant::now() >= next_release {
             // Each thread has its own heap, and takes one of these tasks sooner or later.
             for _ in 0..Handle::current().metrics().num_workers().min(MAX_RELEASES) {
-                tokio::spawn(async { release_free_memory() });
+                ddb_world::spawn(async { release_free_memory() });
             }
             next_release = Instant::now() + CALM_INTERVAL;
         }

@@ -125,8 +125,8 @@ async fn run_node(
         // Dropping the sender closes the channel as well.
         let _ = closed.await;
     }));
-    let keeping = tokio::spawn(security.watch_files(group.clone(), live.is_loopback()));
-    tokio::spawn(memory_limit::monitor(group.clone()));
+    let keeping = ddb_world::spawn(security.watch_files(group.clone(), live.is_loopback()));
+    ddb_world::spawn(memory_limit::monitor(group.clone()));
     on_ready(bound);
     notify("READY=1");
     let mut leader_told = pin!(tell_leader(&group));
@@ -137,7 +137,7 @@ async fn run_node(
             _ = terminate.recv() => break Ok(Ended::Terminated),
             _ = interrupt.recv() => break Ok(Ended::Interrupted),
             // Sent by a closed terminal, and by logrotate.
-            _ = hangup.recv() => drop(tokio::spawn(hang_up(live.clone()))),
+            _ = hangup.recv() => drop(ddb_world::spawn(hang_up(live.clone()))),
             () = &mut leader_told => {}
             why = group.removed() => break Err(ServeError::Removed(why)),
             why = group.failed() => break Err(ServeError::Failed(id, why)),

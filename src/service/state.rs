@@ -87,7 +87,7 @@ pub struct Service {
 impl Service {
     /// Serves `group`, and starts the jobs of its leader. Answers that clients have not read yet may take `answer_bytes`.
     pub fn start(group: Group, answer_bytes: usize) -> Arc<Service> {
-        tokio::spawn(run_jobs(group.clone()));
+        ddb_world::spawn(run_jobs(group.clone()));
         let (config, clock) = (group.config(), group.clone());
         let shards = Shards::start(group.clone());
         let service = Arc::new(Service {
@@ -116,7 +116,7 @@ impl Service {
             group,
         });
         service.accept_delegated_sql();
-        tokio::spawn(Service::expire_clients(Arc::downgrade(&service)));
+        ddb_world::spawn(Service::expire_clients(Arc::downgrade(&service)));
         service
     }
 

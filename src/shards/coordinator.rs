@@ -79,9 +79,9 @@ impl Shards {
                 .for_each(|(_, own)| own.abort());
             for task in due {
                 tasks.entry(task).or_insert_with(|| match task {
-                    Task::Poll(shard) => tokio::spawn(self.clone().keep_polling(shard, highest.clone())),
-                    Task::Move(job) => tokio::spawn(self.clone().drive(job)),
-                    Task::Sync(shard) => tokio::spawn(self.clone().keep_syncing(shard)),
+                    Task::Poll(shard) => ddb_world::spawn(self.clone().keep_polling(shard, highest.clone())),
+                    Task::Move(job) => ddb_world::spawn(self.clone().drive(job)),
+                    Task::Sync(shard) => ddb_world::spawn(self.clone().keep_syncing(shard)),
                 });
             }
             let leads_other_shard = local.as_ref().is_some_and(|local| local.id != MAIN && self.group.is_leader());

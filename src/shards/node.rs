@@ -107,8 +107,8 @@ impl Shards {
             rollbacks: Mutex::default(),
             last_stray_call: Mutex::default(),
         });
-        tokio::spawn(shards.clone().coordinate());
-        tokio::spawn(shards.clone().raise_alarms());
+        ddb_world::spawn(shards.clone().coordinate());
+        ddb_world::spawn(shards.clone().raise_alarms());
         shards
     }
 

@@ -208,7 +208,7 @@ impl Shards {
             let confirm = Confirm { token: snapshot.token, revision: snapshot.revision };
             let confirmations = (0..held.len()).map(|part| snapshot.call(part, &confirm, deadline));
             if agree && (is_stale || on(Mutant::OneRound) || !try_join_all(confirmations).await?.contains(&false)) {
-                snapshot.renewal = Some(tokio::spawn(snapshot.renewals(true)));
+                snapshot.renewal = Some(ddb_world::spawn(snapshot.renewals(true)));
                 return Ok(snapshot);
             }
             drop(snapshot);
@@ -239,7 +239,7 @@ impl Shards {
         let parts = nodes.into_iter().map(|node| Part { shard: node.shard, revision, node }).collect();
         let (shards, lender) = (self.clone(), Some((lender, lease)));
         let mut snapshot = Snapshot { shards, token, revision, parts, local, lender, renewal: None };
-        snapshot.renewal = Some(tokio::spawn(snapshot.renewals(true)));
+        snapshot.renewal = Some(ddb_world::spawn(snapshot.renewals(true)));
         Ok(Some(snapshot).filter(|own| own.local.map.layout == layout))
     }
 

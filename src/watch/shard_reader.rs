@@ -115,7 +115,7 @@ impl ShardReader<'_> {
         if is_first {
             // In a task, because the others still need the reply if this watcher leaves.
             let (shards, shard, freshness, poll) = (self.shards.clone(), self.shard, self.freshness, poll.clone());
-            tokio::spawn(async move {
+            ddb_world::spawn(async move {
                 let deadline = Instant::now() + LONG_POLL + CALL_TIMEOUT;
                 let reply = shards.call_any(shard, freshness, &AwaitRevision { after }, deadline).await;
                 let revision = reply.as_ref().map_or(after, |(revision, _)| *revision);

@@ -67,7 +67,7 @@ impl Feeds {
     pub(super) fn enter(self: &Arc<Self>) -> Watcher {
         self.watchers.fetch_add(1, Ordering::SeqCst);
         if !self.runs.swap(true, Ordering::SeqCst) {
-            tokio::spawn(self.clone().run());
+            ddb_world::spawn(self.clone().run());
         }
         Watcher { feeds: self.clone(), state: self.state.subscribe() }
     }

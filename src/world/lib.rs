@@ -12,11 +12,13 @@ mod network;
 mod random;
 mod resolver;
 mod sockets;
-mod threads;
+mod tasks;
+pub mod threads;
 
 pub use clock::{Clock, WallClock};
 pub use environment::World;
 pub use network::{Dialled, Listener, Network, Origin, Stream, Tcp};
 pub use random::{Chance, random_bytes, random_u64, random_uuid, simulate, simulated, time_uuid, time_uuids};
 pub use sockets::{SocketGuard, free_sockets, set_socket_limit};
-pub use threads::{is_throttled, spawn_blocking, spawn_low_priority, stop_throttling, throttle};
+pub use tasks::{BlockingHandle, spawn, spawn_blocking, spawn_low_priority};
+pub use threads::{is_throttled, stop_throttling, throttle};

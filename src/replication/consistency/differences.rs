@@ -144,7 +144,7 @@ impl GroupState {
         drop(record);
         self.save_differences();
         if is_outvoted && !self.differences.quarantined.swap(true, Ordering::Relaxed) {
-            tokio::spawn(self.clone().fence());
+            ddb_world::spawn(self.clone().fence());
         }
     }
 

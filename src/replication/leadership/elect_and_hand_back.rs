@@ -154,7 +154,7 @@ impl LeadershipManager {
         if !entering && self.core.lags_behind_edition() {
             let core = self.core.clone();
             // If it fails there is another attempt, or another leader.
-            self.entering = Some(tokio::spawn(async move { drop(core.enter_edition().await) }));
+            self.entering = Some(ddb_world::spawn(async move { drop(core.enter_edition().await) }));
         }
     }
 

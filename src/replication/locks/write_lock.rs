@@ -97,7 +97,7 @@ impl Group {
         let lease =
             Arc::new(Lease { core, token: random_u64(), owner, status: Mutex::default(), cache_hit: Notify::new() });
         let (_release, released) = oneshot::channel();
-        tokio::spawn(lease.clone().renew_until(released));
+        ddb_world::spawn(lease.clone().renew_until(released));
         let write_lock = WriteLock { lease, _release, _contender };
         write_lock.lease.queue(1, deadline).await.then_some(write_lock)
     }
@@ -328,7 +328,7 @@ impl Lease {
             Ok(Response::Locked(state)) => Some(state),
             _ => {
                 if lock(&core.lock_client.unreachable).insert(disk) {
-                    tokio::spawn(probe(Arc::downgrade(core), disk));
+                    ddb_world::spawn(probe(Arc::downgrade(core), disk));
                 }
                 None
             }

@@ -88,7 +88,7 @@ pub(super) fn start(shared: Arc<Shared>, tail: ActiveSegment, marks: Marks) -> i
     let mut writer = Writer { shared, tail, marks, queue, waiting: VecDeque::new(), failed: None };
     writer.remove_segments();
     if simulated() {
-        tokio::spawn(writer.run_simulated());
+        ddb_world::spawn(writer.run_simulated());
     } else {
         std::thread::Builder::new().name("ddb-log".into()).spawn(move || writer.run())?;
     }

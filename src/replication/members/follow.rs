@@ -48,7 +48,7 @@ pub(crate) async fn run(core: Arc<GroupState>) {
         let peers: BTreeSet<u64> =
             nodes.into_iter().filter(|(node, _)| *node != core.id).map(|(_, disk)| disk).collect();
         for peer in peers.difference(&measured) {
-            tokio::spawn(round_trips::measure(core.clone(), *peer));
+            ddb_world::spawn(round_trips::measure(core.clone(), *peer));
         }
         measured = peers;
     }

@@ -288,8 +288,8 @@ impl Connection {
         let shared = Arc::new(Shared { next_id: AtomicU64::new(1), state: Mutex::new(Some(state)) });
         let (frames, queue) = mpsc::unbounded_channel();
         let (reader, writer) = tokio::io::split(io);
-        let write = tokio::spawn(write_frames(writer, queue, shared.clone()));
-        tokio::spawn(read_answers(reader, shared.clone(), stale_after, write));
+        let write = ddb_world::spawn(write_frames(writer, queue, shared.clone()));
+        ddb_world::spawn(read_answers(reader, shared.clone(), stale_after, write));
         Connection { peer, knows, shared, frames }
     }
 

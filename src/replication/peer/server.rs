@@ -56,7 +56,7 @@ pub(crate) async fn serve(
             if let Err(e) = ended {
                 tracing::debug!("the connection of node {peer} ended: {e}");
             }
-            tokio::spawn(failure_detector::check_peer(core.clone(), peer));
+            ddb_world::spawn(failure_detector::check_peer(core.clone(), peer));
         }
     }
     writing.abort();
@@ -146,7 +146,7 @@ struct Incoming {
 /// which shows the sender that this node and the connection are alive.
 fn receive_snapshots(core: Arc<GroupState>, answers: mpsc::UnboundedSender<Bytes>) -> mpsc::Sender<(u64, Request)> {
     let (queue, mut requests) = mpsc::channel(PIECES_IN_FLIGHT + 1);
-    tokio::spawn(async move {
+    ddb_world::spawn(async move {
         let mut incoming = None;
         while let Some((id, request)) = requests.recv().await {
             let response = receive_snapshot(&core, &mut incoming, request).await;

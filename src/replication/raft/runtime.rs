@@ -36,7 +36,8 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        TokioRuntime::spawn(future)
+        // Boxed, so that tokio's task is compiled once per output type.
+        TokioRuntime::spawn(futures::FutureExt::boxed(future))
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

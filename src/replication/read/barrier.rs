@@ -66,7 +66,7 @@ impl Barrier {
         F: Future<Output = Result<u64, Failure>> + Send + 'static,
     {
         let (queue, waiting) = mpsc::channel(QUEUE);
-        tokio::spawn(answer(waiting, round));
+        ddb_world::spawn(answer(waiting, round));
         Barrier { queue }
     }
 

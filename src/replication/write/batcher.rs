@@ -88,7 +88,7 @@ impl<A: Send + 'static> Batcher<A> {
         let (queue, waiting) = mpsc::channel(QUEUE);
         let places = Arc::new(Semaphore::new(IN_FLIGHT));
         let state = Arc::new(State { places, has_prepared_writes: AtomicBool::new(false) });
-        tokio::spawn(gather(waiting, state.clone(), max_wait, paced.then(Pacing::default), deliver));
+        ddb_world::spawn(gather(waiting, state.clone(), max_wait, paced.then(Pacing::default), deliver));
         Batcher { queue, state }
     }
 

@@ -27,7 +27,7 @@ pub(crate) async fn connect(app: &App, ask: RequestContext) -> Result<Response, 
         return Err(Failure::new(Code::BadRequest, "this route is for peers, with Upgrade: ddb-peer"));
     };
     let (group, ending) = (app.group.clone(), app.ending.clone());
-    tokio::spawn(async move {
+    ddb_world::spawn(async move {
         match upgrade.await {
             Ok(io) => group.serve_peer(peer, TokioIo::new(io), ending).await,
             Err(error) => tracing::debug!(?peer, %error, "a peer left before its connection was its own"),

@@ -31,7 +31,7 @@ pub(crate) async fn undo(session: &Session, request: RequestContext) -> Result<R
     }
     // Dropping the handle ends the task.
     let (task, mut running) = work.remote_handle();
-    tokio::spawn(task);
+    ddb_world::spawn(task);
     match timeout(PROGRESS_INTERVAL, &mut running).await {
         Ok(outcome) => answer(outcome),
         Err(_) => Ok(with_progress(running, reported)),
