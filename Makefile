@@ -16,6 +16,7 @@ quick: fmt lint test
 verify-long:
 	$(CARGO) run --release --locked -- demo --once
 	$(MAKE) containers
+	$(MAKE) containers TESTS=all_faults
 	$(MAKE) upgrade upgrade-old upgrade-next
 	$(MAKE) sql-limits memory-limit
 	$(MAKE) drivers
@@ -45,17 +46,17 @@ lint:
 lint-minimal:
 	$(CARGO) clippy --locked --no-default-features -- -D warnings
 
-# Checks the format, lints and types of the query benchmark, ddb-backends and the driver and soak tests; needs pip.
+# Checks the format, lints and types of the query benchmark, ddb-backends and the tests in Python; needs pip.
 LINTERS = $(TARGET)/lint-python
 SQLBENCH = contrib/bench/sqlbench
-PYTHON_SOURCES = $(SQLBENCH) contrib/python tests/drivers tests/soak
+PYTHON_SOURCES = $(SQLBENCH) contrib/python tests/containers tests/drivers tests/soak
 
 lint-python:
 	@if contrib/bench/venv "$(LINTERS)" ruff==0.17.8 mypy==2.5.0 SQLAlchemy==2.1.10 turso-serverless==0.1.0; then \
 		"$(LINTERS)/bin/ruff" format --no-cache --check $(PYTHON_SOURCES) && \
 		"$(LINTERS)/bin/ruff" check --no-cache $(PYTHON_SOURCES) && \
 		"$(LINTERS)/bin/python" -m mypy --config-file $(SQLBENCH)/pyproject.toml --cache-dir "$(LINTERS)/cache" $(SQLBENCH) tests/drivers/*.py tests/soak/*.py && \
-		"$(LINTERS)/bin/python" -m mypy --config-file contrib/python/pyproject.toml --cache-dir "$(LINTERS)/cache" contrib/python; \
+		"$(LINTERS)/bin/python" -m mypy --config-file contrib/python/pyproject.toml --cache-dir "$(LINTERS)/cache" contrib/python tests/containers/*.py; \
 	else \
 		echo "not run: the Python lints (ruff and mypy cannot be installed by pip)"; \
 	fi

@@ -37,7 +37,7 @@ def fill(db: Connection, table: str, rows: int, width: int) -> None:
             INSERT INTO {table} SELECT id, 0, randomblob({width}) FROM ids""")
 
 
-def assert_refused(db: Connection, sql: str, code: str) -> None:
+def assert_refused(db: Connection, sql: str, code: str, advice: str = "") -> None:
     """Tries the statement by itself, and in a transaction."""
     for isolation_level in (None, "IMMEDIATE"):
         db.isolation_level = isolation_level
@@ -47,6 +47,7 @@ def assert_refused(db: Connection, sql: str, code: str) -> None:
         except Error as error:
             # The driver keeps the code only in the exception that it has replaced.
             assert getattr(error.__context__, "code", None) == code, f"{sql}: expected {code}, got: {error}"
+            assert advice in str(error), error
         else:
             raise AssertionError(f"{sql}: expected {code}, but it succeeded")
 
@@ -84,7 +85,7 @@ def working(victim: Node | None = None, max_errors: float = 0, max_pause: float 
 def delete_beyond_memory(db: Connection) -> None:
     fill(db, "documents", 8_500, 20_000)
     with working():
-        assert_refused(db, "DELETE FROM documents WHERE version = 0", "SQLITE_TOOBIG")
+        assert_refused(db, "DELETE FROM documents WHERE version = 0", "SQLITE_TOOBIG", "ddb delete --where")
     assert count(db, "documents", version=0) == 8_500
 
 

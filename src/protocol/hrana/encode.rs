@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::json::{write_number, write_text};
 use ddb_model::{
-    Code, ColumnType, Detail, Failure, SqlColumn, SqlErrorKind, StatementDescription, Value, WriteOutcome,
+    Code, ColumnType, Detail, Failure, Reason, SqlColumn, SqlErrorKind, StatementDescription, Value, WriteOutcome,
 };
 
 /// Some drivers split the response of a cursor at these, too.
@@ -198,6 +198,12 @@ pub fn write_error(out: &mut Vec<u8>, failure: &Failure) {
     // Applications recognize it by these words.
     let (message, hint) = match code {
         "SQLITE_BUSY" if failure.cause() != LOCKED => (&format!("{LOCKED}: {}", failure.message), None),
+        // Drivers drop the hint, which here is the only way forward.
+        _ if let Some(hint) = &failure.hint
+            && failure.reason().is_some_and(Reason::is_over_budget) =>
+        {
+            (&format!("{}; {hint}", failure.message), None)
+        }
         _ => (&failure.message, failure.hint.as_deref()),
     };
     for (name, text) in
