@@ -379,6 +379,10 @@ async fn overload_is_refused_at_the_door_and_probes_get_through() {
         (answer.summary().as_str(), answer.headers["retry-after"].as_str()),
         ("429 overloaded not_applied", "1")
     );
+    // An HTTP error would end the driver's transaction.
+    let pipeline = r#"{"requests":[{"type":"execute","stmt":{"sql":"SELECT 1"}}]}"#;
+    let answer = server.send("POST", "/v3/pipeline", &[], pipeline).await;
+    assert_eq!((answer.status, &answer.json()["results"][0]["error"]["code"]), (200, &json!("SQLITE_BUSY")));
     assert_eq!(server.get("/livez").await.status, 200);
     server.stop().await;
 }

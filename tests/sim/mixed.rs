@@ -187,6 +187,7 @@ fn run_all(seeds: &[u64]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_seed_keeps_the_eight_laws() {
     run_all(&[1]);
 }

@@ -25,3 +25,4 @@ mod shards;
 mod snapshots;
 #[path = "../workload/mod.rs"]
 mod workload;
+mod write_cost;

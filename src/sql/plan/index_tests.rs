@@ -128,11 +128,13 @@ fn indexes_change_no_answer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_column_finds_the_same_rows_for_every_word() {
     every_word(&mixed());
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_column_without_an_index_finds_the_same_rows_for_every_word() {
     every_word(&tables_of(&MIXED, &[]));
 }

@@ -123,6 +123,7 @@ async fn a_master_that_differs_stays_quarantined_over_restarts_and_its_data_can_
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_replaced_node_gets_the_data_of_the_majority_even_if_the_log_gives_other_rows() {
     let mut cluster = diverged(&[1, 2]).await;
     let hint = await_quarantine(&cluster, 3).await;

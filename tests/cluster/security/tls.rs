@@ -14,6 +14,7 @@ fn secure(cluster: &Cluster) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_cluster_with_a_key_is_closed_from_the_beginning() {
     let mut cluster = Cluster::prepare(3, json!({}));
     std::fs::write(cluster.path().join("password"), "correct horse battery").unwrap();

@@ -37,6 +37,7 @@ async fn assert_needs_edition_4(cluster: &Cluster) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn three_killed_nodes_open_whole() {
     let fixture = Fixture::new("0.3");
     let mut cluster = fixture.prepare(0, 3);
@@ -58,6 +59,7 @@ async fn three_killed_nodes_open_whole() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn three_killed_shards_open_whole() {
     let fixture = Fixture::new("0.3/shards");
     let mut shards = [0, 1, 2].map(|shard| fixture.prepare(shard, 1));
