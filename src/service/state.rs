@@ -26,6 +26,9 @@ use ddb_shards::Shards;
 use ddb_store::{Pipeline, View};
 use ddb_watch::Feeds;
 
+/// The most concurrent scans of the history.
+const MAX_HISTORY_SCANS: usize = 4;
+
 /// The most concurrent searches that sort.
 const MAX_SORTS: usize = 8;
 
@@ -51,6 +54,8 @@ pub struct Service {
     pub(super) auth: Authenticator,
     /// The limits for answers to reads.
     pub(super) answers: Arc<AnswerLimits>,
+    /// Limits the scans of the history, each of which holds the keys of several MiB of changes.
+    pub(super) history_scans: Arc<Semaphore>,
     /// Limits concurrent searches that sort, as each needs memory.
     pub(super) sort_permits: Semaphore,
     /// Limits the chunks from other shards whose size is not known yet.
@@ -94,6 +99,7 @@ impl Service {
             auth: Authenticator::new(group.clone(), shards.clone()),
             shards,
             answers: AnswerLimits::new(answer_bytes),
+            history_scans: Arc::new(Semaphore::new(ddb_memory::scaled(MAX_HISTORY_SCANS))),
             sort_permits: Semaphore::new(MAX_SORTS),
             first_chunk_permits: Semaphore::new(MAX_FIRST_CHUNKS),
             query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),

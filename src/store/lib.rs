@@ -33,8 +33,8 @@ pub use drafts::{Draft, DraftMark, Pipeline, RowState, Ticket};
 pub use error::StoreError;
 pub use handle::{BatchMemory, Store};
 pub use history::{
-    Changes, LogSize, PastScope, Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, UndropPlan, Version,
-    VersionCursor, Versions,
+    Changes, LogSize, OversizedRevision, PastScope, Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope,
+    UndropPlan, Version, VersionCursor, Versions,
 };
 pub use read::{
     AllSchemas, Build, Digest, Examined, FilteredScan, IndexScan, RowCursor, RowReader, Scan, TableSize, View,

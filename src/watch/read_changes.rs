@@ -7,8 +7,9 @@ use bytes::Bytes;
 use tokio::time::{Duration, Instant};
 
 use super::selection::{Selection, Stop, Writer};
+use ddb_memory::{Priority, budget, reserve};
 use ddb_model::{Changed, Code, Failure, SchemaChange};
-use ddb_store::{StoreError, View};
+use ddb_store::{OversizedRevision, StoreError, View};
 
 /// The most bytes of lines encoded at a time, and the longest time for it.
 const MAX_PIECE: usize = 64 << 10;
@@ -16,6 +17,9 @@ const SLICE: Duration = Duration::from_millis(10);
 
 /// After how many revisions the clock is checked.
 const REVISIONS_PER_CHECK: u64 = 64;
+
+/// Under a memory limit, a revision that needs more than this has to reserve it.
+const UNRESERVED_BYTES: usize = 8 << 20;
 
 /// Consecutive lines of a feed.
 #[derive(Clone)]
@@ -29,6 +33,8 @@ pub(super) struct Piece {
     pub(super) count: u64,
     /// Why the feed ends after it, if it does.
     pub(super) end: Option<End>,
+    /// The memory that the next revision needs, if the feed ends for lack of it.
+    pub(super) missing_memory: Option<usize>,
 }
 
 /// Why a feed ends.
@@ -58,15 +64,19 @@ pub(super) fn encode_changes(
     most: u64,
     mut on_line: impl FnMut(u64, usize),
 ) -> Result<Piece, StoreError> {
-    let mut piece = Piece { after, through: after, lines: Bytes::new(), count: 0, end: None };
+    let mut piece = Piece { after, through: after, lines: Bytes::new(), count: 0, end: None, missing_memory: None };
     let history = view.history().map_or(view.revision(), |history| history.oldest);
     if after < history {
         piece.end = Some(compacted(after, history));
         return Ok(piece);
     }
     let (until, mut lines) = (Instant::now() + SLICE, Vec::new());
-    let (names, mut writer) = (selection.clone(), Writer::new(selection));
-    let mut changes = view.changes(after, move |table| names.has(table))?;
+    let changes_within = |memory_limit| {
+        let names = selection.clone();
+        view.changes(after, move |table| names.has(table)).map(|changes| changes.with_memory_limit(memory_limit))
+    };
+    let (mut changes, mut writer) = (changes_within(budget().map(|_| UNRESERVED_BYTES))?, Writer::new(selection));
+    let mut _reservation;
     for looked in 1.. {
         if lines.len() >= MAX_PIECE
             || piece.count == most
@@ -75,7 +85,21 @@ pub(super) fn encode_changes(
             break;
         }
         let Some(revision) = changes.next().transpose()?.filter(|revision| revision.revision <= upto) else {
-            piece.through = upto.max(after);
+            match changes.oversized().filter(|oversized| oversized.revision <= upto) {
+                None => piece.through = upto.max(after),
+                // The revision will begin the next piece.
+                Some(_) if piece.through > after => {}
+                Some(oversized) => match reserve(Priority::High, oversized.bytes) {
+                    Ok(reservation) => {
+                        (changes, _reservation) = (changes_within(Some(oversized.bytes))?, reservation);
+                        continue;
+                    }
+                    Err(overloaded) => {
+                        piece.end = Some(out_of_memory(oversized, overloaded));
+                        piece.missing_memory = Some(oversized.bytes);
+                    }
+                },
+            }
             break;
         };
         if !revision.changes.is_empty() {
@@ -100,6 +124,17 @@ pub(super) fn encode_changes(
     }
     piece.lines = lines.into();
     Ok(piece)
+}
+
+/// Ends a feed before a revision that does not fit. The watcher is only told to retry if an idle node would have room.
+fn out_of_memory(OversizedRevision { revision, bytes }: OversizedRevision, overloaded: Failure) -> End {
+    if budget().is_none_or(|budget| bytes <= budget.limit() / 3) {
+        return End::Failed(overloaded);
+    }
+    let message =
+        format!("watching revision {revision} needs {} MiB of memory, more than this node has free", bytes >> 20);
+    let hint = "initial=true begins with the current rows; or raise the node's memory limit";
+    End::Compacted(Failure::new(Code::Compacted, message).hint(hint), revision)
 }
 
 fn ended(stop: Stop, revision: u64, selection: &Selection) -> End {

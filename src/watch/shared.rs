@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::memory::{FeedMemory, UNCOUNTED_BYTES};
 use super::read_changes::{Piece, encode_changes};
 use super::selection::Selection;
-use ddb_memory::with_guard;
+use ddb_memory::{Priority, budget, with_guard};
 use ddb_model::Failure;
 use ddb_store::{StoreError, View};
 
@@ -116,6 +116,12 @@ pub(super) async fn read(
         encoded.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?.map_err(unreadable)
     };
     let mut piece = encode(upto).await?;
+    if let Some(bytes) = piece.missing_memory
+        && budget().is_some_and(|budget| bytes < budget.ceiling(Priority::High))
+        && let Ok(_permit) = memory.reserve(bytes).await
+    {
+        piece = encode(upto).await?;
+    }
     let bytes = piece.lines.len();
     if bytes <= UNCOUNTED_BYTES {
         return Ok(piece);

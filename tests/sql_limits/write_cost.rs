@@ -35,6 +35,13 @@ fn prepare(nodes: u64) -> Cluster {
     cluster
 }
 
+fn limited_node() -> Option<(Cgroup, Cluster)> {
+    let mut cluster = prepare(1);
+    let cgroup = Cgroup::around(&mut cluster)?;
+    cluster.spawn(1);
+    Some((cgroup, cluster))
+}
+
 #[tokio::test]
 #[ignore = "slow"]
 async fn smallest_member_limits_a_delete_of_wide_rows() {
@@ -61,12 +68,43 @@ async fn smallest_member_limits_a_delete_of_wide_rows() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn concurrent_small_writes_to_wide_rows_all_succeed() {
-    let _cgroup;
-    let mut cluster = prepare(1);
-    let Some(cgroup) = Cgroup::around(&mut cluster) else { return };
-    _cgroup = cgroup;
+async fn reading_the_history_of_a_large_delete_ends_no_node() {
+    let Some((_cgroup, mut cluster)) = limited_node() else { return };
+    fill(&cluster, 5_500, 20_000).await;
+    let small = run(&cluster, "DELETE FROM d WHERE id <= 500").await.expect(200).json["revision"].as_u64().unwrap();
+    run(&cluster, "DELETE FROM d WHERE n = 0").await.expect(200);
+    // From now on, each reader loads its own copy of the records.
+    cluster.terminate(1);
     cluster.spawn(1);
+    cluster.leader().await;
+    for answer in join_all((0..4).map(|_| cluster.get(1, "/v1/tables/d/history?limit=1&timeout=19s"))).await {
+        assert_eq!(answer.expect(200).json["commands"][0]["rows"], 5_000);
+    }
+    let feed = cluster.get(1, &format!("/v1/tables/d/changes?since={}", small - 1)).await.expect(200).text;
+    let lines: Vec<Value> = feed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert_eq!(lines.iter().filter_map(|line| line["changes"].as_array()).map(Vec::len).sum::<usize>(), 500);
+    assert_eq!(lines.last().unwrap()["error"]["code"], "compacted");
+    assert_eq!(cluster.ended(1), None);
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn large_undo_fits_right_after_a_large_delete() {
+    let Some((_cgroup, cluster)) = limited_node() else { return };
+    fill(&cluster, 6_500, 20_000).await;
+    run(&cluster, "CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES d)").await.expect(200);
+    let first = run(&cluster, "DELETE FROM d WHERE id <= 1500").await.expect(200).json["revision"].as_u64().unwrap();
+    run(&cluster, "DELETE FROM d WHERE n = 0").await.expect(200);
+    cluster.type_in(&format!("undo {first} --yes --timeout 1m"), 0);
+    assert!(cluster.type_in(&format!("undo {} --yes --timeout 1m", first + 1), 8).contains("ddb export"));
+    assert_eq!(totals(&cluster, 1).await, json!([1_500, 0]));
+    assert!(!cluster.log(1).contains("needs more memory than is free"));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn concurrent_small_writes_to_wide_rows_all_succeed() {
+    let Some((_cgroup, cluster)) = limited_node() else { return };
     cluster.leader().await;
     let columns = repeat("g# TEXT AS (s || s || s || s)", 200, ",");
     run(&cluster, &format!("CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, s TEXT, {columns})")).await.expect(200);

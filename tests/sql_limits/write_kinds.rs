@@ -195,6 +195,7 @@ impl Run {
         cluster.spawn(1);
         cluster.leader().await;
         assert_eq!(self.totals(), before);
+        self.batches("history t");
         let (other, tables) = (self.shards[1].endpoints(), if statements.contains("child") { "t child" } else { "t" });
         for command in [
             "table index t add s",

@@ -101,7 +101,11 @@ fn last_backup(upgrade: &Upgrade, now_ms: Option<u64>) -> String {
 fn title(upgrade: &Upgrade) -> String {
     let mut title = format!("the cluster uses edition {}", upgrade.edition);
     let Some(next) = upgrade.next else { return title + ", the newest that its nodes know" };
-    title.push_str(&format!("; with edition {next} begins:"));
+    // An older node does not know what the edition brings.
+    title.push_str(&match upgrade.brings.is_empty() {
+        true => format!("; the next is {next}"),
+        false => format!("; with edition {next} begins:"),
+    });
     upgrade.brings.iter().for_each(|brought| title.push_str(&format!("\n  - {brought}")));
     title.push_str("\nto do:");
     upgrade.todo.iter().for_each(|todo| title.push_str(&format!("\n  - {todo}")));

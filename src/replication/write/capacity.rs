@@ -150,6 +150,16 @@ impl Group {
         usize::try_from(lowest.unwrap_or(0)).unwrap_or(usize::MAX)
     }
 
+    /// Under a memory limit, checkpoints large changes, so that a long-lived view does not keep them in memory.
+    pub async fn flush_before_long_view(&self) {
+        if ddb_memory::budget().is_some()
+            && self.core.store.pending_bytes() as u64 > ENTRY_MEMORY
+            && let Err(error) = super::apply_memory::checkpoint(&self.core.store).await
+        {
+            tracing::warn!("cannot checkpoint: {error}");
+        }
+    }
+
     /// Sets the limits of this node.
     pub fn set_memory_limits(&self, config: &Config) {
         let (transaction_bytes, write_bytes) = (Some(config.transaction_bytes()), Some(config.write_bytes()));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tokio::time::Instant;
+use tokio::time::{Duration, Instant, timeout};
 
 use crate::request::{Destination, RequestOptions, Revisioned, blocking, check_deadline, read_error};
 use crate::session::Session;
@@ -16,6 +16,9 @@ const PAGE_BYTES: usize = 4 << 20;
 
 /// How many of the last bytes of the history are searched first; each further search covers four times as many.
 const FIRST_SEARCH_BYTES: u64 = 1 << 20;
+
+/// How long a scan of the history waits for its turn.
+const MAX_SCAN_WAIT: Duration = Duration::from_secs(20);
 
 /// A page of the history, newest first.
 pub struct PageRequest<'a, Cursor> {
@@ -66,7 +69,12 @@ impl Session {
         let oldest = hidden.map_or(view.oldest(), |dropped| dropped - 1).max(view.moved_at(table));
         let (group, name, revision) = (self.group().clone(), table.to_string(), view.revision());
         let (from, before) = (since.unwrap_or(oldest).max(oldest), cursor.unwrap_or(u64::MAX));
-        let find = move || last_commands(&view, &name, (oldest, from), before, limit + 1).map_err(read_error(&group));
+        let busy = |_| Failure::new(Code::Overloaded, "other requests are still searching the history on this node");
+        let permit = timeout(MAX_SCAN_WAIT, self.service.history_scans.clone().acquire_owned()).await.map_err(busy)?;
+        let find = move || {
+            let _permit = permit;
+            last_commands(&view, &name, (oldest, from), before, limit + 1).map_err(read_error(&group))
+        };
         let (commands, is_exhausted) = blocking(find).await?;
         Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision })
     }

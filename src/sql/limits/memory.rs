@@ -102,8 +102,10 @@ struct Account {
 /// The error of a large transaction with this limit.
 pub fn transaction_too_large(limit: usize) -> Failure {
     let message = format!("the transaction needs more than {} MiB of memory; nothing was written", limit >> 20);
-    Failure::new(Code::TooLarge, message)
-        .hint("raise transaction_mb on all nodes, or work in batches with ddb delete --where or ddb update --where")
+    Failure::new(Code::TooLarge, message).hint(
+        "raise transaction_mb on all nodes, or work in batches, child tables first: by ranges of ids, \
+         or with ddb delete --where or ddb update --where",
+    )
 }
 
 impl Budget {

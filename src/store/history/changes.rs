@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use ddb_model::{Changed, RevisionChanges, Row, RowChange, RowKey, SchemaChange, Table, Value};
+use ddb_model::{Changed, Column, RevisionChanges, Row, RowChange, RowKey, SchemaChange, Table, Value};
 
 use super::past_schemas::Schemas;
 use crate::StoreError;
@@ -15,6 +15,18 @@ use crate::tables::{Head, Logged, LoggedRow, Record, RowRecord, TableChange, dec
 
 /// The most bytes of defaults in the changes of a revision. A row stores nothing for a later column, so no limit of writes counts them.
 const MAX_DEFAULT_BYTES: usize = 32 << 20;
+
+/// A record up to this size is read without estimating its memory.
+const SMALL_RECORD_BYTES: usize = 32 << 10;
+
+/// A revision whose changes exceed the memory limit of their reader.
+#[derive(Clone, Copy, Debug)]
+pub struct OversizedRevision {
+    /// The number of the revision.
+    pub revision: u64,
+    /// The estimated memory for decoding its changes and writing them as JSON.
+    pub bytes: usize,
+}
 
 /// The extent of the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +45,14 @@ impl View {
     /// The store's file cannot be read, or is damaged.
     pub fn changes(&self, after: u64, wanted: impl Fn(&str) -> bool + Send + 'static) -> Result<Changes, StoreError> {
         let records = Records::new(self.snapshot(), after)?;
-        Ok(Changes { records, schemas: Schemas::new(self.snapshot()), wanted: Box::new(wanted), has_values: true })
+        Ok(Changes {
+            records,
+            schemas: Schemas::new(self.snapshot()),
+            wanted: Box::new(wanted),
+            has_values: true,
+            memory_limit: None,
+            oversized: None,
+        })
     }
 
     /// The user who wrote a revision, which is empty without logins; `None` if the history has no record of it.
@@ -137,37 +156,68 @@ pub struct Changes {
     schemas: Schemas,
     wanted: Box<dyn Fn(&str) -> bool + Send>,
     has_values: bool,
+    memory_limit: Option<usize>,
+    oversized: Option<OversizedRevision>,
 }
 
 impl Changes {
-    /// The same with rows that have no values.
+    /// The same with rows that have no values. A large revision comes in several items, to bound the memory.
     #[doc(hidden)]
     pub fn without_values(self) -> Changes {
         Changes { has_values: false, ..self }
     }
 
+    /// Ends the iteration at a revision that needs more memory than this; `oversized` then returns it.
+    #[doc(hidden)]
+    pub fn with_memory_limit(self, memory_limit: Option<usize>) -> Changes {
+        Changes { memory_limit, ..self }
+    }
+
+    /// The revision at which the memory limit has ended the iteration.
+    #[doc(hidden)]
+    pub fn oversized(&self) -> Option<OversizedRevision> {
+        self.oversized
+    }
+
     /// The parts of the next revision's record. Of several, those with nothing but unwanted rows are left out.
     fn next_parts(&mut self) -> Result<Vec<Bytes>, StoreError> {
-        let Changes { records, schemas, wanted, .. } = self;
-        let (file, mut parts) = (records.file.clone(), Vec::new());
-        let Some(revision) = records.next()?.map(|record| record.head.revision) else { return Ok(parts) };
-        parts.push(records.record.clone());
-        // A table that this revision creates has no earlier schema.
-        let mut is_wanted = |change: &Logged<'_>| match change {
-            Logged::Row(row) => schemas.at(row.table, revision - 1).map_or(true, |table| wanted(&table.name)),
-            Logged::Table { .. } => true,
+        let Changes { records, schemas, wanted, has_values, memory_limit, oversized } = self;
+        let file = records.file.clone();
+        let Some(first) = records.next()?.filter(|_| oversized.is_none()) else { return Ok(Vec::new()) };
+        let revision = first.head.revision;
+        // Zero if nothing in the part is wanted.
+        let mut memory_of = |part: Record<'_>| -> Result<usize, StoreError> {
+            let of_change = |change: &Logged<'_>| match change {
+                Logged::Row(row) => match schemas.at(row.table, revision - 1) {
+                    Ok(table) if !wanted(&table.name) => 0,
+                    // A table that this revision creates has no earlier schema.
+                    table => row_memory(table.ok().as_deref(), row),
+                },
+                Logged::Table { schema, .. } => size_of::<Table>() + schema.len(),
+            };
+            let bytes: usize = part.changes(&file)?.iter().map(of_change).sum();
+            Ok(if bytes > 0 { bytes + part.bytes.len() } else { 0 })
         };
-        while let Some(part) = records.next_continuation()? {
-            if part.changes(&file)?.iter().any(&mut is_wanted) {
+        let is_estimated = memory_limit.is_some() && first.bytes.len() > SMALL_RECORD_BYTES;
+        let mut bytes = if is_estimated { memory_of(first)? } else { 0 };
+        let (limit, mut parts) = (memory_limit.unwrap_or(usize::MAX), vec![records.record.clone()]);
+        while *has_values && let Some(part) = records.next_continuation()? {
+            let part_memory = memory_of(part)?;
+            bytes += part_memory;
+            if part_memory > 0 && bytes <= limit {
                 parts.push(records.record.clone());
             }
+        }
+        if bytes > limit {
+            *oversized = Some(OversizedRevision { revision, bytes });
+            parts.clear();
         }
         Ok(parts)
     }
 
     fn read(&mut self) -> Result<Option<RevisionChanges>, StoreError> {
         let parts = self.next_parts()?;
-        let Changes { records, schemas, wanted, has_values } = self;
+        let Changes { records, schemas, wanted, has_values, .. } = self;
         let (file, mut head, mut logged) = (records.file.as_str(), None, Vec::new());
         for part in &parts {
             let Some(record) = take(file, &mut &**part)? else { continue };
@@ -188,10 +238,7 @@ impl Changes {
                     {
                         continue;
                     }
-                    let mut change = row_change(file, table, row)?;
-                    if !*has_values {
-                        change.before.iter_mut().chain(&mut change.after).for_each(|row| row.values = Vec::new());
-                    }
+                    let change = if *has_values { row_change(file, table, row)? } else { key_change(table, row) };
                     let bytes = change.before.as_ref().map_or(0, |row| default_bytes(&change.table, row));
                     if defaults + bytes > MAX_DEFAULT_BYTES {
                         replaced.insert(change.table.id, change.table);
@@ -213,6 +260,22 @@ impl Changes {
         changes.extend(replaced.into_values().map(|table| Changed::Schema(table, SchemaChange::Replaced)));
         Ok(Some(RevisionChanges { revision, at_ms, command, by: by.into(), changes }))
     }
+}
+
+/// The estimated memory of a changed row: decoded once, and twice in a growing buffer of JSON.
+fn row_memory(table: Option<&Table>, row: &LoggedRow<'_>) -> usize {
+    const UNKNOWN_COLUMNS_BYTES: usize = 1 << 10;
+    let of_column = |column: &Column| size_of::<Value>() + 2 * (column.name.len() + r#""":null,"#.len());
+    let columns = table.map_or(UNKNOWN_COLUMNS_BYTES, |table| table.columns.iter().map(of_column).sum());
+    let images = row.before.into_iter().chain(row.after).map(|image| 3 * (row.key.len() + image.len()) + columns);
+    3 * size_of::<Changed>() + images.sum::<usize>()
+}
+
+/// A change whose rows have only their id.
+fn key_change(table: Arc<Table>, row: LoggedRow<'_>) -> RowChange {
+    let id = RowKey(row.key.to_vec()).id(&table);
+    let image = |_| Row { id: id.clone(), values: Vec::new(), revision: 0 };
+    RowChange { before: row.before.map(image), after: row.after.map(image), id, expired: row.expired, table }
 }
 
 /// The size of a row's values in the columns that were added after it was written.

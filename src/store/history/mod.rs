@@ -14,7 +14,7 @@ mod changes_tests;
 #[cfg(test)]
 mod retained_tests;
 
-pub use changes::{Changes, LogSize};
+pub use changes::{Changes, LogSize, OversizedRevision};
 pub use past::PastScope;
 pub use undo::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, UndropPlan};
 pub use versions::{Version, VersionCursor, Versions};

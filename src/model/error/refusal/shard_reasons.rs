@@ -75,11 +75,13 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// Applying the write takes more memory than the smallest member can spare.
     ExceedsMemory { mib: u64 } TooLarge
         "the write needs more than {mib} MiB of memory for its old and new rows" nothing written
-        hint "ddb delete --where and ddb update --where work in batches; or raise the memory or transaction_mb of all nodes";
+        hint "work in batches, child tables first: by ranges of ids, or with ddb delete --where or ddb update --where; \
+            or raise the memory of all nodes, and transaction_mb if it is set";
     /// A majority could not checkpoint the write.
     ExceedsDisk { mib: u64 } DiskFull
         "the write and its history need more than the {mib} MiB that the disks can spare" nothing written
-        hint "ddb delete --where and ddb update --where work in batches; or free some space";
+        hint "work in batches, child tables first: by ranges of ids, or with ddb delete --where or ddb update --where; \
+            or free some space";
     /// Other writes have used up the budget. The node proposes the write again.
     Postponed {} Overloaded "other writes are using the memory or disk space that this one needs" nothing written
         hint "try again in a moment";

@@ -1,10 +1,14 @@
 //! The transactions of an undo. One that foreign keys hold together may be large, and is then sent as a script in pieces.
 
 use crate::session::Session;
-use ddb_model::{Failure, Write};
+use ddb_model::{Failure, MAX_TRANSACTION_BYTES, Write};
 use ddb_replication::blocking::blocking;
 use ddb_replication::blocking::store_failure;
 use ddb_store::{PieceWriter, Reverts};
+
+/// The advice for a revision that does not fit into one write.
+pub(super) const TOO_LARGE_HINT: &str = "foreign keys or triggers make this undo one write; give the nodes more room, or \
+    copy deleted rows back: ddb export TABLE --at REVISION_BEFORE | ddb import TABLE - --on-conflict skip";
 
 pub(super) enum Revert {
     Small(Write),
@@ -26,8 +30,9 @@ pub(super) async fn next_revert(
         pieces.push(&write).map_err(store_failure)?;
         while let Some(bytes) = reverts.unfinished_bytes() {
             if bytes > limit {
-                return Err(ddb_sql::transaction_too_large(limit));
+                return Err(ddb_sql::transaction_too_large(limit).hint(TOO_LARGE_HINT));
             }
+            ddb_memory::admit(ddb_memory::Priority::High, MAX_TRANSACTION_BYTES)?;
             let Some((part, more)) = reverts.next_part().map_err(store_failure)? else { break };
             pieces.push(&part).map_err(store_failure)?;
             rows += more;

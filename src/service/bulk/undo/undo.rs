@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::large_revert::{Revert, next_revert};
+use super::large_revert::{Revert, TOO_LARGE_HINT, next_revert};
 use crate::bulk::batch_writer::BatchWriter;
 use crate::request::{RequestOptions, already_expired, blocking, store_failure};
 use crate::session::Session;
@@ -137,6 +137,7 @@ impl UndoTask {
 
     /// Plans what is left, and writes it.
     async fn attempt(&mut self) -> Result<Findings, Stop> {
+        self.writer.session.group().flush_before_long_view().await;
         let view = self.writer.session.read_latest(self.writer.deadline()).await?;
         if !self.undo.dry_run && self.recall(&view)? {
             return Ok(Findings::default());
@@ -170,9 +171,11 @@ impl UndoTask {
                 next = next_write(reverts).await?;
                 continue;
             }
-            // The next transaction is read while this one is written.
+            // The next transaction is read while this one is written, unless applying it needs the memory.
+            let is_large = matches!(write, Revert::Large(_));
+            let (proposal, next_read) = (self.propose_revert(write, rows, done.rows == total), next_write(reverts));
             let (written, read) =
-                futures::join!(self.propose_revert(write, rows, done.rows == total), next_write(reverts));
+                if is_large { (Ok(proposal.await?), next_read.await) } else { futures::join!(proposal, next_read) };
             done.revision = written?;
             self.done = done;
             self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
@@ -219,6 +222,11 @@ impl UndoTask {
             Ok(applied) => Ok(applied.revision),
             Err(failure) if matches!(failure.code, Code::Conflict | Code::IdempotencyKeyReused) => {
                 Err(Stop::Outdated(failure))
+            }
+            Err(failure)
+                if matches!(failure.reason(), Some(Reason::ExceedsMemory { .. } | Reason::ExceedsDisk { .. })) =>
+            {
+                Err(Stop::Failed(failure.hint(TOO_LARGE_HINT)))
             }
             Err(failure) => Err(Stop::Failed(failure)),
         }

@@ -92,6 +92,9 @@ impl Reverts {
         let (earlier_rows, mut old_bytes, mut new_bytes) = std::mem::take(&mut self.earlier);
         let (part_rows, part_end) =
             (KEYED_ROWS.min(Thresholds::current().script_rows), new_bytes + MAX_TRANSACTION_BYTES);
+        // Revisions are only merged while they are a small part of what a write may cost.
+        let limits = self.judge.view.write_limits();
+        let merged_bytes = (limits.max_memory().min(limits.disk) / 16).min(KEYED_BYTES as u64 / 2) as usize;
         let mut index_bytes = 0;
         while let Some(group) = self.peek()? {
             index_bytes += group.iter().map(Revert::index_bytes).sum::<usize>();
@@ -103,7 +106,7 @@ impl Reverts {
             let begins_segment = std::mem::replace(&mut self.segment, self.walk.segments_left()) != self.segment;
             let is_full = if self.has_constraints {
                 begins_segment
-                    && (rows > KEYED_ROWS || index_bytes > INDEX_BYTES || old_bytes + new_bytes > KEYED_BYTES / 2)
+                    && (rows > KEYED_ROWS || index_bytes > INDEX_BYTES || old_bytes + new_bytes > merged_bytes)
                     || !in_parts && new_bytes > KEYED_BYTES
             } else {
                 rows > MAX_OPERATIONS.min(Thresholds::current().batch_rows)
