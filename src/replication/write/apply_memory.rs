@@ -47,6 +47,10 @@ pub(crate) async fn checkpoint(store: &Store) -> io::Result<bool> {
 /// Waits for a checkpoint if unwritten changes leave no memory for another batch. A few bytes of log can cause any
 /// amount of them, and no other task writes checkpoints while the node starts.
 pub(crate) async fn drain_backlog(store: &Store) -> io::Result<()> {
+    // A view keeps the backlog of its time in memory, and the largest write must still fit beside that.
+    if ddb_memory::budget().is_some_and(|budget| store.backlog() > budget.limit() / 3) {
+        checkpoint(store).await?;
+    }
     let is_short = || match ddb_memory::budget() {
         Some(budget) => store.pending_bytes() as u64 > BATCH_BYTES && (budget.available() as u64) < 2 * BATCH_BYTES,
         None => store.is_overloaded(),
