@@ -101,7 +101,8 @@ async fn restarted_node_is_not_ready_before_it_has_applied_a_large_transaction()
     cluster.kill(3);
     cluster.spawn(3);
     cluster.type_in("wait --for nodes=all", 0);
-    assert_eq!(cluster.get(3, "/v1/tables/t/rows/1?level=stale").await.json["data"]["n"], 2);
+    let updated = cluster.type_in(&format!("search t n=2 --count --level stale -e {}", cluster.url(3, "")), 0);
+    assert_eq!(updated.trim(), "500");
 }
 
 #[tokio::test]

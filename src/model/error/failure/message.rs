@@ -94,6 +94,8 @@ impl Failure {
     /// Adds that the lines from `line` on were not imported, or that this is unknown.
     #[must_use]
     pub fn not_imported_from(mut self, line: u64) -> Failure {
+        // That was only true of one batch.
+        self.message.truncate(self.message.trim_end_matches("; nothing was written").len());
         self.message += &match self.fate {
             WriteOutcome::NotApplied => format!("{NOT_IMPORTED}{line} on were not imported"),
             WriteOutcome::Unknown => format!("{PERHAPS_IMPORTED}{line} on were imported"),
@@ -138,6 +140,7 @@ mod tests {
         let bare = failure.without_part();
         assert_eq!((bare.part(), bare.cause()), (None, "row exists"));
         assert_eq!(bare.clone().with_cause("no row").message, "no row; nothing was written");
+        assert_eq!(bare.clone().not_imported_from(4).message, "row exists; lines from 4 on were not imported");
         assert_eq!(bare.with_consequence("2 rows were deleted").message, "row exists; 2 rows were deleted");
     }
 
