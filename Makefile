@@ -19,7 +19,7 @@ verify-long:
 	$(MAKE) containers TESTS=all_faults
 	$(MAKE) upgrade upgrade-old upgrade-next
 	$(MAKE) sql-limits memory-limit
-	$(MAKE) drivers
+	$(MAKE) drivers dashboard
 	$(MAKE) soak
 	$(MAKE) large-transaction-faults bench-large-transactions
 	$(MAKE) flights

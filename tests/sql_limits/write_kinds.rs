@@ -240,12 +240,6 @@ async fn check(shape: &Shape, disk_mib: u64) -> Option<Duration> {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
-async fn no_write_of_amplified_rows_ends_a_node() {
-    check(&shapes()[0], 8_192).await;
-}
-
-#[tokio::test]
 #[ignore = "make memory-limit"]
 async fn no_write_ends_a_node() {
     let only = std::env::var("SHAPES").ok();
