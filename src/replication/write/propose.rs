@@ -186,7 +186,8 @@ impl Group {
 
 /// Pauses before a postponed write is proposed again, unless too little time would be left for it.
 async fn back_off(began: Instant, deadline: Instant) -> bool {
-    let pause = (began.elapsed() / 2).min(MAX_POSTPONEMENT);
+    // Without jitter, the same writes would crowd one entry again.
+    let pause = (began.elapsed() / 2).min(MAX_POSTPONEMENT) * (ddb_world::random_u64() % 1000 + 1) as u32 / 1000;
     let has_time = Instant::now() + 2 * pause < deadline;
     if has_time {
         sleep(pause).await;
