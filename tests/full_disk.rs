@@ -88,6 +88,8 @@ async fn one_node(cluster: &Cluster, full: u64, rows: &mut Vec<u64>) {
     cluster.says(full, "the disk is nearly full").await;
     let leader = if full == 1 { 2 } else { 1 };
     cluster.led_by(leader).await;
+    // The status asks the peers, so the leader knows which disk has been emptied.
+    cluster.get(leader, "/v1/status").await.expect(200);
     let first = rows.len() as u64;
     for row in first..first + 20 {
         put(cluster, 1 + row % 3, row).await.expect(201);

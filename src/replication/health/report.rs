@@ -40,6 +40,8 @@ pub(crate) struct Description {
 impl GroupState {
     pub(crate) fn own_description(&self) -> Description {
         let (disk_size, external_alarms) = (Some(self.disk_space.size_of(self.id)), self.alarms.external.get(self.id));
+        // The timer that measures the disk may be waiting for a compaction.
+        self.update_budget();
         let capacity = self.capacity_of(self.id);
         Description { status: self.own_status(), disk_size, capacity, external_alarms }
     }
@@ -69,6 +71,9 @@ impl GroupState {
         };
         self.disk_space.set_peer_size(node_of(peer), disk_size);
         self.record_capacity(node_of(peer), capacity);
+        // A peer that does not report its free space is assumed to have enough.
+        self.disk_space.heard(peer, Some(status.disk_free.unwrap_or(u64::MAX)), &self.voters());
+        self.update_budget();
         self.alarms.external.set(node_of(peer), external_alarms);
         let known = || self.network.known_by(peer).map(|knows| editions_up_to(knows.edition));
         Ok(NodeStatus { editions: status.editions.or_else(known), ..status })

@@ -123,14 +123,12 @@ pub(crate) async fn measure(core: Arc<GroupState>, peer: u64) {
         if let (Some(status), Some(applied)) = (&status, applied) {
             core.check_log_length(peer, status, applied);
         }
-        // A peer that does not report its free space is assumed to have enough.
-        let free = status.as_ref().map(|status| status.disk_free.unwrap_or(u64::MAX));
         // Nodes start together, so one that misses the first question does not count as down.
-        if !std::mem::take(&mut is_first) || free.is_some() {
-            core.disk_space.heard(peer, free, &core.voters());
+        if !std::mem::take(&mut is_first) && status.is_none() {
+            core.disk_space.heard(peer, None, &core.voters());
         }
         core.alarms.heard(node, status.clone());
-        let answered = free.is_some();
+        let answered = status.is_some();
         let was_open = std::mem::replace(&mut open, answered);
         // The first answer includes the time for dialling.
         if answered && !was_open {
