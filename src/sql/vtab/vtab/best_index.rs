@@ -274,14 +274,14 @@ fn most_selective(
     plan: ScanPlan,
     selectivity: impl Fn(usize) -> Option<f64>,
 ) -> ScanPlan {
-    if rows < MIN_ROWS || plan.index.is_none() || !asked.iter().any(|asked| asked.is_join) {
+    if rows < MIN_ROWS || plan.rows <= 1.0 || plan.index.is_none() || !asked.iter().any(|asked| asked.is_join) {
         return plan;
     }
     let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
     let mut tied: Vec<ScanPlan> =
         ready.filter_map(|index| through(table, index, rows as f64, asked, Needs::default())).collect();
     tied.retain(|other| other.cost <= plan.cost);
-    if tied.len() < 2 || plan.rows <= 1.0 {
+    if tied.len() < 2 {
         return plan;
     }
     let share = |plan: &ScanPlan| -> f64 {
