@@ -103,6 +103,8 @@ async fn one_node(cluster: &Cluster, full: u64, rows: &mut Vec<u64>) {
     let behind = cluster.get(full, "/v1/tables/t/rows/1").await;
     assert_eq!((behind.status, behind.code()), (507, "disk_full"), "{}", behind.text);
     Sandbox::empty(cluster, full).expect("room");
+    // A node counts as full until its failed checkpoint has been repeated.
+    cluster.says(full, "the disk has room again").await;
 }
 
 /// One row is replaced until its history would be larger than a disk.
