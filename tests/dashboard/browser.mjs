@@ -72,7 +72,7 @@ export function inSight(locator) {
 export async function fits(page, what) {
   const [inner, outer] = await page.evaluate(() => {
     const main = document.querySelector('main');
-    return [Math.max(main.scrollWidth, document.documentElement.scrollWidth), main.clientWidth];
+    return [Math.max(main.scrollWidth, document.documentElement.scrollWidth - main.offsetLeft), main.clientWidth];
   });
   assert.ok(inner <= outer, `${what} is ${inner} pixels wide in ${outer}`);
 }

@@ -88,7 +88,7 @@ test('messages name the key and the rows of a cascade, and a success clears a re
     INSERT INTO mail VALUES (1, 1); INSERT INTO calls VALUES (1, NULL)`);
   await visit('tables/customers');
   await page.getByRole('columnheader', { name: /credit/ }).waitFor();
-  await cell(1, 3).press('F2');
+  await cell(1, 2).press('F2');
   for (const [value, message] of [['-1', 'nothing was written'], ['7', 'Changed credit of customer 2']]) {
     await page.locator('.editor textarea').fill(value);
     await page.keyboard.press('Enter');
@@ -148,7 +148,7 @@ test('a new row gets its number and time if their fields are empty', async () =>
   await page.getByPlaceholder('the next number').fill('5');
   await page.getByLabel(/^nr/).fill('');
   await button('Add row').click();
-  await cell(1, 2).getByText('1', { exact: true }).waitFor();
+  await cell(1, 1).getByText('1', { exact: true }).waitFor();
 });
 
 test('names with spaces work in filters, commands, views, completion and rights', async () => {

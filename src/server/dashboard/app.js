@@ -8,13 +8,14 @@ import { Cluster, verdict } from './cluster.js';
 import { Live } from './live.js';
 import { Login } from './login.js';
 import { Logs } from './logs.js';
-import { attempt, changes, close, Copy, CopyButton, Dialog, messages, tell, useKeys } from './parts.js';
+import { attempt, changes, close, Copy, CopyButton, Dialog, messages, tell, useKeys, Warnings } from './parts.js';
 import { html, render, useEffect, useRef, useState } from './preact.js';
 import { go, link, useRoute } from './route.js';
+import { ConfirmValues } from './row.js';
 import { SlowPage } from './slow.js';
 import { Sql } from './sql.js';
 import { TablePage } from './table.js';
-import { Tables } from './tables.js';
+import { Sidebar, Tables } from './tables.js';
 
 /** The pages: the first part of their address, their name, the key that follows `g`, and what the node must be able to. @type {Array<[string, string, string, ('history' | 'logins')?]>} */
 const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live', 'v', 'history'], ['sql', 'SQL', 's'], ['slow', 'Slow', 'w'], ['logs', 'Logs', 'l'], ['access', 'Access', 'a', 'logins']];
@@ -22,7 +23,7 @@ const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live',
 /** The list of keyboard shortcuts. */
 const KEYS = [
   ['?', 'shows these keys'], ['g, then c t v s w l a', 'cluster, tables, live, SQL, slow requests, logs, access'], ['/', 'filters a table, or finds one'], ['n', 'a new row, or a new table'],
-  ['arrows, Home, End', 'move between the cells of a table'], ['Enter or F2', 'edits a cell, or opens a row; on a foreign key Enter opens and F2 edits'], ['Enter, Escape', 'in a cell: saves, or leaves it as it was'],
+  ['arrows, Home, End', 'move between the cells of a table, or in the list of tables'], ['Enter or F2', 'edits a cell, or opens a row; on a primary or foreign key Enter opens and F2 edits'], ['Enter, Escape', 'in a cell: saves, or leaves it as it was'],
   ['Ctrl Enter', 'runs a query'], ['Ctrl Space', 'completes a name in a query'],
 ];
 
@@ -80,6 +81,7 @@ function Dock() {
       <span class="tools">${message.undo && html`<button type="button" disabled=${busy} onClick=${() => undo(message)}>Undo</button>`}
         ${message.commands && html`<${Copy} ...${message.commands} />`}
         <button type="button" class="plain" aria-label="Close this message" onClick=${() => close(message.id)}>✕</button></span>
+      <${Warnings} of=${message.warnings} />
     </div>`)}</div>
   </footer>`;
 }
@@ -114,6 +116,7 @@ function App() {
   const route = useRoute();
   const status = useSignal(cluster);
   const gone = useSignal(away) > 0;
+  const isLocked = useSignal(locked);
   const able = useSignal(skills);
   const pages = PAGES.filter(([, , , skill]) => !skill || able[skill]);
   const [keys, show] = useState(false);
@@ -127,7 +130,7 @@ function App() {
     if (first.current === place) return;
     first.current = '-';
     main.current?.scrollTo(0, 0);
-    main.current?.querySelector('h1')?.focus();
+    if (!document.activeElement?.closest('.sidebar')) main.current?.querySelector('h1')?.focus();
   }, [place]);
   useKeys((event) => {
     const page = Date.now() - led.current < 1_500 && pages.find(([, , key]) => key === event.key);
@@ -138,6 +141,7 @@ function App() {
   });
   const health = status && verdict(status);
   const tone = gone ? 'bad' : health?.tone ?? '';
+  // Each dialog has a parent of its own: Preact may move it among siblings, after which it is no longer modal.
   return html`
     <a class="skip" href="#main" onClick=${(/** @type {Event} */ e) => { e.preventDefault(); main.current?.focus(); }}>To the page</a>
     <header class="top">
@@ -150,9 +154,12 @@ function App() {
         <button type="button" class="plain" aria-label="Keys" title="Keys" onClick=${() => show(true)}>?</button>
       </span>
     </header>
-    <main id="main" ref=${main} tabindex="-1"><div class="page"><${Page} route=${route} /></div></main>
-    <${Dock} />
-    ${keys && html`<${Keys} close=${() => show(false)} />`}`;
+    ${!isLocked && route.path[0] === 'tables' && route.path.length > 1 && html`<${Sidebar} current=${route.path[1]} />`}
+    <main id="main" ref=${main} tabindex="-1"><div class="page"><${Page} route=${route} /></div>
+      <div><${ConfirmValues} /></div>
+      <div>${keys && html`<${Keys} close=${() => show(false)} />`}</div>
+    </main>
+    <${Dock} />`;
 }
 
 // The link of `ddb dashboard` has its key after `#`, which browsers do not send.

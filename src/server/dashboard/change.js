@@ -7,7 +7,7 @@ import { both, cellWords, idWord, rowPath, tablePath } from './copy.js';
 import { members } from './exact.js';
 import { undoOf } from './history.js';
 import { count, counted, tell } from './parts.js';
-import { bodyOf, idName, plain, rowOf } from './values.js';
+import { bodyOf, idName, keyText, rowOf } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -140,10 +140,9 @@ function rowsOf(rows, table) {
 
 /** The name of a row, by its primary key if it has one. @param {string} table @param {Omit<import('./values.js').Row, 'revision'>} row */
 async function rowName(table, row) {
-  /** @type {Table | null} */
-  const schema = await read(tablePath(table), { headers: { prefer: 'return=minimal' } }).then(({ text }) => JSON.parse(text), () => null);
-  const key = (schema?.primary_key ?? []).flatMap((column) => row.data.get(column) ?? []);
-  return `${singular(table)} ${(key.length ? key : [row.id]).map((raw) => plain(raw)).join(', ')}`;
+  /** @type {Table | undefined} */
+  const schema = await read(tablePath(table), { headers: { prefer: 'return=minimal' } }).then(({ text }) => JSON.parse(text), () => undefined);
+  return `${singular(table)} ${keyText(schema, row.id, row.data)}`;
 }
 
 /** The last command up to a revision that changed a table. @param {string} table @param {number} revision @param {number} [since] @returns {Promise<Command | undefined>} */
@@ -218,3 +217,34 @@ export async function refuseBlobs(table, row, names, at) {
 
 /** The columns whose values were typed in. @param {Map<string, import('./values.js').Cell>} cells */
 export const typedColumns = (cells) => [...cells].filter(([, cell]) => 'text' in cell).map(([name]) => name);
+
+/** The open question about values that do not fit their declared types. */
+export const question = new Signal(/** @type {{warnings: string[], answer: (store: boolean) => void} | null} */ (null));
+
+/** The idempotency keys of confirmed writes, which are retried without another dry run. @type {Set<string>} */
+const confirmed = new Set();
+
+/**
+ * Whether to go on with a write. In a table with SQLite's types, the user is asked if a dry run has warnings.
+ * @param {Table} table @param {'insert' | 'update'} op
+ * @param {Raw | null} id null for one that the cluster makes
+ * @param {Map<string, Cell>} cells
+ * @param {string} key the idempotency key of the write
+ */
+export async function confirmValues(table, op, id, cells, key) {
+  if (!table.sqlite_types || !typedColumns(cells).length || confirmed.has(key)) return true;
+  const body = `{"operations":[{"${op}":{"table":${JSON.stringify(table.name)},"row_id":${id ?? '""'},${bodyOf(cells).slice(1)}}]}`;
+  const { warnings = [] } = await write('POST', '/v1/transactions', { query: [['dry_run', 'true'], ['key', id === null ? 'true' : undefined]], body }).catch((error) => {
+    // The write itself reports a refusal, or finds the conflict behind it.
+    if (error.status >= 400 && error.status < 429) return {};
+    throw Object.assign(error, { outcome: 'not_applied' });
+  });
+  if (warnings.length) {
+    if (question.value) return false;
+    const store = await new Promise((answer) => question.set({ warnings, answer }));
+    question.set(null);
+    if (!store) return false;
+  }
+  confirmed.add(key);
+  return true;
+}

@@ -3,7 +3,7 @@
  */
 
 import { address, endpoints, relayed, token } from './api.js';
-import { plain } from './values.js';
+import { plain, quoteName } from './values.js';
 
 /**
  * @typedef {{ddb: string, curl: string}} Commands
@@ -76,7 +76,7 @@ export function idWord(id) {
 /** Cells as `ddb insert` and `ddb update` take them. @param {Map<string, Cell>} cells */
 export function cellWords(cells) {
   return [...cells].map(([name, cell]) => {
-    if ('raw' in cell) return `${name}:=${cell.raw}`;
-    return `${name}=${cell.text.startsWith('@') ? '@' : ''}${cell.text}`;
+    if ('raw' in cell) return `${quoteName(name)}:=${cell.raw}`;
+    return `${quoteName(name)}=${cell.text.startsWith('@') ? '@' : ''}${cell.text}`;
   });
 }

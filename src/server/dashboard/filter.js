@@ -2,8 +2,9 @@
  * The filters of a table in the syntax of the command line, with completion.
  */
 
+import { identifier } from './copy.js';
 import { html, useEffect, useRef, useState } from './preact.js';
-import { filterName } from './values.js';
+import { quoteName } from './values.js';
 
 /**
  * @typedef {import('./values.js').Column} Column
@@ -18,8 +19,8 @@ const WORDS = [
 
 /** What may be meant by the beginning of a filter. @param {string} text @param {Column[]} columns @returns {Offer[]} */
 export function offers(text, columns) {
-  const [, name = '', rest = ''] = /^([\p{L}\p{M}\p{N}_ -]*)(.*)$/su.exec(text) ?? [];
-  const column = columns.find((known) => known.name === name);
+  const [, name = '', rest = ''] = /^("(?:[^"]|"")*"|[\p{L}\p{M}\p{N}_ -]*)(.*)$/su.exec(text) ?? [];
+  const column = columns.find((known) => known.name === name || identifier(known.name) === name);
   if (column && rest === '=' && column.type === 'bool') return ['true', 'false'].map((word) => ({ text: `${name}=${word}`, about: '', whole: true }));
   if (column && (rest || columns.every((known) => known === column || !known.name.startsWith(name)))) {
     const fitting = WORDS.filter(([word]) => word.startsWith(rest) && word !== rest);
@@ -29,7 +30,7 @@ export function offers(text, columns) {
   const lower = name.toLowerCase();
   const found = columns.filter((known) => known.name.toLowerCase().includes(lower));
   found.sort((a, b) => Number(b.name.toLowerCase().startsWith(lower)) - Number(a.name.toLowerCase().startsWith(lower)));
-  return found.map((known) => ({ text: known.name, about: known.type }));
+  return found.map((known) => ({ text: /^[\p{L}\p{M}\p{N}_ -]*$/u.test(known.name) ? known.name : identifier(known.name), about: known.declared_type ?? known.type }));
 }
 
 /** The operators that people type, as filters have them. @type {Record<string, string>} */
@@ -41,11 +42,11 @@ const SIGNS = { '>=': '.ge=', '<=': '.le=', '<>': '!=', '==': '=', '>': '.gt=', 
  */
 function parse(text, columns) {
   const sign = String.raw`(?:\.\w+=|!=|[<>=]=|<>|[<>=])`;
-  const known = columns.flatMap(({ name }) => [filterName(name), name]).map((name) => name.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('|');
+  const known = columns.flatMap(({ name }) => [identifier(name), name]).sort((a, b) => b.length - a.length).map((name) => name.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('|');
   const word = String.raw`[\p{L}\p{M}\p{N}_]+`;
   const next = String.raw`(?:,?\s+(?=${word}${sign})|(?:,\s*|\s+(?:(?:and|AND)\s+)?)(?=(?:${known})\s*${sign})|$)`;
   const found = text.trim().matchAll(new RegExp(String.raw`(${known}|${word})\s*(${sign}) *(?:"([^"]*)"|'([^']*)'|(.*?))${next}`, 'gsuy'));
-  return [...found].map(([, name, operator, ...value]) => (columns.some((column) => column.name === name) ? filterName(name) : name) + (SIGNS[operator] ?? operator) + value.join(''));
+  return [...found].map(([, name, operator, ...value]) => (columns.some((column) => column.name === name) ? quoteName(name) : name) + (SIGNS[operator] ?? operator) + value.join(''));
 }
 
 /**

@@ -4,12 +4,12 @@
 
 import { Failure, read, useSignal, writeKey } from './api.js';
 import { link } from './route.js';
-import { latest, refuseBlobs, remove, rowNow, typedColumns, update } from './change.js';
+import { confirmValues, latest, refuseBlobs, remove, rowNow, typedColumns, update } from './change.js';
 import { tablePath } from './copy.js';
 import { attempt, changes, complain, count, counted, Failed, useLoad } from './parts.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Conflict, isConflict } from './row.js';
-import { idName, inField, isNumber, pageOf, parentLinks, plain, typed, Value, valueColumns, withEnds } from './values.js';
+import { idName, inField, isNumber, keyNames, keyText, orderedColumns, pageOf, parentLinks, plain, quoteName, splitNames, typed, typeText, Value, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -38,6 +38,9 @@ function Editor({ column, raw, busy, save, cancel }) {
   const [word, set] = useState(before);
   const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
   useLayoutEffect(() => field.current?.select(), []);
+  // Chromium reports a loss of focus when the editor is removed, which must not save a cancelled edit.
+  const removed = useRef(false);
+  useLayoutEffect(() => () => { removed.current = true; }, []);
   const done = () => (word === before ? cancel() : save(word));
   /** @param {KeyboardEvent} event */
   const press = (event) => {
@@ -52,7 +55,7 @@ function Editor({ column, raw, busy, save, cancel }) {
   const leave = (event) => {
     const inside = /** @type {Element} */ (event.currentTarget).contains(/** @type {Node | null} */ (event.relatedTarget));
     // Switching to another window does not end the edit, and a question about it does not save it again.
-    if (!inside && document.hasFocus() && !busy) done();
+    if (!inside && document.hasFocus() && !busy && !removed.current) done();
   };
   return html`<div class="editor" onKeyDown=${press} onfocusout=${leave}>
     <textarea ref=${field} class=${column.type === 'bytes' ? 'bytes' : ''} rows=${Math.min(8, (word ?? '').split('\n').length)} aria-label=${column.name} readonly=${busy} spellcheck=${false}
@@ -81,7 +84,7 @@ function moves(event) {
   }
   else if (event.key === 'Enter' || event.key === 'F2') {
     const inner = /** @type {HTMLElement | null} */ (cell.querySelector('a, button'));
-    if (inner && !(event.key === 'F2' && inner.matches('.parent'))) inner.click();
+    if (inner && !(event.key === 'F2' && inner.matches('.parent, .key > a'))) inner.click();
     else cell.dispatchEvent(new MouseEvent('dblclick', { bubbles: true }));
   } else return;
   event.preventDefault();
@@ -95,10 +98,10 @@ function remember(event) {
   cell.tabIndex = 0;
 }
 
-/** The columns to read: links need all columns of a foreign key, also hidden ones. @param {Table} table @param {string} columns */
-function withForeignKeys(table, columns) {
-  const keys = (table.foreign_keys ?? []).flatMap((key) => key.columns).filter((name) => name !== 'row_id');
-  return columns && [...new Set([...columns.split(','), ...keys])].join();
+/** The columns to read: links need all columns of the primary and foreign keys, also hidden ones. @param {Table} table @param {string} columns */
+function withKeys(table, columns) {
+  const keys = [...keyNames(table), ...(table.foreign_keys ?? []).flatMap((key) => key.columns)].filter((name) => name !== idName(table));
+  return columns && [...new Set([...splitNames(columns), ...keys])].map(quoteName).join();
 }
 
 /**
@@ -111,7 +114,7 @@ export function Grid({ table, search, sort }) {
   const of = JSON.stringify([filters, order, columns, cursor]);
   const fresh = useLoad(async (signal) => {
     /** @type {Array<[string, string | undefined]>} */
-    const query = [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['order', order], ['columns', withForeignKeys(table, columns)], ['limit', String(PAGE)], ['cursor', cursor]];
+    const query = [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['order', order], ['columns', withKeys(table, columns)], ['limit', String(PAGE)], ['cursor', cursor]];
     const after = changes.value;
     const answer = await read(`${tablePath(table.name)}/rows`, { query, signal });
     return /** @type {Page} */ ({ ...pageOf(answer.text), stale: answer.stale, of, after });
@@ -135,29 +138,30 @@ export function Grid({ table, search, sort }) {
     if (first && !body.current?.querySelector('[tabindex="0"]')) first.tabIndex = 0;
   });
   if (!page) return html`<${Failed} of=${fresh.failure} />`;
-  const id = idName(table);
-  const idType = table.columns.find((column) => column.name === idName(table))?.type;
-  const wanted = columns ? columns.split(',') : table.columns.map((column) => column.name);
-  const all = valueColumns(table).filter((column) => wanted.includes(column.name));
+  const wanted = [...keyNames(table), ...splitNames(columns)];
+  const all = orderedColumns(table).filter((column) => !columns || wanted.includes(column.name));
   const known = new Map(page.rows.map((row) => [row.id, row.revision]));
   const now = fresh.value?.of === of ? fresh.value.rows : page.rows;
   const fresher = now.filter((row) => Number(row.revision) > Number(known.get(row.id) ?? 0)).length;
   // A new row may also push another one off the page.
   const gone = page.rows.filter((row) => !now.some((one) => one.id === row.id)).length;
-  /** @param {string} name @param {string} [type] */
-  const head = (name, type) => {
-    const down = order === `-${name}`;
-    const sorted = down || order === name;
+  /** @param {Column} column */
+  const head = (column) => {
+    const { name, type } = column;
+    const word = quoteName(name);
+    const down = order === `-${word}`;
+    const sorted = down || order === word;
     return html`<th key=${name} scope="col" class=${isNumber(type) ? 'number' : ''} aria-sort=${sorted ? (down ? 'descending' : 'ascending') : undefined}>
-      <button type="button" class="plain" title=${`${type ?? 'text'}; sort by ${name}`} onClick=${() => { walk([]); sort(nextOrder(order, name)); }}>${name}<span class="arrow" aria-hidden="true">${sorted ? (down ? '↓' : '↑') : ''}</span></button></th>`;
+      <button type="button" class="plain" title=${`${typeText(column)}; sort by ${name}`} onClick=${() => { walk([]); sort(nextOrder(order, word)); }}>${name}<span class="arrow" aria-hidden="true">${sorted ? (down ? '↓' : '↑') : ''}</span></button>
+      <small class="type">${column.declared_type ?? type}</small></th>`;
   };
   return html`<div class="grid" aria-busy=${fresh.busy && page.of !== of}>
     ${page.stale && html`<p class="stale"><b>May be stale.</b> There is no leader: these are the rows as this node has them, and nothing can be written.</p>`}
     <${Failed} of=${page.of === of && fresh.value ? null : fresh.failure} />
     <div class="scroll">
       <table class="data rows" role="grid" aria-label=${`Rows of ${table.name}`} aria-rowcount=${-1} onKeyDown=${moves} onfocusin=${remember}>
-        <thead><tr>${head(id, idType)}${all.map((column) => head(column.name, column.type))}<th><span class="hidden">delete</span></th></tr></thead>
-        <tbody ref=${body}>${page.rows.map((row) => html`<${Line} key=${row.id} table=${table} columns=${all} row=${row} isInt=${idType === 'int'}
+        <thead><tr>${all.map(head)}<th><span class="hidden">delete</span></th></tr></thead>
+        <tbody ref=${body}>${page.rows.map((row) => html`<${Line} key=${row.id} table=${table} columns=${all} row=${row}
           edited=${edit?.row.id === row.id ? edit.column.name : null} begin=${begin} replace=${replace} />`)}</tbody>
       </table>
       ${page.rows.length === 0 && html`<p class="empty">${filters.length ? 'No row passes.' : 'There are no rows yet.'}</p>`}
@@ -188,24 +192,24 @@ function Total({ table, filters, first, shown }) {
 
 /**
  * One row, and the editor in one of its cells.
- * @param {{table: Table, columns: Column[], row: Row, isInt: boolean, edited: string | null,
+ * @param {{table: Table, columns: Column[], row: Row, edited: string | null,
  *   begin: (edit: {row: Row, column: Column} | null) => void, replace: (row: Row) => void}} props
  */
-function Line({ table, columns, row, isInt, edited, begin, replace }) {
+function Line({ table, columns, row, edited, begin, replace }) {
   const [busy, work] = useState(false);
   const [conflict, clash] = useState(/** @type {import('./row.js').Clash | null} */ (null));
   const key = useRef({ word: '', name: '' });
   const line = useRef(/** @type {HTMLTableRowElement | null} */ (null));
-  const back = useRef(0);
+  const back = useRef(-1);
   const end = () => {
     // Keeps the focus if the user has moved it in the meantime.
-    if (line.current?.contains(document.activeElement)) back.current = columns.findIndex((column) => column.name === edited) + 1;
+    if (line.current?.contains(document.activeElement)) back.current = columns.findIndex((column) => column.name === edited);
     begin(null);
   };
   useLayoutEffect(() => {
-    if (edited || !back.current) return;
+    if (edited || back.current < 0) return;
     line.current?.cells[back.current]?.focus();
-    back.current = 0;
+    back.current = -1;
   }, [edited]);
   /** @param {Row} from @param {Map<string, Cell>} cells */
   const save = async (from, cells) => {
@@ -215,8 +219,10 @@ function Line({ table, columns, row, isInt, edited, begin, replace }) {
     work(true);
     try {
       await refuseBlobs(table, from, typedColumns(cells));
-      await update(table.name, from, cells, key.current.name);
-      end();
+      if (await confirmValues(table, 'update', from.id, cells, key.current.name)) {
+        await update(table.name, from, cells, key.current.name);
+        end();
+      }
     } catch (error) {
       if (isConflict(error)) clash({ mine: cells, theirs: await rowNow(table.name, row.id) });
       else complain(error);
@@ -237,21 +243,27 @@ function Line({ table, columns, row, isInt, edited, begin, replace }) {
   };
   /** @param {Column} column */
   const open = (column) => {
-    if (!edited && !column.generated) begin({ row, column });
+    if (!edited && !column.generated && column.name !== idName(table)) begin({ row, column });
   };
-  const name = plain(row.id);
+  const name = keyText(table, row.id, row.data);
+  const keys = keyNames(table);
   return html`<tr ref=${line} class=${edited ? 'edited' : ''}>
-    <td tabindex="-1" class=${isInt ? 'id number' : 'id'}><a tabindex="-1" href=${link(['tables', table.name, name])}>${name}</a>
-      ${parentLinks(table, row, idName(table)).map(({ href, label }) => html` <a tabindex="-1" href=${href} title=${label} aria-label=${label}>→</a>`)}</td>
     ${columns.map((column) => {
-      const raw = row.data.get(column.name) ?? 'null';
+      const isId = column.name === idName(table);
+      const raw = isId ? row.id : row.data.get(column.name) ?? 'null';
       if (edited === column.name) {
         return html`<td key=${column.name} class="edits"><${Editor} column=${column} raw=${raw} busy=${busy || conflict !== null} cancel=${end}
           save=${(/** @type {string | null} */ word) => attempt(async () => save(row, new Map([[column.name, typed(column, word, raw)]])))} /></td>`;
       }
-      const [parent] = parentLinks(table, row, column.name);
+      const parents = parentLinks(table, row, column.name);
       const value = html`<${Value} raw=${raw} type=${column.type} />`;
-      return html`<td key=${column.name} tabindex="-1" class=${isNumber(column.type) ? 'number' : ''} aria-readonly=${column.generated && 'true'} onDblClick=${() => open(column)}>
+      if (keys.includes(column.name)) {
+        return html`<td key=${column.name} tabindex="-1" class=${`${isId ? 'id' : 'key'} ${isNumber(column.type) ? 'number' : ''}`} onDblClick=${() => open(column)}>
+          <a tabindex="-1" href=${link(['tables', table.name, plain(row.id)])}>${value}</a>
+          ${parents.map(({ href, label }) => html` <a tabindex="-1" href=${href} title=${label} aria-label=${label}>→</a>`)}</td>`;
+      }
+      const [parent] = parents;
+      return html`<td key=${column.name} tabindex="-1" class=${isNumber(column.type) ? 'number' : isId ? 'soft' : ''} aria-readonly=${(isId || column.generated) && 'true'} onDblClick=${() => open(column)}>
         ${parent ? html`<a class="parent" tabindex="-1" href=${parent.href} title=${parent.label}>${value}</a>` : value}</td>`;
     })}
     <td tabindex="-1" class="act"><button type="button" class="plain" tabindex="-1" aria-label=${`Delete row ${name}`} title="Delete this row"

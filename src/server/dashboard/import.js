@@ -5,7 +5,7 @@
 import { credentials, Failure, failure, write } from './api.js';
 import { curl, ddb, quote, tablePath } from './copy.js';
 import { undoOf } from './history.js';
-import { changes, Copy, count, counted, Dialog, Failed, size, span, tell } from './parts.js';
+import { changes, Copy, count, counted, Dialog, Failed, size, span, tell, Warnings } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
 import { go } from './route.js';
 import { dropEmpty, Precision, TypeSelect } from './schema.js';
@@ -160,7 +160,9 @@ export function Import({ table, close }) {
         tell({ text: `Dropped the table ${name} again` });
       };
       const skipped = told.skipped ? `, ${counted(told.skipped, 'row')} left as they were` : '';
-      tell({ text: `Imported ${counted(told.rows, 'row')} into ${name}${skipped}`, commands: shell, hint: (told.remarks ?? []).join('; '), undo });
+      // The warnings about values that do not fit their declared types are among the remarks.
+      const remarks = table?.sqlite_types ? { warnings: told.remarks } : { hint: told.remarks?.join('; ') };
+      tell({ text: `Imported ${counted(told.rows, 'row')} into ${name}${skipped}`, commands: shell, ...remarks, undo });
       close();
       go(['tables', name]);
     } catch (error) {
@@ -182,7 +184,7 @@ export function Import({ table, close }) {
       ${sample && !progress && html`
         ${!table && html`<label>Name of the table <input value=${name} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => call(e.target.value)} /></label>`}
         <${Preview} sample=${sample} types=${types} set=${table ? null : set} />
-        ${!table && html`${sample.warnings.map((text) => html`<p class="note" key=${text}>${text}</p>`)}<p class="soft">${sample.remarks.join('; ')}</p>`}`}
+        ${!table && html`<${Warnings} of=${sample.warnings} /><p class="soft">${sample.remarks.join('; ')}</p>`}`}
       ${table && isReady && !progress && !append && html`<label>A row that is there already <select value=${conflict} onChange=${(/** @type {any} */ e) => decide(e.target.value)}>
         <option value="error">ends the import</option><option value="skip">stays as it is</option><option value="replace">is replaced</option><option value="update">gets the columns of the file</option></select></label>`}
       ${file && !progress && html`<details><summary>How to read the file</summary><div class="options">${Object.entries(OPTIONS).map(([option, example]) => html`<label key=${option}>${option}

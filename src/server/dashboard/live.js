@@ -8,7 +8,7 @@ import { items, members } from './exact.js';
 import { Copy, count, counted, Failed, useLoad } from './parts.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { go, link, Title } from './route.js';
-import { Local, plain, Value } from './values.js';
+import { keyNames, keyText, Local, plain, Value } from './values.js';
 
 /**
  * @typedef {import('./exact.js').Raw} Raw
@@ -131,8 +131,9 @@ export function Difference({ op, before, after, schema }) {
     const changed = [...new Set([...before.keys(), ...after.keys()])].filter((name) => before.get(name) !== after.get(name));
     return html`${changed.map((name) => html`<span class="part" key=${name}>${name}: ${value(name, before.get(name))} → ${value(name, after.get(name))}</span>`)}`;
   }
-  const row = after ?? before;
-  return html`${[...(row ?? [])].filter(([name, raw]) => raw !== 'null' && (name !== 'id' || schema?.ordinary_id)).map(([name, raw]) => html`<span class="part" key=${name}>${name}=${value(name, raw)}</span>`)}`;
+  const row = [...(after ?? before ?? [])];
+  const key = (schema ? keyNames(schema) : []).flatMap((column) => row.filter(([name]) => name === column));
+  return html`${[...new Set([...key, ...row])].filter(([name, raw]) => raw !== 'null' && (name !== 'id' || schema?.ordinary_id)).map(([name, raw]) => html`<span class="part" key=${name}>${name}=${value(name, raw)}</span>`)}`;
 }
 
 /** @param {{query: URLSearchParams}} props */
@@ -145,7 +146,10 @@ export function Live({ query }) {
   const box = useRef(/** @type {HTMLDivElement | null} */ (null));
   const path = table ? `${tablePath(table)}/changes` : '/v1/changes';
   const { entries, wrong } = useFeed(path, table ? filter : '', paused);
-  const tables = useLoad(async (signal) => /** @type {import('./values.js').Table[]} */ (JSON.parse((await read('/v1/tables', { signal })).text).tables), []).value ?? [];
+  // A change without a row is one of a schema, which may bring a new key.
+  const altered = entries.findLast((entry) => entry.changes.some((change) => change.id === 'null'))?.revision;
+  const tables = useLoad(async (signal) => /** @type {import('./values.js').Table[]} */ (JSON.parse((await read('/v1/tables', { signal })).text).tables), [altered]).value ?? [];
+  const schemas = new Map(tables.map((schema) => [schema.name, schema]));
   useLayoutEffect(() => {
     if (!bottom || !box.current) return;
     box.current.scrollTop = box.current.scrollHeight;
@@ -169,7 +173,7 @@ export function Live({ query }) {
       ${!entries.length && html`<p class="soft">Nothing has changed yet.</p>`}
       ${entries.map((entry) => html`<div key=${entry.revision}>${entry.changes.map((change, at) => html`<p key=${at} class=${change.op}>
         <span class=${at ? 'same' : ''}><time title=${entry.time}>${entry.time.slice(11, 19)}</time><${Local} time=${entry.time} /> <span class="revision">${entry.revision}</span></span> <span class="op">${change.op}</span>
-        ${' '}<a href=${link(['tables', change.table, ...(change.id === 'null' ? [] : [plain(change.id)])])}>${change.table}${change.id !== 'null' && ` ${plain(change.id)}`}</a> ${change.why && html`<span class="soft">${change.why}</span> `}<${Difference} ...${change} schema=${tables.find(({ name }) => name === change.table)} />${entry.by && html` <span class="soft">by ${entry.by}</span>`}</p>`)}${entry.more > 0 && html`<p class="soft">and ${counted(entry.more, 'more row')}</p>`}</div>`)}
+        ${' '}<a href=${link(['tables', change.table, ...(change.id === 'null' ? [] : [plain(change.id)])])}>${change.table}${change.id !== 'null' && ` ${keyText(schemas.get(change.table), change.id, change.after ?? change.before)}`}</a> ${change.why && html`<span class="soft">${change.why}</span> `}<${Difference} ...${change} schema=${schemas.get(change.table)} />${entry.by && html` <span class="soft">by ${entry.by}</span>`}</p>`)}${entry.more > 0 && html`<p class="soft">and ${counted(entry.more, 'more row')}</p>`}</div>`)}
     </div>
     ${news > 0 && html`<footer class="pages"><button type="button" class="news" onClick=${() => stay(true)}>${count(news)} new: show</button></footer>`}
     ${cluster.value && !cluster.value.quorum && html`<p class="stale">There is no leader, so nothing changes.</p>`}`;

@@ -14,6 +14,7 @@ import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js'
  * @property {boolean} [failed]
  * @property {boolean} [sticky] whether an error outlasts the next success, because its write may have taken effect
  * @property {string} [hint]
+ * @property {string[]} [warnings]
  * @property {() => Promise<unknown>} [undo]
  * @property {Commands} [commands]
  */
@@ -229,6 +230,11 @@ export function Confirm({ title, action, name, commands, close, act, children })
       </footer>
     </form>
   </${Dialog}>`;
+}
+
+/** The node's warnings. @param {{of?: string[]}} props */
+export function Warnings({ of = [] }) {
+  return html`${[...new Set(of)].map((text) => html`<p class="note" key=${text}>${text}</p>`)}`;
 }
 
 /**

@@ -106,7 +106,7 @@ export function sentence({ action, name, all_rows }, { changed = 0 }) {
   return `${action === 'delete' ? 'Delete' : 'Change'} ${rows} of ${name}`;
 }
 
-/** Whether to ask before it is done: many rows change, or something is dropped that no undo brings back. @param {Answer} trial */
+/** Whether to ask before it is done: many rows change, one changes with a warning (as of a cascade), or something is dropped that no undo brings back. @param {Answer} trial */
 export function wantsWord(trial) {
-  return changedRows(trial) > 1 || trial.actions.some(({ action }) => ['drop_table', 'alter_table', 'drop_index', 'drop_view'].includes(action));
+  return changedRows(trial) > (trial.notes.length ? 0 : 1) || trial.actions.some(({ action }) => ['drop_table', 'alter_table', 'drop_index', 'drop_view'].includes(action));
 }

@@ -2,14 +2,15 @@
  * One row in full: its page, the form for a new row, and the resolution of conflicts.
  */
 
-import { Failure, skills, useSignal, writeKey } from './api.js';
-import { go, link } from './route.js';
-import { insert, insertCommands, refuseBlobs, remove, removeCommands, rowNow, typedColumns, update, updateCommands } from './change.js';
+import { Failure, read, skills, useSignal, writeKey } from './api.js';
+import { go, link, Title } from './route.js';
+import { confirmValues, insert, insertCommands, question, refuseBlobs, remove, removeCommands, rowNow, typedColumns, update, updateCommands } from './change.js';
 import { both, idWord, rowPath } from './copy.js';
-import { History } from './history.js';
-import { attempt, changes, complain, Copy, Dialog, Failed, Stale, useLoad } from './parts.js';
+import { members } from './exact.js';
+import { History, versionsOf } from './history.js';
+import { attempt, changes, complain, Confirm, Copy, Dialog, Failed, Stale, useLoad, Warnings } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
-import { idName, inField, Local, parentLinks, plain, typed, Value, valueColumns, withEnds } from './values.js';
+import { hasOwnKey, idName, inField, keyText, Local, parentLinks, plain, typed, typeText, Value, valueColumns, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -35,7 +36,7 @@ function Field({ column, word, was, set, children }) {
   const fallback = column.auto ? 'the next number' : preset !== undefined ? `default: ${preset}` : column.not_null ? 'needs a value' : 'null';
   const shown = word === undefined ? fallback : word === null ? 'null' : LIKE[column.type.split('(')[0]] ?? 'empty text';
   const lines = none ? 1 : Math.min(12, word.split('\n').length + Math.floor(word.length / 90));
-  const about = [column.type, column.not_null && 'not null', column.unique && 'unique', column.generated && 'generated'].filter(Boolean).join(', ');
+  const about = [typeText(column), column.not_null && 'not null', column.unique && 'unique', column.generated && 'generated'].filter(Boolean).join(', ');
   const id = `field-${encodeURIComponent(column.name)}`;
   return html`<div class=${`field ${was !== undefined && was !== word ? 'changed' : ''}`}>
     <label for=${id}>${column.name} <small>${about}</small></label>
@@ -78,6 +79,15 @@ export function Conflict({ table, seen, mine, theirs, keep, overwrite, close }) 
   </${Dialog}>`;
 }
 
+/** Asks whether to store values that a dry run has warned about. */
+export function ConfirmValues() {
+  const asked = useSignal(question);
+  return asked && html`<${Confirm} title="Store this anyway?" action="Store anyway" close=${() => asked.answer(false)} act=${async () => asked.answer(true)}>
+    <${Warnings} of=${asked.warnings} />
+    <p>Nothing has been written yet. An application may fail to read a value that does not fit its column.</p>
+  </${Confirm}>`;
+}
+
 /** Whether a change failed as the row was no longer what had been seen. @param {unknown} error */
 export function isConflict(error) {
   return error instanceof Failure && (error.code === 'revision_mismatch' || error.code === 'row_not_found');
@@ -90,6 +100,7 @@ export function isConflict(error) {
 export function NewRow({ table, close, done }) {
   const kind = table.columns.find((column) => column.name === idName(table))?.type ?? 'text';
   const [id, setId] = useState('');
+  const rawId = id === '' ? null : JSON.stringify(id);
   const [words, set] = useState(/** @type {Map<string, Word>} */ (new Map()));
   const [failure, fail] = useState(/** @type {unknown} */ (null));
   const [key, renew] = useState(writeKey);
@@ -103,7 +114,8 @@ export function NewRow({ table, close, done }) {
     event.preventDefault();
     fail(null);
     try {
-      await insert(table.name, id === '' ? null : JSON.stringify(id), cells(), key);
+      if (!await confirmValues(table, 'insert', rawId, cells(), key)) return;
+      await insert(table.name, rawId, cells(), key);
       done();
     } catch (error) {
       // A write that was certainly not applied can be sent again with a new idempotency key.
@@ -113,17 +125,19 @@ export function NewRow({ table, close, done }) {
   };
   let commands = null;
   try {
-    commands = insertCommands(table.name, id === '' ? null : JSON.stringify(id), cells());
+    commands = insertCommands(table.name, rawId, cells());
   } catch {
     // The input is not valid JSON yet.
   }
+  const idField = html`<div class="field"><label for="row-id">${idName(table)} <small>${kind}</small></label>
+    <input id="row-id" placeholder=${kind === 'int' ? 'the next number' : 'a new UUID'} value=${id} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => setId(e.target.value)} /></div>`;
   return html`<${Dialog} title=${`New row in ${table.name}`} close=${close}>
     <form onSubmit=${submit}>
       <div class="fields">
-        <div class="field"><label for="row-id">${idName(table)} <small>${kind}</small></label>
-          <input id="row-id" placeholder=${kind === 'int' ? 'the next number' : 'a new UUID'} value=${id} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => setId(e.target.value)} /></div>
+        ${!hasOwnKey(table) && idField}
         ${columns.map((column) => html`<${Field} key=${column.name} column=${column} word=${words.get(column.name)}
           set=${(/** @type {Word} */ word) => set(new Map(words).set(column.name, word === '' && (column.auto || column.default_sql) ? undefined : word))} />`)}
+        ${hasOwnKey(table) && idField}
       </div>
       <${Failed} of=${failure} />
       <footer>${commands && html`<${Copy} ...${commands} />`}
@@ -139,6 +153,22 @@ export function NewRow({ table, close, done }) {
 export function RowPage({ table, id }) {
   const raw = JSON.stringify(id);
   const loaded = useLoad((signal) => rowNow(table.name, raw, signal), [table.name, id], 5_000);
+  // The key of a deleted row is in its last version.
+  const needsHistory = loaded.value === null && hasOwnKey(table);
+  const last = useLoad(async (signal) => {
+    if (!needsHistory) return null;
+    const { text } = await read(`${rowPath(table.name, raw)}/history`, { query: [['limit', '2']], signal });
+    return versionsOf(members(text).get('versions')).find((version) => version.data);
+  }, [needsHistory]);
+  const name = loaded.value === undefined && hasOwnKey(table) ? 'Row' : keyText(table, raw, (loaded.value ?? last.value)?.data);
+  return html`<${Title} of=${name} /><${RowForm} table=${table} raw=${raw} name=${name} loaded=${loaded} />`;
+}
+
+/**
+ * The fields and the history of a row.
+ * @param {{table: Table, raw: string, name: string, loaded: {value?: Row | null, failure?: unknown, again: () => void}}} props `raw`: the row id as JSON
+ */
+function RowForm({ table, raw, name, loaded }) {
   const [seen, see] = useState(/** @type {Row | null} */ (null));
   const [words, set] = useState(/** @type {Map<string, Word>} */ (new Map()));
   const [conflict, clash] = useState(/** @type {Clash | null} */ (null));
@@ -156,7 +186,7 @@ export function RowPage({ table, id }) {
     changes.set(changes.value + 1);
   });
   if (!seen) {
-    if (row === null) return html`<p class="soft">There is no row ${id} in <a href=${link(['tables', table.name])}>${table.name}</a>.</p>${past && html`<${History} table=${table} id=${raw} row=${null} restore=${revive} />`}`;
+    if (row === null) return html`<p class="soft">${name === plain(raw) ? `There is no row ${name} in` : `Row ${name} was deleted from`} <a href=${link(['tables', table.name])}>${table.name}</a>.</p>${past && html`<${History} table=${table} id=${raw} row=${null} restore=${revive} />`}`;
     return html`<${Failed} of=${loaded.failure} />`;
   }
   const columns = valueColumns(table);
@@ -174,6 +204,7 @@ export function RowPage({ table, id }) {
     if (key.current.word !== word) key.current = { word, name: writeKey() };
     try {
       await refuseBlobs(table, from, typedColumns(mine));
+      if (!await confirmValues(table, 'update', from.id, mine, key.current.name)) return;
       see(await update(table.name, from, mine, key.current.name));
       settle(mine);
       loaded.again();
@@ -218,7 +249,7 @@ export function RowPage({ table, id }) {
   const parents = (column) => parentLinks(table, seen, column).map(({ href, label }) => html`<small class="parent"> → <a href=${href}>${label}</a></small>`);
   const newer = row !== undefined && row?.revision !== seen.revision && dirty;
   return html`<section class="row"><${Stale} />
-    <p class="soft">revision ${seen.revision}${parents(idName(table))}${newer && html` · <b>changed meanwhile</b>; both versions are shown before anything is written`}</p>
+    <p class="soft">revision ${seen.revision}${hasOwnKey(table) && ` · ${idName(table)} ${plain(raw)}`}${parents(idName(table))}${newer && html` · <b>changed meanwhile</b>; both versions are shown before anything is written`}</p>
     <form class="fields" onSubmit=${(/** @type {Event} */ event) => { event.preventDefault(); void attempt(() => save(seen, cells())); }}>
       ${columns.map((column) => html`<${Field} key=${column.name} column=${column} was=${before(column)}
         word=${words.has(column.name) ? words.get(column.name) : before(column)} set=${(/** @type {Word} */ word) => edit(column, word ?? null)}>${parents(column.name)}</${Field}>`)}

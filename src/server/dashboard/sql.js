@@ -6,7 +6,7 @@ import { cluster, Failure, read, useSignal, writeKey } from './api.js';
 import { both, identifier, isPlainName } from './copy.js';
 import { save } from './download.js';
 import { undoOf } from './history.js';
-import { changes, Confirm, Copy, count, counted, Failed, tell, useLoad } from './parts.js';
+import { changes, Confirm, Copy, count, counted, Failed, tell, useLoad, Warnings } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
 import { changedRows, isSchema, MOST, run, sentence, wantsWord } from './query.js';
 import { go, Title } from './route.js';
@@ -117,7 +117,7 @@ export function Sql({ query }) {
     ${answer?.stale && html`<p class="stale"><b>May be stale.</b> There is no leader: this is what this node has.</p>`}
     ${writes && !quorum && html`<p class="stale">There is no leader, so nothing can be written.</p>`}
     ${answer?.more && html`<p class="note">There are more rows than the ${count(MOST)} that are shown. <code>ddb sql</code> prints all of them.</p>`}
-    ${answer?.notes.map((note) => html`<p class="note" key=${note}>${note}</p>`)}
+    <${Warnings} of=${answer?.notes} />
     ${answer?.tried && html`<div class="note calm"><p><b>Nothing was written.</b> This would:</p><${Deeds} trial=${answer} /></div>`}
     ${answer?.results.map((result, at) => result.columns.length > 0 && html`<${Rows} key=${`${answer.ms} ${at}`} result=${result} />`)}
     ${trial && html`<${Ask} trial=${trial} text=${text} close=${() => ask(null)} act=${() => write(trial, new AbortController().signal)} />`}`;
@@ -146,6 +146,7 @@ function Ask({ trial, text, close, act }) {
   const dropped = trial.actions.find(({ action }) => action === 'drop_table')?.name;
   return html`<${Confirm} title="Write to the tables" action=${rows && !dropped ? `Change ${counted(rows, 'row')}` : dropped ? 'Drop table' : 'Write'} name=${dropped} commands=${commandsOf(text, true)} close=${close} act=${act}>
     <${Deeds} trial=${trial} />
+    <${Warnings} of=${trial.notes} />
     ${trial.actions.some(isSchema) && html`<p class="soft">Changes of tables and their columns cannot be undone here.</p>`}
   </${Confirm}>`;
 }

@@ -10,12 +10,12 @@ import { Filters } from './filter.js';
 import { Grid } from './grid.js';
 import { undoOf } from './history.js';
 import { Import } from './import.js';
-import { attempt, changes, Confirm, Copy, counted, Failed, Menu, size, tell, useKeys, useLoad } from './parts.js';
+import { attempt, changes, Confirm, Copy, counted, Failed, Menu, size, tell, useKeys, useLoad, Warnings } from './parts.js';
 import { html, useEffect, useState } from './preact.js';
 import { go, link, Title } from './route.js';
 import { NewRow, RowPage } from './row.js';
 import { DropTable, Schema } from './schema.js';
-import { idName, tableOf, valueColumns } from './values.js';
+import { keyNames, orderedColumns, quoteName, splitNames, tableOf, valueColumns } from './values.js';
 
 /**
  * @typedef {import('./values.js').Table} Table
@@ -42,7 +42,7 @@ export function TablePage({ path, query }) {
   const { value: table, failure } = useLoad(async (signal) => tableOf((await read(tablePath(name), { signal })).text), [name], 5_000);
   if (!table) return html`<${Crumbs} /><${Title} of=${name} /><${Failed} of=${failure} />`;
   if (id !== undefined) {
-    return html`<${Crumbs} table=${name} /><${Title} of=${id} /><${RowPage} key=${id} table=${table} id=${id} />`;
+    return html`<${Crumbs} table=${name} /><${RowPage} key=${id} table=${table} id=${id} />`;
   }
   return html`<${Rows} key=${name} table=${table} query=${query} />`;
 }
@@ -81,7 +81,7 @@ function Rows({ table, query }) {
     </header>
     ${schema ? html`<${Schema} table=${table} />` : html`
       <div class="bar">
-        <${Filters} columns=${idName(table) === 'id' ? table.columns : [{ name: 'row_id', type: 'text' }, ...table.columns]} filters=${search.filters} set=${(/** @type {string[]} */ filters) => set({ filters })} />
+        <${Filters} columns=${orderedColumns(table)} filters=${search.filters} set=${(/** @type {string[]} */ filters) => set({ filters })} />
         <${Columns} table=${table} chosen=${search.columns} set=${(/** @type {string} */ columns) => set({ columns })} />
         <${Copy} ...${searchCommands(table.name, search)} />
       </div>
@@ -130,14 +130,15 @@ function Export({ table, hasVariants, filters }) {
   </${Menu}>`;
 }
 
-/** Which columns are shown. @param {{table: Table, chosen: string, set: (columns: string) => void}} props */
+/** Which columns are shown beside the key. @param {{table: Table, chosen: string, set: (columns: string) => void}} props */
 function Columns({ table, chosen, set }) {
-  const names = valueColumns(table).map((column) => column.name);
-  const shown = chosen ? chosen.split(',') : names;
+  const names = valueColumns(table).map((column) => column.name).filter((name) => !keyNames(table).includes(name));
+  if (!names.length && !chosen) return null;
+  const shown = chosen ? splitNames(chosen) : names;
   /** @param {string} name */
   const turn = (name) => {
     const next = names.filter((other) => (other === name ? !shown.includes(name) : shown.includes(other)));
-    set(next.length === names.length || !next.length ? '' : next.join(','));
+    set(next.length === names.length || !next.length ? '' : next.map(quoteName).join());
   };
   return html`<${Menu} label=${chosen ? `${shown.length} of ${names.length} columns` : 'Columns'}>
     ${names.map((name) => html`<label class="check" key=${name}><input type="checkbox" checked=${shown.includes(name)} onChange=${() => turn(name)} /> ${name}</label>`)}
@@ -162,5 +163,6 @@ function DeleteRows({ table, filters, close }) {
   return html`<${Confirm} title="Delete rows" action=${told.value ? `Delete ${counted(told.value.rows, 'row')}` : 'Delete'} commands=${commands} close=${close} act=${act}>
     <${Failed} of=${told.failure} />
     ${told.value && html`<p>This deletes <b>${counted(told.value.rows, 'row')}</b> of ${table.name}${filters.length > 0 && html`, those that pass <b>${filters.join(' and ')}</b>`}.</p>`}
+    <${Warnings} of=${told.value?.warnings} />
   </${Confirm}>`;
 }

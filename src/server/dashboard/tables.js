@@ -1,12 +1,12 @@
 /**
- * All tables, with their sizes.
+ * All tables, with their sizes, and the sidebar that lists them.
  */
 
 import { read } from './api.js';
 import { both, identifier } from './copy.js';
 import { Import } from './import.js';
 import { Copy, count, counted, Failed, News, size, useKeys, useLoad, useSteady } from './parts.js';
-import { html, useState } from './preact.js';
+import { html, useEffect, useRef, useState } from './preact.js';
 import { go, link, Title } from './route.js';
 import { DropTable, NewTable } from './schema.js';
 import { useDrop } from './table.js';
@@ -86,4 +86,35 @@ export function Tables() {
     ${open === 'new' && html`<${NewTable} close=${() => show('')} />`}
     ${open === 'import' && html`<${Import} close=${() => show('')} />`}
     ${doomed && html`<${DropTable} table=${doomed} close=${() => doom(null)} />`}`;
+}
+
+/** The list of tables beside a table's pages. Tab reaches one link, and the arrow keys the others. @param {{current: string}} props */
+export function Sidebar({ current }) {
+  const [word, find] = useState('');
+  const nav = useRef(/** @type {HTMLElement | null} */ (null));
+  const tables = useLoad(async (signal) => /** @type {Table[]} */ (JSON.parse((await read('/v1/tables', { signal })).text).tables), [current]).value ?? [];
+  const names = tables.map(({ name }) => name).filter((name) => name.toLowerCase().includes(word.toLowerCase()));
+  const tabStop = names.includes(current) ? current : names[0];
+  useEffect(() => {
+    // Runs at once, and again when a message shortens the list or a wider window shows it.
+    const observer = new ResizeObserver(() => nav.current?.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest' }));
+    if (nav.current) observer.observe(nav.current);
+    return () => observer.disconnect();
+  }, [tabStop]);
+  /** @param {KeyboardEvent} event */
+  const press = (event) => {
+    const stops = /** @type {HTMLElement[]} */ ([...nav.current?.querySelectorAll('input, a') ?? []]);
+    const at = stops.indexOf(/** @type {HTMLElement} */ (event.target));
+    const to = { ArrowDown: at + 1, ArrowUp: at - 1 }[event.key];
+    if (to === undefined) return;
+    stops[to]?.focus();
+    event.preventDefault();
+  };
+  return html`<nav class="sidebar" aria-label="All tables" ref=${nav} onKeyDown=${press}>
+    ${(tables.length > 10 || word) && html`<input aria-label="Go to a table" placeholder="Go to a table" value=${word} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => find(e.target.value)}
+      onKeyDown=${(/** @type {KeyboardEvent} */ e) => e.key === 'Enter' && names[0] && go(['tables', names.includes(word) ? word : names[0]])} />`}
+    <ul>${names.map((name) => html`<li key=${name}>
+      <a href=${link(['tables', name])} tabindex=${name === tabStop ? 0 : -1} aria-current=${name === current ? 'page' : undefined}>${name}</a></li>`)}
+      ${word && !names.length && html`<li class="empty">No table matches.</li>`}</ul>
+  </nav>`;
 }

@@ -48,6 +48,7 @@
  * @typedef {object} Column
  * @property {string} name
  * @property {string} type
+ * @property {string} [declared_type] as SQL declared it, in a table with SQLite's types
  * @property {boolean} [not_null]
  * @property {boolean} [unique]
  * @property {boolean} [auto]

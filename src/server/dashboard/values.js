@@ -41,7 +41,7 @@ export function parentLinks(table, row, column) {
     const values = raws.map((raw) => plain(raw));
     // Only a filter converts 1.00 or 007 to the parent's type.
     const byId = values.length === 1 && isId(references[0]) && !ordinary_id && (/^-?[1-9]\d*$/.test(values[0]) || Number.isNaN(Number(values[0])));
-    const href = byId ? link(['tables', parent, values[0]]) : link(['tables', parent], references.map((name, at) => ['filter', `${filterName(name)}=${values[at]}`]));
+    const href = byId ? link(['tables', parent, values[0]]) : link(['tables', parent], references.map((name, at) => ['filter', `${quoteName(name)}=${values[at]}`]));
     return [{ href, label: `${parent} ${values.join(', ')}` }];
   });
 }
@@ -68,14 +68,45 @@ export function idName(table) {
   return !table.ordinary_id && table.columns.some((column) => column.name === 'id') ? 'id' : 'row_id';
 }
 
-/** The columns other than the row id. @param {Table} table */
-export function valueColumns(table) {
-  return table.columns.filter((column) => column.name !== 'id' || table.ordinary_id);
+/** The names of the columns that identify a row for people: its primary key, or else its row id. @param {Table} table */
+export function keyNames(table) {
+  const key = table.primary_key ?? [];
+  return key.length && key.every((name) => table.columns.some((column) => column.name === name)) ? key : [idName(table)];
 }
 
-/** A column's name as a filter has it. @param {string} name */
-export function filterName(name) {
-  return /[=.!<>~^*]/.test(name) ? `"${name.replaceAll('"', '""')}"` : name;
+/** Whether the primary key is something other than the row id. @param {Table} table */
+export const hasOwnKey = (table) => keyNames(table).some((name) => name !== idName(table));
+
+/** A row's key as text, or its row id if the key is unknown. @param {Table | undefined} table @param {Raw} id @param {Map<string, Raw> | null} [data] */
+export function keyText(table, id, data) {
+  const key = table ? keyNames(table).map((name) => (name === idName(table) ? id : data?.get(name) ?? 'null')) : [id];
+  return (key.includes('null') ? [id] : key).map((raw) => plain(raw) || '""').join(', ');
+}
+
+/** All columns with the row id, the key first. @param {Table} table @returns {Column[]} */
+export function orderedColumns(table) {
+  const all = idName(table) === 'id' ? table.columns : [...table.columns, { name: 'row_id', type: 'text' }];
+  return [...new Set([...keyNames(table).flatMap((name) => all.filter((column) => column.name === name)), ...all])];
+}
+
+/** The columns other than the row id, the key first. @param {Table} table */
+export function valueColumns(table) {
+  return orderedColumns(table).filter((column) => column.name !== idName(table));
+}
+
+/** A column's type, with the declared one if that differs: `variant (DATETIME)`. @param {Column} column */
+export function typeText({ type, declared_type }) {
+  return declared_type && declared_type.toLowerCase() !== type ? `${type} (${declared_type})` : type;
+}
+
+/** A column's name for a filter, an order, a list or an assignment: in double quotes if it could be misread. @param {string} name */
+export function quoteName(name) {
+  return /[=.!<>~^*,"]|^[-\s]|[-+:\s]$/.test(name) ? `"${name.replaceAll('"', '""')}"` : name;
+}
+
+/** The names in a list such as `a,"b,c"`. @param {string} list */
+export function splitNames(list) {
+  return [...list.matchAll(/"((?:[^"]|"")*)"(?=,|$)|[^,]+/g)].map(([word, quoted]) => quoted?.replaceAll('""', '"') ?? word);
 }
 
 /** Names of which each stands once, as `ddb sql -o json` makes them: id, id_2. @param {string[]} names */
