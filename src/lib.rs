@@ -120,14 +120,14 @@ pub mod model {
         SECOND_EDITION, SHARED_TABLE_IDS, SchemaChange, SchemaLogEntry, SchemaUpdate, SchemaVersion, Script,
         ScriptAnswer, ScriptStep, Seen, SeenPart, SetNode, Shard, ShardCatalog, ShardId, ShardList, ShardMap,
         ShardNodes, ShardState, ShardStatus, ShardStep, SortPosition, SqlAction, SqlColumn, SqlErrorKind, SqlParams,
-        SqlQuery, SqlResult, THIRD_EDITION, Table, TableOption, TablePiece, TableRight, TableRows, Thresholds, Token,
-        TokenDigest, Unchecked, Unfit, Upgrade, UpgradeNode, User, Value, ValueRef, VerifyReport, ViewDefinition,
-        Voters, Walk, Write, WriteOutcome, brought_by, check_account, check_name, check_row_id, check_transaction,
-        compare_numbers, decode_base64, editions_up_to, encode_base64, excerpt, file_text, hidden_name, hidden_parts,
-        instant, io_message, is_date, is_hidden, move_job, move_restore, nearest, new_name, next_revision,
-        normalize_name, not_for_hashed, parse_address, parse_site, placement_key, quote_if_needed, relative_time,
-        replaced_table, replacement, span_ms, sql_literal, suggestion, utc, utc_ms, value_from_text, with_line_ends,
-        without_scheme,
+        SqlQuery, SqlResult, THIRD_EDITION, Table, TableOption, TablePiece, TableRight, TableRows, Thresholds, TimeOp,
+        Token, TokenDigest, Unchecked, Unfit, Upgrade, UpgradeNode, User, Value, ValueRef, VerifyReport,
+        ViewDefinition, Voters, Walk, Write, WriteOutcome, brought_by, check_account, check_name, check_row_id,
+        check_transaction, compare_numbers, decode_base64, editions_up_to, encode_base64, excerpt, file_text,
+        hidden_name, hidden_parts, instant, io_message, is_date, is_hidden, move_job, move_restore, nearest, new_name,
+        next_revision, normalize_name, not_for_hashed, parse_address, parse_site, placement_key, quote_if_needed,
+        relative_time, replaced_table, replacement, span_ms, sql_literal, suggestion, utc, utc_ms, value_from_text,
+        with_line_ends, without_scheme,
     };
     #[doc(hidden)]
     pub use ddb_model::{

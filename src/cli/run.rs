@@ -25,7 +25,7 @@ pub fn run() -> ExitCode {
             let words: Vec<String> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into()).collect();
             if error.use_stderr() && commands::demo::asks_to_detach(&words) && !wants_json(words.iter().cloned(), None)
             {
-                commands::demo::print_failed_variables();
+                commands::demo::print_failed_variables(&commands::demo::env_names(&words));
             }
             return report_usage_error(&error, &words, std::env::var("DDB_OUTPUT").ok()).into();
         }

@@ -1,13 +1,15 @@
 //! Column values on the command line: `name=text`, `age:=json`, `bio=@file`, `=@-` for stdin.
 
+use std::borrow::Cow;
+
 use super::context::Context;
 use super::error::{CliError, unreadable, usage};
 use super::print::escape;
 use super::text_file;
 use ddb_client::{Client, Import, Piece};
 use ddb_model::{
-    Cell, Code, ColumnSpec, ColumnType, Failure, Naming, OnConflict, Value, check_name, encode_base64, io_message,
-    normalize_name,
+    Cell, Code, ColumnSpec, ColumnType, Failure, Naming, OnConflict, Value, check_name, column_name, encode_base64,
+    io_message, normalize_name,
 };
 use ddb_protocol::LineFormat;
 
@@ -30,7 +32,7 @@ type Read<'a> = Option<&'a mut dyn FnMut(&str) -> std::io::Result<String>>;
 /// Such a file cannot be read.
 async fn with_binary_files(words: &[String], table: &str, context: &Context) -> Result<Vec<String>, CliError> {
     fn file(word: &str) -> Option<(&str, &str)> {
-        word.split_once('=')
+        column_name::split_assignment(word)
             .and_then(|(name, value)| Some((name, value.strip_prefix('@').filter(|file| !file.starts_with('@'))?)))
     }
     let mut files = words.iter().filter_map(|word| file(word)).peekable();
@@ -56,7 +58,11 @@ async fn with_binary_files(words: &[String], table: &str, context: &Context) -> 
         Err(error) => return Err(error.into()),
     }
     let encode = |word: &String| match file(word) {
-        Some((name, file)) if binary.iter().any(|column| *column == normalize_name(name)) => {
+        Some((name, file))
+            if binary
+                .iter()
+                .any(|column| *column == normalize_name(&column_name::resolve(name, |name| name == column))) =>
+        {
             let bytes = text_file::bytes(file).map_err(|error| unreadable(file, &error))?;
             Ok(format!("{name}={}", encode_base64(&bytes)))
         }
@@ -117,12 +123,15 @@ pub(crate) async fn changes(words: &[String], table: &str, context: &Context) ->
         .filter_map(|word| word.split_once('='))
         .map(|(name, _)| name.strip_suffix([':', '+', '-']).unwrap_or(name));
     // A name with punctuation is a usage error unless the table has it.
-    let columns =
-        match names.any(|name| !name.is_empty() && check_name("column", name).is_err()).then(|| context.client()) {
-            Some(Ok(client)) => client.schema(table).await.map(|table| table.columns).unwrap_or_default(),
-            _ => Vec::new(),
-        };
+    let has_punctuation = names.any(|name| !name.is_empty() && check_name("column", name).is_err());
+    let columns = if has_punctuation { known_columns(table, context).await } else { Vec::new() };
     read_and_parse(&with_binary_files(words, table, context).await?, &columns, context)
+}
+
+/// The columns of a table; none after an error, which a later request reports.
+pub(crate) async fn known_columns(table: &str, context: &Context) -> Vec<ColumnSpec> {
+    let Ok(client) = context.client() else { return Vec::new() };
+    client.schema(table).await.map(|table| table.columns).unwrap_or_default()
 }
 
 fn read_and_parse(
@@ -153,7 +162,7 @@ fn parse(words: &[String], columns: &[ColumnSpec], mut read: Read<'_>) -> Result
 }
 
 fn cell(word: &str, columns: &[ColumnSpec], read: &mut Read<'_>) -> Result<(String, Cell), CliError> {
-    let Some((name, value)) = word.split_once('=') else {
+    let Some((name, value)) = column_name::split_assignment(word) else {
         let shown = short(word);
         return Err(usage(
             format!("\"{shown}\" is not COLUMN=VALUE: it has no ="),
@@ -161,9 +170,14 @@ fn cell(word: &str, columns: &[ColumnSpec], read: &mut Read<'_>) -> Result<(Stri
         ));
     };
     let is_known = |name: &str| columns.iter().any(|column| column.name == name);
-    let check = |name: &str| if is_known(name) { Ok(()) } else { check_name("column", name).map_err(Failure::from) };
+    let resolve = |word: &str| match column_name::resolve(&normalize_name(word), is_known) {
+        Cow::Borrowed(name) if !is_known(name) => {
+            check_name("column", name).map(|()| name.to_string()).map_err(Failure::from)
+        }
+        name => Ok(name.into_owned()),
+    };
     if let Some(column) = name.strip_suffix(['+', '-']) {
-        check(column)?;
+        let column = &resolve(column)?;
         let (is_negative, digits) =
             value.strip_prefix('-').map_or((false, value.trim_start_matches('+')), |rest| (true, rest));
         let sign = if is_negative == name.ends_with('-') { "" } else { "-" };
@@ -172,8 +186,7 @@ fn cell(word: &str, columns: &[ColumnSpec], read: &mut Read<'_>) -> Result<(Stri
         return Ok((column.into(), Cell::increment(column, amount.and_then(Result::ok))?));
     }
     let (name, json) = name.strip_suffix(':').map_or((name, false), |name| (name, true));
-    let name = &*normalize_name(name);
-    check(name)?;
+    let name = &resolve(name)?;
     let text = match value.strip_prefix('@').zip(read.as_mut()) {
         None => value.to_string(),
         Some((rest, _)) if rest.starts_with('@') => rest.to_string(),

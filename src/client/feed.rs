@@ -45,7 +45,7 @@ impl Client {
             request = request.param("filter", filter);
         }
         if !watch.columns.is_empty() {
-            request = request.param("columns", &watch.columns.join(","));
+            request = request.param("columns", &ddb_model::column_name::join_list(&watch.columns));
         }
         if let Some(since) = &watch.since {
             request = request.param("since", since);

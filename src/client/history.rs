@@ -41,7 +41,18 @@ impl Client {
         limit: u64,
         cursor: Option<&str>,
     ) -> Result<CommandList, ClientError> {
-        self.ask(&self.page(&table_path(table)?, since, limit, cursor)).await
+        self.ask(&self.page(&(table_path(table)? + "/history"), since, limit, cursor)).await
+    }
+
+    /// As `commands`, for all tables that the login may read.
+    #[doc(hidden)]
+    pub async fn all_commands(
+        &self,
+        since: Option<&str>,
+        limit: u64,
+        cursor: Option<&str>,
+    ) -> Result<CommandList, ClientError> {
+        self.ask(&self.page("/v1/history/commands", since, limit, cursor)).await
     }
 
     /// The latest versions of a row, newest first.
@@ -57,13 +68,13 @@ impl Client {
         cursor: Option<&str>,
     ) -> Result<VersionList, ClientError> {
         let row_id = &self.canonical_id(table, row_id).await;
-        let request = self.page(&row_path(table, row_id)?, since, limit, cursor);
+        let request = self.with_key_flag(self.page(&(row_path(table, row_id)? + "/history"), since, limit, cursor));
         Ok(decode_versions(&self.call(&request).await?.body)?)
     }
 
-    /// A request for a page of the history of `path`.
+    /// A request for a page of a history.
     fn page(&self, path: &str, since: Option<&str>, limit: u64, cursor: Option<&str>) -> Request {
-        let mut request = self.get(&format!("{path}/history")).param("limit", &limit.to_string());
+        let mut request = self.get(path).param("limit", &limit.to_string());
         for (name, value) in [("since", since), ("cursor", cursor)] {
             if let Some(value) = value {
                 request = request.param(name, value);

@@ -45,7 +45,7 @@ pub struct Client {
     pub(super) is_timeout_default: bool,
     pub(super) deadline: Instant,
     pub(super) patience: Duration,
-    level: Level,
+    pub(super) level: Level,
     /// Called once if a call takes long, with the reason.
     pub(super) tell: Option<fn(&str)>,
     /// Called with each warning about a write.
@@ -58,6 +58,10 @@ pub struct Client {
     pub(super) shard: Option<u64>,
     /// The name of the context that forbids changes, if one does.
     pub(super) read_only: Option<Arc<str>>,
+    /// Whether `transact` and `versions` take primary keys in place of row ids.
+    pub(super) by_key: bool,
+    /// The open transaction that `transact` joins.
+    pub(super) transaction: Option<Arc<str>>,
 }
 
 /// The answer to a put.
@@ -114,6 +118,8 @@ impl Client {
             moment: None,
             shard: None,
             read_only: None,
+            by_key: false,
+            transaction: None,
         })
     }
 

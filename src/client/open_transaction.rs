@@ -73,10 +73,20 @@ impl Client {
         query: &SqlQuery,
         write: bool,
     ) -> Result<(SqlResults, String), ClientError> {
-        let mut request = Request::read(Method::POST, "/v1/sql")
-            .param("transaction", id)
-            .header("content-type", "application/json".into());
-        request.body = encode_sql(query, write).into();
+        let decode = |body: &[u8]| Ok((decode_sql_results(body)?, String::from_utf8_lossy(body).into_owned()));
+        self.send_once(id, Request::read(Method::POST, "/v1/sql"), encode_sql(query, write), decode).await
+    }
+
+    /// Sends a request to a transaction, at most once.
+    pub(super) async fn send_once<T>(
+        &self,
+        id: &str,
+        request: Request,
+        body: Vec<u8>,
+        decode: impl Fn(&[u8]) -> Result<T, Failure>,
+    ) -> Result<T, ClientError> {
+        let mut request = request.param("transaction", id).header("content-type", "application/json".into());
+        request.body = body.into();
         let endpoint = self.live_endpoint().await?;
         let small = only_if_small(&request);
         let sent = attempt(&self.http, &small, &endpoint, self.deadline.saturating_duration_since(Instant::now()));
@@ -86,8 +96,8 @@ impl Client {
             result = Ok(Box::pin(self.for_large().attempt_large(&request, &endpoint)).await);
         }
         let failure = match result {
-            Ok(AttemptResult::Done(answer)) => match decode_sql_results(&answer.body) {
-                Ok(results) => return Ok((results, String::from_utf8_lossy(&answer.body).into_owned())),
+            Ok(AttemptResult::Done(answer)) => match decode(&answer.body) {
+                Ok(result) => return Ok(result),
                 Err(failure) => unanswered(failure.message),
             },
             Ok(AttemptResult::Refused(failure)) => failure,

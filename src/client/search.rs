@@ -79,7 +79,7 @@ impl Pages<'_> {
             request = request.param("explain", "1");
         }
         if !columns.is_empty() {
-            request = request.param("columns", &columns.join(","));
+            request = request.param("columns", &ddb_model::column_name::join_list(columns));
         }
         if *count {
             request = request.param("count", "1");

@@ -28,6 +28,24 @@ pub struct ChangeRows {
 }
 
 impl Client {
+    /// The same client, whose `transact` and `versions` take primary keys in place of row ids.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn by_key(&self, by_key: bool) -> Client {
+        Client { by_key, ..self.clone() }
+    }
+
+    /// The same client, whose `transact` joins an open transaction, as `sql_in_transaction` does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn joining(&self, transaction: &str) -> Client {
+        Client { transaction: Some(transaction.into()), ..self.clone() }
+    }
+
+    pub(super) fn with_key_flag(&self, request: Request) -> Request {
+        if self.by_key { request.param("key", "true") } else { request }
+    }
+
     /// Runs a transaction: all operations or none, if the checks hold. With `dry_run` nothing is written.
     ///
     /// # Errors
@@ -62,7 +80,13 @@ impl Client {
         operations: &[Operation],
         dry_run: bool,
     ) -> Result<Transacted, ClientError> {
-        let request = Request::write(Method::POST, "/v1/transactions", encode_transaction(checks, operations));
+        let (path, body) = ("/v1/transactions", encode_transaction(checks, operations));
+        if let Some(id) = &self.transaction {
+            let decode = |body: &[u8]| ddb_protocol::decode(body).inspect(|_| self.report_warnings(body));
+            return Box::pin(self.send_once(id, self.with_key_flag(Request::read(Method::POST, path)), body, decode))
+                .await;
+        }
+        let request = self.with_key_flag(Request::write(Method::POST, path, body));
         self.ask(&if dry_run { request.param("dry_run", "true") } else { request }).await
     }
 

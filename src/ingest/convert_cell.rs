@@ -2,10 +2,12 @@
 
 use std::borrow::Cow;
 
-use super::decimal::{Decimal, check_whole, number};
+use super::decimal::{Decimal, check_whole, has_thousands, number};
 use super::options::Options;
 use super::timestamps::{day, moment};
-use ddb_model::{ColumnType, Value, relative_time, spelling, value_from_text};
+use ddb_model::{
+    ColumnType, DeclaredType, TimeFormat, Value, ValueRef, relative_time, spelling, stored_instant, value_from_text,
+};
 
 /// Words that often stand for no value.
 const NULL_WORDS: [&str; 21] = [
@@ -90,6 +92,35 @@ pub(super) fn spelled<'a>(
         ColumnType::Decimal(_) => number(trimmed, decimal)?,
     };
     Ok(if plain == word { Word::Same } else { Word::Made(plain) })
+}
+
+/// As `spelled`, for a column that may be a `variant` with a declared type. A text that does not fit that stays as it is.
+pub(super) fn spelled_as_declared<'a>(
+    word: &'a str,
+    quoted: bool,
+    (kind, declared, format): (ColumnType, Option<DeclaredType>, Option<TimeFormat>),
+    decimal: &mut Decimal,
+    options: &Options,
+) -> Result<Word<'a>, Option<String>> {
+    let (plain, mut seen) = (spelled(word, quoted, kind, decimal, options)?, *decimal);
+    let converted = match declared.filter(|_| plain == Word::Same) {
+        Some(DeclaredType::Number) => match number(word.trim(), &mut seen) {
+            Ok(number) if number.parse().is_ok_and(f64::is_finite) => {
+                *decimal = seen;
+                (number != word.trim()).then(|| number.into_owned())
+            }
+            // The column would read it as a fraction.
+            Err(hint) if has_thousands(word.trim()) && word.trim().parse::<f64>().is_ok() => return Err(hint),
+            _ => None,
+        },
+        // Without a format no time is changed, so that an export comes back as it was.
+        _ if options.dates.is_none() || stored_instant(ValueRef::Text(word)).is_some() => None,
+        Some(DeclaredType::Timestamp) => moment(word, options.dates.as_ref()).ok().flatten(),
+        Some(DeclaredType::Date) => day(word, options.dates.as_ref()).ok().flatten(),
+        Some(DeclaredType::Json) | None => None,
+    };
+    Ok(converted
+        .map_or(plain, |made| Word::Made(format.and_then(|format| format.convert(&made)).unwrap_or(made).into())))
 }
 
 /// Converts a text typed by a person to a value of this type.

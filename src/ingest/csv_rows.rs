@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::convert_cell::{Word, is_plain, null_hint, spelled};
+use super::convert_cell::{Word, is_plain, null_hint, spelled_as_declared};
 use super::csv_fields::{Dialect, Field, Scan};
 use super::csv_warnings::{check_not_reordered, stray_quote};
 use super::decimal::Decimal;
@@ -12,7 +12,7 @@ use super::header::{Column, ColumnPlace, Plan};
 use super::options::{Options, Target};
 use super::output::Output;
 use super::unnamed_columns::check_unnamed;
-use ddb_model::{Cell, Code, ColumnType, Failure, Value};
+use ddb_model::{Cell, Code, ColumnType, DeclaredType, Failure, Value};
 use ddb_protocol::write_csv_text;
 
 /// Reads the records after the header.
@@ -117,7 +117,11 @@ impl Rows {
     /// The decimal separator of each column of numbers, as far as the file was read.
     pub(super) fn decimals(&self) -> Vec<(&str, Decimal)> {
         let numbers = |kind| matches!(kind, ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_));
-        let columns = self.plan.columns.iter().filter(|column| numbers(column.kind));
+        let columns = self
+            .plan
+            .columns
+            .iter()
+            .filter(|column| numbers(column.kind) || column.declared == Some(DeclaredType::Number));
         let guessed = columns.filter_map(|column| match &column.place {
             ColumnPlace::Kept(name) => Some((name.as_str(), column.decimal)),
             ColumnPlace::Left | ColumnPlace::Nameless(_) => None,
@@ -313,7 +317,8 @@ impl Rows {
             if word == "NULL" && !field.quoted && self.null_word.is_none() && self.options.null.is_empty() {
                 note_null(&mut self.null_word, column);
             }
-            spelled(word, field.quoted, column.kind, &mut column.decimal, &self.options) == Ok(Word::Same)
+            spelled_as_declared(word, field.quoted, column.types(), &mut column.decimal, &self.options)
+                == Ok(Word::Same)
         })
     }
 
@@ -349,9 +354,9 @@ impl Rows {
             // `\\N` is text; only `\N` is null.
             let is_text = field.quoted || field.escaped;
             // The numbers of a source with types have a point, whatever its texts have.
-            let mut point = Decimal::Point;
+            let (mut point, types) = (Decimal::Point, (column.kind, column.declared, column.time_format));
             let decimal = if typed && !field.quoted { &mut point } else { &mut column.decimal };
-            let spelled = spelled(word, is_text, column.kind, decimal, &self.options);
+            let spelled = spelled_as_declared(word, is_text, types, decimal, &self.options);
             let word = match &spelled {
                 Ok(Word::Same) if word.is_empty() && !field.quoted => None,
                 Ok(Word::Same) => Some(word),

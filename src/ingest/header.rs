@@ -7,7 +7,9 @@ use icu_normalizer::DecomposingNormalizerBorrowed;
 use super::decimal::Decimal;
 use super::options::{Options, Target};
 use super::unnamed_columns::numbered_name;
-use ddb_model::{Code, ColumnType, Failure, MAX_COLUMNS, check_name, excerpt, nearest, normalize_name};
+use ddb_model::{
+    Code, ColumnType, DeclaredType, Failure, MAX_COLUMNS, TimeFormat, check_name, excerpt, nearest, normalize_name,
+};
 use ddb_protocol::{missing_row_id, write_csv_text};
 
 /// The key of documents from MongoDB and similar stores, and its column if it cannot be the row id.
@@ -30,7 +32,15 @@ pub(super) enum ColumnPlace {
 pub(super) struct Column {
     pub(super) place: ColumnPlace,
     pub(super) kind: ColumnType,
+    pub(super) declared: Option<DeclaredType>,
+    pub(super) time_format: Option<TimeFormat>,
     pub(super) decimal: Decimal,
+}
+
+impl Column {
+    pub(super) fn types(&self) -> (ColumnType, Option<DeclaredType>, Option<TimeFormat>) {
+        (self.kind, self.declared, self.time_format)
+    }
 }
 
 /// The mapping of a CSV file's columns.
@@ -112,6 +122,10 @@ pub(super) enum Found {
     Left,
     /// Unknown.
     Nothing,
+}
+
+fn lookup<T: Copy>(by_column: &[(String, T)], column: Option<&String>) -> Option<T> {
+    by_column.iter().find(|(name, _)| Some(name) == column).map(|(_, value)| *value)
 }
 
 impl Names {
@@ -291,6 +305,8 @@ impl Names {
                     (Some(String::new()), ColumnType::Any)
                 }
             };
+            let (declared, time_format) =
+                (lookup(&self.target.declared, to.as_ref()), lookup(&self.target.time_formats, to.as_ref()));
             let place = match to {
                 None => ColumnPlace::Nameless(None),
                 Some(to) if to.is_empty() => {
@@ -312,7 +328,7 @@ impl Names {
                 }
             };
             plan.whole &= matches!(place, ColumnPlace::Kept(_));
-            plan.columns.push(Column { place, kind, decimal });
+            plan.columns.push(Column { declared, time_format, place, kind, decimal });
         }
         if !unknown.is_empty() && !options.ignore_extra {
             return Err(self.unknown(&unknown));

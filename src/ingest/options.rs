@@ -3,7 +3,7 @@
 use encoding_rs::Encoding;
 
 use super::DateForm;
-use ddb_model::{ColumnType, excerpt};
+use ddb_model::{ColumnSpec, ColumnType, DeclaredType, TimeFormat, column_name, excerpt};
 use ddb_protocol::LineFormat;
 
 /// Options for reading a file; whatever is not set is detected.
@@ -53,6 +53,14 @@ pub struct Options {
 }
 
 impl Options {
+    /// The options without the quotes around the names of columns.
+    pub(super) fn unquoted_for(mut self, target: &Target) -> Options {
+        for name in self.map.iter_mut().flat_map(|(from, to)| [from, to]).chain(&mut self.columns) {
+            *name = column_name::resolve(name, |name| target.position(name).is_some()).into_owned();
+        }
+        self
+    }
+
     /// Sets an option that has a text as its value, by its name in `ddb import`. Other names are ignored.
     ///
     /// # Errors
@@ -60,10 +68,15 @@ impl Options {
     pub fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
         match name {
             "map" => {
-                let (name, column) = value.rsplit_once('=').ok_or("write NAME=COLUMN")?;
+                let (name, column) = value
+                    .rfind("=\"")
+                    .filter(|_| value.ends_with('"'))
+                    .map(|at| (&value[..at], &value[at + 1..]))
+                    .or_else(|| value.rsplit_once('='))
+                    .ok_or("write NAME=COLUMN")?;
                 self.map.push((name.into(), column.into()));
             }
-            "columns" => self.columns = value.split(',').map(String::from).collect(),
+            "columns" => self.columns = column_name::split_list(value).into_iter().map(String::from).collect(),
             "delimiter" => self.delimiter = Some(delimiter(value)?),
             "decimal" => self.decimal = Some(decimal(value)?),
             "null" => self.null.push(value.into()),
@@ -165,6 +178,10 @@ pub struct Target {
     pub(super) open: bool,
     /// Whether it exists, and unknown names become new columns.
     pub(super) extends: bool,
+    /// What its `variant` columns are meant to hold.
+    pub(super) declared: Vec<(String, DeclaredType)>,
+    /// How those that are declared as times store them.
+    pub(super) time_formats: Vec<(String, TimeFormat)>,
 }
 
 impl Target {
@@ -176,7 +193,15 @@ impl Target {
         if !columns.iter().any(|(name, _)| *name == id) {
             columns.push((id.clone(), declared.unwrap_or(ColumnType::Text)));
         }
-        Target { table: table.into(), columns, id, open: false, extends: false }
+        Target {
+            table: table.into(),
+            columns,
+            id,
+            open: false,
+            extends: false,
+            declared: Vec::new(),
+            time_formats: Vec::new(),
+        }
     }
 
     /// As `new`, for a table whose column `id` is not the row id.
@@ -189,9 +214,33 @@ impl Target {
         Target::new(table, columns, Some(id))
     }
 
+    /// As `new`, for the description of a table. With `has_ordinary_id`, its column `id` is not the row id.
+    #[doc(hidden)]
+    pub fn of_table(table: &str, specs: &[ColumnSpec], id: Option<&str>, has_ordinary_id: bool) -> Target {
+        let columns = specs.iter().map(|column| (column.name.clone(), column.kind)).collect();
+        let new = if has_ordinary_id { Target::with_ordinary_id } else { Target::new };
+        let declared =
+            specs.iter().filter_map(|column| Some((column.name.clone(), DeclaredType::of(column)?))).collect();
+        Target { declared, ..new(table, columns, id) }
+    }
+
+    /// The table with the formats in which its columns store times, for the dates that are converted.
+    #[doc(hidden)]
+    pub fn with_time_formats(self, time_formats: Vec<(String, TimeFormat)>) -> Target {
+        Target { time_formats, ..self }
+    }
+
     /// A table that will be created from the file.
     pub fn open(table: &str, id: Option<&str>) -> Target {
-        Target { table: table.into(), columns: Vec::new(), id: id.unwrap_or("id").into(), open: true, extends: false }
+        Target {
+            table: table.into(),
+            columns: Vec::new(),
+            id: id.unwrap_or("id").into(),
+            open: true,
+            extends: false,
+            declared: Vec::new(),
+            time_formats: Vec::new(),
+        }
     }
 
     /// The position of the column with exactly this name.

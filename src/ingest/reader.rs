@@ -57,6 +57,7 @@ enum Body {
 impl Reader {
     /// A reader of a file for `target`.
     pub fn new(target: Target, options: Options) -> Reader {
+        let options = options.unquoted_for(&target);
         Reader {
             target,
             decoder: Decoder::new(options.encoding),

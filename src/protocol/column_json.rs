@@ -69,6 +69,7 @@ impl Declared {
             on_delete: fields.on_delete.as_deref().map(action).transpose()?.unwrap_or_default(),
             references: fields.references,
             default_sql: None,
+            declared_type: None,
         };
         let (not_null, unique) = (fields.not_null.unwrap_or(false), fields.unique.unwrap_or(false));
         let spec = ColumnSpec { not_null, unique, options, ..ColumnSpec::parse(&format!("{name}:{kind}"))? };
@@ -113,6 +114,8 @@ impl<'de> Visitor<'de> for DeclaredVisitor {
                 "default_sql" => fields.default_sql.replace(map.next_value()?).is_some(),
                 "references" => fields.references.replace(map.next_value()?).is_some(),
                 "on_delete" => fields.on_delete.replace(map.next_value()?).is_some(),
+                // The description of a table can be sent back.
+                "declared_type" => map.next_value::<String>().map(|_| false)?,
                 _ => return Err(A::Error::unknown_field(&key, FIELDS)),
             };
             if twice {
@@ -133,6 +136,8 @@ pub(super) fn specs(table: &Table) -> Vec<ColumnSpec> {
 struct Written<'a> {
     name: &'a str,
     r#type: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    declared_type: Option<&'a str>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     not_null: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -163,6 +168,7 @@ impl<'a> Written<'a> {
         Written {
             name,
             r#type: kind.to_string(),
+            declared_type: options.declared_type.as_deref(),
             not_null: *not_null,
             unique: *unique,
             default,
@@ -201,7 +207,7 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<Co
 
         fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
             let mut columns = Vec::new();
-            while let Some(Told { name, kind, not_null, unique, default, auto, nocase, default_sql }) =
+            while let Some(Told { name, kind, declared_type, not_null, unique, default, auto, nocase, default_sql }) =
                 items.next_element()?
             {
                 let kind = ColumnType::parse(&kind).unwrap_or(ColumnType::Any);
@@ -213,6 +219,7 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<Co
                     default_sql: default_sql
                         .filter(|sql| now_form(sql).is_none())
                         .and_then(|sql| Some(sql.strip_prefix('(')?.strip_suffix(')')?.into())),
+                    declared_type,
                     ..ColumnOptions::default()
                 };
                 columns.push(ColumnSpec { name, kind, not_null, unique, default, options });
@@ -229,6 +236,8 @@ struct Told {
     name: String,
     #[serde(rename = "type")]
     kind: String,
+    #[serde(default)]
+    declared_type: Option<String>,
     #[serde(default)]
     not_null: bool,
     #[serde(default)]

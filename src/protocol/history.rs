@@ -20,6 +20,9 @@ pub struct Command {
     pub op: String,
     /// How many rows it changed.
     pub rows: u64,
+    /// The tables that it changed, in the list of all commands.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tables: Vec<String>,
 }
 
 /// The commands that changed a table, newest first.
@@ -222,6 +225,23 @@ pub struct UndoAnswer {
     /// The dropped or replaced tables that it has brought back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tables: Vec<String>,
+    /// What a dry run would revert.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preview: Option<UndoPreview>,
+}
+
+/// The changes that an undo would revert.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoPreview {
+    /// When the first one was written, a timestamp in UTC.
+    pub time: String,
+    /// Its user, if logins are used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    /// The number of rows by table.
+    pub tables: std::collections::BTreeMap<String, u64>,
+    /// What would happen to the first rows, as lines for people.
+    pub rows: Vec<String>,
 }
 
 /// The answer to the drop of a table.

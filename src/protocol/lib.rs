@@ -45,8 +45,8 @@ pub use constraints::{ForeignKeyInfo, NamedSql};
 pub use cursor::{decode_cursor, decode_ordered_cursor, encode_cursor, encode_ordered_cursor};
 pub use error::{decode_failure, encode_failure};
 pub use history::{
-    Command, CommandList, DroppedTable, HistoryAnswer, HistoryInfo, RowVersion, Undo, UndoAnswer, UndoProgress, Undone,
-    VersionList, decode_versions, parse_history_limits, span_text,
+    Command, CommandList, DroppedTable, HistoryAnswer, HistoryInfo, RowVersion, Undo, UndoAnswer, UndoPreview,
+    UndoProgress, Undone, VersionList, decode_versions, parse_history_limits, span_text,
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{
@@ -69,7 +69,8 @@ pub use slow::{SlowRequest, SlowRequests};
 pub use sql::{SqlLine, SqlShape, decode_sql_line, encode_sql, parse_sql, parse_sql_params};
 pub use sql_results::{SqlResults, StatementResult, decode_sql_results, encode_sql_answer, encode_sql_results};
 pub use transaction::{
-    Outcome, Step, Transacted, encode_taken, encode_transaction, parse_transaction, parse_transaction_line,
+    Outcome, Step, Transacted, encode_taken, encode_transaction, parse_transaction, parse_transaction_by,
+    parse_transaction_line,
 };
 pub use upgrade::{encode_finish_upgrade, parse_finish_upgrade};
 pub use url::{

@@ -24,6 +24,7 @@ enum Told {
     Type(Retype),
     Ttl(Option<String>),
     Enforce(bool),
+    ResetIds(bool),
     RenameTable(String),
 }
 
@@ -66,6 +67,8 @@ pub fn parse_alter_table(table: &str, body: &[u8]) -> Result<Write, Failure> {
             Told::Rename(Rename { from, to }) => Alteration::Rename { from, to: new_name("column", &to)? },
             Told::Enforce(true) => Alteration::Constrain(Constraint::Enforce),
             Told::Enforce(false) => return Err(Failure::new(Code::BadRequest, "\"enforce\" can only be true")),
+            Told::ResetIds(true) => Alteration::Constrain(Constraint::ResetIds),
+            Told::ResetIds(false) => return Err(Failure::new(Code::BadRequest, "\"reset_ids\" can only be true")),
             Told::RenameTable(_) => {
                 return Err(Failure::new(Code::BadRequest, "\"rename_table\" must be the only change"));
             }
@@ -103,6 +106,7 @@ pub fn encode_alter_table(changes: &[Alteration]) -> Vec<u8> {
         Type(Retype),
         Ttl(Option<String>),
         Enforce(bool),
+        ResetIds(bool),
         /// A change that only SQL has, which nodes refuse.
         Sql,
     }
@@ -113,6 +117,7 @@ pub fn encode_alter_table(changes: &[Alteration]) -> Vec<u8> {
         Alteration::Retype { column, kind } => Change::Type(Retype { column, to: kind.to_string() }),
         Alteration::Ttl { column } => Change::Ttl(column),
         Alteration::Constrain(Constraint::Enforce) => Change::Enforce(true),
+        Alteration::Constrain(Constraint::ResetIds) => Change::ResetIds(true),
         Alteration::Constrain(_) => Change::Sql,
     };
     // Strings always serialize.

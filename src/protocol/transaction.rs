@@ -92,16 +92,26 @@ pub enum Step {
 /// # Errors
 /// `bad_json`, `bad_name`, `bad_filter`, `bad_request` or `too_large`, with the part that it concerns.
 pub fn parse_transaction(body: &[u8]) -> Result<Write, Failure> {
+    parse_transaction_by(body, false)
+}
+
+/// As `parse_transaction`; with `by_key`, each `row_id` is a primary key.
+pub fn parse_transaction_by(body: &[u8], by_key: bool) -> Result<Write, Failure> {
     let Body { conditions, operations } = read_object(body)?;
     check_transaction(conditions.len(), operations.len())?;
     if operations.is_empty() {
         return Err(Failure::new(Code::BadRequest, "the transaction has no operations; nothing was written"));
     }
-    let check = |(index, body): (usize, ConditionBody)| body.check().map_err(|f| Part::Condition(index).says(f));
-    let operation = |(index, body): (usize, OperationBody)| body.read().map_err(|f| Part::Operation(index).says(f));
+    let check = |(index, body): (usize, ConditionBody)| body.check(by_key).map_err(|f| Part::Condition(index).says(f));
+    let operation =
+        |(index, body): (usize, OperationBody)| body.read(by_key).map_err(|f| Part::Operation(index).says(f));
     let checks = conditions.into_iter().enumerate().map(check).collect::<Result<_, Failure>>()?;
     let operations = operations.into_iter().enumerate().map(operation).collect::<Result<_, Failure>>()?;
-    Ok(Write::Transaction { checks, operations })
+    Ok(if by_key {
+        Write::KeyedTransaction { checks, operations, text_ids: Vec::new() }
+    } else {
+        Write::Transaction { checks, operations }
+    })
 }
 
 /// A line of a transaction file: an operation as in the body, or a condition as `{"if":{…}}`.
@@ -110,20 +120,20 @@ pub fn parse_transaction(body: &[u8]) -> Result<Write, Failure> {
 /// What is wrong with it.
 pub fn parse_transaction_line(line: &[u8]) -> Result<Step, Failure> {
     let operation = match read_line(line)? {
-        LineBody::If(condition) => return condition.check().map(Step::Check),
+        LineBody::If(condition) => return condition.check(false).map(Step::Check),
         LineBody::Insert(body) => OperationBody::Insert(body),
         LineBody::Replace(body) => OperationBody::Replace(body),
         LineBody::Update(body) => OperationBody::Update(body),
         LineBody::Delete(body) => OperationBody::Delete(body),
         LineBody::Get(body) => OperationBody::Get(body),
     };
-    operation.read().map(Step::Operation)
+    operation.read(false).map(Step::Operation)
 }
 
 impl ConditionBody {
-    fn check(self) -> Result<Check, Failure> {
+    fn check(self, by_key: bool) -> Result<Check, Failure> {
         let ConditionBody { table, row_id: RowId(row_id), exists, revision, filter } = self;
-        check_place(&table, &row_id)?;
+        check_place(&table, &row_id, by_key)?;
         let filters = filter.unwrap_or_default();
         let filters = Filter::parse_all(filters.iter().map(|filter| &**filter))?;
         let asks = revision.is_some() || !filters.is_empty();
@@ -141,10 +151,10 @@ impl ConditionBody {
 }
 
 impl OperationBody {
-    fn read(self) -> Result<Operation, Failure> {
+    fn read(self, by_key: bool) -> Result<Operation, Failure> {
         let put = |body: PutBody, mode| {
             let PutBody { table, row_id: RowId(row_id), data, text, increment } = body;
-            check_place(&table, &row_id)?;
+            check_place(&table, &row_id, by_key)?;
             Ok(Operation::Put { table, row_id, cells: join(data, text, increment, mode)?, mode })
         };
         match self {
@@ -152,20 +162,20 @@ impl OperationBody {
             OperationBody::Replace(body) => put(body, PutMode::Replace),
             OperationBody::Update(body) => put(body, PutMode::Update),
             OperationBody::Delete(DeleteBody { table, row_id: RowId(row_id), if_exists }) => {
-                check_place(&table, &row_id)?;
+                check_place(&table, &row_id, by_key)?;
                 Ok(Operation::Delete { table, row_id, if_exists })
             }
             OperationBody::Get(GetBody { table, row_id: RowId(row_id) }) => {
-                check_place(&table, &row_id)?;
+                check_place(&table, &row_id, by_key)?;
                 Ok(Operation::Get { table, row_id })
             }
         }
     }
 }
 
-fn check_place(table: &str, row_id: &str) -> Result<(), Failure> {
+fn check_place(table: &str, row_id: &str, by_key: bool) -> Result<(), Failure> {
     check_name("table", table)?;
-    Ok(check_row_id(row_id)?)
+    if by_key { Ok(()) } else { Ok(check_row_id(row_id)?) }
 }
 
 /// The body for `parse_transaction`.

@@ -9,6 +9,7 @@
 //! A release adds its own directory: `make format RELEASE=0.2`.
 
 mod budgets;
+mod commands;
 mod triggers;
 mod writes;
 
@@ -141,6 +142,7 @@ async fn writes_the_log_of_this_release() {
         ("SQLite's types", writes::sqlite_writes()),
         ("large transactions", triggers::large_writes()),
         ("triggers and generated columns", triggers::trigger_writes()),
+        ("keys and times in commands", commands::keyed_writes()),
         ("shards", writes::shard_writes()),
     ];
     let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();

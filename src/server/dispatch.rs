@@ -282,7 +282,7 @@ impl App {
             Endpoint::DropReplacement => Box::pin(replace_table::drop(session, request)),
             Endpoint::Export => Box::pin(export::export(session, request)),
             Endpoint::TableChanges | Endpoint::Changes => Box::pin(change_feed::changes(session, request)),
-            Endpoint::TableHistory => Box::pin(history::commands(session, request)),
+            Endpoint::TableHistory | Endpoint::AllCommands => Box::pin(history::commands(session, request)),
             Endpoint::RowHistory => Box::pin(history::versions(session, request)),
             Endpoint::History => Box::pin(history::info(session, request)),
             Endpoint::LimitHistory => Box::pin(history::limit_history(session, request)),

@@ -29,6 +29,7 @@ pub(super) enum Endpoint {
     TableHistory,
     RowHistory,
     History,
+    AllCommands,
     LimitHistory,
     Undo,
     Sql,
@@ -155,7 +156,7 @@ const IMPORT_PARAMS: &[&str] = with_file_params!(
     "replacement"
 );
 const CHANGES_PARAMS: &[&str] =
-    &["filter", "columns", "since", "initial", "follow", "wait", "limit", "format", "shard"];
+    &["filter", "columns", "since", "initial", "follow", "wait", "limit", "format", "report_replaced", "shard"];
 const ALL_CHANGES_PARAMS: &[&str] =
     &["table", "since", "initial", "follow", "wait", "limit", "format", "report_replaced", "shard"];
 const REPLACEMENT: &str = "/v1/tables/{table}/replacements/{replacement}";
@@ -178,7 +179,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(super) const RELEASED: usize = 87;
+pub(super) const RELEASED: usize = 88;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -200,7 +201,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     Route { params: CHANGE_PARAMS, ..write(WRITE, Endpoint::UpdateRows, "PATCH", ROWS, BodyKind::Json) },
     Route { params: CHANGE_PARAMS, ..write(WRITE, Endpoint::DeleteRows, "DELETE", ROWS, BodyKind::Nothing) },
     Route {
-        params: &["dry_run"],
+        params: &["dry_run", "key", "transaction"],
         ..write(Access::Named, Endpoint::Transaction, "POST", "/v1/transactions", BodyKind::Json)
     },
     Route { params: IMPORT_PARAMS, ..write(INSERT, Endpoint::Import, "POST", IMPORT, BodyKind::Lines) },
@@ -214,8 +215,9 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     get(READ, Endpoint::TableChanges, "/v1/tables/{table}/changes", CHANGES_PARAMS),
     get(Access::Named, Endpoint::Changes, "/v1/changes", ALL_CHANGES_PARAMS),
     get(READ, Endpoint::TableHistory, "/v1/tables/{table}/history", &["since", "limit", "cursor"]),
-    get(READ, Endpoint::RowHistory, "/v1/tables/{table}/rows/{id}/history", &["since", "limit", "cursor"]),
+    get(READ, Endpoint::RowHistory, "/v1/tables/{table}/rows/{id}/history", &["since", "limit", "cursor", "key"]),
     get(Access::Login, Endpoint::History, "/v1/history", &["at"]),
+    get(Access::Login, Endpoint::AllCommands, "/v1/history/commands", &["since", "limit", "cursor"]),
     write(Access::Admin, Endpoint::LimitHistory, "PUT", "/v1/history", BodyKind::Json),
     write(Access::Named, Endpoint::Undo, "POST", "/v1/undo", BodyKind::Json),
     Route {

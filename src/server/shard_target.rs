@@ -7,7 +7,7 @@ use ddb_model::{Distribution, Failure, Need, Write};
 use ddb_protocol::{
     Moment, Undo, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
     parse_leader_request, parse_members_request, parse_row_body, parse_sql, parse_sql_params, parse_table_shards,
-    parse_transaction, parse_update,
+    parse_transaction_by, parse_update,
 };
 use ddb_service::{TableUse, Target};
 
@@ -58,7 +58,7 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
     let target = match endpoint {
         Pipeline2 | Pipeline3 | Cursor | Hrana2 | Hrana3 => Target::Statements,
         BeginTransaction | KeepTransaction | CommitTransaction | RollBackTransaction => Target::Statements,
-        Sql if request.params.get("transaction").is_some() => Target::Statements,
+        Sql | Transaction if request.params.get("transaction").is_some() => Target::Statements,
         Sql => {
             return parse_sql(body)
                 .and_then(|(query, may_write)| Ok((Target::sql(&query.text, Some(&query.params))?, may_write)));
@@ -94,7 +94,7 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
         InsertV0 => rows(&parse_insert(body)?),
         UpdateV0 => rows(&parse_update(body)?),
         DeleteV0 => rows(&parse_delete(body)?),
-        Transaction => rows(&parse_transaction(body)?),
+        Transaction => rows(&parse_transaction_by(body, request.params.flag("key")?)?),
         SearchV0 => request
             .params
             .get("table")
@@ -118,8 +118,10 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
         History if let Some(Ok(Moment::Revision(revision))) = request.params.get("at").map(Moment::parse) => {
             Target::Revision(revision)
         }
-        History | LimitHistory | Restore | Login | Logout | ListUsers | GetUser | PutUser | PatchUser | DropUser
-        | ListTokens | CreateToken | RevokeToken | SetAuth | AddShard | BeginMove | CancelMove => Target::Main,
+        History | AllCommands | LimitHistory | Restore | Login | Logout | ListUsers | GetUser | PutUser | PatchUser
+        | DropUser | ListTokens | CreateToken | RevokeToken | SetAuth | AddShard | BeginMove | CancelMove => {
+            Target::Main
+        }
         RemoveShard => Target::Removal,
         ListTables | TableChanges | Changes | Backup | Dump | ListShards | GetAuth => Target::Cluster,
         Status | Nodes | Verify | Upgrade | FinishUpgrade | Slow | Load | Logs | Reload | Livez | Readyz | Version

@@ -49,6 +49,7 @@ pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables,
 pub use text::{DriverStatement, TableReferences, Unterminated, find_semicolon, unquoted_tokens};
 pub use transaction::{
     ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Setting, Transaction,
+    command_effect, command_footprint,
 };
 pub use trigger::{CommandOutput, run_with_triggers, stale_views};
 // The names of release 0.2.

@@ -29,18 +29,19 @@ pub mod fuzz;
 mod tests;
 
 pub use ddb_disk::{check_completed, check_may_block, supports_nonblocking_reads, try_nonblocking};
-pub use drafts::{Draft, DraftMark, Pipeline, RowState, Ticket};
+pub use drafts::{Draft, DraftMark, Pipeline, RowState, SideEffects, Ticket};
 pub use error::StoreError;
 pub use handle::{BatchMemory, Store};
 pub use history::{
-    Changes, LogSize, OversizedRevision, PastScope, Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope,
-    UndropPlan, Version, VersionCursor, Versions,
+    Changes, LogSize, OversizedRevision, PastScope, Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample,
+    UndoScope, UndropPlan, Version, VersionCursor, Versions,
 };
 pub use read::{
     AllSchemas, Build, Digest, Examined, FilteredScan, IndexScan, RowCursor, RowReader, Scan, TableSize, View,
     VisibleSchemas, decode_schema, encode_schema,
 };
 pub use tables::{
-    ExpiryPlan, IntendedRow, LocalShard, ParentChange, PieceWriter, RaftMetadata, read_value, write_value,
+    ExpiryPlan, IntendedRow, KeyedExecutor, LocalShard, ParentChange, PieceWriter, RaftMetadata, read_value,
+    write_value,
 };
 pub use transfer::{Contents, Export, FrameMerger, Held, LONGEST_FRAME, Merged, Received, Receiver};

@@ -84,7 +84,7 @@ pub(super) fn encode_changes(
         {
             break;
         }
-        let Some(revision) = changes.next().transpose()?.filter(|revision| revision.revision <= upto) else {
+        let Some(mut revision) = changes.next().transpose()?.filter(|revision| revision.revision <= upto) else {
             match changes.oversized().filter(|oversized| oversized.revision <= upto) {
                 None => piece.through = upto.max(after),
                 // The revision will begin the next piece.
@@ -102,6 +102,7 @@ pub(super) fn encode_changes(
             }
             break;
         };
+        let is_dropped = selection.is_single && follow_name(&mut revision.changes, selection, view);
         if !revision.changes.is_empty() {
             match writer.write(&mut lines, view, &revision) {
                 Ok(false) => {}
@@ -110,20 +111,36 @@ pub(super) fn encode_changes(
                     on_line(revision.revision, lines.len());
                 }
                 Err(stop) => {
-                    piece.end = Some(ended(stop, revision.revision, selection));
+                    piece.end = Some(ended(stop, revision.revision));
                     break;
                 }
             }
         }
         piece.through = revision.revision;
-        let dropped = |change: &Changed| matches!(change, Changed::Schema(_, SchemaChange::Dropped));
-        if selection.is_single && revision.changes.iter().any(dropped) {
+        if is_dropped {
             piece.end = Some(End::Dropped);
             break;
         }
     }
     piece.lines = lines.into();
     Ok(piece)
+}
+
+/// Whether the changes of a revision end the feed of one table. If the feed reports replacements, a table that takes
+/// the name in the same revision is one, and its rows are left out.
+fn follow_name(changes: &mut Vec<Changed>, selection: &Selection, view: &View) -> bool {
+    let Some(dropped) = changes.iter().position(|change| matches!(change, Changed::Schema(_, SchemaChange::Dropped)))
+    else {
+        return false;
+    };
+    match changes.iter().rfind(|change| matches!(change, Changed::Schema(..))).cloned() {
+        _ if !selection.reports_replaced => true,
+        Some(Changed::Schema(table, change)) if change != SchemaChange::Dropped => {
+            changes.splice(dropped.., [Changed::Schema(table, SchemaChange::Replaced)]);
+            false
+        }
+        _ => !selection.tables.iter().any(|name| view.has_table(name)),
+    }
 }
 
 /// Ends a feed before a revision that does not fit. The watcher is only told to retry if an idle node would have room.
@@ -137,17 +154,13 @@ fn out_of_memory(OversizedRevision { revision, bytes }: OversizedRevision, overl
     End::Compacted(Failure::new(Code::Compacted, message).hint(hint), revision)
 }
 
-fn ended(stop: Stop, revision: u64, selection: &Selection) -> End {
+fn ended(stop: Stop, revision: u64) -> End {
     match stop {
         Stop::Failed(failure) => End::Failed(failure),
         Stop::Replaced(table) => {
             let message = format!("revision {revision} replaced all rows of table \"{table}\"");
-            let hint = match selection.is_single {
-                true => "initial=true begins with the current rows",
-                false => {
-                    "report_replaced=true reports such tables and continues; initial=true begins with the current rows"
-                }
-            };
+            let hint =
+                "report_replaced=true reports such tables and continues; initial=true begins with the current rows";
             End::Compacted(Failure::new(Code::Compacted, message).hint(hint), revision)
         }
     }

@@ -70,8 +70,12 @@ impl Selection {
     pub fn resolve(&mut self, view: &View) -> Result<(), Failure> {
         for name in &self.tables {
             let table = view.table(name)?;
-            self.bind(&table).map_err(|failure| match Condition::bind_all_at(&self.filters, &table, 0) {
-                Ok(_) if Condition::bind_all(&self.filters, &table).is_err() => {
+            for name in self.filters.iter_mut().map(|filter| &mut filter.column).chain(&mut self.columns) {
+                *name = table.column_named(name).into_owned();
+            }
+            let filters = normalize_filters(&self.filters, &table);
+            self.bind(&table).map_err(|failure| match Condition::bind_all_at(&filters, &table, 1 << 41) {
+                Ok(_) if Condition::bind_all(&filters, &table).is_err() => {
                     let message = "feeds do not take relative times such as now or -10m";
                     Failure::new(failure.code, message).hint("write a timestamp: 2026-03-01T09:30:00Z")
                 }

@@ -10,6 +10,7 @@ use futures::stream;
 use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, bare, unmet};
 use super::rows::primary_key::{PrimaryKey, key_hint, suggest_key};
+use super::rows::show::column_list;
 use super::rows::written;
 use super::rows::written::meant_by;
 use crate::context::Context;
@@ -47,7 +48,7 @@ pub(crate) struct Args {
     table: String,
     /// The rows' ids, or - to read them from stdin, one per line; omit them with --where or --all
     #[arg(value_name = "ROW_ID", required_unless_present_any = ["filters", "all"], conflicts_with_all = ["filters", "all"])]
-    row_ids: Vec<String>,
+    pub(crate) row_ids: Vec<String>,
     /// Take ROW_ID as the value of the table's primary key; for a key of several columns write A,B
     #[arg(long, conflicts_with_all = ["filters", "all"])]
     key: bool,
@@ -61,15 +62,18 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { table, row_ids, key, if_exists, condition, which } = args;
+    let Args { table, row_ids, key, if_exists, condition, mut which } = args;
+    which.returning = column_list(&table, &which.returning, context).await;
     if which.is_given() {
         return which.change(&table, Change::Delete, context).await;
     }
     which.check_single()?;
     let from_stdin = matches!(row_ids.as_slice(), [dash] if dash == "-");
-    if condition.is_given() || !which.returning.is_empty() {
+    if condition.is_given() || context.transaction.is_some() || !which.returning.is_empty() {
         return match row_ids.as_slice() {
-            [row_id] if !from_stdin => one(&table, row_id, key, condition, &which.returning, context).await,
+            [row_id] if !from_stdin => {
+                one(&table, row_id, (key, if_exists), condition, &which.returning, context).await
+            }
             _ => Err(usage("--if, --if-revision and --returning require a single row", "name one row id")),
         };
     }
@@ -87,19 +91,19 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 async fn one(
     table: &str,
     row_id: &str,
-    by_key: bool,
+    (by_key, if_exists): (bool, bool),
     condition: If,
     returning: &[String],
     context: &Context,
 ) -> Result<(), CliError> {
     let client = context.client()?;
-    let key = PrimaryKey::of(&client, table, by_key).await?;
-    if key.is_some() || condition.has_filters() || !returning.is_empty() {
-        let operation = Operation::Delete { table: table.into(), row_id: row_id.into(), if_exists: false };
+    let key = PrimaryKey::for_nodes(&client, table, by_key).await?;
+    if key.is_some() || context.transaction.is_some() || condition.has_filters() || !returning.is_empty() {
+        let operation = Operation::Delete { table: table.into(), row_id: row_id.into(), if_exists };
         return condition.transact(&client, operation, key.as_ref(), returning, context).await;
     }
     let deleted = suggest_key(&client, table, row_id, client.delete(table, row_id, condition.when()).await).await;
-    context.done(&written::row("deleted", "from", &deleted.map_err(|error| unmet(error, context))?))
+    context.done(&written::row("deleted", "from", &deleted.map_err(|error| unmet(error, context))?, context))
 }
 
 /// Deletes the rows one by one and reports each.
@@ -129,7 +133,7 @@ async fn each(
                     deleted += 1;
                     command.get_or_insert(written.revision);
                     let name = key.as_ref().map(|key| key.describe(row_id));
-                    context.done(&written::named_row("deleted", "from", &written, name))?;
+                    context.done(&written::named_row("deleted", "from", &written, name, context))?;
                 }
                 Err(error) if is_absent(&error) && if_exists => ignored.push(row_id.as_str()),
                 Err(error) => {
@@ -165,7 +169,8 @@ async fn delete_row(
         let deleted = client.delete(table, name, ddb_model::Precondition::Always).await;
         return if if_exists { deleted } else { suggest_key(client, table, name, deleted).await };
     };
-    let mut done = key.delete(client, &[name]).await.map_err(bare)?.ok_or_else(|| key.not_found(name))?;
+    let delete = Operation::Delete { table: table.into(), row_id: name.into(), if_exists: false };
+    let mut done = key.transact(client, &[], &[delete]).await.map_err(bare)?;
     Ok(Written { table: table.into(), row_id: done.results.pop().map(|result| result.row_id), revision: done.revision })
 }
 
@@ -176,7 +181,8 @@ async fn delete_batch(
     batch: &[Operation],
 ) -> Result<Option<Transacted>, ClientError> {
     match key {
-        Some(key) => key.delete(client, &batch.iter().map(|own| own.place().1).collect::<Vec<_>>()).await,
+        Some(key) => Ok(Some(key.transact(client, &[], batch).await?)
+            .filter(|done| done.results.iter().any(|own| own.effect == "deleted"))),
         None => client.transact(&[], batch, false).await.map(Some),
     }
 }

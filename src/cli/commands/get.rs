@@ -1,11 +1,15 @@
 //! `ddb get`: shows one row.
 
 use super::history::as_of;
+use super::rows::condition::send;
 use super::rows::primary_key::{PrimaryKey, suggest_key};
-use super::rows::show::{check_columns, show_rows};
+use super::rows::show::{check_columns, column_list, show_rows};
 use super::rows::written::meant_by;
 use crate::context::Context;
 use crate::error::CliError;
+use ddb_client::Client;
+use ddb_model::{Code, Failure, Operation};
+use ddb_protocol::RowObject;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -30,15 +34,17 @@ pub(crate) struct Args {
     columns: Vec<String>,
     /// Answer as of this moment of the past: a revision, a time, or a span back from now
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
-    at: Option<String>,
+    pub(crate) at: Option<String>,
     /// Take ROW_ID as the value of the table's primary key; for a key of several columns write A,B
     #[arg(long)]
     key: bool,
 }
 
-pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
     let client = as_of(context.client()?, args.at.as_deref(), context).await?;
-    let row = match PrimaryKey::of(&client, &args.table, args.key).await? {
+    args.columns = column_list(&args.table, &args.columns, context).await;
+    let row = match PrimaryKey::of(&client, &args.table, args.key && context.transaction.is_none()).await? {
+        None if context.transaction.is_some() => Ok(get_in_transaction(&client, &args, context).await?),
         Some(key) => key.row(&client, &args.row_id).await,
         None => suggest_key(&client, &args.table, &args.row_id, client.row(&args.table, &args.row_id).await).await,
     };
@@ -52,4 +58,21 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         context.note(&format!("revision {revision}"));
     }
     Ok(())
+}
+
+async fn get_in_transaction(
+    client: &Client,
+    Args { table, row_id, key, .. }: &Args,
+    context: &Context,
+) -> Result<RowObject, CliError> {
+    let key = PrimaryKey::for_nodes(client, table, *key).await?;
+    let name = if key.is_some() { row_id.into() } else { client.canonical_id(table, row_id).await };
+    let mut done =
+        send(client, key.as_ref(), &[], &[Operation::Get { table: table.clone(), row_id: name.into() }], context)
+            .await?;
+    done.results.pop().and_then(|outcome| outcome.row).ok_or_else(|| match key {
+        Some(key) => key.not_found(row_id).into(),
+        None => Failure::new(Code::RowNotFound, format!("table \"{table}\" has no row \"{}\"", row_id.escape_debug()))
+            .into(),
+    })
 }

@@ -1,5 +1,6 @@
 //! `ddb history`: shows the commands that changed a table or the versions of a row, and how much history is kept.
 
+use super::rows::primary_key::suggest_key;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::local_time::{local, moment};
@@ -16,6 +17,8 @@ Examples:
   ddb history students                     what happened, the newest first
   ddb history students --since 1h
   ddb history students 1                   every version of a row
+  ddb history teams 7 --key                the same by its primary key
+  ddb history --all                        the latest commands on all tables
   ddb history                              its limits, and where it begins
   ddb history --keep 168h --max-mb 1024    how much of it the cluster keeps";
 
@@ -27,6 +30,12 @@ pub(crate) struct Args {
     table: Option<String>,
     /// The row's id
     row_id: Option<String>,
+    /// Take ROW_ID as the value of the table's primary key; for a key of several columns write A,B
+    #[arg(long, requires = "row_id")]
+    key: bool,
+    /// List the commands on all tables that you may read
+    #[arg(long, conflicts_with_all = ["table", "keep", "max_mb"])]
+    all: bool,
     /// Only changes after this moment: a revision, a time, or a duration before now
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     since: Option<String>,
@@ -43,18 +52,20 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let client = context.client()?;
-    let Some(table) = &args.table else {
+    if args.table.is_none() && !args.all {
         if args.keep.is_some() || args.max_mb.is_some() {
             client.limit_history(args.keep.as_deref(), args.max_mb).await?;
         }
         return context.show(&extent(&client.history(None).await?));
-    };
+    }
     let since = args.since.as_deref().map(moment);
     let mut pages = Pages { left: args.limit, cursor: None, more: true };
-    if let Some(row_id) = &args.row_id {
+    if let (Some(table), Some(row_id)) = (&args.table, &args.row_id) {
         let (mut found, mut complete) = (Vec::new(), true);
         while let Some(size) = pages.next() {
-            let list = client.versions(table, row_id, since.as_deref(), size, pages.cursor.as_deref()).await?;
+            let list =
+                client.by_key(args.key).versions(table, row_id, since.as_deref(), size, pages.cursor.as_deref()).await;
+            let list = if args.key { list } else { suggest_key(&client, table, row_id, list).await }?;
             complete = list.complete;
             pages.turn(list.versions.len(), list.cursor);
             found.extend(list.versions);
@@ -72,11 +83,14 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     } else {
         let mut found = Vec::new();
         while let Some(size) = pages.next() {
-            let list = client.commands(table, since.as_deref(), size, pages.cursor.as_deref()).await?;
+            let list = match &args.table {
+                Some(table) => client.commands(table, since.as_deref(), size, pages.cursor.as_deref()).await?,
+                None => client.all_commands(since.as_deref(), size, pages.cursor.as_deref()).await?,
+            };
             pages.turn(list.commands.len(), list.cursor);
             found.extend(list.commands);
         }
-        context.show(&commands(found))?;
+        context.show(&commands(found, args.all))?;
     }
     if pages.has_more() {
         context.note(&format!("there are older ones: --limit {}", args.limit.saturating_mul(10)));
@@ -124,15 +138,17 @@ fn extent(info: &HistoryInfo) -> View {
 }
 
 /// The commands, as a line for each: `09:30:09  20  sara  deleted 3000 rows`.
-fn commands(commands: Vec<Command>) -> View {
+fn commands(commands: Vec<Command>, with_tables: bool) -> View {
     let has_users = commands.iter().any(|command| command.by.is_some());
     let mut columns = vec!["time", "revision", "op", "rows"];
     if has_users {
         columns.insert(2, "by");
     }
+    columns.extend(with_tables.then_some("tables"));
     let lines = commands.iter().map(|command| {
         let by = command.by.as_deref().map(|by| format!("{by}  ")).unwrap_or_default();
-        escape(&format!("{}  {}  {by}{}", local(&command.time), command.revision, what(command))).into_owned() + "\n"
+        escape(&format!("{}  {}  {by}{}", local(&command.time), command.revision, describe(command))).into_owned()
+            + "\n"
     });
     let lines = lines.collect();
     let row = |command: Command| {
@@ -140,9 +156,15 @@ fn commands(commands: Vec<Command>) -> View {
         if has_users {
             row.insert(2, command.by.map_or(Value::Null, text));
         }
+        row.extend(with_tables.then(|| Value::Json(serde_json::json!(command.tables).to_string())));
         row
     };
     View::list(&columns, commands.into_iter().map(row).collect()).layout(Layout::Text(lines))
+}
+
+/// What a command did, after its tables if it names them.
+pub(crate) fn describe(command: &Command) -> String {
+    if command.tables.is_empty() { what(command) } else { format!("{}: {}", command.tables.join(", "), what(command)) }
 }
 
 /// What a command did, in words.
@@ -205,8 +227,9 @@ mod tests {
             by: by.map(String::from),
             op: op.into(),
             rows,
+            tables: Vec::new(),
         };
-        let view = commands(vec![command("delete", 3000, Some("sara")), command("create", 0, None)]);
+        let view = commands(vec![command("delete", 3000, Some("sara")), command("create", 0, None)], false);
         let Layout::Text(lines) = &view.layout else { panic!("{view:?}") };
         let lines: Vec<&str> = lines.lines().map(|line| line.split_once("  ").unwrap().1).collect();
         assert_eq!(lines, ["20  sara  deleted 3000 rows", "20  created the table"]);

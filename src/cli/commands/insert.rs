@@ -2,21 +2,29 @@
 
 use uuid::Uuid;
 
+use super::rows::condition::{If, send};
+use super::rows::primary_key::PrimaryKey;
 use super::rows::written;
 use crate::complete::escape;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, value_text};
 use crate::values;
-use ddb_model::{Code, ColumnType, Precondition, PutMode, Value, nearest};
-use ddb_protocol::TableInfo;
+use ddb_client::Client;
+use ddb_model::{
+    Cell, Code, ColumnType, Failure, Operation, Precondition, PutMode, Value, check_row_id, column_name, nearest,
+    uuid_for,
+};
+use ddb_protocol::{TableInfo, Written};
 
 const EXAMPLES: &str = "\
 Examples:
   ddb insert students 1 name=Ahmed grade=A
   ddb insert people -7 age:=29 tags:='[\"a\",\"b\"]' bio=@bio.txt
   ddb insert students --generate-id name=Noor
-  ddb insert students 1 name=Sara --upsert";
+  ddb insert students 1 name=Sara --upsert
+  ddb insert teams 5 --key name=red        by its primary key, such as team_id
+  ddb insert teams team_id=5 name=red      the same";
 
 /// Insert a row into a table.
 #[derive(Debug, clap::Args)]
@@ -34,6 +42,9 @@ pub(crate) struct Args {
     /// Have the cluster make an id, and print it: the next number where ids are integers, else a UUID that sorts by time
     #[arg(long, conflicts_with_all = ["if_not_exists", "upsert"])]
     generate_id: bool,
+    /// Take ROW_ID as the value of the table's primary key, A,B for several columns; with --generate-id, print the key
+    #[arg(long)]
+    key: bool,
     /// Leave an existing row unchanged
     #[arg(long, conflicts_with = "upsert")]
     if_not_exists: bool,
@@ -58,33 +69,81 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 
 async fn insert(args: &Args, row_id: &str, context: &Context) -> Result<(), CliError> {
     let client = context.client()?;
-    let cells = values::cells(&args.values, &args.table, context).await?;
+    let mut cells = values::cells(&args.values, &args.table, context).await?;
     // Stdin may have taken time.
     let client = client.until(client.timeout());
+    let (mut by_key, mut row_id) = (args.key, row_id.to_string());
     // After `--` it is an id, whatever it looks like; it is also one if the table has such a row.
     if context.trailing_words <= args.values.len()
-        && let Some(column) = values::column(row_id)
-        && let Err(error) = check_meant(&client.schema(&args.table).await?, column, row_id, &args.values)
-        && client.row(&args.table, row_id).await.is_err()
+        && let Some((schema, error)) = misplaced_value(&client, args, &row_id).await?
+        && client.row(&args.table, &row_id).await.is_err()
     {
-        return Err(error);
+        let first = values::cells(&[row_id], &args.table, context).await.unwrap_or_default();
+        let is_valid = first.iter().any(|(name, _)| cells.iter().all(|(other, _)| other != name));
+        cells.splice(..0, first);
+        (by_key, row_id) = (true, key_among(&schema, &cells).filter(|_| is_valid).ok_or(error)?);
     }
-    let mode = if args.upsert { PutMode::Replace } else { PutMode::Insert };
-    match client.put(&args.table, row_id, &cells, mode, Precondition::Always).await {
-        Ok(put) => {
+    let (table, mode) = (args.table.clone(), if args.upsert { PutMode::Replace } else { PutMode::Insert });
+    let key = PrimaryKey::for_nodes(&client, &table, by_key).await?;
+    let result = if key.is_some() || context.transaction.is_some() {
+        // For the nodes, an empty one asks for a new id.
+        row_id.is_empty().then(|| check_row_id(&row_id)).transpose().map_err(Failure::from)?;
+        If::default()
+            .transact(
+                &client,
+                Operation::Put { table, row_id: row_id.clone(), cells, mode },
+                key.as_ref(),
+                &[],
+                context,
+            )
+            .await
+    } else {
+        client.put(&table, &row_id, &cells, mode, Precondition::Always).await.map_err(CliError::from).and_then(|put| {
             let (did, into) = if put.created { ("inserted", "into") } else { ("replaced", "in") };
-            context.done(&written::row(did, into, &put.written))
-        }
-        Err(error) if args.if_not_exists && error.failure().is_some_and(|f| f.code == Code::RowExists) => {
+            context.done(&written::row(did, into, &put.written, context))
+        })
+    };
+    match result {
+        Err(error) if args.if_not_exists && error.has_code(Code::RowExists) => {
             context.note(&format!("row {row_id} already exists in {}; nothing was written", args.table));
             Ok(())
         }
         // The hint of the nodes is for HTTP.
-        Err(error) if error.has_code(Code::RowExists) => Err(CliError::from(error).map_failure(|failure| {
+        Err(error) if error.has_code(Code::RowExists) => Err(error.map_failure(|failure| {
             failure.hint = Some("ddb update changes it, and ddb insert --upsert replaces it".into());
         })),
-        Err(error) => Err(error.into()),
+        result => result,
     }
+}
+
+/// The table's schema and the error, if the word in place of the row id gives a column a value.
+async fn misplaced_value(client: &Client, args: &Args, word: &str) -> Result<Option<(TableInfo, CliError)>, CliError> {
+    let Some((name, _)) = column_name::split_assignment(word) else { return Ok(None) };
+    let (plain, name) = (values::column(word), name.strip_suffix(':').unwrap_or(name));
+    let schema = match client.schema(&args.table).await {
+        Err(_) if plain.is_none() => return Ok(None),
+        schema => schema?,
+    };
+    // An unusual name counts only if a column has exactly that, as the word may be an id in base64.
+    let is_column = |name: &str| schema.columns.iter().any(|column| column.name == name);
+    let name = column_name::resolve(name, is_column);
+    let error = plain
+        .or(Some(&*name).filter(|name| is_column(name)))
+        .and_then(|column| check_meant(&schema, column, word, &args.values).err());
+    Ok(error.map(|error| (schema, error)))
+}
+
+/// The primary key as `--key` takes it, if it is not the row id and the cells have all of it.
+fn key_among(schema: &TableInfo, cells: &[(String, Cell)]) -> Option<String> {
+    let value = |column: &String| match &cells.iter().find(|(name, _)| name == column)?.1 {
+        Cell::Text(text) => Some(text.clone()),
+        Cell::Exact(value) if *value != Value::Null => Some(value_text(value)),
+        _ => None,
+    };
+    let values: Vec<String> = schema.primary_key.iter().map(value).collect::<Option<_>>()?;
+    // Only the last value of a key may have a comma.
+    (schema.has_separate_key() && values.iter().rev().skip(1).all(|value| !value.contains(',')))
+        .then(|| values.join(","))
 }
 
 /// Refuses COLUMN=VALUE in place of the row id, which would create a row with an unintended id.
@@ -128,6 +187,10 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
     let cells = values::cells(&words, &args.table, context).await?;
     // Stdin may have taken time.
     let client = client.until(client.timeout());
+    let key = PrimaryKey::of(&client, &args.table, args.key).await?;
+    if key.is_some() || context.transaction.is_some() {
+        return generate_key(&client, &args.table, key, cells, context).await;
+    }
     let written = match client.insert_new(&args.table, &cells).await {
         // Release 0.1 makes no ids.
         Err(error)
@@ -140,7 +203,41 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
     };
     let row_id = value_text(written.row_id.as_ref().unwrap_or(&Value::Null));
     // This is a result, so it is shown even with --quiet.
-    context.show(&written::row("inserted", "into", &written).layout(Layout::Value(row_id)))
+    context.show(&written::row("inserted", "into", &written, context).layout(Layout::Value(row_id)))
+}
+
+/// Inserts a row, and prints its primary key, or else its id. A text key without a value or a default gets a UUID.
+async fn generate_key(
+    client: &Client,
+    table: &str,
+    key: Option<PrimaryKey>,
+    mut cells: Vec<(String, Cell)>,
+    context: &Context,
+) -> Result<(), CliError> {
+    if let Some([name]) = key.as_ref().map(|key| &key.columns[..])
+        && cells.iter().all(|(own, _)| own != name)
+        && let Some(column) = client.schema(table).await?.columns.into_iter().find(|column| column.name == *name)
+        && (column.kind, &column.default, &column.options.default_sql) == (ColumnType::Text, &None, &None)
+    {
+        cells.push((
+            column.name,
+            Cell::Text(uuid_for(column.options.declared_type.as_deref(), Uuid::now_v7().to_string())),
+        ));
+    }
+    let mut operations =
+        vec![Operation::Put { table: table.into(), row_id: String::new(), cells, mode: PutMode::Insert }];
+    operations.extend(key.iter().map(|_| Operation::Get { table: table.into(), row_id: String::new() }));
+    let mut done = send(client, key.as_ref(), &[], &operations, context).await?;
+    let (row_id, row) = done.results.pop().map(|outcome| (outcome.row_id, outcome.row)).unzip();
+    let key = key.zip(row.flatten()).and_then(|(key, row)| key.text(&row.data));
+    let name = key.clone().or(row_id.as_ref().map(value_text)).unwrap_or_default();
+    let mut view =
+        written::row("inserted", "into", &Written { table: table.into(), row_id, revision: done.revision }, context);
+    if let Some(key) = key {
+        view.columns.push("key".into());
+        view.rows[0].push(Value::Text(key));
+    }
+    context.show(&view.layout(Layout::Value(name)))
 }
 
 fn has_int_ids(table: &TableInfo) -> bool {

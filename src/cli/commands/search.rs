@@ -1,6 +1,7 @@
 //! `ddb search`: shows the rows that pass all filters, as they arrive.
 
 use super::history::as_of;
+use super::rows::show::{column_list, default_shape};
 use super::views::{SqlView, ViewRows};
 use crate::assertions::Assertions;
 use crate::context::Context;
@@ -75,7 +76,8 @@ pub(crate) struct Args {
     shard: Option<u64>,
 }
 
-pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
+    args.columns = column_list(&args.table, &args.columns, context).await;
     let filters = filters(&[&args.filters[..], &args.wheres].concat(), context)?;
     let columns = args.columns.iter().filter(|name| ![ROW_ID, REVISION].contains(&name.as_str())).cloned().collect();
     args.order.as_deref().map_or(Ok(()), check_order)?;
@@ -142,10 +144,10 @@ fn check_order(order: &str) -> Result<(), CliError> {
     };
     let has_way =
         |part: &str| part.rsplit_once(' ').is_some_and(|(_, way)| ["asc", "desc"].contains(&&*way.to_lowercase()));
-    if !order.split(',').any(|part| part != part.trim() || has_way(part)) {
+    if !ddb_model::column_name::split_list(order).into_iter().any(|part| part != part.trim() || has_way(part)) {
         return Ok(());
     }
-    let meant: Vec<String> = order.split(',').map(ours).collect();
+    let meant: Vec<String> = ddb_model::column_name::split_list(order).into_iter().map(ours).collect();
     Err(usage(format!("\"{order}\" is not a list of columns"), format!("write --order {}", meant.join(","))))
 }
 
@@ -220,7 +222,10 @@ impl<'a> Listing<'a> {
             if page.rows.is_empty() {
                 continue;
             }
-            let shape = self.shape.get_or_insert_with(|| Shape::of_all(&page.rows)).clone();
+            let shape = match self.shape.clone() {
+                Some(shape) => shape,
+                None => self.shape.insert(default_shape(client, &search.table, &page.rows, self.context).await).clone(),
+            };
             if self.json.is_none() && !self.bare {
                 self.json = Some(JsonColumns::of(client, &search.table, self.context.format, &shape).await?);
             }

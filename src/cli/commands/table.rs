@@ -272,6 +272,12 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         (decode(body.get().as_bytes())?, decode(body.get().as_bytes())?);
     let rows = table.columns.iter().enumerate().map(|(index, column)| {
         let kind = unknown_type(&json, index).map_or_else(|| column.kind.to_string(), String::from);
+        let declared = column
+            .options
+            .declared_type
+            .as_ref()
+            .filter(|_| column.kind == ColumnType::Variant && context.format == Format::Table);
+        let kind = declared.map_or(kind.clone(), |declared| format!("{kind} ({declared})"));
         let mut constraints = ColumnSpec { kind: ColumnType::Any, ..column.clone() }.to_string();
         constraints.replace_range(..(column.name.len() + 1).min(constraints.len()), "");
         // The default stands last, and may have colons of its own.

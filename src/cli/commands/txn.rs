@@ -10,9 +10,10 @@ use ddb_protocol::{Outcome, Step, Transacted, parse_transaction_line};
 
 const EXAMPLES: &str = "\
 A command runs in an open transaction that holds the write lock. Each ddb sql in
-it joins the transaction; other commands on tables exit with 2. Exit code 0
-commits; any other rolls back and is passed on. If the transaction is lost, or
-the lock is not free in time, the exit code is 6; if the outcome is unknown, 7.
+it joins the transaction, as do insert, get, update and delete of one row; other
+commands on tables exit with 2. Exit code 0 commits; any other rolls back and is
+passed on. If the transaction is lost, or the lock is not free in time, the exit
+code is 6; if the outcome is unknown, 7.
 --timeout, here 30s by default, limits the wait for the lock and the commit.
 
 A file has one condition or operation per line; empty lines are ignored:

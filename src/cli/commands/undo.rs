@@ -8,7 +8,7 @@ use crate::error::{CliError, usage};
 use crate::print::{Layout, View, number, plural};
 use crate::progress::Progress;
 use crate::signals::Signals;
-use ddb_protocol::{Undo, UndoAnswer, UndoProgress};
+use ddb_protocol::{Undo, UndoAnswer, UndoPreview, UndoProgress};
 
 /// How long a finished command waits to learn whether it can be undone.
 const SUGGESTION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -22,7 +22,7 @@ The revision of a drop, or of an import with --replace-table, brings back the
 table with its rows, indexes and keys.
 
 Examples:
-  ddb history students                     shows the revisions
+  ddb history --all                        shows the revisions
   ddb undo 42 --dry-run
   ddb undo 42
   ddb undo 42..57 --table students --on-conflict skip --yes";
@@ -43,7 +43,7 @@ pub(crate) struct Args {
     /// What to do with rows that have changed since: error stops, skip leaves them as they are
     #[arg(long, value_name = "WAY", default_value = "error", value_parser = ["error", "skip"], hide_possible_values = true)]
     on_conflict: String,
-    /// Only show how many rows would be reverted
+    /// Only show what would be reverted
     #[arg(long)]
     dry_run: bool,
     /// Do not ask for confirmation
@@ -63,10 +63,15 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         None => undo.revision = Some(number_of(&args.revision)?),
     }
     if !args.dry_run && !context.is_confirmed(args.yes) {
-        context.confirm(&describe(&send(&undo, context).await?, false), args.yes)?;
+        let planned = send(&undo, context).await?;
+        if context.is_interactive() {
+            show_preview(&planned, context);
+        }
+        context.confirm(&describe(&planned, false), args.yes)?;
     }
     undo.dry_run = args.dry_run;
     let answer = send(&undo, context).await?;
+    show_preview(&answer, context);
     let (done, would) = (answer.done, if args.dry_run { "would " } else { "" });
     let sentence = format!("{would}{} (revision {})", describe(&answer, !args.dry_run), done.revision);
     let row = vec![number(done.rows), number(done.transactions), number(done.revision)];
@@ -84,8 +89,23 @@ pub(super) async fn suggest(revision: u64, context: &Context) {
     }
 }
 
+/// Shows on stderr when the changes were written, their tables, and the first rows.
+fn show_preview(answer: &UndoAnswer, context: &Context) {
+    let Some(UndoPreview { time, by, tables, rows }) = answer.preview.as_ref().filter(|_| answer.done.rows > 0) else {
+        return;
+    };
+    let tables: Vec<String> =
+        tables.iter().map(|(table, rows)| format!("{} of {table}", plural(*rows, "row"))).collect();
+    let by = by.as_ref().map_or(String::new(), |user| format!(" by {user}"));
+    context.note(&format!("written at {}{by}: {}", crate::local_time::local(time), tables.join(", ")));
+    rows.iter().for_each(|row| context.note(&format!("  {row}")));
+    if let more @ 1.. = answer.done.rows.saturating_sub(rows.len() as u64) {
+        context.note(&format!("  and {more} more"));
+    }
+}
+
 /// What an undo does, or has done.
-fn describe(UndoAnswer { done, tables }: &UndoAnswer, is_done: bool) -> String {
+fn describe(UndoAnswer { done, tables, .. }: &UndoAnswer, is_done: bool) -> String {
     let rows = plural(done.rows, "row");
     let (revert, bring) = if is_done { ("reverted", "brought") } else { ("revert", "bring") };
     match tables.as_slice() {

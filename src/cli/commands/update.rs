@@ -3,6 +3,7 @@
 use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, unmet};
 use super::rows::primary_key::{PrimaryKey, suggest_key};
+use super::rows::show::column_list;
 use super::rows::upsert::Upsert;
 use super::rows::written;
 use super::rows::written::meant_by;
@@ -54,11 +55,12 @@ pub(crate) struct Args {
     #[command(flatten)]
     condition: If,
     #[command(flatten)]
-    which: RowSelector,
+    pub(crate) which: RowSelector,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { table, row_id, values, key, upsert, condition, which } = args;
+    let Args { table, row_id, values, key, upsert, condition, mut which } = args;
+    which.returning = column_list(&table, &which.returning, context).await;
     let nothing = || {
         let form =
             "ddb update TABLE ROW_ID COLUMN=VALUE…, or for many rows ddb update TABLE --where FILTER COLUMN=VALUE…";
@@ -86,8 +88,13 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let cells = values::changes(&values, &table, context).await?;
     hint_at_operators(&table, &cells, context).await;
     let client = context.client()?;
-    let key = PrimaryKey::of(&client, &table, key).await?;
-    if upsert || key.is_some() || condition.has_filters() || !which.returning.is_empty() {
+    let key = PrimaryKey::for_nodes(&client, &table, key).await?;
+    if upsert
+        || key.is_some()
+        || context.transaction.is_some()
+        || condition.has_filters()
+        || !which.returning.is_empty()
+    {
         let (key, returning) = (key.as_ref(), &which.returning);
         let operation = Operation::Put {
             table: table.clone(),
@@ -108,7 +115,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let words: Vec<String> = values.iter().map(|word| escape(word)).collect();
     let many = |filter| format!("ddb update {table} --where {filter} {}", words.join(" "));
     let written = put.map_err(|error| unmet(meant_by(&row_id, error, many), context))?.written;
-    context.done(&written::row("updated", "in", &written))
+    context.done(&written::row("updated", "in", &written, context))
 }
 
 /// Points out values that were probably meant as `+=` or `:=null`. They are still written as they are.

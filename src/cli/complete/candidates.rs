@@ -6,9 +6,10 @@ use clap::{Arg, Command};
 
 use super::cluster_names::ClusterNames;
 use super::cursor_context::{CursorContext, takes_value};
+use super::sql;
 use crate::help::TOPICS;
 use crate::saved_contexts::SavedContexts;
-use ddb_model::{ColumnType, OnConflict};
+use ddb_model::{ColumnType, OnConflict, column_name};
 
 /// The operators of filters that follow a dot.
 const OPERATORS: [(&str, &str); 8] = [
@@ -110,8 +111,18 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
     }
     let table = place.value("table").unwrap_or_default();
     match (place.command.get_name(), arg.get_id().as_str()) {
+        ("import", "table") if place.value("all").is_some() => files(current),
+        ("sql", "query") => in_sql(current, cluster),
+        ("undo", "revision") => {
+            let typed = &current[..current.find("..").map_or(0, |dots| dots + 2)];
+            cluster
+                .revisions()
+                .into_iter()
+                .map(|(revision, what)| Candidate::new(revision.to_string(), what).behind(typed))
+                .collect()
+        }
         (_, "table") | ("move", "tables") | ("show" | "drop" | "alter" | "rename", "name") => tables(cluster),
-        ("create", "columns") => typed_column(current),
+        ("create", "columns") => typed_column(current, cluster),
         ("alter", "changes") => changes(place, table, current, cluster),
         (_, "index") => names(cluster.indexes(table)),
         (_, "values") => assigned(place, table, current, cluster),
@@ -119,7 +130,12 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
         (_, "row_id" | "row_ids") => {
             // An id such as --all would become an option.
             let is_argument = |id: &String| place.literal || !id.starts_with('-') || id.parse::<i64>().is_ok();
-            names(cluster.row_ids(table, current).into_iter().filter(is_argument).collect())
+            let rows = if place.value("key").is_some() {
+                cluster.keys(table, current)
+            } else {
+                cluster.row_ids(table, current)
+            };
+            names(rows.into_iter().filter(is_argument).collect())
         }
         ("create", "user") if place.option(|arg| arg.get_id() == "user").is_none() => Vec::new(),
         (_, "user") => names(cluster.users()),
@@ -158,7 +174,35 @@ fn names(all: Vec<String>) -> Vec<Candidate> {
     all.into_iter().map(|name| Candidate::new(name, "")).collect()
 }
 
-fn typed_column(current: &str) -> Vec<Candidate> {
+/// The statement with each word that may complete it.
+fn in_sql(current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
+    let words = sql::complete(
+        current,
+        || cluster.tables(),
+        |table| cluster.columns(table).into_iter().map(|(name, _)| name).collect(),
+    );
+    let typed = &current[..current.len() - sql::last_word(current).len()];
+    names(words).into_iter().map(|word| word.behind(typed).open()).collect()
+}
+
+/// A column as a word takes it: in quotes if it needs them, or if `typed` begins with one.
+fn column_word(name: &str, typed: &str) -> String {
+    let needs_quotes = name.contains(['=', '.', '!', '<', '>', '~', '^', '*', ','])
+        || name.ends_with([':', '+', '-'])
+        || name.starts_with('-');
+    if needs_quotes || typed.starts_with('"') { column_name::quote(name) } else { name.into() }
+}
+
+fn typed_column(current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
+    if let Some((_, parent)) = current.rsplit_once(":references=").filter(|(_, parent)| !parent.contains(':')) {
+        let found = match parent.split_once('.') {
+            Some((table, _)) => {
+                names(cluster.columns(table).into_iter().map(|(name, _)| format!("{table}.{name}")).collect())
+            }
+            None => tables(cluster),
+        };
+        return found.into_iter().map(|found| found.behind(&current[..current.len() - parent.len()])).collect();
+    }
     let Some((typed, _)) = current.rsplit_once(':') else { return Vec::new() };
     let kinds = ColumnType::NAMES.iter().filter(|_| !typed.contains(':'));
     let typed_as = |(name, kind): &(&str, ColumnType)| Candidate::new(format!("{typed}:{name}"), kind.about());
@@ -179,7 +223,7 @@ fn changes(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn 
         return ColumnType::NAMES.iter().map(|(name, kind)| Candidate::new(*name, kind.about())).collect();
     }
     if current.contains(':') {
-        return typed_column(current);
+        return typed_column(current, cluster);
     }
     let words = [
         ("add", "a new column"),
@@ -187,6 +231,7 @@ fn changes(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn 
         ("drop", "a column with its values"),
         ("type", "COLUMN TYPE"),
         ("enforce", "the foreign keys that are only recorded"),
+        ("reset-ids", "to the highest that exists"),
     ];
     let mut found: Vec<Candidate> = words.map(|(word, help)| Candidate::new(word, help)).into();
     found.extend(cluster.columns(table).into_iter().map(|(name, kind)| Candidate::new(name, kind.as_str())));
@@ -195,10 +240,10 @@ fn changes(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn 
 
 /// `name=` for each column without a value; after it, the possible values.
 fn assigned(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
-    if let Some((name, value)) = current.split_once('=') {
+    if let Some((name, value)) = column_name::split_assignment(current) {
         let found = match value.strip_prefix('@') {
             Some(path) => files(path).into_iter().map(|file| file.behind("@")).collect(),
-            None => words_of(table, name.trim_end_matches(':'), cluster),
+            None => words_of(table, name, value, cluster),
         };
         return found.into_iter().map(|candidate| candidate.behind(&format!("{name}="))).collect();
     }
@@ -208,19 +253,20 @@ fn assigned(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn
     };
     // The row id is a separate word.
     let free = cluster.columns(table).into_iter().filter(|(name, _)| !is_row_id(name, table, cluster) && !given(name));
-    free.map(|(name, kind)| Candidate::new(format!("{name}="), kind.as_str()).open()).collect()
+    free.map(|(name, kind)| Candidate::new(column_word(&name, current) + "=", kind.as_str()).open()).collect()
 }
 
 /// `name=` for each column; a column may have several filters.
 fn filtered(table: &str, current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
-    if let Some((name, _)) = current.split_once('=') {
+    if let Some((name, value)) = column_name::split_assignment(current) {
         let words = match name.ends_with(".null") {
             true => names(vec!["true".into(), "false".into()]),
-            false => words_of(table, name.trim_end_matches('!'), cluster),
+            false => words_of(table, name.trim_end_matches('!'), value, cluster),
         };
         return words.into_iter().map(|word| word.behind(&format!("{name}="))).collect();
     }
-    if let Some((name, _)) = current.split_once('.') {
+    let name = current.rsplit_once('.').map(|(name, _)| name);
+    if let Some(name) = name.filter(|name| !name.starts_with('"') || name.ends_with('"')) {
         return OPERATORS
             .iter()
             .map(|(operator, help)| Candidate::new(format!("{name}.{operator}="), help).open())
@@ -228,17 +274,19 @@ fn filtered(table: &str, current: &str, cluster: &dyn ClusterNames) -> Vec<Candi
     }
     with_row_id(table, cluster)
         .into_iter()
-        .map(|(name, kind)| Candidate::new(format!("{name}="), kind).open())
+        .map(|(name, kind)| Candidate::new(column_word(&name, current) + "=", kind).open())
         .collect()
 }
 
-/// The values of a column whose type has only a few.
-fn words_of(table: &str, column: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
-    let is_bool = |(name, kind): (String, ColumnType)| name == column && kind == ColumnType::Bool;
-    if !cluster.columns(table).into_iter().any(is_bool) {
-        return Vec::new();
+/// The values that a column may have, or has in some rows. A colon after its name asks for JSON.
+fn words_of(table: &str, word: &str, prefix: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
+    let columns = cluster.columns(table);
+    let column = column_name::resolve(word.trim_end_matches(':'), |name| columns.iter().any(|(own, _)| own == name));
+    match columns.iter().find(|(name, _)| *name == column) {
+        Some((_, ColumnType::Bool)) => ["true", "false"].map(|word| Candidate::new(word, "")).into(),
+        Some(_) if !word.ends_with(':') => names(cluster.values(table, &column, prefix)),
+        _ => Vec::new(),
     }
-    ["true", "false"].map(|word| Candidate::new(word, "")).into()
 }
 
 /// A column at the end of a comma-separated list; a dash reverses its order.
@@ -250,7 +298,7 @@ fn listed(table: &str, current: &str, cluster: &dyn ClusterNames) -> Vec<Candida
     with_row_id(table, cluster)
         .into_iter()
         .filter(|(name, _)| !given.contains(&name.as_str()))
-        .map(|(name, kind)| Candidate::new(name, kind).behind(typed).open())
+        .map(|(name, kind)| Candidate::new(column_word(&name, &current[typed.len()..]), kind).behind(typed).open())
         .collect()
 }
 

@@ -1,20 +1,29 @@
 //! Requests to the cluster for completion, with a short timeout.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::line::expand;
+use crate::commands::history::describe;
 use crate::context::Context;
 use crate::global::Global;
+use crate::local_time::local;
 use crate::print::value_text;
 use ddb_client::{Client, ClientError, Search};
 use ddb_config::Config;
-use ddb_model::{ColumnType, Filter, Level, Op};
+use ddb_model::column_name::join_list;
+use ddb_model::{ColumnType, Filter, Level, Op, Value};
+use ddb_protocol::{RowObject, TableInfo};
 
 /// The timeout: the user is waiting for the completion.
 const TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The most row ids that are offered.
 const MAX_ROW_IDS: u64 = 50;
+
+/// The most revisions that are offered, and the longest value.
+const MAX_REVISIONS: u64 = 10;
+const MAX_VALUE_BYTES: usize = 60;
 
 /// Names that only the cluster or the configuration knows.
 pub(super) trait ClusterNames {
@@ -32,6 +41,12 @@ pub(super) trait ClusterNames {
     fn members(&self) -> Vec<(u64, String)>;
     /// The first row ids of a table that begin with `prefix`.
     fn row_ids(&self, table: &str, prefix: &str) -> Vec<String>;
+    /// The same for primary keys.
+    fn keys(&self, table: &str, prefix: &str) -> Vec<String>;
+    /// The values of a column in some rows, which begin with `prefix` if it has texts.
+    fn values(&self, table: &str, column: &str, prefix: &str) -> Vec<String>;
+    /// The revisions of the latest commands, each with what it did.
+    fn revisions(&self) -> Vec<(u64, String)>;
     /// The names of the users.
     fn users(&self) -> Vec<String>;
 }
@@ -54,6 +69,41 @@ impl Cluster {
         };
         let words = ["endpoints", "local", "context", "config", "ca", "token-file"].into_iter().filter_map(word);
         Cluster { global: Global::read(words).ok().map(|global| Global { is_completing: true, ..global }) }
+    }
+
+    /// Some rows with the `chosen` columns, of which the first, or else the row id, begins with `prefix`.
+    fn first_rows(&self, table: &str, prefix: &str, chosen: impl FnOnce(&TableInfo) -> Vec<String>) -> Vec<RowObject> {
+        let page = self.ask(async |client| {
+            let schema = client.schema(table).await?;
+            let mut columns = chosen(&schema);
+            let first = schema.columns.iter().find(|column| Some(&column.name) == columns.first());
+            // Numbers have no prefix, but the first ones that begin with these digits are next to them.
+            let op = if first
+                .is_some_and(|first| matches!(first.kind, ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_)))
+            {
+                Op::Ge
+            } else {
+                Op::Prefix
+            };
+            let filters = Filter::new(first.map_or("row_id", |first| &first.name), op, prefix)
+                .into_iter()
+                .filter(|_| !prefix.is_empty())
+                .collect();
+            let order = (schema.has_separate_key() && columns == schema.primary_key).then(|| join_list(&columns));
+            columns.extend(schema.columns.first().filter(|_| columns.is_empty()).map(|column| column.name.clone()));
+            client
+                .search(&Search {
+                    table: table.into(),
+                    filters,
+                    columns,
+                    order,
+                    limit: Some(MAX_ROW_IDS),
+                    ..Search::default()
+                })
+                .next()
+                .await
+        });
+        page.flatten().map(|page| page.rows).unwrap_or_default()
     }
 
     fn ask<T>(&self, question: impl AsyncFnOnce(Client) -> Result<T, ClientError>) -> Option<T> {
@@ -106,29 +156,45 @@ impl ClusterNames for Cluster {
     }
 
     fn row_ids(&self, table: &str, prefix: &str) -> Vec<String> {
-        let page = self.ask(async |client| {
-            let schema = client.schema(table).await?;
-            let id = schema.id_column();
-            // Integers have no prefix, but the first ones that begin with these digits are next to them.
-            let op = if id.is_some_and(|id| id.kind == ColumnType::Int) { Op::Ge } else { Op::Prefix };
-            let filters = Filter::new("row_id", op, prefix).into_iter().filter(|_| !prefix.is_empty()).collect();
-            let columns = id
-                .or(schema.columns.iter().find(|column| !column.name.contains(',')))
-                .map(|column| column.name.clone())
-                .into_iter()
-                .collect();
-            client
-                .search(&Search {
-                    table: table.into(),
-                    filters,
-                    columns,
-                    limit: Some(MAX_ROW_IDS),
-                    ..Search::default()
-                })
-                .next()
-                .await
-        });
-        page.flatten().into_iter().flat_map(|page| page.rows).map(|row| value_text(&row.id)).collect()
+        let rows =
+            self.first_rows(table, prefix, |schema| schema.id_column().map_or(Vec::new(), |id| vec![id.name.clone()]));
+        rows.iter().map(|row| value_text(&row.id)).collect()
+    }
+
+    fn keys(&self, table: &str, prefix: &str) -> Vec<String> {
+        match self.ask(async |client| client.schema(table).await) {
+            Some(schema) if schema.has_separate_key() => {
+                let first =
+                    if schema.primary_key.len() > 1 { prefix.split(',').next().unwrap_or_default() } else { prefix };
+                let key =
+                    |row: &RowObject| row.data.iter().map(|(_, value)| value_text(value)).collect::<Vec<_>>().join(",");
+                self.first_rows(table, first, |schema| schema.primary_key.clone()).iter().map(key).collect()
+            }
+            Some(_) => self.row_ids(table, prefix),
+            None => Vec::new(),
+        }
+    }
+
+    fn values(&self, table: &str, column: &str, prefix: &str) -> Vec<String> {
+        let values = self
+            .first_rows(table, prefix, |_| vec![column.into()])
+            .into_iter()
+            .flat_map(|row| row.data)
+            .map(|(_, value)| value);
+        let texts =
+            values.filter(|value| !matches!(value, Value::Null | Value::Bytes(_))).map(|value| value_text(&value));
+        // A word that begins with @ would name a file.
+        BTreeSet::from_iter(texts.filter(|text| (1..=MAX_VALUE_BYTES).contains(&text.len()) && !text.starts_with('@')))
+            .into_iter()
+            .collect()
+    }
+
+    fn revisions(&self) -> Vec<(u64, String)> {
+        let commands = self
+            .ask(async |client| client.all_commands(None, MAX_REVISIONS, None).await)
+            .into_iter()
+            .flat_map(|list| list.commands);
+        commands.map(|command| (command.revision, format!("{} {}", local(&command.time), describe(&command)))).collect()
     }
 
     fn users(&self) -> Vec<String> {

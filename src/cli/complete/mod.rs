@@ -14,6 +14,7 @@ mod cluster_names;
 mod cursor_context;
 mod line;
 mod shell;
+pub(crate) mod sql;
 
 #[cfg(test)]
 mod tests;

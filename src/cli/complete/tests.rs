@@ -41,6 +41,18 @@ impl ClusterNames for Said {
         vec!["1".into(), "2".into()]
     }
 
+    fn keys(&self, _: &str, _: &str) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn values(&self, _: &str, _: &str, _: &str) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn revisions(&self) -> Vec<(u64, String)> {
+        Vec::new()
+    }
+
     fn users(&self) -> Vec<String> {
         vec!["omar".into(), "sara".into()]
     }

@@ -23,7 +23,8 @@ pub(super) fn lines(out: &mut String, columns: &[String], rows: &[Vec<Value>], n
 
 /// The header of a Markdown table.
 pub(super) fn markdown_head(columns: &[String]) -> String {
-    format!("| {} |\n|{}\n", columns.join(" | "), " --- |".repeat(columns.len()))
+    let names: Vec<String> = columns.iter().map(|name| name.replace('|', "\\|").replace('\n', "\\n")).collect();
+    format!("| {} |\n|{}\n", names.join(" | "), " --- |".repeat(columns.len()))
 }
 
 /// Appends the rows of a Markdown table.

@@ -21,12 +21,13 @@ use super::external_editor::{edit_file, edit_text};
 use super::prompt::{Prompt, with_transaction};
 use super::session::{After, Session};
 use super::statement::{
-    Next, Statement, command_in_transaction, is_between_tokens, is_sql, next, unfinished_transaction,
+    Next, Statement, command_in_transaction, is_between_tokens, is_sql, next, split_transaction, unfinished_transaction,
 };
-use super::{complete_sql, meta, typeahead};
+use super::{meta, typeahead};
+use crate::complete::sql as complete_sql;
 use crate::complete::{Candidate, candidates, escape, escape_quoted, split};
 use crate::error::{CliError, usage};
-use ddb_sql::{Control, each_statement};
+use ddb_sql::Control;
 
 /// The size of the history.
 const HISTORY_LINES: usize = 10_000;
@@ -118,10 +119,10 @@ fn open_transaction(session: &mut Session, input: &mut Input, start: usize) -> A
     if run(session, &before) == After::Ends {
         return After::Ends;
     }
-    for statement in each_statement(&input.pending).filter(|text| next(text, false) != Next::Nothing) {
-        match Control::parse(statement) {
-            Ok(Some(Control::Begin(mode))) if session.begin(mode) => {}
-            _ if session.context().transaction.is_some() => drop(session.run(Statement::Sql(statement.into()))),
+    for statement in split_transaction(&input.pending) {
+        match statement.control() {
+            Some(Control::Begin(mode)) if session.begin(mode) => {}
+            _ if session.context().transaction.is_some() => drop(session.run(statement)),
             // The statements that follow must not be committed one by one.
             _ => {
                 session.context().note("statements are collected, and run together at COMMIT; Ctrl-C discards them");
@@ -166,7 +167,7 @@ impl Input {
         if let Some(start) = command_in_transaction(&text) {
             self.pending = text[..start].into();
             return Err(usage(
-                "only SQL can be part of a transaction; the last line was left out",
+                "the last line cannot be part of a transaction, and was left out",
                 "write it in SQL, or end the transaction with COMMIT; or ROLLBACK;",
             ));
         }

@@ -9,7 +9,6 @@
 //! continue.
 
 mod catalog;
-mod complete_sql;
 mod editor;
 mod external_editor;
 mod meta;

@@ -91,6 +91,7 @@ impl Session {
         let after = match statement {
             Statement::Meta(words) => return self.meta(&words),
             Statement::Command(words) => self.words(words),
+            Statement::Transaction(text) => self.run_transaction(&text),
             Statement::Sql(query) => {
                 let control = parse_control(&query);
                 let after = control.as_ref().and_then(|control| self.control(control));

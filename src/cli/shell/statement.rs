@@ -43,6 +43,8 @@ pub(super) enum Statement {
     Command(Vec<String>),
     /// A query, without `;`.
     Sql(String),
+    /// A transaction from `BEGIN` to its end, with commands among its statements.
+    Transaction(String),
     /// A command of the shell itself: the words after the backslash, or those of a dot command with its dot.
     Meta(Vec<String>),
 }
@@ -73,6 +75,8 @@ pub(super) struct Progress {
     last: usize,
     /// The position up to which that statement has no semicolon and no open quote.
     at: usize,
+    /// Whether that transaction has a command.
+    has_command: bool,
 }
 
 /// The first statement in `text`; `all` says that there are no more lines.
@@ -102,18 +106,15 @@ pub(super) fn next_after(text: &str, all: bool, progress: &mut Progress) -> Next
     }
 }
 
-/// The start of a command on the last line of an open transaction, where it would swallow the COMMIT that follows.
+/// The start of a command that cannot join the open transaction, on its last line; it would swallow the COMMIT.
 pub(super) fn command_in_transaction(text: &str) -> Option<usize> {
     let (start, progress) = incomplete_statement(text);
     let line = text[start + progress.last..].trim_start();
     let first =
         line.split_whitespace().next().filter(|_| progress.last > 0 && !line.contains('\n') && !is_sql(line))?;
-    let is_command = match first {
-        // The rest of the SQL may follow on the next line.
-        "update" => line.contains('=') && !has_word(line, "set"),
-        "insert" | "delete" => line.split_whitespace().count() > 1,
-        _ => first == "ddb" || first.starts_with('\\') || grammar().find_subcommand(first).is_some(),
-    };
+    let is_command = first == "ddb"
+        || first.starts_with('\\')
+        || grammar().find_subcommand(first).is_some() && !SHARED.contains(&first);
     is_command.then_some(text.len() - line.len())
 }
 
@@ -253,18 +254,56 @@ fn command(body: &str, all: bool, curly: &mut bool) -> Read {
 /// SQL up to its `;`; from `begin` on up to that of `commit`, as all of it is one transaction.
 fn sql(body: &str, all: bool, progress: &mut Progress) -> Read {
     let begins = ["begin", "start"].contains(&first_word(body).as_str());
-    let whole = |text: &str, end| (Ok(Statement::Sql(text.trim_end().into())), end);
     loop {
+        let start = progress.last + skip_blanks(&body[progress.last..]);
+        if begins && is_row_command(&body[start..]) {
+            let (read, end) = command(&body[start..], all, &mut false);
+            if read.is_err() {
+                return (read, body.len());
+            }
+            *progress = Progress { last: start + end, at: start + end, has_command: true };
+            continue;
+        }
+        let statement = if progress.has_command { Statement::Transaction } else { Statement::Sql };
+        let whole = |text: &str, end| (Ok(statement(text.trim_end().into())), end);
         let is_last = !begins || ENDS.contains(&first_word(&body[progress.last..]).as_str());
         match semicolon(body, progress) {
             Ok(end) if is_last && !(begins && is_rollback_to(&body[progress.last..end])) => {
                 return whole(&body[..end], end + 1);
             }
-            Ok(end) => *progress = Progress { last: end + 1, at: end + 1 },
+            Ok(end) => *progress = Progress { last: end + 1, at: end + 1, ..*progress },
             Err(NO_SEMICOLON) if all => return whole(body, body.len()),
             Err(_) if progress.last > 0 => return (Err(NO_COMMIT), body.len()),
             Err(why) => return (Err(why), body.len()),
         }
+    }
+}
+
+/// Whether a statement of a transaction is `insert`, `get`, `update` or `delete` as a command. In doubt it is SQL.
+fn is_row_command(text: &str) -> bool {
+    let line = text.split(['\n', ';']).next().unwrap_or_default();
+    let words: Vec<&str> = line.split_whitespace().skip_while(|word| *word == "ddb").take(3).collect();
+    let [verb @ ("insert" | "get" | "update" | "delete"), table, row] = words[..] else { return false };
+    let is_table = !table.starts_with("--") && !table.contains(['"', '`', '[', '/']);
+    is_table && !is_sql(line) && (verb != "update" || line.contains('=') && !row.to_lowercase().starts_with("set"))
+}
+
+/// The statements of a transaction, from its `BEGIN` on.
+pub(super) fn split_transaction(mut text: &str) -> Vec<Statement> {
+    let mut statements = Vec::new();
+    loop {
+        text = &text[skip_blanks(text)..];
+        if text.is_empty() {
+            return statements;
+        }
+        let (read, end) = if is_row_command(text) {
+            command(text, true, &mut false)
+        } else {
+            let end = find_semicolon(text).unwrap_or(text.len());
+            (Ok(Statement::Sql(text[..end].into())), end)
+        };
+        statements.extend(read);
+        text = &text[end..];
     }
 }
 
@@ -317,159 +356,4 @@ fn words(text: &str) -> Vec<String> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// All statements in a text with their lines, and the reason if the last one is incomplete.
-    fn all(text: &str, end: bool) -> (Vec<(usize, Statement)>, Option<&'static str>) {
-        let (mut found, mut at) = (Vec::new(), 0);
-        loop {
-            match next(&text[at..], end) {
-                Next::Nothing => return (found, None),
-                Next::Open(why) => return (found, Some(why)),
-                Next::Whole { statement, line, rest, .. } => {
-                    found.push((text[..at].matches('\n').count() + line, statement));
-                    at += rest;
-                }
-            }
-        }
-    }
-
-    fn command(words: &[&str]) -> Statement {
-        Statement::Command(words.iter().map(ToString::to_string).collect())
-    }
-
-    #[test]
-    fn a_command_is_found_in_an_open_transaction() {
-        for line in ["delete students 3", "update t 1 a=2", "status", "\\d"] {
-            assert_eq!(command_in_transaction(&format!("get t 1; begin;\n{line}")), Some(16), "{line}");
-            assert_eq!(command_in_transaction(line), None, "{line}");
-        }
-        for line in ["delete", "delete from t", "update t", "update t set a=1", "select\nstatus", "rollback;", ""] {
-            assert_eq!(command_in_transaction(&format!("begin;\n{line}")), None, "{line}");
-        }
-    }
-
-    #[test]
-    fn a_command_ends_with_its_line_or_at_a_semicolon() {
-        let text =
-            "# all students\n\nget t 1; get t 'a;b' # one more\n  insert t 2 name=\"x\ny\" \\\n grade=A;\n;\nstatus";
-        let wanted = vec![
-            (2, command(&["get", "t", "1"])),
-            (2, command(&["get", "t", "a;b"])),
-            (3, command(&["insert", "t", "2", "name=x\ny", "grade=A"])),
-            (7, command(&["status"])),
-        ];
-        assert_eq!(all(text, false), (wanted, None));
-    }
-
-    #[test]
-    fn a_query_ends_at_its_semicolon_wherever_that_line_is() {
-        let text =
-            "SELECT ';', \"a;\" -- not here;\n FROM t\n;-- then\nwith x as (select 1) select * from x; get t 1\n";
-        let wanted = vec![
-            (0, Statement::Sql("SELECT ';', \"a;\" -- not here;\n FROM t".into())),
-            (3, Statement::Sql("with x as (select 1) select * from x".into())),
-            (3, command(&["get", "t", "1"])),
-        ];
-        assert_eq!(all(text, false), (wanted, None));
-        assert_eq!(all("select 1", false), (Vec::new(), Some("a query ends with ;")));
-        assert_eq!(all("select 1\n", true).0, [(0, Statement::Sql("select 1".into()))]);
-    }
-
-    #[test]
-    fn sql_that_writes_is_told_from_commands() {
-        for (text, is) in [
-            ("insert into t values (1);", true),
-            ("insert t 1 a=2", false),
-            ("DELETE FROM t", true),
-            ("delete t 1", false),
-            ("UPDATE t SET a = 1;", true),
-            ("update t set a=1 where id = 2;", true),
-            ("update t set a=1", false),
-            ("update t set a=1;", true),
-            ("update t\nset a=1;", true),
-            ("update t 7 a=1", false),
-            ("CREATE TABLE t (a);", true),
-            ("table create t a", false),
-        ] {
-            assert_eq!(is_sql(text), is, "{text}");
-        }
-        let text = "begin; update t set a = 1 where id = 1;\ndelete from t where id = 2; commit; get t 1\n";
-        let (found, open) = all(text, false);
-        assert_eq!((found.len(), open), (2, None));
-        assert_eq!(found[0].1, Statement::Sql(text[..text.find("; get").unwrap()].into()));
-        assert_eq!(all("begin; delete from t where id = 1;\n", false).1, Some("a transaction ends with COMMIT;"));
-        let dump = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t (a);\nCOMMIT;\n";
-        let (pragma, rest) = dump.trim_end_matches(";\n").split_once(";\n").unwrap();
-        assert_eq!(all(dump, false).0, [(0, Statement::Sql(pragma.into())), (1, Statement::Sql(rest.into()))]);
-    }
-
-    #[test]
-    fn sql_is_found_as_programs_format_it() {
-        for text in [
-            "UPDATE\n  t\nSET\n  a = 1\nWHERE\n  id = 1;",
-            "UPDATE t SET a='x'\nWHERE id = 1;",
-            "INSERT\nINTO t VALUES (1);",
-            "DELETE\nFROM t WHERE id = 1;",
-            "update t as s set a = 1 where s.id = 1;",
-            "update t s set a=1;",
-            "CREATE\nTRIGGER x AFTER INSERT ON t\nBEGIN\nSELECT CASE 1 WHEN 1 THEN 'a\n;'\nEND;\ndelete from t;\nEND;",
-            "BEGIN;\nCREATE TRIGGER x AFTER INSERT ON t BEGIN\nDELETE FROM t;\nEND;\nCOMMIT;",
-            "update or ignore t set a=1;",
-            "START TRANSACTION;\nDELETE FROM t;\n/* it's all; */ COMMIT;",
-            "BEGIN;\nDELETE FROM t;\n-- it's all;\nCOMMIT;",
-            "/* it's ; */ SELECT 1 /* ; */, `;`, [;];",
-        ] {
-            let mut progress = Progress::default();
-            let ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at + 1).collect();
-            for end in ends {
-                let read = next_after(&text[..end], false, &mut progress);
-                assert!(matches!(read, Next::Open(_)), "{:?}: {read:?}", &text[..end]);
-            }
-            let Next::Whole { statement: Statement::Sql(_), rest, .. } = next_after(text, false, &mut progress) else {
-                panic!("{text}");
-            };
-            assert_eq!(rest, text.len(), "{text}");
-        }
-        for (text, is) in [("-----\n--It's;\nget t 1", 1), ("/* a */ get t 1", 1), ("--quiet get t 1", 1), ("/* a", 0)]
-        {
-            assert_eq!(all(text, false).0.len(), is, "{text}");
-        }
-        assert!(!is_sql("update t --order set --where a=1 b=2"));
-    }
-
-    #[test]
-    fn a_long_transaction_is_read_once() {
-        let line = "INSERT INTO t VALUES (1, 'a text; of some length, as they are');\n";
-        let (mut text, mut progress) = (String::from("BEGIN;\n"), Progress::default());
-        for _ in 0..3 {
-            text.push_str(line);
-            assert_eq!(next_after(&text, false, &mut progress), Next::Open("a transaction ends with COMMIT;"));
-            assert_eq!(progress.at, text.len());
-        }
-        text.push_str("COMMIT;\n");
-        assert!(matches!(next_after(&text, false, &mut progress), Next::Whole { .. }));
-    }
-
-    #[test]
-    fn what_is_open_waits_for_more_lines() {
-        for (text, why) in [
-            ("insert t 1 name='a", "a quote is still open"),
-            ("insert t 1 name=\"a\\\"", "a quote is still open"),
-            ("insert t 1 \\", "a backslash joins the next line"),
-            ("insert t 1 \\\n", "a backslash joins the next line"),
-            ("select 'a;", "a quote is still open"),
-        ] {
-            assert_eq!(next(text, false), Next::Open(why), "{text}");
-        }
-    }
-
-    #[test]
-    fn a_backslash_begins_what_only_a_shell_knows() {
-        let text = "\\timing on\n\\set output json\n";
-        let meta = |words: &[&str]| Statement::Meta(words.iter().map(ToString::to_string).collect());
-        assert_eq!(all(text, false).0, [(0, meta(&["timing", "on"])), (1, meta(&["set", "output", "json"]))]);
-        assert_eq!(all("  -- nothing\n#\n;;\n", true), (Vec::new(), None));
-    }
-}
+mod tests;

@@ -1,13 +1,43 @@
-//! `BEGIN;`, `COMMIT;` and `ROLLBACK;` at the prompt.
+//! `BEGIN;`, `COMMIT;` and `ROLLBACK;` at the prompt, and around the commands of a script.
 
 use super::session::{After, Session};
+use super::statement::{Statement, split_transaction};
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number};
 use crate::transaction::OwnedTransaction;
 use ddb_model::{Code, Failure, TransactionMode};
 use ddb_sql::Control;
 
+impl Statement {
+    pub(super) fn control(&self) -> Option<Control> {
+        if let Statement::Sql(text) = self { Control::parse(text).ok()? } else { None }
+    }
+}
+
 impl Session {
+    /// Runs a whole transaction that has commands. Its first failure rolls it back.
+    pub(super) fn run_transaction(&mut self, text: &str) -> After {
+        let (statements, context) = (split_transaction(text), self.context());
+        let ends = [statements.first(), statements.last()].map(|statement| statement?.control());
+        let [Some(Control::Begin(mode)), Some(Control::Commit | Control::Rollback)] = ends else {
+            return self
+                .refuse(usage("the transaction is not complete", "begin it with BEGIN; and end it with COMMIT;"));
+        };
+        if context.transaction.is_some() {
+            return self.refuse(usage("a transaction is already open", "use SAVEPOINT"));
+        }
+        match self.wait(OwnedTransaction::begin(mode, &context)) {
+            Ok(owner) => self.owned = Some(owner),
+            Err(error) => return self.refuse(error),
+        }
+        let done = After::Goes(exit::DONE);
+        let failure = statements.into_iter().skip(1).map(|statement| self.run(statement)).find(|after| *after != done);
+        if self.roll_back() {
+            context.note("rolled back");
+        }
+        failure.unwrap_or(done)
+    }
+
     /// Opens a transaction, and returns whether one is open now.
     pub(super) fn begin(&mut self, mode: TransactionMode) -> bool {
         let context = self.context();

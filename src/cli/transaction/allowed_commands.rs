@@ -1,4 +1,4 @@
-//! Which commands may run while a transaction is open. Those on tables would miss its changes, or wait for its lock.
+//! Which commands may run while a transaction is open. Most of those on tables would miss its changes, or wait for its lock.
 
 use crate::args::{ClientCommand, Command};
 use crate::context::Context;
@@ -24,9 +24,10 @@ pub(crate) fn check_allowed(command: &Command, context: &Context) -> Result<(), 
         Command::Context(_) if !transaction.is_inherited => {
             Err(usage("the context cannot change within a transaction", outside))
         }
-        Command::Client(command) if bypasses_transaction(command) => {
-            Err(usage("only SQL can be part of a transaction", format!("write it in SQL, or {outside}")))
-        }
+        Command::Client(command) if bypasses_transaction(command) => Err(usage(
+            "only SQL, and insert, get, update and delete of one row, can be part of a transaction",
+            format!("write it in SQL, or {outside}"),
+        )),
         _ => Ok(()),
     }
 }
@@ -35,7 +36,11 @@ fn bypasses_transaction(command: &ClientCommand) -> bool {
     use ClientCommand::*;
     match command {
         Wait(args) => args.uses_tables(),
-        Table(_) | Insert(_) | Get(_) | Search(_) | Watch(_) | History(_) | Undo(_) | Update(_) | Delete(_) => true,
+        Insert(_) => false,
+        Get(args) => args.at.is_some(),
+        Update(args) => args.which.is_given(),
+        Delete(args) => !matches!(&args.row_ids[..], [row_id] if row_id != "-"),
+        Table(_) | Search(_) | Watch(_) | History(_) | Undo(_) => true,
         Txn(_) | Import(_) | Export(_) | Dump(_) | Migrate(_) | Backup(_) | Restore(_) => true,
         Sql(_) | Status(_) | Verify(_) | Slow(_) | Dashboard(_) | Upgrade(_) | Node(_) | Shard(_) => false,
         Login(_) | Logout(_) | Whoami(_) | User(_) | Token(_) | Auth(_) => false,

@@ -51,8 +51,17 @@ impl Transaction {
         write: bool,
         context: &Context,
     ) -> Result<(SqlResults, String), CliError> {
+        self.run(async |client| client.sql_in_transaction(&self.id, query, write).await, context).await
+    }
+
+    /// Makes one request to the transaction.
+    pub(crate) async fn run<T>(
+        &self,
+        request: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
+        context: &Context,
+    ) -> Result<T, CliError> {
         let hint = if self.is_inherited { "run ddb txn again" } else { "end it with ROLLBACK; and run it again" };
-        self.send(query, write, context).await.map_err(|error| {
+        self.send(request, context).await.map_err(|error| {
             error.map_failure(|failure| {
                 if failure.code == Code::TransactionLost && self.is_lost() {
                     failure.hint = Some(hint.into());
@@ -61,12 +70,16 @@ impl Transaction {
         })
     }
 
-    async fn send(&self, query: &SqlQuery, write: bool, context: &Context) -> Result<(SqlResults, String), CliError> {
+    async fn send<T>(
+        &self,
+        request: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
+        context: &Context,
+    ) -> Result<T, CliError> {
         self.check_not_lost()?;
         let client = context.client_for(TRANSACTION_TIMEOUT)?;
         let marker = if self.is_inherited { InFlightMarker::create()? } else { None };
         self.is_lost.set(true);
-        let result = client.sql_in_transaction(&self.id, query, write).await;
+        let result = request(&client.joining(&self.id)).await;
         match result.as_ref().err().and_then(ClientError::failure) {
             Some(failure) if failure.fate == WriteOutcome::Unknown => {
                 let owner_knows = marker.is_some() || !self.is_inherited;

@@ -30,7 +30,9 @@ impl Write {
                     None => of(on_conflict.right(), table),
                 })
             }
-            Write::Transaction { checks, operations } | Write::Revert { checks, operations, .. } => {
+            Write::Transaction { checks, operations }
+            | Write::Revert { checks, operations, .. }
+            | Write::KeyedTransaction { checks, operations, .. } => {
                 checks.iter().try_for_each(|own| check(of(TableRight::Read, &own.table)))?;
                 operations.iter().try_for_each(|operation| {
                     let right = match operation {

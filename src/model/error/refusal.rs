@@ -420,7 +420,7 @@ with_constraint_reasons! {
     /// There is no higher integer for the id of a new row.
     OutOfRowIds { table: String }
         TooLarge "table \"{table}\" has the highest row id that there is" nothing written
-        hint "give the row an id of its own";
+        hint "give the row an id of its own, or delete the highest and run: ddb table alter {table} reset-ids";
 
     // Users and tokens, from edition 3 on.
 

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::filter::TimeOp;
 use crate::value::{Literal, Number, relative_time, shown, utc};
 use crate::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, ValueRef, excerpt};
 
@@ -72,7 +73,7 @@ impl Filter {
         let time = |word: &str| relative_time(word, now_ms);
         if matches!(self.op, Op::Prefix | Op::Contains)
             || !self.text.split(',').any(|word| time(word).is_some())
-            || !table.columns.iter().any(is_time)
+            || !(self.op.is_on_times() || table.columns.iter().any(is_time))
         {
             return Cow::Borrowed(self);
         }
@@ -101,15 +102,22 @@ impl Filter {
         }
         let nocase = matches!(place, Operand::Column(index) if table.is_nocase(index));
         let folded = |text: &str| if nocase { text.to_ascii_lowercase() } else { text.to_string() };
-        let word = |text: &str| Literal::read(kind, &folded(text)).ok_or_else(|| self.misfit(table, kind, text));
+        let word = |text: &str| {
+            // A table may have been rebuilt with another type since the filter was made.
+            let is_time = self.op.is_on_times() && kind == ColumnType::Variant;
+            let literal = if is_time { Literal::stored_time(text) } else { Literal::read(kind, &folded(text)) };
+            literal.ok_or_else(|| self.misfit(table, kind, text))
+        };
         let test = match self.op {
-            Op::Eq => Predicate::Equal(word(&self.text)?),
-            Op::Ne => Predicate::Unequal(word(&self.text)?),
-            Op::Lt => Predicate::Less(word(&self.text)?, false),
-            Op::Le => Predicate::Less(word(&self.text)?, true),
-            Op::Gt => Predicate::Greater(word(&self.text)?, false),
-            Op::Ge => Predicate::Greater(word(&self.text)?, true),
-            Op::In => Predicate::In(self.words()?.into_iter().map(word).collect::<Result<_, _>>()?),
+            Op::Eq | Op::Time(TimeOp::Eq) => Predicate::Equal(word(&self.text)?),
+            Op::Ne | Op::Time(TimeOp::Ne) => Predicate::Unequal(word(&self.text)?),
+            Op::Lt | Op::Time(TimeOp::Lt) => Predicate::Less(word(&self.text)?, false),
+            Op::Le | Op::Time(TimeOp::Le) => Predicate::Less(word(&self.text)?, true),
+            Op::Gt | Op::Time(TimeOp::Gt) => Predicate::Greater(word(&self.text)?, false),
+            Op::Ge | Op::Time(TimeOp::Ge) => Predicate::Greater(word(&self.text)?, true),
+            Op::In | Op::Time(TimeOp::In) => {
+                Predicate::In(self.words()?.into_iter().map(word).collect::<Result<_, _>>()?)
+            }
             Op::Prefix | Op::Contains if !kind.is_searched_as_text() => {
                 return Err(self.not_text(table, kind));
             }
@@ -182,7 +190,7 @@ impl Condition {
             Predicate::Null(is_null) => return (Op::Null, Some(Value::Bool(*is_null))),
         };
         let value = match literal.plain() {
-            Literal::Variant(_) => None,
+            Literal::Variant(_) | Literal::StoredTime(..) => None,
             Literal::Number(Number::Int(number)) => Some(Value::Int(*number)),
             Literal::Number(Number::Float(number)) => Some(Value::Float(*number)),
             Literal::Bool(truth) => Some(Value::Bool(*truth)),

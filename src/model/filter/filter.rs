@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::column_name::{quote, split_quoted};
 use crate::{Code, Failure, excerpt, normalize_name};
 
 /// The most filters in a search, an export, a change or a condition.
@@ -37,6 +38,22 @@ pub enum Op {
     In,
     /// `column.null=true|false`
     Null,
+    /// A comparison of instants, which a node makes of a filter on a column that is declared as a time. Since edition 5.
+    #[doc(hidden)]
+    Time(TimeOp),
+}
+
+/// The operators that can compare instants.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TimeOp {
+    Eq,
+    Ne,
+    Gt,
+    Ge,
+    Lt,
+    Le,
+    In,
 }
 
 impl Op {
@@ -54,9 +71,37 @@ impl Op {
         (".null=", Op::Null),
     ];
 
+    const ON_TIMES: [(Op, TimeOp); 7] = [
+        (Op::Eq, TimeOp::Eq),
+        (Op::Ne, TimeOp::Ne),
+        (Op::Gt, TimeOp::Gt),
+        (Op::Ge, TimeOp::Ge),
+        (Op::Lt, TimeOp::Lt),
+        (Op::Le, TimeOp::Le),
+        (Op::In, TimeOp::In),
+    ];
+
+    /// The same comparison of instants, if there is one.
+    pub(crate) fn on_times(self) -> Option<Op> {
+        Op::ON_TIMES.iter().find(|(op, _)| *op == self).map(|(_, op)| Op::Time(*op))
+    }
+
+    /// The same comparison of stored values.
+    pub(crate) fn on_values(self) -> Op {
+        Op::ON_TIMES.iter().find(|(_, op)| Op::Time(*op) == self).map_or(self, |(op, _)| *op)
+    }
+
+    pub(crate) fn is_on_times(self) -> bool {
+        matches!(self, Op::Time(_))
+    }
+
+    pub(super) fn is_order(self) -> bool {
+        matches!(self.on_values(), Op::Lt | Op::Le | Op::Gt | Op::Ge)
+    }
+
     /// The operator as it is written: `.gt=`.
     pub fn sign(self) -> &'static str {
-        Op::SIGNS.iter().find(|(_, op)| *op == self).map_or("=", |(sign, _)| sign)
+        Op::SIGNS.iter().find(|(_, op)| *op == self.on_values()).map_or("=", |(sign, _)| sign)
     }
 }
 
@@ -78,18 +123,6 @@ const GRAMMAR: &str = "write a filter as column=value, column!=value, or with .g
 /// The characters that end a name, unless it is in double quotes.
 const OPERATOR_CHARS: [char; 8] = ['=', '.', '!', '<', '>', '~', '^', '*'];
 
-/// The quoted name at the start of a filter, if it needs its quotes, and the rest. A quote in it is doubled.
-fn split_quoted(text: &str) -> Option<(String, &str)> {
-    let (mut name, mut rest) = (String::new(), text);
-    while let Some(inner) = rest.strip_prefix('"') {
-        let part;
-        (part, rest) = inner.split_once('"')?;
-        name.extend([part, "\""]);
-    }
-    name.pop();
-    name.contains(OPERATOR_CHARS).then_some((name, rest))
-}
-
 impl Filter {
     /// Parses `column=value`, `column.gt=value` and so on.
     ///
@@ -98,7 +131,8 @@ impl Filter {
     pub fn parse(text: &str) -> Result<Filter, Failure> {
         let bad = |why: String| Err(Failure::new(Code::BadFilter, why).hint(GRAMMAR));
         let shown = excerpt(text, 80);
-        let quoted = split_quoted(text);
+        // Other names keep their quotes until their table is known, as a column may have them in its name.
+        let quoted = split_quoted(text).filter(|(name, _)| name.contains(OPERATOR_CHARS));
         let text = quoted.as_ref().map_or(text, |(_, rest)| rest);
         // Neither bare names nor operators contain `=`, so the first one ends them; the rest is the value.
         let Some(equals) = text.find('=') else {
@@ -173,7 +207,7 @@ impl Filter {
 impl fmt::Display for Filter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.column.contains(OPERATOR_CHARS) {
-            return write!(f, "\"{}\"{}{}", self.column.replace('"', "\"\""), self.op.sign(), self.text);
+            return write!(f, "{}{}{}", quote(&self.column), self.op.sign(), self.text);
         }
         write!(f, "{}{}{}", self.column, self.op.sign(), self.text)
     }

@@ -2,6 +2,7 @@
 
 mod condition;
 mod filter;
+mod loose_bound;
 mod numeric_ids;
 mod order;
 mod relative_bound;
@@ -9,7 +10,8 @@ mod row_id_plan;
 mod search_index_plan;
 
 pub use condition::Condition;
-pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op};
+pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op, TimeOp};
+pub use loose_bound::LooseBound;
 pub use numeric_ids::{NumericIdBound, is_integer_id};
 pub use order::{Order, SortPosition, Walk};
 pub use relative_bound::TimeBounds;

@@ -65,11 +65,12 @@ impl Order {
             Failure::new(Code::BadRequest, why).hint("write the order as a,-b: by a, then by b descending")
         };
         let mut by: Vec<By> = Vec::new();
-        for word in text.split(',') {
+        for word in crate::column_name::split_list(text) {
             let (name, falling) = word.strip_prefix('-').map_or((word, false), |name| (name, true));
             if name.is_empty() {
                 return Err(bad("the order names no column".into()));
             }
+            let name = &*table.column_named(name);
             let is_id = name == "row_id" || (name == "id" && table.id_column().is_some());
             let column = if is_id { None } else { Some(table.column(name)?) };
             if by.iter().any(|other| other.column == column) {

@@ -1,16 +1,13 @@
 //! Filters such as `until.lt=now`, which mean a time only on a `timestamp` column.
 
-use crate::value::{is_date, span_ms};
-use crate::{ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, excerpt};
+use crate::value::{is_date, is_relative_word};
+use crate::{ColumnType, Filter, Reason, Refusal, Row, Table, Value, excerpt};
 
 impl Filter {
     /// Whether it asks for values before or after `now`, `+30m` or `-1d`, or a guess at that syntax such as `NOW()`.
     #[doc(hidden)]
     pub fn has_relative_bound(&self) -> bool {
-        let word = self.text.split(['+', '-', '(', ' ']).next().unwrap_or_default();
-        matches!(self.op, Op::Lt | Op::Le | Op::Gt | Op::Ge)
-            && (["now", "today", "yesterday", "tomorrow"].iter().any(|own| own.eq_ignore_ascii_case(word))
-                || self.text.strip_prefix(['+', '-']).and_then(span_ms).is_some())
+        self.op.is_order() && is_relative_word(&self.text)
     }
 
     pub(super) fn not_timestamp(&self, kind: ColumnType) -> Refusal {

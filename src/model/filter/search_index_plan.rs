@@ -6,7 +6,7 @@
 
 use super::condition::Predicate;
 use crate::schema::{NULL, NUMBER, TEXT, begin_text, encode_value};
-use crate::value::{Literal, Number, SortKey, TextOrder};
+use crate::value::{Literal, NANOS_PER_MS, Number, SortKey, TextOrder};
 use crate::{ColumnType, Condition, IndexState, KeyRange, Order, RowKey, SortPosition, Table, Value, Walk};
 
 /// The most index ranges that one search reads.
@@ -220,7 +220,7 @@ fn point(word: &Literal) -> Option<Vec<u8>> {
         Literal::Bool(truth) => SortKey::Bool(*truth).encode(&mut bytes),
         Literal::Instant(instant) => SortKey::Instant(*instant).encode(&mut bytes),
         // Arrays and objects are equal regardless of the order of their keys.
-        Literal::Untyped { json: Some(_), .. } => return None,
+        Literal::Untyped { json: Some(_), .. } | Literal::StoredTime(..) => return None,
         Literal::Text(text) | Literal::Untyped { text, .. } => text_key(text.as_bytes(), &mut bytes),
         Literal::Bytes(own) => text_key(own, &mut bytes),
         Literal::Variant(inner) => return point(inner),
@@ -239,6 +239,14 @@ fn text_key(text: &[u8], out: &mut Vec<u8>) {
 /// Ranges that include every value that can pass, in order; `None` if unknown.
 fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
     match test {
+        Predicate::Equal(Literal::StoredTime(at, _)) => Some(time_spans(Some(*at), Some(*at))),
+        Predicate::Less(Literal::StoredTime(at, _), _) => Some(time_spans(None, Some(*at))),
+        Predicate::Greater(Literal::StoredTime(at, _), _) => Some(time_spans(Some(*at), None)),
+        Predicate::In(words) if matches!(words[..], [Literal::StoredTime(..), ..]) => {
+            let times =
+                words.iter().filter_map(|word| if let Literal::StoredTime(at, _) = word { Some(*at) } else { None });
+            Some(time_spans(times.clone().min(), times.max()))
+        }
         // Only values with the same first byte can equal an array or object.
         Predicate::Equal(Literal::Untyped { text, json: Some(_), .. }) => Some(vec![beginning(text.get(..1)?)]),
         Predicate::Prefix(text) => match kind {
@@ -265,13 +273,30 @@ fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
     }
 }
 
+/// The numbers and the texts that may be times between two instants. A text's date is up to a day off, by its zone.
+fn time_spans(from: Option<i128>, to: Option<i128>) -> Vec<Span> {
+    const DAY: i128 = 86_400_000 * NANOS_PER_MS;
+    let number = |nanos: i128| point(&Literal::Number(Number::Int(nanos.div_euclid(NANOS_PER_MS) as i64)));
+    let date = |nanos: i128| crate::utc(nanos).map(|text| beginning(&text[..10]));
+    vec![
+        (
+            from.and_then(number).unwrap_or(vec![NUMBER]),
+            to.and_then(|to| number(to + NANOS_PER_MS)).unwrap_or(vec![TEXT]),
+        ),
+        (
+            from.and_then(|from| date(from - DAY)).map_or(vec![TEXT], |span| span.0),
+            to.and_then(|to| date(to + DAY)).map_or(vec![NULL], |span| span.1),
+        ),
+    ]
+}
+
 /// The encoded beginning of a literal that is too long to have a place in an index.
 fn long_start(word: &Literal) -> Option<Vec<u8>> {
     let text = match word {
         Literal::Text(text) | Literal::Untyped { text, .. } => text.as_bytes(),
         Literal::Bytes(bytes) => bytes,
         Literal::Variant(inner) => return long_start(inner),
-        Literal::Number(_) | Literal::Bool(_) | Literal::Instant(_) => return None,
+        Literal::Number(_) | Literal::Bool(_) | Literal::Instant(_) | Literal::StoredTime(..) => return None,
     };
     (text.len() > SortKey::TEXT).then(|| beginning(text).0)
 }

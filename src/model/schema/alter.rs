@@ -80,6 +80,7 @@ impl Alteration {
             Alteration::Constrain(Constraint::FillIndex { definition, .. }) => {
                 definition.expressions().map(crate::Expression::needs).fold(THIRD_EDITION, u32::max)
             }
+            Alteration::Constrain(Constraint::ResetIds) => crate::FIFTH_EDITION,
             Alteration::Constrain(_) => THIRD_EDITION,
         }
     }
@@ -141,7 +142,12 @@ impl Table {
             matches!(change, Alteration::Ttl { .. })
                 || matches!(
                     change,
-                    Alteration::Constrain(Constraint::AddIndex(_) | Constraint::FillIndex { .. } | Constraint::Enforce)
+                    Alteration::Constrain(
+                        Constraint::AddIndex(_)
+                            | Constraint::FillIndex { .. }
+                            | Constraint::Enforce
+                            | Constraint::ResetIds
+                    )
                 )
         };
         if !changes.iter().all(keeps_text) {

@@ -40,6 +40,8 @@ pub struct ColumnOptions {
     pub on_delete: Action,
     /// The SQL expression that computes its default. Since edition 4.
     pub default_sql: Option<String>,
+    /// Its type as SQL has declared it, in the description of a table with `sqlite_types`.
+    pub declared_type: Option<String>,
 }
 
 /// The syntax of a declaration, as a hint.
@@ -145,7 +147,7 @@ impl fmt::Display for ColumnSpec {
         if self.unique {
             f.write_str(":unique")?;
         }
-        let ColumnOptions { auto, nocase, default_now, references, on_delete, default_sql } = &self.options;
+        let ColumnOptions { auto, nocase, default_now, references, on_delete, default_sql, .. } = &self.options;
         for (word, _) in [(":auto", auto), (":nocase", nocase)].into_iter().filter(|(_, is_set)| **is_set) {
             f.write_str(word)?;
         }

@@ -60,6 +60,8 @@ pub enum Constraint {
     /// Sets the `ON CONFLICT` of the unique index with this name, or else of the row id.
     #[doc(hidden)]
     OnConflict(Option<String>, super::options::Resolution),
+    /// Makes generated ids follow the highest that exists. Since edition 5.
+    ResetIds,
 }
 
 impl Table {
@@ -120,6 +122,8 @@ impl Table {
                 self.options.push(TableOption::OnConflict(index.clone(), *resolution))
             }
             Constraint::Temporary => self.options.push(TableOption::Temporary),
+            // The store has the counters.
+            Constraint::ResetIds => {}
             Constraint::Drop(name) => self.drop_constraint(name)?,
             Constraint::Enforce => {
                 unchecked.extend(

@@ -43,16 +43,40 @@ impl RowMigration {
         let same = |place| Lineage { origin: Origin::Column(place), conversions: Vec::new() };
         let (mut all, mut previous): (Vec<Lineage>, _) = ((0..first.columns.len()).map(same).collect(), first);
         for next in later {
-            let chain = |step: Lineage| match step.origin {
-                Origin::Column(place) => {
-                    let Lineage { origin, conversions } = all[place].clone();
-                    Lineage { origin, conversions: [conversions, step.conversions].concat() }
-                }
-                Origin::Added(_) | Origin::Ambiguous => step,
-            };
-            (all, previous) = (step(previous, next).into_iter().map(chain).collect(), next);
+            (all, previous) = (RowMigration(all).then(RowMigration(step(previous, next))).0, next);
         }
         RowMigration(all)
+    }
+
+    /// The migration into a table that has taken the place of another, by the names of their columns. `added` gives the
+    /// value of a new column by its position.
+    #[doc(hidden)]
+    pub fn by_name(old: &Table, new: &Table, added: impl Fn(usize) -> Value) -> RowMigration {
+        let lineage = |(place, column): (usize, &Column)| {
+            let alike = || old.columns.iter().position(|own| own.name.eq_ignore_ascii_case(&column.name));
+            let source = old.column(&column.name).ok().or_else(alike);
+            let conversion =
+                source.map(|source| (old.columns[source].kind, column.kind)).filter(|(from, to)| from != to);
+            Lineage {
+                origin: source.map_or_else(|| Origin::Added(added(place)), Origin::Column),
+                conversions: Vec::from_iter(conversion),
+            }
+        };
+        RowMigration(new.columns.iter().enumerate().map(lineage).collect())
+    }
+
+    /// This migration, followed by another.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn then(&self, next: RowMigration) -> RowMigration {
+        let chain = |step: Lineage| match step.origin {
+            Origin::Column(place) => {
+                let Lineage { origin, conversions } = self.0[place].clone();
+                Lineage { origin, conversions: [conversions, step.conversions].concat() }
+            }
+            Origin::Added(_) | Origin::Ambiguous => step,
+        };
+        RowMigration(next.0.into_iter().map(chain).collect())
     }
 
     /// The earlier position of the column at `place`; `None` if it is new.

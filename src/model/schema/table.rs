@@ -128,6 +128,8 @@ impl Table {
             Some(ColumnDefault::Computed(sql)) => (None, None, Some(sql)),
             None => (None, None, None),
         };
+        let declared_type =
+            self.declared_type(place).filter(|name| self.has_sqlite_types() && !name.is_empty()).map(String::from);
         let (auto, nocase) = (self.auto_column() == Some(place), self.is_nocase(place));
         ColumnSpec {
             name,
@@ -135,7 +137,14 @@ impl Table {
             not_null,
             unique,
             default,
-            options: ColumnOptions { auto, nocase, default_now, default_sql, ..ColumnOptions::default() },
+            options: ColumnOptions {
+                auto,
+                nocase,
+                default_now,
+                default_sql,
+                declared_type,
+                ..ColumnOptions::default()
+            },
         }
     }
 

@@ -134,6 +134,13 @@ impl Write {
                 checks.iter().for_each(|check| each(&check.table, &check.row_id));
                 operations.iter().map(crate::Operation::place).for_each(|(table, id)| each(table, id));
             }
+            // The primary key of a hashed table is its row id.
+            Write::KeyedTransaction { checks, operations, text_ids } => {
+                checks.iter().for_each(|check| each(&check.table, &check.row_id));
+                for (index, (table, key)) in operations.iter().map(crate::Operation::place).enumerate() {
+                    each(table, text_ids.get(index).filter(|_| key.is_empty()).map_or(key, String::as_str));
+                }
+            }
             Write::Continue { write, .. } => write.each_row(each),
             _ => self.script().into_iter().flat_map(|script| script.writes()).for_each(|step| step.each_row(each)),
         }

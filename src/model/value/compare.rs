@@ -7,6 +7,7 @@ use std::cmp::Ordering;
 use serde::{Deserialize, Serialize};
 
 use super::json::vanishes;
+use super::stored_time::stored_instant;
 use super::time::{instant, is_date};
 use crate::{ColumnType, Value, ValueRef, decode_base64, encode_base64};
 
@@ -116,6 +117,8 @@ pub(crate) enum Literal {
     Bytes(Vec<u8>),
     /// For a `variant` column: a number or a text, which also compares with values of the other classes.
     Variant(Box<Literal>),
+    /// For a column that is declared as a time: an instant, and the number if it was written as one.
+    StoredTime(i128, Option<Number>),
     /// For a column of type `any`: everything that the text could stand for.
     Untyped {
         text: String,
@@ -154,6 +157,12 @@ impl Literal {
         }
     }
 
+    /// Parses `text` for comparison with stored times.
+    pub(crate) fn stored_time(text: &str) -> Option<Literal> {
+        let value = super::variant::with_affinity(Value::Text(text.into())).ok()?;
+        Some(Literal::StoredTime(stored_instant((&value).into())?, Number::of_value((&value).into())))
+    }
+
     fn loose(text: &str) -> Literal {
         let json = if text.starts_with(['{', '[']) { serde_json::from_str(text).ok() } else { None };
         Literal::Untyped { text: text.into(), number: Number::of_text(text), json }
@@ -176,6 +185,10 @@ impl Literal {
     pub(crate) fn compare(&self, value: ValueRef<'_>) -> Option<Ordering> {
         match (value, self) {
             (ValueRef::Null, _) => None,
+            (ValueRef::Int(_) | ValueRef::Float(_), Literal::StoredTime(_, Some(number))) => {
+                Some(Number::of_value(value)?.cmp(number))
+            }
+            (_, Literal::StoredTime(nanos, _)) => Some(stored_instant(value)?.cmp(nanos)),
             (ValueRef::Int(_) | ValueRef::Float(_), Literal::Variant(inner)) => {
                 inner.compare(value).or(Some(Ordering::Less))
             }

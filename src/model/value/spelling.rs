@@ -6,8 +6,12 @@
 use std::borrow::Cow;
 
 use super::compare::shown;
+use super::time::is_relative_time;
 use super::value_from_text;
-use crate::{ColumnType, Filter, Op, Table, Value, instant, is_date, utc};
+use crate::{
+    ColumnType, FIFTH_EDITION, Filter, NEWEST_EDITION, Op, Table, Value, ValueRef, instant, is_date, stored_instant,
+    utc,
+};
 
 /// The value that a text means in a column of type `kind`; `None` if it means none, or the type has only one spelling.
 pub fn parse(kind: ColumnType, text: &str) -> Option<Value> {
@@ -62,18 +66,44 @@ fn whole_day(time: &str, afternoon: bool) -> Option<String> {
     Some(format!("{:02}:{rest}", hour % 12 + if afternoon { 12 } else { 0 }))
 }
 
+/// The word of a filter as `Op::Time` takes it, if it is a time.
+fn time_bound(word: &str) -> Option<String> {
+    let is_valid =
+        is_relative_time(word) || from_millis_text(word).is_some() || stored_instant(ValueRef::Text(word)).is_some();
+    if is_valid { Some(word.into()) } else { timestamp(word.trim()) }
+}
+
 impl Filter {
-    /// The filter with its values in the spelling that `bind` requires. One that is valid already stays as it is.
+    /// The filter with its column and values in the spelling that `bind` requires. On a column that is declared as a
+    /// time, it compares instants.
     #[doc(hidden)]
     pub fn normalized(&self, table: &Table) -> Cow<'_, Filter> {
-        let column = table.columns.iter().find(|column| column.name == self.column);
-        let is_comparison = !matches!(self.op, Op::Prefix | Op::Contains | Op::Null);
-        let Some(column) = column.filter(|_| is_comparison && self.bind(table).is_err()) else {
-            return Cow::Borrowed(self);
+        self.normalized_for(table, NEWEST_EDITION)
+    }
+
+    /// As `normalized`, for a write in this edition.
+    #[doc(hidden)]
+    pub fn normalized_for(&self, table: &Table, edition: u32) -> Cow<'_, Filter> {
+        let filter = match table.column_named(&self.column) {
+            Cow::Borrowed(_) => Cow::Borrowed(self),
+            Cow::Owned(column) => Cow::Owned(Filter { column, ..self.clone() }),
         };
-        let normalize = |word: &str| parse(column.kind, word).map_or(word.into(), |value| shown(&value).into_owned());
-        let words: Vec<String> = self.text.split(|c| c == ',' && self.op == Op::In).map(normalize).collect();
-        Cow::Owned(Filter { text: words.join(","), ..self.clone() })
+        let place = table.columns.iter().position(|column| column.name == filter.column);
+        let (Some(place), Some(time_op)) = (place, self.op.on_times()) else { return filter };
+        let words = self.text.split(|c| c == ',' && self.op == Op::In);
+        if edition >= FIFTH_EDITION
+            && table.is_declared_time(place)
+            && let Some(times) = words.clone().map(time_bound).collect::<Option<Vec<_>>>()
+        {
+            return Cow::Owned(Filter { op: time_op, text: times.join(","), ..filter.into_owned() });
+        } else if filter.bind(table).is_ok() {
+            return filter;
+        }
+        let normalize = |word: &str| {
+            let value = parse(table.columns[place].kind, word).or_else(|| table.integer_boolean(place, word));
+            value.map_or(word.into(), |value| shown(&value).into_owned())
+        };
+        Cow::Owned(Filter { text: words.map(normalize).collect::<Vec<_>>().join(","), ..filter.into_owned() })
     }
 }
 

@@ -22,7 +22,7 @@ pub fn utc_ms(ms: u64) -> String {
 }
 
 /// The last millisecond of the year 9999.
-const LAST_MS: u64 = 253_402_300_799_999;
+pub(super) const LAST_MS: u64 = 253_402_300_799_999;
 
 /// The timestamp that `now`, `+30m` or `-1d` means at `now_ms`; `None` for any other text.
 pub fn relative_time(text: &str, now_ms: u64) -> Option<String> {
@@ -33,6 +33,18 @@ pub fn relative_time(text: &str, now_ms: u64) -> Option<String> {
         _ => return None,
     };
     (at_ms <= LAST_MS).then(|| utc_ms(at_ms))
+}
+
+/// Whether a text is `now`, `+30m` or `-1d`, or a guess at that syntax such as `NOW()`.
+pub(crate) fn is_relative_word(text: &str) -> bool {
+    let word = text.split(['+', '-', '(', ' ']).next().unwrap_or_default();
+    ["now", "today", "yesterday", "tomorrow"].iter().any(|own| own.eq_ignore_ascii_case(word))
+        || text.strip_prefix(['+', '-']).and_then(span_ms).is_some()
+}
+
+/// Whether `relative_time` reads a text, at any time.
+pub(crate) fn is_relative_time(text: &str) -> bool {
+    relative_time(text, LAST_MS / 2).is_some()
 }
 
 /// The milliseconds of a duration with its unit: `500ms`, `5s`, `2m`, `1.5h` or `7d`.

@@ -93,7 +93,7 @@ impl Write {
             | Write::InsertNew { table, .. }
             | Write::PutRows { table, .. }
             | Write::AppendRows { table, .. } => selected(table),
-            Write::Transaction { operations, .. } => operations.iter().any(|operation| {
+            Write::Transaction { operations, .. } | Write::KeyedTransaction { operations, .. } => operations.iter().any(|operation| {
                 matches!(operation, Operation::Put { table, mode, .. } if *mode != PutMode::Update && selected(table))
             }),
             Write::Continue { write, .. } => write.inserts_into(selected),

@@ -69,7 +69,11 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "computed defaults, PRAGMA user_version, and 256 indexes for a table",
             "large transactions, triggers, generated columns and temporary tables",
         ],
-        5 => &["every write is checked against the memory and disk space of the nodes as it is applied"],
+        5 => &[
+            "every write is checked against the memory and disk space of the nodes as it is applied",
+            "updates and deletes compare an application's times as instants: ddb delete --where at.lt=-30d",
+            "ddb insert --key, ddb table alter reset-ids, and commands within ddb txn",
+        ],
         _ => &[],
     }
 }
@@ -93,6 +97,13 @@ impl Write {
             Write::Continue { write, .. } => write.needs().max(SECOND_EDITION),
             Write::Restore(step) => step.needs(),
             Write::Access(step) => step.needs(),
+            Write::KeyedTransaction { .. } => FIFTH_EDITION,
+            Write::Transaction { checks, .. } if checks.iter().any(|check| compare_times(&check.filters)) => {
+                FIFTH_EDITION
+            }
+            Write::ChangeRows { filters, .. } | Write::TakeRows { filters, .. } if compare_times(filters) => {
+                FIFTH_EDITION
+            }
             Write::Put { cells, .. } => of_cells(cells),
             Write::InsertNew { cells, .. } => of_cells(cells).max(SECOND_EDITION),
             Write::Transaction { operations, .. } => newest(operations.iter().map(|operation| match operation {
@@ -183,6 +194,10 @@ impl RestoreStep {
             | RestoreStep::CopyWhole { .. } => SECOND_EDITION,
         }
     }
+}
+
+fn compare_times(filters: &[crate::Filter]) -> bool {
+    filters.iter().any(|filter| filter.op.is_on_times())
 }
 
 fn of_columns(columns: &[ColumnSpec]) -> u32 {

@@ -338,6 +338,9 @@ pub enum Write {
     /// Stores a piece of a large script in a hidden table. It takes no revision.
     #[doc(hidden)]
     StagePiece { transaction: u64, number: u32, bytes: bytes::Bytes },
+    /// As `Transaction`, with primary keys in place of row ids. Each operation has a text id, in case it inserts a row.
+    #[doc(hidden)]
+    KeyedTransaction { checks: Vec<Check>, operations: Vec<Operation>, text_ids: Vec<String> },
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {

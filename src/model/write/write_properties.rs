@@ -39,6 +39,7 @@ impl Write {
             | Write::Expire { .. }
             | Write::CreateKeyless { .. }
             | Write::Revert { .. }
+            | Write::KeyedTransaction { .. }
             | Write::Undrop(_)
             | Write::PurgeTable { .. }
             | Write::InsertNew { .. } => false,
@@ -77,6 +78,7 @@ impl Write {
             | Write::Restore(_)
             | Write::SetMembers { .. }
             | Write::Revert { .. }
+            | Write::KeyedTransaction { .. }
             | Write::LimitHistory(_)
             | Write::Access(_)
             | Write::CreateExpiring { .. }

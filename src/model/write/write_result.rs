@@ -83,6 +83,9 @@ pub enum Effect {
         /// The number of their rows.
         rows: u64,
     },
+    /// As `Transacted`, with the row id of each result; it is empty if there is no such row.
+    #[doc(hidden)]
+    TransactedByKey(Vec<OperationResult>, Vec<String>),
 }
 
 /// The answer to a successful write.

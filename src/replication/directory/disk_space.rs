@@ -69,9 +69,9 @@ fn write_frees(write: &Write) -> bool {
             let mut steps = script.writes().peekable();
             steps.peek().is_some() && steps.all(write_frees)
         }
-        Write::Transaction { operations, .. } | Write::Revert { operations, .. } => {
-            !operations.iter().any(|o| matches!(o, Operation::Put { .. }))
-        }
+        Write::Transaction { operations, .. }
+        | Write::Revert { operations, .. }
+        | Write::KeyedTransaction { operations, .. } => !operations.iter().any(|o| matches!(o, Operation::Put { .. })),
         Write::CreateTable { .. }
         | Write::Put { .. }
         | Write::PutRows { .. }

@@ -16,20 +16,20 @@ const NOW_MS: u64 = 9_000;
 const LIMITS: LargeLimits = LargeLimits { bytes: 1 << 30, transaction: 7 };
 
 /// Applies writes, and keeps them for the log.
-struct Recorder {
+pub(super) struct Recorder {
     store: Store,
-    batches: Vec<Vec<Proposal>>,
+    pub(super) batches: Vec<Vec<Proposal>>,
 }
 
 impl Recorder {
-    fn new() -> Recorder {
+    pub(super) fn new() -> Recorder {
         let mut recorder = Recorder { store: Store::in_memory().unwrap(), batches: Vec::new() };
         recorder.apply(Write::RaiseEdition { to: NEWEST_EDITION }).unwrap();
         recorder
     }
 
     /// The error is the code of the refusal.
-    fn apply(&mut self, write: Write) -> Result<(), &'static str> {
+    pub(super) fn apply(&mut self, write: Write) -> Result<(), &'static str> {
         // The log has other tables and revisions, so a script claims to have read nothing.
         let unread = write.script().map(|script| Script::of_steps(u64::MAX, script.steps.clone()));
         let write = unread.map_or(write, |script| script.into_write(Vec::new()));
@@ -39,7 +39,7 @@ impl Recorder {
         answer.map(drop).map_err(|failure| failure.code.as_str())
     }
 
-    fn apply_sql(&mut self, text: &str) {
+    pub(super) fn apply_sql(&mut self, text: &str) {
         self.apply(execute(self.store.view(), text, None).script.into_write(Vec::new())).unwrap();
     }
 
@@ -49,7 +49,7 @@ impl Recorder {
         self.apply(output.unwrap().write)
     }
 
-    fn assert_rows(&self, query: &str, expected: &[i64]) {
+    pub(super) fn assert_rows(&self, query: &str, expected: &[i64]) {
         let rows = execute(self.store.view(), query, None).results.remove(0).rows;
         assert_eq!(rows.concat(), expected.iter().copied().map(Value::Int).collect::<Vec<_>>());
     }

@@ -123,7 +123,9 @@ impl GroupState {
 fn may_be_costly(view: &View, write: &Write) -> bool {
     let rows = match write {
         Write::Continue { write, .. } => return may_be_costly(view, write),
-        Write::Transaction { operations, .. } | Write::Revert { operations, .. } => operations.len(),
+        Write::Transaction { operations, .. }
+        | Write::Revert { operations, .. }
+        | Write::KeyedTransaction { operations, .. } => operations.len(),
         Write::TakeRows { most, .. } => *most as usize,
         Write::Put { .. }
         | Write::InsertNew { .. }

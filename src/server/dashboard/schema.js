@@ -260,7 +260,7 @@ function Indexes({ table }) {
   const [unique, only] = useState(false);
   const path = `${tablePath(table.name)}/indexes`;
   const isColumn = (/** @type {string} */ name) => table.columns.some((column) => column.name === name);
-  const list = columns.split(',').flatMap((part) => (isColumn(part.trim()) ? part.trim() : part.split(/\s+/))).filter(Boolean);
+  const list = (isColumn(columns.trim()) ? [columns] : columns.split(',')).flatMap((part) => (isColumn(part.trim()) ? part.trim() : part.split(/\s+/))).filter(Boolean);
   const body = JSON.stringify({ columns: list, unique });
   const commands = both(['table', 'index', table.name, 'add', list.join(',') || 'COLUMNS', ...(unique ? ['--unique'] : [])], 'POST', path, { body });
   /** @param {Event} event */

@@ -37,7 +37,8 @@ async fn change_rows(session: &Session, request: &RequestContext, change: Change
     let options = if session.shard_filter().is_some() { request.write_options()? } else { request.keyed_options()? };
     match session.change_by_filter(&request.table, &filters, change, &options).await {
         Ok(BulkChanged { changed, command, warning }) => {
-            let mut response = at_revision(encoded_with(200, &changed, warning.as_slice())?, changed.revision);
+            let mut response =
+                at_revision(encoded_with(200, &changed, &session.warnings_with(warning))?, changed.revision);
             response.headers_mut().extend(command.map(|command| (DDB_COMMAND, command.into())));
             Ok(response)
         }
@@ -62,7 +63,7 @@ async fn take_rows(
     let take = Take { table: &request.table, filters, order: request.params.get("order"), limit: limit as u32, change };
     let (Revisioned { value: rows, revision }, warning) = session.take_rows(take, &options).await?;
     Ok(at_revision(
-        json(200, with_warnings(encode_taken(&request.table, &rows, revision), warning.as_slice())),
+        json(200, with_warnings(encode_taken(&request.table, &rows, revision), &session.warnings_with(warning))),
         revision,
     ))
 }

@@ -87,8 +87,13 @@ fn selection(request: &RequestContext, events: bool, shard: Option<ShardId>) -> 
     }
     tables.sort_unstable();
     tables.dedup();
-    let columns: Vec<String> =
-        request.params.get("columns").into_iter().flat_map(|names| names.split(',')).map(String::from).collect();
+    let columns: Vec<String> = request
+        .params
+        .get("columns")
+        .into_iter()
+        .flat_map(ddb_model::column_name::split_list)
+        .map(String::from)
+        .collect();
     if request.params.get("columns").is_some() && columns.iter().any(String::is_empty) {
         return Err(bad("parameter \"columns\" must be a list of names, separated by commas"));
     }

@@ -16,11 +16,14 @@ fn limit(request: &RequestContext) -> Result<u64, Failure> {
     Ok(request.params.limit()?.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT))
 }
 
-/// `GET /v1/tables/{table}/history?since=&limit=&cursor=`.
+/// `GET /v1/tables/{table}/history?since=&limit=&cursor=`, and `GET /v1/history/commands` for all tables.
 pub(crate) async fn commands(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let params = &request.params;
     let page = PageRequest { since: params.get("since"), limit: limit(&request)?, cursor: params.number("cursor")? };
-    let commands = session.table_history(&request.table, page, &request.read_options()).await?;
+    let commands = match request.table.is_empty() {
+        true => session.all_commands(page, request.deadline).await?,
+        false => session.table_history(&request.table, page, &request.read_options()).await?,
+    };
     Ok(request.read_at(encoded(200, &commands)?, commands.revision))
 }
 
@@ -28,7 +31,8 @@ pub(crate) async fn commands(session: &Session, request: RequestContext) -> Resu
 pub(crate) async fn versions(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let params = &request.params;
     let page = PageRequest { since: params.get("since"), limit: limit(&request)?, cursor: params.get("cursor") };
-    let versions = session.row_history(&request.table, &request.row_id, page, request.deadline).await?;
+    let versions =
+        session.row_history(&request.table, (&request.row_id, params.flag("key")?), page, request.deadline).await?;
     Ok(request.read_at(json(200, versions.value), versions.revision))
 }
 

@@ -84,13 +84,7 @@ async fn in_transaction(
     query: Arc<SqlQuery>,
     may_write: bool,
 ) -> Result<Response, Failure> {
-    if let Some(name) = ["at", "dry_run", "shard"].into_iter().find(|name| request.params.get(name).is_some()) {
-        return Err(bad(format!("parameter \"{name}\" cannot be used in an open transaction")));
-    } else if request.key()?.is_some() {
-        return Err(
-            bad("a statement in an open transaction takes no idempotency key").hint("if its answer is lost, roll back")
-        );
-    }
+    super::transactions::check_in_transaction(request)?;
     let shape = shape(request)?;
     if shape.is_csv() && session.parse(&query, request.deadline).await.is_ok_and(|statements| statements.count() > 1) {
         return Err(several_as_csv());

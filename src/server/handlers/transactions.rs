@@ -37,3 +37,15 @@ pub(crate) async fn commit(session: &Session, request: RequestContext) -> Result
 pub(crate) async fn roll_back(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     session.roll_back_transaction(request.table.parse()?).await.map(|()| reply::json(200, "{}"))
 }
+
+/// Refuses what a request to an open transaction cannot have.
+pub(super) fn check_in_transaction(request: &RequestContext) -> Result<(), Failure> {
+    if let Some(name) = ["at", "dry_run", "shard"].into_iter().find(|name| request.params.get(name).is_some()) {
+        return Err(bad(format!("parameter \"{name}\" cannot be used in an open transaction")));
+    } else if request.key()?.is_some() {
+        return Err(
+            bad("a statement in an open transaction takes no idempotency key").hint("if its answer is lost, roll back")
+        );
+    }
+    Ok(())
+}

@@ -14,7 +14,7 @@ use crate::reply;
 use crate::reply::{at_revision, encoded_with, failure_with_rows, with_warnings};
 use crate::request::RequestContext;
 use ddb_model::{Code, Failure};
-use ddb_protocol::{Undo, UndoAnswer, UndoProgress, encode_failure};
+use ddb_protocol::{Undo, UndoProgress, encode_failure};
 use ddb_service::{Session, UndoOutcome};
 
 /// The type of an answer with lines of progress.
@@ -40,9 +40,7 @@ pub(crate) async fn undo(session: &Session, request: RequestContext) -> Result<R
 
 fn answer((done, result): UndoOutcome) -> Result<Response, Failure> {
     match result {
-        Ok((tables, warnings)) => {
-            Ok(at_revision(encoded_with(200, &UndoAnswer { done, tables }, &warnings)?, done.revision))
-        }
+        Ok((answer, warnings)) => Ok(at_revision(encoded_with(200, &answer, &warnings)?, done.revision)),
         Err(failure) if done.rows > 0 || failure.code != Code::Compacted => Ok(failure_with_rows(&failure, done.rows)),
         Err(failure) => Err(failure),
     }
@@ -54,10 +52,7 @@ fn with_progress(running: RemoteHandle<UndoOutcome>, reported: watch::Receiver<U
         let (mut running, reported) = state?;
         let ended = timeout(PROGRESS_INTERVAL, &mut running).await;
         let mut line = match &ended {
-            Ok((done, Ok((tables, warnings)))) => {
-                let answer = UndoAnswer { done: *done, tables: tables.clone() };
-                with_warnings(serde_json::to_vec(&answer).unwrap_or_default(), warnings)
-            }
+            Ok((_, Ok((answer, warnings)))) => with_warnings(serde_json::to_vec(&answer).unwrap_or_default(), warnings),
             Ok((_, Err(failure))) => encode_failure(failure, true),
             Err(_) => serde_json::to_vec(&*reported.borrow()).unwrap_or_default(),
         };

@@ -3,6 +3,7 @@
 use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
+use super::transactions::check_in_transaction;
 use crate::etags::EntityTags;
 use crate::reply::{at_revision, encoded_with, json, tagged, with_warnings};
 use crate::request::{RequestContext, bad};
@@ -12,7 +13,7 @@ use ddb_model::{
 };
 use ddb_protocol::{
     DroppedTable, Written, parse_alter_table, parse_cells, parse_create_index, parse_create_table, parse_row_body,
-    parse_table_shards, parse_transaction,
+    parse_table_shards, parse_transaction_by,
 };
 use ddb_service::{Revisioned, Session, no_shard};
 
@@ -31,7 +32,7 @@ pub(crate) async fn row_v0(
     let warning = session.key_warning(&write);
     let applied = session.write(write, &request.write_options()?).await;
     session.record_table(|| Some(table.clone()));
-    Ok(written(status, &table, &row_id, &applied?, warning))
+    Ok(written(session, status, &table, &row_id, &applied?, warning))
 }
 
 /// `PUT` and `PATCH /v1/tables/{table}/rows/{id}`.
@@ -53,7 +54,7 @@ pub(crate) async fn put(session: &Session, request: RequestContext, mode: PutMod
     let warning = session.key_warning(&write);
     let applied = session.write(write, &request.write_options()?).await?;
     let status = if matches!(applied.effect, Effect::Inserted(_)) { 201 } else { 200 };
-    Ok(tagged(written(status, &request.table, &request.row_id, &applied, warning), applied.revision))
+    Ok(tagged(written(session, status, &request.table, &request.row_id, &applied, warning), applied.revision))
 }
 
 /// `POST /v1/tables/{table}/rows`: a new row, whose id the cluster makes unless the body has one.
@@ -67,11 +68,14 @@ pub(crate) async fn insert_new(session: &Session, request: RequestContext) -> Re
         let write =
             Write::Put { table, row_id: row_id.clone(), cells, mode: PutMode::Insert, when: Precondition::Always };
         let applied = session.write(write, &request.write_options()?).await?;
-        return Ok(written(201, &request.table, &row_id, &applied, None));
+        return Ok(written(session, 201, &request.table, &row_id, &applied, None));
     }
     let Revisioned { value: id, revision } =
         session.insert_with_new_id(&table, cells, &request.keyed_options()?).await?;
-    Ok(at_revision(json(201, Written::encode(&table, Some(&id), revision)), revision))
+    Ok(at_revision(
+        json(201, with_warnings(Written::encode(&table, Some(&id), revision), &session.warnings_with(None))),
+        revision,
+    ))
 }
 
 /// The condition of a write on its row.
@@ -139,7 +143,7 @@ pub(crate) async fn delete(session: &Session, request: RequestContext) -> Result
     let when = condition(session, &request).await?.when()?;
     let write = Write::Delete { table: request.table.clone(), row_id: request.row_id.clone(), when };
     let applied = session.write(write, &request.write_options()?).await?;
-    Ok(written(200, &request.table, &request.row_id, &applied, None))
+    Ok(written(session, 200, &request.table, &request.row_id, &applied, None))
 }
 
 /// `POST /create_table` and `/v1/tables`, which differ in how the body is read.
@@ -213,16 +217,28 @@ pub(crate) async fn drop_table(session: &Session, request: RequestContext) -> Re
     ))
 }
 
-/// `POST /v1/transactions?dry_run=`.
+/// `POST /v1/transactions?dry_run=&key=&transaction=`.
 pub(crate) async fn transaction(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let write = parse_transaction(&request.body)?;
+    let write = parse_transaction_by(&request.body, request.params.flag("key")?)?;
+    if let Some(id) = request.params.get("transaction") {
+        check_in_transaction(&request)?;
+        let (transacted, warnings) = Box::pin(session.transact_in(id.parse()?, write, request.deadline)).await?;
+        return Ok(at_revision(json(200, with_warnings(transacted.encode(), &warnings)), transacted.revision));
+    }
     let options = if request.params.flag("dry_run")? { request.keyed_options()? } else { request.write_options()? };
     let (transacted, warning) = session.transact(write, &options).await?;
-    Ok(at_revision(json(200, with_warnings(transacted.encode(), warning.as_slice())), transacted.revision))
+    Ok(at_revision(json(200, with_warnings(transacted.encode(), &session.warnings_with(warning))), transacted.revision))
 }
 
 /// The answer to a write of a row; the id has the type of the table's ids.
-fn written(status: u16, table: &str, row_id: &str, applied: &Applied, warning: Option<String>) -> Response {
+fn written(
+    session: &Session,
+    status: u16,
+    table: &str,
+    row_id: &str,
+    applied: &Applied,
+    warning: Option<String>,
+) -> Response {
     let ids = match &applied.effect {
         Effect::Inserted(ids) | Effect::Updated(ids) | Effect::Deleted(ids) => *ids,
         Effect::Transacted(done) => done.first().map_or(Ids::Text, |did| did.ids),
@@ -230,7 +246,7 @@ fn written(status: u16, table: &str, row_id: &str, applied: &Applied, warning: O
     };
     let body = Written::encode(table, Some(&ids.value(row_id)), applied.revision);
     let warning = warning.filter(|_| matches!(applied.effect, Effect::Inserted(_)));
-    at_revision(json(status, with_warnings(body, warning.as_slice())), applied.revision)
+    at_revision(json(status, with_warnings(body, &session.warnings_with(warning))), applied.revision)
 }
 
 /// The id among the cells of a new row.

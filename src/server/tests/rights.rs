@@ -26,7 +26,7 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
     match endpoint {
         E::Livez | E::Readyz | E::Root | E::Asset | E::Peer | E::ShardCall | E::Login => (NOTHING, "", none),
         E::History | E::ListTables | E::Status | E::Nodes | E::Version | E::OpenApi => (LOGIN, "", none),
-        E::ListShards | E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
+        E::AllCommands | E::ListShards | E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
         E::Hrana2 | E::Hrana3 => (NOTHING, "", none),
         E::BeginTransaction => (LOGIN, "mode=deferred", none),
         E::KeepTransaction | E::CommitTransaction | E::RollBackTransaction => (LOGIN, "", none),

@@ -7,16 +7,18 @@
 use std::sync::Arc;
 
 use super::batch_writer::{BatchWriter, BulkError};
-use crate::request::{RequestOptions, store_failure};
-use crate::search::{AccessPath, IdBounds, MatchingRows, bind_filters, text_date_refusal};
+use crate::request::{RequestOptions, blocking, store_failure};
+use crate::rows::add_side_effects;
+use crate::search::{
+    AccessPath, IdBounds, MatchingRows, bind_filters, misordered_refusal, sample_bounds, text_date_refusal,
+};
 use crate::session::Session;
-use ddb_model::spelling::normalize_filters;
 use ddb_model::{
     Answer, Applied, Change, Condition, Effect, Failure, Filter, MAX_OPERATIONS, RowKey, Table, TableRight, Thresholds,
     Write,
 };
 use ddb_protocol::{Changed, idempotency_key};
-use ddb_store::View;
+use ddb_store::{SideEffects, View};
 
 /// The result of a change by filter.
 pub struct BulkChanged {
@@ -64,19 +66,29 @@ impl Session {
         let table = view.table_to(TableRight::Write, name)?;
         writer.write_to(&view, name)?;
         writer.command = self.continued_command(options)?.filter(|_| writer.part.is_some());
-        let conditions = bind_filters(filters, &table, self.group().leaders_time_ms())?;
-        if let Write::ChangeRows { filters, .. } = &mut template {
-            *filters = normalize_filters(filters, &table);
+        let (ref filters, conditions) = bind_filters(filters, &table, view.edition(), self.group().leaders_time_ms())?;
+        if let Write::ChangeRows { filters: own, .. } = &mut template {
+            own.clone_from(filters);
         }
+        let template = self.prepare_input(template, options.deadline).await?;
         let path = AccessPath::choose(&self.service, &view, &table, &conditions, None, None).await?;
         self.trace.record_search(&table, filters, path.name(&table));
         let changed = Changed { table: name.into(), rows: 0, transactions: 0, revision: view.revision() };
         let (dry_run, has_key) = (options.dry_run, options.key.is_some());
-        let mut bulk =
-            BulkChange { writer, view, path, table, conditions, template, digest, dry_run, has_key, changed };
-        if let Some(refusal) =
-            text_date_refusal(&self.service, &bulk.view, &bulk.table, filters, options.deadline).await?
-        {
+        let mut bulk = BulkChange {
+            writer,
+            view,
+            path,
+            table,
+            conditions,
+            template,
+            digest,
+            dry_run,
+            has_key,
+            changed,
+            effects: SideEffects::default(),
+        };
+        if let Err(refusal) = Box::pin(bulk.check_bounds(filters)).await {
             return Err(Box::pin(bulk.refuse(refusal, options)).await.into());
         }
         let warning = match IdBounds::new(filters, &bulk.table) {
@@ -84,6 +96,7 @@ impl Session {
             None => None,
         };
         let Err(mut failure) = bulk.run().await else {
+            self.trace.warnings().extend(bulk.effects.warning());
             let BatchWriter { command, part, last_revision, .. } = bulk.writer;
             return Ok(BulkChanged { changed: bulk.changed, command: part.and(last_revision).and(command), warning });
         };
@@ -110,9 +123,36 @@ struct BulkChange {
     /// Whether the request has an idempotency key, so that its batches may have been applied before.
     has_key: bool,
     changed: Changed,
+    /// What a dry run has found besides its own rows.
+    effects: SideEffects,
 }
 
 impl BulkChange {
+    /// Refuses filters that compare unlike values.
+    async fn check_bounds(&self, filters: &[Filter]) -> Result<(), Failure> {
+        let (BulkChange { view, table, conditions, .. }, session, deadline) =
+            (self, &self.writer.session, self.writer.deadline());
+        text_date_refusal(&session.service, view, table, filters, deadline).await?.map_or(Ok(()), Err)?;
+        let rows = || self.path.rows(session.group(), view, table, None, conditions);
+        misordered_refusal(&session.service, (table, filters, conditions), rows, deadline)
+            .await?
+            .map_or(Ok(()), Err)?;
+        let warning = sample_bounds(&session.service, view, table, filters).await?;
+        session.trace.warnings().extend(warning);
+        Ok(())
+    }
+
+    /// Counts what a batch would do through foreign keys and triggers.
+    async fn count_side_effects(&mut self, write: Write) -> Result<(), Failure> {
+        let (mut effects, view, now_ms) =
+            (std::mem::take(&mut self.effects), self.view.clone(), self.writer.session.group().leaders_time_ms());
+        self.effects = blocking(move || {
+            add_side_effects(&mut effects, &view, &write, now_ms).map(|()| effects).map_err(store_failure)
+        })
+        .await?;
+        Ok(())
+    }
+
     /// Refuses a change that would take a row only because its id is a text. Otherwise there may be a warning.
     async fn check_ids(&self, bounds: &IdBounds, options: &RequestOptions<'_>) -> Result<Option<String>, Failure> {
         let (session, deadline) = (&self.writer.session, self.writer.deadline());
@@ -179,13 +219,19 @@ impl BulkChange {
             (*row_ids, *last) = (found, is_last);
         }
         let is_deletion = matches!(write, Write::ChangeRows { change: Change::Delete, .. });
-        if self.writer.session.group().local().has_costly_batches(&self.table)
-            || self.view.has_actions(&self.table, is_deletion).map_err(store_failure)?
-        {
+        let has_actions = self.view.has_actions(&self.table, is_deletion).map_err(store_failure)?;
+        if has_actions || self.writer.session.group().local().has_costly_batches(&self.table) {
             write = Box::pin(self.writer.truncate_batch(write)).await?;
         }
         if self.dry_run {
-            return self.writer.session.service.dry_run(self.view.clone(), write).await;
+            let applied = self.writer.session.service.dry_run(self.view.clone(), write.clone()).await?;
+            if let Effect::Changed { rows, .. } = applied.effect
+                && (has_actions || self.table.has_triggers())
+            {
+                Box::pin(self.count_side_effects(write)).await?;
+                self.effects.subtract(&self.table.name, is_deletion, rows);
+            }
+            return Ok(applied);
         }
         self.writer.write(self.changed.transactions + 1, self.digest, write).await
     }

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use super::shard_reports::ListTables;
 use crate::bulk::{OpenTables, UndoPart};
 use crate::driver::CallStream;
+use crate::history::ListAllCommands;
 use crate::routing::HasAnswer;
 use crate::rows::GetRow;
 use crate::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, SearchRows};
@@ -79,6 +80,7 @@ impl Session {
             ExecuteSql::NAME => serve(body, |call| self.execute_for_shard(call)).await,
             UndoPart::NAME => serve(body, |call| self.undo_part(call, deadline)).await,
             ListDrops::NAME => serve(body, |call| self.list_drops(call, deadline)).await,
+            ListAllCommands::NAME => serve(body, |call| self.list_own_commands(call, deadline)).await,
             ListCommands::NAME => serve(body, |call| self.list_part_commands(call)).await,
             AggregateRows::NAME => serve(body, |call| self.aggregate_part(call, deadline)).await,
             SearchRows::NAME => serve(body, |call| self.search_part(call, deadline)).await,

@@ -1,13 +1,14 @@
 //! The history: the commands that changed a table, the versions of a row, and how much of it is kept.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::time::{Duration, Instant, timeout};
 
-use crate::request::{Destination, RequestOptions, Revisioned, blocking, check_deadline, read_error};
+use crate::request::{Destination, RequestOptions, Revisioned, blocking, check_deadline, read_error, store_failure};
 use crate::session::Session;
-use ddb_model::{Changed, Code, Failure, HistoryLimits, RowKey, SchemaChange, Write, utc_ms};
+use ddb_model::{Changed, Code, Failure, HistoryLimits, RowChange, RowKey, SchemaChange, Table, Write, utc_ms};
 use ddb_protocol::{Command, CommandList, HistoryInfo, write_version};
 use ddb_store::{StoreError, VersionCursor, View};
 
@@ -48,35 +49,54 @@ impl Session {
                 return Err(Box::pin(self.suggest_undo(&view, table, 0, failure)).await);
             }
             let since = page.since.map(|since| self.revision_of(&view, since)).transpose()?;
-            self.list_commands(view, table, since, (page.limit, page.cursor)).await?
+            self.list_commands(view, Some(table), since, (page.limit, page.cursor)).await?
         };
-        let has_more = list.commands.len() as u64 > page.limit;
-        list.commands.truncate(page.limit as usize);
-        list.cursor = list.commands.last().filter(|_| has_more).map(|last| last.revision.to_string());
+        end_page(&mut list, page.limit);
         Ok(list)
     }
 
-    /// The commands of a page in one view, and one more if there is any.
+    /// The commands of a page in one view, and one more if there is any. Without a table, those of all that the
+    /// client may read.
     pub(crate) async fn list_commands(
         &self,
         view: View,
-        table: &str,
+        table: Option<&str>,
         since: Option<u64>,
         (limit, cursor): (u64, Option<u64>),
     ) -> Result<CommandList, Failure> {
-        let hidden = view.unreadable_through(0, |name| name == table).map_err(read_error(self.group()))?;
+        let hidden = view
+            .unreadable_through(0, |name| table.map_or_else(|| view.may_see(name), |table| name == table))
+            .map_err(read_error(self.group()))?;
         // The table that a revision restored has replaced the one that it dropped.
-        let oldest = hidden.map_or(view.oldest(), |dropped| dropped - 1).max(view.moved_at(table));
-        let (group, name, revision) = (self.group().clone(), table.to_string(), view.revision());
+        let oldest =
+            hidden.map_or(view.oldest(), |dropped| dropped - 1).max(table.map_or(0, |table| view.moved_at(table)));
+        let (group, name, revision) = (self.group().clone(), table.map(String::from), view.revision());
         let (from, before) = (since.unwrap_or(oldest).max(oldest), cursor.unwrap_or(u64::MAX));
-        let busy = |_| Failure::new(Code::Overloaded, "other requests are still searching the history on this node");
-        let permit = timeout(MAX_SCAN_WAIT, self.service.history_scans.clone().acquire_owned()).await.map_err(busy)?;
+        let permit = self.scan_permit().await?;
         let find = move || {
             let _permit = permit;
-            last_commands(&view, &name, (oldest, from), before, limit + 1).map_err(read_error(&group))
+            last_commands(&view, name.as_deref(), (oldest, from), before, limit + 1).map_err(read_error(&group))
         };
         let (commands, is_exhausted) = blocking(find).await?;
         Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision })
+    }
+
+    async fn scan_permit(&self) -> Result<impl Send + use<>, Failure> {
+        let busy = |_| Failure::new(Code::Overloaded, "other requests are still searching the history on this node");
+        timeout(MAX_SCAN_WAIT, self.service.history_scans.clone().acquire_owned()).await.map_err(busy)
+    }
+
+    /// The row that has a primary key, or was the last to have it.
+    async fn row_with_key(&self, view: &View, table: &Arc<Table>, key: &str) -> Result<RowKey, Failure> {
+        let (view, table, key, permit) = (view.clone(), table.clone(), key.to_string(), self.scan_permit().await?);
+        blocking(move || {
+            let _permit = permit;
+            let missing =
+                || Failure::new(Code::RowNotFound, format!("the history has no row with {}", table.describe_key(&key)));
+            let row_id = view.last_row_with_key(&table, &key).map_err(store_failure)??.ok_or_else(missing)?;
+            Ok(RowKey::new(&table, &row_id)?)
+        })
+        .await
     }
 
     /// The versions of a row, as JSON.
@@ -84,7 +104,7 @@ impl Session {
     pub async fn row_history(
         &self,
         table: &str,
-        row_id: &str,
+        (row_id, by_key): (&str, bool),
         PageRequest { since, limit, cursor }: PageRequest<'_, &str>,
         deadline: Instant,
     ) -> Result<Revisioned<Bytes>, Failure> {
@@ -92,7 +112,11 @@ impl Session {
         self.require_history(deadline).await?;
         let view = self.read(self.consistency, deadline).await?;
         let (revision, table) = (view.revision(), view.table(table)?);
-        let key = RowKey::new(&table, row_id)?;
+        let key = if by_key {
+            Box::pin(self.row_with_key(&view, &table, row_id)).await?
+        } else {
+            RowKey::new(&table, row_id)?
+        };
         let since = since.map(|since| self.revision_of(&view, since)).transpose()?;
         let (group, is_part) = (self.group().clone(), since.is_some() || before.is_some());
         self.service.answers.check()?;
@@ -181,17 +205,19 @@ impl Session {
 /// searched.
 fn last_commands(
     view: &View,
-    table: &str,
+    table: Option<&str>,
     (oldest, from): (u64, u64),
     before: u64,
     limit: u64,
 ) -> Result<(Vec<Command>, bool), StoreError> {
-    let (mut search_bytes, is_first_shard) = (FIRST_SEARCH_BYTES, view.distribution(table).first() == view.shard_id());
+    let (mut search_bytes, is_first_shard) =
+        (FIRST_SEARCH_BYTES, table.is_none_or(|table| view.distribution(table).first() == view.shard_id()));
     loop {
         let start = view.revision_before_last(search_bytes)?.unwrap_or(from).max(from);
         let mut found: BTreeMap<(u64, Option<String>), Command> = BTreeMap::new();
-        let name = table.to_string();
-        for revision in view.changes(start, move |table| table == name)?.without_values() {
+        let (name, reader) = (table.map(String::from), view.clone());
+        let is_wanted = move |table: &str| name.as_ref().map_or_else(|| reader.may_see(table), |name| table == name);
+        for revision in view.changes(start, is_wanted)?.without_values() {
             let revision = revision?;
             // A command that began earlier may have changed rows there, unless that is no longer in the history.
             let is_earlier = revision.command <= start && start > oldest;
@@ -203,11 +229,21 @@ fn last_commands(
             }
             let by = Some(revision.by).filter(|by| !by.is_empty());
             let key = (revision.command, by.clone());
-            let new =
-                || Command { revision: revision.command, time: utc_ms(revision.at_ms), by, op: String::new(), rows: 0 };
+            let new = || Command {
+                revision: revision.command,
+                time: utc_ms(revision.at_ms),
+                by,
+                op: String::new(),
+                rows: 0,
+                tables: Vec::new(),
+            };
             let command = found.entry(key).or_insert_with(new);
             for change in &revision.changes {
                 add_changes(command, operation(change), u64::from(matches!(change, Changed::Row(_))));
+                let (Changed::Row(RowChange { table: own, .. }) | Changed::Schema(own, _)) = change;
+                if table.is_none() {
+                    add_table(command, &own.name);
+                }
             }
         }
         if found.len() as u64 >= limit || start == from {
@@ -217,8 +253,38 @@ fn last_commands(
     }
 }
 
+/// Cuts a list to a page, and gives it a cursor if there is more.
+pub(super) fn end_page(list: &mut CommandList, limit: u64) {
+    let has_more = list.commands.len() as u64 > limit;
+    list.commands.truncate(limit as usize);
+    list.cursor = list.commands.last().filter(|_| has_more).map(|last| last.revision.to_string());
+}
+
+fn add_table(command: &mut Command, name: &str) {
+    if let Err(at) = command.tables.binary_search_by(|own| own.as_str().cmp(name)) {
+        command.tables.insert(at, name.into());
+    }
+}
+
+/// Merges the lists of several shards, which are JSON.
+pub(crate) fn merge_commands(lists: &[String], revision: u64) -> Result<CommandList, Failure> {
+    let (mut all, mut complete) = (BTreeMap::<(u64, Option<String>), Command>::new(), true);
+    for json in lists {
+        let list: CommandList = ddb_protocol::decode(json.as_bytes())?;
+        complete &= list.complete;
+        for own in list.commands {
+            let command = all.entry((own.revision, own.by.clone()));
+            let command = command.or_insert_with(|| Command { op: String::new(), rows: 0, ..own.clone() });
+            add_changes(command, &own.op, own.rows);
+            own.tables.iter().for_each(|table| add_table(command, table));
+            command.time = own.time.min(command.time.clone());
+        }
+    }
+    Ok(CommandList { commands: all.into_values().rev().collect(), cursor: None, complete, revision })
+}
+
 /// Counts further changes of a command.
-pub(crate) fn add_changes(command: &mut Command, op: &str, rows: u64) {
+fn add_changes(command: &mut Command, op: &str, rows: u64) {
     if command.op.is_empty() || op == "replace" {
         command.op = op.into();
     } else if command.op != op && command.op != "replace" {

@@ -86,8 +86,7 @@ impl Session {
         let past = blocking(move || view.at(revision, &scope, reserve).map_err(read_error(&group))?).await?;
         if let Some(name) = table.filter(|name| past.table(name).is_err()) {
             let message = format!("table \"{name}\" does not exist as of revision {revision}");
-            let hint = "tables that were dropped or replaced since are not available; a backup may have it: ddb restore \
-                        --table";
+            let hint = "a table that was purged since is not available; a backup may have it: ddb restore --table";
             let failure = Failure::new(Code::TableNotFound, message).hint(hint);
             return Err(Box::pin(self.suggest_undo(&current, name, revision, failure)).await);
         }

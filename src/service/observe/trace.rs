@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -57,6 +57,8 @@ pub(crate) struct Trace {
     returned: AtomicU64,
     /// Whether a write of the operation has taken effect.
     has_written: AtomicBool,
+    /// The warnings about the input of a command.
+    warnings: Mutex<Vec<String>>,
 }
 
 impl Trace {
@@ -75,11 +77,16 @@ impl Trace {
             examined: AtomicU64::new(0),
             returned: AtomicU64::new(0),
             has_written: AtomicBool::new(false),
+            warnings: Mutex::default(),
         })
     }
 
     pub(crate) fn record_write(&self) {
         self.has_written.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn warnings(&self) -> MutexGuard<'_, Vec<String>> {
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn has_written(&self) -> bool {

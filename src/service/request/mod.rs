@@ -6,6 +6,7 @@ mod output;
 mod request_options;
 mod route;
 mod time_slice;
+mod transacted;
 mod warnings;
 
 pub use output::{ByteStream, Payload, Revisioned};
@@ -17,6 +18,7 @@ pub(crate) use blocking::{blocking, check_deadline, read_error, store_failure, t
 pub(crate) use output::CHUNK_BYTES;
 pub(crate) use route::{Route, redirect_to};
 pub(crate) use time_slice::{TimeSlice, run_slice};
+pub(crate) use transacted::{targets, transacted};
 pub(crate) use warnings::{already_expired, expires_at_once, history_lost};
 
 #[cfg(test)]

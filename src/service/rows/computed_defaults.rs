@@ -4,7 +4,7 @@
 //! ones. The digest of an idempotency key is taken earlier, so it never covers the computed values.
 
 use super::trigger_expansion::lacks_triggers;
-use ddb_model::{Answer, Detail, Failure, IdempotencyKey, Reason, Requester, Write};
+use ddb_model::{Answer, Code, Detail, Failure, IdempotencyKey, Reason, Requester, Write};
 use ddb_replication::ReadWant;
 use ddb_shards::{DryRun, Propose};
 use ddb_store::View;
@@ -91,6 +91,16 @@ impl Session {
     }
 
     pub(crate) async fn propose_for_shard(&self, Propose { actor, write, key }: Propose, deadline: Instant) -> Answer {
+        let (write, warnings) = match write {
+            Write::Put { .. } | Write::InsertNew { .. } | Write::Transaction { .. } => {
+                self.on_behalf_of(actor.clone()).prepare_here(write, deadline).await?
+            }
+            write => (write, Vec::new()),
+        };
+        if !warnings.is_empty() {
+            // The reply has no place for them. After this error, the caller forwards the whole request.
+            return Err(Failure::new(Code::TableMoved, "the row is in another shard"));
+        }
         self.propose_here(Sender::OtherShard(&Requester { actor, trial: None }), write, key, deadline).await
     }
 

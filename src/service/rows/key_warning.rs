@@ -16,7 +16,7 @@ impl Session {
             |column: &&str| cells.iter().any(|(name, cell)| name == column && *cell != Cell::Exact(Value::Null));
         let (column, row_id) = (key.first().filter(|_| !key.iter().any(is_given))?, excerpt(row_id, 80));
         Some(format!(
-            "\"{row_id}\" is the row id, not the primary key of table \"{}\"; to set the key, write {column}={row_id}",
+            "\"{row_id}\" is the row id, not the primary key of table \"{}\"; to set the key, write {column}={row_id}, or add --key",
             table.name
         ))
     }

@@ -9,11 +9,11 @@ use tokio::time::Instant;
 use crate::history::Scope;
 use crate::observe::Wait;
 use crate::request::{RequestOptions, Revisioned, blocking, history_lost, read_error};
+use crate::request::{targets, transacted};
 use crate::session::Session;
-use ddb_model::spelling::normalize_filters;
 use ddb_model::{
-    Actor, Answer, Applied, Cell, Check, Code, Condition, Effect, Failure, Level, Operation, Principal, Requester, Row,
-    RowKey, SECOND_EDITION, ShardId, Table, TimeBounds, Value, Write,
+    Actor, Answer, Applied, Cell, Code, Effect, Failure, Level, Principal, Requester, Row, RowKey, SECOND_EDITION,
+    ShardId, Table, Value, Write,
 };
 use ddb_protocol::{Transacted, write_row};
 use ddb_replication::ReadWant;
@@ -140,51 +140,18 @@ impl Session {
 
     /// Replicates a single write.
     #[doc(hidden)]
-    pub async fn write(&self, mut write: Write, options: &RequestOptions<'_>) -> Answer {
+    pub async fn write(&self, write: Write, options: &RequestOptions<'_>) -> Answer {
         let key = options.key_for(&write)?;
-        self.normalize_conditions(&mut write, options.deadline).await?;
-        let changes_rows = matches!(write, Write::Put { .. } | Write::Delete { .. } | Write::Transaction { .. });
+        let write = self.prepare_input(write, options.deadline).await?;
+        let changes_rows = matches!(
+            write,
+            Write::Put { .. } | Write::Delete { .. } | Write::Transaction { .. } | Write::KeyedTransaction { .. }
+        );
         let write = match self.continued_command(options)?.filter(|_| changes_rows) {
             Some(command) => Write::Continue { command, write: Box::new(write) },
             None => write,
         };
         self.propose(write, key, options.deadline).await
-    }
-
-    /// Gives the filters of a transaction's checks the spelling that apply requires.
-    async fn normalize_conditions(&self, write: &mut Write, deadline: Instant) -> Result<(), Failure> {
-        let Write::Transaction { checks, .. } = write else { return Ok(()) };
-        let (local, now_ms) = (self.group().local(), self.group().now_ms());
-        let is_valid = |check: &Check| {
-            check.filters.is_empty()
-                || local.table(&check.table).is_ok_and(|table| {
-                    Condition::bind_all_at(&check.filters, &table, now_ms).is_ok()
-                        && TimeBounds::new(&check.filters, &table).is_empty()
-                })
-        };
-        if !checks.iter().all(is_valid) {
-            // This node may not have the newest schema yet. Errors are left to apply, which knows the idempotency key.
-            let view = Box::pin(self.read_latest(deadline)).await?;
-            for check in checks {
-                if let Ok(table) = view.table(&check.table) {
-                    check.filters = normalize_filters(&check.filters, &table);
-                    Box::pin(self.check_times(&view, &table, check)).await?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Refuses a check that compares a date as text with a word such as `now`. Other errors are left to apply.
-    async fn check_times(&self, view: &View, table: &Arc<Table>, check: &Check) -> Result<(), Failure> {
-        let bounds = TimeBounds::new(&check.filters, table);
-        if !bounds.is_empty()
-            && let Ok(key) = RowKey::new(table, &check.row_id)
-            && let Some(row) = self.read_row(view, table, key).await?
-        {
-            bounds.check(&row)?;
-        }
-        Ok(())
     }
 
     /// The command that a request continues. One of another user is ignored, so that the history names the right
@@ -217,7 +184,8 @@ impl Session {
             .distribution(table)
             .text_id_in(self.route.remote_shard().unwrap_or(view.shard_id()), || ddb_world::time_uuid(now_ms));
         drop(view);
-        let write = Write::InsertNew { table: table.into(), row_id, cells };
+        let write =
+            self.prepare_input(Write::InsertNew { table: table.into(), row_id, cells }, options.deadline).await?;
         match self.propose(write, key, options.deadline).await? {
             Applied { revision, effect: Effect::InsertedNew(value) } => Ok(Revisioned { value, revision }),
             other => Err(Failure::internal(format!("a new row was answered with {other:?}"))),
@@ -228,29 +196,19 @@ impl Session {
     #[doc(hidden)]
     pub async fn transact(
         &self,
-        mut write: Write,
+        write: Write,
         options: &RequestOptions<'_>,
     ) -> Result<(Transacted, Option<String>), Failure> {
-        let target = |operation: &Operation| {
-            let (table, row_id) = operation.place();
-            (table.to_string(), row_id.to_string())
-        };
-        let targets: Vec<_> = match &write {
-            Write::Transaction { operations, .. } => operations.iter().map(target).collect(),
-            other => return Err(Failure::internal(format!("a transaction was read as {other:?}"))),
-        };
+        let targets = targets(&write);
         let Applied { revision, effect } = if options.dry_run {
-            self.normalize_conditions(&mut write, options.deadline).await?;
+            let write = self.prepare_input(write, options.deadline).await?;
             let view = self.read_latest(options.deadline).await?;
             Applied { revision: view.revision(), ..self.dry_run(view, write, options.deadline).await? }
         } else {
             self.write(write, options).await?
         };
-        let Effect::Transacted(results) = effect else {
-            return Err(Failure::internal(format!("a transaction was answered with {effect:?}")));
-        };
-        let changed = if options.dry_run { 0 } else { results.len() as u64 };
-        let warning = history_lost(self, revision, changed, options.deadline).await;
-        Ok((Transacted::new(targets, results, revision), warning))
+        let done = transacted(targets, effect, revision)?;
+        let changed = if options.dry_run { 0 } else { done.results.len() as u64 };
+        Ok((done, history_lost(self, revision, changed, options.deadline).await))
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ddb_model::{Answer, Applied, Reason, Write};
 use ddb_sql::{CommandOutput, NewIds, QueryCancellation, SqlError, run_with_triggers};
-use ddb_store::{StoreError, View};
+use ddb_store::{SideEffects, StoreError, View};
 use ddb_world::time_uuids;
 
 /// The time for the triggers of a write that is only tried, or has no client.
@@ -36,6 +36,22 @@ pub(crate) fn dry_run_write(view: &View, write: &Write, now_ms: u64) -> Result<A
         }
         Some(Ok(CommandOutput { answer: Err(refusal), .. })) => Ok(Err(refusal.redacted(|table| view.may_see(table)))),
         Some(Err(SqlError::Refused(failure))) => Ok(Err(failure)),
+        Some(Err(SqlError::Store(error))) => Err(error),
+    }
+}
+
+/// Counts the rows that a write would change, with its triggers. It blocks.
+pub(crate) fn add_side_effects(
+    effects: &mut SideEffects,
+    view: &View,
+    write: &Write,
+    now_ms: u64,
+) -> Result<(), StoreError> {
+    match view.has_triggers().then(|| expand(view, write, now_ms)) {
+        None => effects.add_write(view, write, now_ms),
+        Some(Ok(output)) => effects.add_write(view, &output.write, now_ms),
+        // The dry run reports that.
+        Some(Err(SqlError::Refused(_))) => Ok(()),
         Some(Err(SqlError::Store(error))) => Err(error),
     }
 }

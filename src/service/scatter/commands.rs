@@ -1,15 +1,13 @@
 //! The commands that changed a hashed table. Each shard lists its own, and a command may have rows in several.
 
-use std::collections::BTreeMap;
-
 use futures::future::try_join_all;
 
-use crate::history::{PageRequest, add_changes};
+use crate::history::{PageRequest, merge_commands};
 use crate::request::RequestOptions;
 use crate::session::Session;
 use ddb_model::{Actor, Code, Failure};
-use ddb_protocol::{Command, CommandList, Moment};
-use ddb_shards::{calls, parse};
+use ddb_protocol::{CommandList, Moment};
+use ddb_shards::calls;
 
 calls! {
     /// Asks for the commands of a page in a snapshot, as JSON.
@@ -20,13 +18,7 @@ impl Session {
     pub(crate) async fn list_part_commands(&self, call: ListCommands) -> Result<String, Failure> {
         let view = self.kept_view(call.token, call.actor)?;
         view.table(&call.table)?;
-        let since = call.since.map(|since| match Moment::parse(&since)? {
-            // It may be one of another shard.
-            Moment::Revision(revision) => Ok(revision.min(view.revision())),
-            _ => self.revision_of(&view, &since),
-        });
-        let list = self.list_commands(view, &call.table, since.transpose()?, (call.limit, call.cursor)).await?;
-        serde_json::to_string(&list).map_err(|error| Failure::internal(error.to_string()))
+        self.encode_commands(view, Some(&call.table), call.since, (call.limit, call.cursor)).await
     }
 
     /// As `list_commands`.
@@ -45,17 +37,6 @@ impl Session {
         let call = ListCommands { token, actor, table: table.into(), since: since.map(String::from), limit, cursor };
         let parts =
             self.parts_of(&snapshot, table).into_iter().map(|part| snapshot.call(part, &call, options.deadline));
-        let (mut all, mut complete) = (BTreeMap::<(u64, Option<String>), Command>::new(), true);
-        for json in try_join_all(parts).await? {
-            let list: CommandList = parse(&json)?;
-            complete &= list.complete;
-            for own in list.commands {
-                let command = all.entry((own.revision, own.by.clone()));
-                let command = command.or_insert_with(|| Command { op: String::new(), rows: 0, ..own.clone() });
-                add_changes(command, &own.op, own.rows);
-                command.time = own.time.min(command.time.clone());
-            }
-        }
-        Ok(CommandList { commands: all.into_values().rev().collect(), cursor: None, complete, revision })
+        merge_commands(&try_join_all(parts).await?, revision)
     }
 }

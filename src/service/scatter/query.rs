@@ -70,7 +70,7 @@ impl RemoteTables for ScatteredTables {
                 Some(OrderedSearch { filters, is_descending }) => {
                     let order = is_descending.then(|| "-row_id".into());
                     let names: Vec<&str> = request.columns.iter().map(|at| table.columns[*at].name.as_str()).collect();
-                    let columns = (!names.is_empty()).then(|| names.join(","));
+                    let columns = (!names.is_empty()).then(|| ddb_model::column_name::join_list(&names));
                     let query = PartSearch { filters, columns, order, limit: None, cursor: None, count: false };
                     snapshot.call(part, &SearchRows { source, query }, deadline).await?.chunk
                 }

@@ -18,11 +18,17 @@ const MAX_INDEX_SHARE: u64 = 4;
 const MIN_KEYS: u64 = 1_000;
 const MAX_KEYS: u64 = 100_000;
 
-/// Binds the filters of a query to `table`; times like `now` and `+30m` are relative to `now_ms`.
-pub(crate) fn bind_filters(filters: &[Filter], table: &Table, now_ms: u64) -> Result<Vec<Condition>, Failure> {
+/// Normalizes filters for a write in an edition, and binds them to a table.
+pub(crate) fn bind_filters(
+    filters: &[Filter],
+    table: &Table,
+    edition: u32,
+    now_ms: u64,
+) -> Result<(Vec<Filter>, Vec<Condition>), Failure> {
     let bind = |filter: &Filter| {
-        let filter = filter.at(table, now_ms);
-        filter.bind(table).or_else(|_| filter.normalized(table).bind(table))
+        let filter = filter.normalized_for(table, edition).into_owned();
+        let condition = filter.at(table, now_ms).bind(table);
+        condition.map(|condition| (filter, condition))
     };
     filters.iter().map(bind).collect::<Result<_, _>>().map_err(|refusal| {
         let failure = Failure::from(refusal);

@@ -9,6 +9,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::access_path::{AccessPath, bind_filters, index_rows, rows_by_key};
 use super::export::ExportFormat;
+use super::loose_bounds::sample_bounds;
 use super::matching_rows::MatchingRows;
 use super::numeric_ids::IdBounds;
 use super::scan::{Encoding, Plan, RowSource, Scan};
@@ -21,7 +22,7 @@ use crate::request::{
     timed_out,
 };
 use crate::session::Session;
-use ddb_model::{Code, Failure, Filter, Order, RowKey, SortPosition, Table};
+use ddb_model::{Code, Failure, Filter, NEWEST_EDITION, Order, RowKey, SortPosition, Table, column_name};
 use ddb_protocol::{RowShape, decode_cursor, decode_ordered_cursor};
 use ddb_store::{View, try_nonblocking};
 
@@ -125,7 +126,7 @@ impl Session {
     ) -> Result<(Plan, MatchingRows), Failure> {
         let &Search { table, ref filters, columns, order, limit, cursor, explain, count, .. } = search;
         let (group, table) = (self.group(), view.table(table)?);
-        let conditions = bind_filters(filters, &table, group.leaders_time_ms())?;
+        let (ref filters, conditions) = bind_filters(filters, &table, NEWEST_EDITION, group.leaders_time_ms())?;
         let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
         let columns = columns.map(|columns| positions(&table, columns)).transpose()?;
         if cursor.is_none() {
@@ -137,6 +138,7 @@ impl Session {
         self.trace.record_search(&table, filters, access);
         let warning = match IdBounds::new(filters, &table).filter(|_| cursor.is_none()) {
             Some(bounds) => Box::pin(bounds.sampled_warning(&self.service, view)).await?,
+            None if cursor.is_none() => sample_bounds(&self.service, view, &table, filters).await?,
             None => None,
         };
         let (cursor_id, mut key_bytes) = (view.cursor_id(&table), path.bytes());
@@ -189,8 +191,8 @@ impl Session {
 /// The positions of the columns in a list of names: `a,b`.
 fn positions(table: &Table, columns: &str) -> Result<Vec<usize>, Failure> {
     let mut positions = Vec::new();
-    for name in columns.split(',') {
-        let position = table.column(name)?;
+    for name in column_name::split_list(columns) {
+        let position = table.column(&table.column_named(name))?;
         if positions.contains(&position) {
             return Err(Failure::new(Code::BadRequest, format!("column \"{name}\" is given twice")));
         }

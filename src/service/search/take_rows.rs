@@ -5,14 +5,15 @@
 
 use tokio::time::Instant;
 
-use super::access_path::bind_filters;
+use super::access_path::{bind_filters, rows_by_key};
 use super::first_rows::first_rows;
+use super::loose_bounds::{misordered_refusal, sample_bounds};
 use super::numeric_ids::IdBounds;
 use super::text_dates::text_date_refusal;
 use crate::request::{RequestOptions, Revisioned, history_lost};
 use crate::session::Session;
-use ddb_model::spelling::normalize_filters;
-use ddb_model::{Applied, Change, Code, Effect, Failure, Filter, Order, ReadRow, Write};
+use ddb_model::{Applied, Change, Code, Effect, Failure, Filter, LooseBound, Order, ReadRow, RowKey, Write};
+use ddb_store::View;
 
 /// How many more rows are named than are taken.
 const SPARE_ROWS: usize = 63;
@@ -32,13 +33,52 @@ pub struct Take<'a> {
 }
 
 impl Session {
+    /// The ids of the first rows and some spare ones, the normalized filters, and a warning.
+    async fn find_candidates(
+        &self,
+        view: &View,
+        take: &Take<'_>,
+        options: &RequestOptions<'_>,
+    ) -> Result<(Vec<String>, Vec<Filter>, Option<String>), Failure> {
+        let (service, table, limit, deadline) =
+            (&self.service, view.table(take.table)?, take.limit as usize, options.deadline);
+        let order = take.order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
+        let (filters, conditions) =
+            bind_filters(&take.filters, &table, view.edition(), self.group().leaders_time_ms())?;
+        text_date_refusal(service, view, &table, &filters, deadline).await?.map_or(Ok(()), Err)?;
+        let mut found = first_rows(service, view, &table, &conditions, order, limit + SPARE_ROWS, deadline).await?;
+        let mut warning = sample_bounds(service, view, &table, &filters).await?;
+        let refusal = |ids: &[String]| {
+            let keys: Vec<RowKey> = ids.iter().filter_map(|id| RowKey::new(&table, id).ok()).collect();
+            let rows = || rows_by_key(self.group(), view, &table, keys.into_iter().map(Ok));
+            misordered_refusal(service, (&table, &filters, &conditions), rows, deadline)
+        };
+        if !LooseBound::all(&filters, &table).is_empty() && refusal(&found).await?.is_some() {
+            // It may be only a spare one.
+            found.truncate(limit);
+            refusal(&found).await?.map_or(Ok(()), Err)?;
+        }
+        if let Some(bounds) = IdBounds::new(&filters, &table) {
+            if let Some(position) = found.iter().position(|id| bounds.misjudge(id)).filter(|_| !options.dry_run) {
+                if position >= limit {
+                    found.truncate(position);
+                } else if let Some(refusal) = bounds.refusal(service, view, &found[position], deadline).await? {
+                    return Err(refusal);
+                }
+            }
+            warning = bounds.sampled_warning(service, view).await?.or(warning);
+        }
+        Ok((found, filters, warning))
+    }
+
     /// Returns the rows that were taken, and a warning.
     #[doc(hidden)]
     pub async fn take_rows(
         &self,
-        Take { table: name, filters, order, limit, change }: Take<'_>,
+        take: Take<'_>,
         options: &RequestOptions<'_>,
     ) -> Result<(Revisioned<Vec<ReadRow>>, Option<String>), Failure> {
+        let Take { table: name, ref filters, limit, ref change, .. } = take;
         let RequestOptions { deadline, dry_run, .. } = *options;
         let write = |row_ids, filters| Write::TakeRows {
             table: name.into(),
@@ -52,35 +92,18 @@ impl Session {
         loop {
             let view = self.read_latest(deadline).await?;
             let revision = view.revision();
-            let (mut found, mut filters, mut warning) = (Vec::new(), filters.clone(), None);
-            if !options.is_retry(&view)? {
-                let table = view.table(name)?;
-                let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
-                let conditions = bind_filters(&filters, &table, self.group().leaders_time_ms())?;
-                text_date_refusal(&self.service, &view, &table, &filters, deadline).await?.map_or(Ok(()), Err)?;
-                let candidates = limit as usize + SPARE_ROWS;
-                found = first_rows(&self.service, &view, &table, &conditions, order, candidates, deadline).await?;
-                filters = normalize_filters(&filters, &table);
-                if let Some(bounds) = IdBounds::new(&filters, &table) {
-                    if let Some(position) = found.iter().position(|id| bounds.misjudge(id)).filter(|_| !dry_run) {
-                        if position >= limit as usize {
-                            found.truncate(position);
-                        } else if let Some(refusal) =
-                            bounds.refusal(&self.service, &view, &found[position], deadline).await?
-                        {
-                            return Err(refusal);
-                        }
-                    }
-                    warning = bounds.sampled_warning(&self.service, &view).await?;
-                }
-            }
+            let (found, filters, warning) = match options.is_retry(&view)? {
+                true => (Vec::new(), filters.clone(), None),
+                false => self.find_candidates(&view, &take, options).await?,
+            };
             if found.is_empty() && (dry_run || key.is_none()) {
                 return Ok((Revisioned { value: Vec::new(), revision }, warning));
             }
+            let write = self.prepare_input(write(found, filters), deadline).await?;
             let answer = if dry_run {
-                self.service.dry_run(view, write(found, filters)).await.map(|applied| Applied { revision, ..applied })
+                self.service.dry_run(view, write).await.map(|applied| Applied { revision, ..applied })
             } else {
-                self.propose(write(found, filters), key.clone(), deadline).await
+                self.propose(write, key.clone(), deadline).await
             };
             match answer {
                 Ok(Applied { revision, effect: Effect::Taken(rows) }) => {

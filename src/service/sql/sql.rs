@@ -79,7 +79,7 @@ impl Session {
         self.parse_in(query, SqlContext::default(), deadline).await
     }
 
-    async fn parse_text(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Statements, Failure> {
+    pub(crate) async fn parse_text(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Statements, Failure> {
         if query.text.len() < LONG_TEXT {
             return Statements::parse(query);
         }

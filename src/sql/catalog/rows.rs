@@ -120,6 +120,12 @@ impl Reader {
         self.scope.all().iter().any(|table| has_autoincrement(table))
     }
 
+    /// For a driver, without the table of `ddb lock`: a migration tool would drop it, and the lock that it runs under.
+    fn listed(&self, mut tables: Vec<Arc<Table>>) -> Vec<Arc<Table>> {
+        tables.retain(|table| !self.request.notes.is_strict || table.name != "ddb_locks");
+        tables
+    }
+
     fn master(&self, [kind, name, owner]: &Arguments, is_temporary: bool, rows: &mut Rows) -> Result<(), SqlError> {
         let is = |wanted: &Option<String>, value: &str| wanted.as_ref().is_none_or(|wanted| wanted == value);
         let is_trigger = |name: &str| {
@@ -131,6 +137,7 @@ impl Reader {
                 Some(name) => self.scope.find(name).or_else(|| self.index_owner(name)).into_iter().collect(),
                 None => self.scope.all().into(),
             };
+        let tables = self.listed(tables);
         // Each row ends with its rowid. Programs take a root page of 0 for a view or a virtual table.
         let mut add = |kind: &str, name: Value, table: &str, sql: Value, rowid: i64| {
             rows.push(vec![
@@ -178,9 +185,9 @@ impl Reader {
         let mut add = |names: [&str; 3], numbers: [usize; 3]| {
             rows.push([names.map(text), numbers.map(|number| Value::Int(number as i64))].concat())
         };
-        for table in
-            wanted.map_or_else(|| self.scope.all().to_vec(), |name| self.scope.find(name).into_iter().collect())
-        {
+        for table in self.listed(
+            wanted.map_or_else(|| self.scope.all().to_vec(), |name| self.scope.find(name).into_iter().collect()),
+        ) {
             let sql = table.source_sql().filter(|_| table.view().is_none()).unwrap_or_default();
             let tokens: Vec<&str> = lex(sql).map(|(range, _)| &sql[range]).collect();
             let has = |option: &str| {

@@ -11,6 +11,7 @@ mod create_table_as;
 mod execute_ddl;
 mod generated_columns;
 mod indexes;
+mod inherit_kind;
 mod redefine_column;
 mod source_text;
 mod temporary;

@@ -61,10 +61,12 @@ impl Executor<'_> {
         layout: Layout,
         inputs: &[Input<'_>],
     ) -> Result<Option<(Failure, RowCounts)>, SqlError> {
-        let Some(text) = &query.prepared.audited_text else { return Ok(None) };
+        let checks_order = !self.settings.is_driver && !self.notes.is_trigger;
+        let is_needed = checks_order || query.prepared.findings.needs_audit;
+        let Some(text) = query.prepared.audited_text.as_ref().filter(|_| is_needed) else { return Ok(None) };
         // It records no reads, as nothing that it finds is written.
         let notes = Arc::new(Notes {
-            audit: Some(Audit::default()),
+            audit: Some(Audit::new(checks_order)),
             spelled: self.notes.spelled.clone(),
             now_ms: self.notes.now_ms,
             parameters: self.notes.parameters,

@@ -49,15 +49,20 @@ impl<'a> Evaluator<'a> {
             Write::PutRows { table, columns, rows, .. } | Write::AppendRows { table, columns, rows, .. } => {
                 self.fill_batch(table, columns, rows)
             }
-            Write::Transaction { operations, .. } => operations.iter_mut().try_for_each(|operation| match operation {
-                Operation::Put { table, cells, mode, .. } if *mode != PutMode::Update => {
-                    self.fill_row(table, cells, false)
-                }
-                _ => Ok(()),
-            }),
+            Write::Transaction { operations, .. } => self.fill_operations(operations, false),
+            Write::KeyedTransaction { operations, .. } => self.fill_operations(operations, true),
             Write::Continue { write, .. } => self.fill_write(write),
             _ => Ok(()),
         }
+    }
+
+    fn fill_operations(&mut self, operations: &mut [Operation], needs_id: bool) -> Result<(), SqlError> {
+        operations.iter_mut().try_for_each(|operation| match operation {
+            Operation::Put { table, cells, mode, .. } if *mode != PutMode::Update => {
+                self.fill_row(table, cells, needs_id)
+            }
+            _ => Ok(()),
+        })
     }
 
     fn fill_row(&mut self, table: &str, cells: &mut Vec<(String, Cell)>, needs_id: bool) -> Result<(), SqlError> {

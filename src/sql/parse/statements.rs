@@ -33,6 +33,9 @@ pub struct Statements {
     /// With shards, if they read the catalog.
     #[doc(hidden)]
     pub cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
+    /// The command that runs in their place, if they are its footprint.
+    #[doc(hidden)]
+    pub command: Option<Arc<ddb_model::Write>>,
     /// The values of the parameters, by the names in the statements.
     pub(crate) given: HashMap<String, Value>,
     pub(crate) flags: ParameterFlags,
@@ -122,12 +125,18 @@ impl Statements {
             syntax,
             context: SqlContext::default(),
             cluster_catalog: None,
+            command: None,
             given,
             flags,
             pool_key,
             budget,
             _memory: memory,
         })
+    }
+
+    /// Whether the connection or a PRAGMA has chosen the kind of table that a statement creates.
+    pub(crate) fn sets_sqlite_types(&self, index: usize) -> bool {
+        self.context.is_driver || self.context.sqlite_types || self.overrides[index].has(Setting::SqliteTypes)
     }
 
     /// The settings under which a statement runs.

@@ -56,7 +56,7 @@ pub fn search_index(
 fn constraint((at, condition): (usize, &Condition)) -> Option<Asked> {
     let (sign, literal) = match condition.comparison() {
         (Op::Null, Some(Value::Bool(true))) => (Sign::Null, Some(Value::Null)),
-        (Op::Null | Op::Ne | Op::Contains, _) => (Sign::NotNull, None),
+        (Op::Null | Op::Ne | Op::Contains | Op::Time(_), _) => (Sign::NotNull, None),
         (Op::Eq, Some(Value::Bool(truth))) => (Sign::Equal, Some(Value::Int(truth.into()))),
         (Op::Eq, literal) => (Sign::Equal, literal),
         (Op::In, _) => (Sign::AnyOf, None),

@@ -97,7 +97,7 @@ pub(crate) struct Prepared {
     pub(super) max_value_bytes: i32,
     pub(super) parameters: Parameters,
     pub(super) columns: Vec<SqlColumn>,
-    pub(super) findings: Findings,
+    pub(crate) findings: Findings,
     /// Its text as it was written, if a write has to audit it.
     pub(crate) audited_text: Option<String>,
     /// With views: the length of all texts, by which its stack is sized.

@@ -253,7 +253,8 @@ impl Session {
             columns.iter_mut().for_each(|column| column.name = column.name.replace(COLLATE, ""));
         }
         let parameters = parameters.filter(|_| is_adapted).unwrap_or_else(|| Parameters::of(statement.get()));
-        let audited_text = (findings.needs_audit && self.notes.reads.is_some()).then(|| text.into());
+        let audited_text =
+            ((findings.needs_audit || findings.may_misorder) && self.notes.reads.is_some()).then(|| text.into());
         Ok((
             statement,
             Prepared {

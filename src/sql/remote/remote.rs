@@ -118,7 +118,8 @@ impl OrderedSearch {
             };
             filters.extend(bound(Op::Ge, from).into_iter().chain(to.as_ref().and_then(|to| bound(Op::Le, to))));
         }
-        filters.retain(|filter| filter.bind(table).is_ok());
+        // A search would compare the times of an application as instants, which SQL does not.
+        filters.retain(|filter| filter.bind(table).is_ok() && filter.normalized(table).op == filter.op);
         Some(OrderedSearch { filters, is_descending })
     }
 }

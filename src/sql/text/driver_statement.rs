@@ -29,6 +29,8 @@ pub struct DriverStatement {
     used: Vec<usize>,
     /// The text with the parameters numbered in that order, unless all are `?`.
     renumbered: Option<String>,
+    /// The quoted names that look as if they had a parameter.
+    quoted_names: Vec<String>,
 }
 
 fn mismatch(reason: &str) -> Failure {
@@ -74,8 +76,12 @@ impl DriverStatement {
             return Err(bad("there is more than one statement").hint("send them as a batch, or as a script"));
         }
         let renumbered = names.iter().any(Option::is_some).then(|| renumbered + &text[copied..]);
+        let quoted = lex(text)
+            .map(|(range, _)| &text[range])
+            .filter(|token| token.starts_with(['"', '`', '[', '\'']) && token.contains(['?', ':']));
+        let quoted_names = quoted.map(|token| crate::parse::parse_ddl::unquoted(token).to_string()).collect();
         let is_query = Control::is_select(text) && !ask_for_last_write(&Tokens::new(text, &Budget::default())?);
-        Ok(CACHE.insert(text, DriverStatement { names, is_query, used, renumbered }))
+        Ok(CACHE.insert(text, DriverStatement { names, is_query, used, renumbered, quoted_names }))
     }
 
     /// The query for the same text with these arguments. A name may lack its sign; unknown names are ignored.
@@ -105,7 +111,12 @@ impl DriverStatement {
 
     /// Restores the parameters in the names of result columns, which SQLite takes from the rewritten text.
     pub fn restore_names(&self, columns: &mut [SqlColumn]) {
-        for SqlColumn { name, .. } in columns.iter_mut().filter(|column| column.name.contains(['?', ':'])) {
+        let is_expression = |column: &&mut SqlColumn| {
+            column.name.contains(['?', ':'])
+                && column.declared_type.is_none()
+                && !self.quoted_names.contains(&column.name)
+        };
+        for SqlColumn { name, .. } in columns.iter_mut().filter(is_expression) {
             let (mut restored, mut copied) = (String::new(), 0);
             for (range, _) in lex(name).filter(|(_, kind)| matches!(kind, Ok(TK_VARIABLE))) {
                 let number = name[range.clone()].trim_start_matches(":_p").trim_start_matches('?').parse::<usize>();

@@ -143,10 +143,16 @@ impl<'a> Executor<'a> {
     /// Runs the statements in order.
     pub(crate) fn run(&mut self) -> Result<Vec<SqlResult>, SqlError> {
         let (statements, mut results) = (self.statements, Vec::new());
+        if let Some(write) = &statements.command {
+            return Ok(vec![self.command(Write::clone(write))?]);
+        }
         for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
             self.session.position.set(Some(*place));
-            results.push(self.statement(statement, statements.settings(index)).map_err(|error| match error {
+            self.warn_of_conversion(index);
+            let mut settings = statements.settings(index);
+            settings.sqlite_types |= self.inherits_sqlite_types(index);
+            results.push(self.statement(statement, settings).map_err(|error| match error {
                 SqlError::Refused(failure) if statements.all.len() > 1 => {
                     Part::Statement(index).says(at_statement(failure, *place)).into()
                 }
@@ -159,13 +165,18 @@ impl<'a> Executor<'a> {
         Ok(results)
     }
 
-    fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
+    pub(super) fn use_settings(&mut self, settings: SqlContext) -> Result<(), SqlError> {
         let key_mode = settings.key_mode;
         self.settings = settings;
         self.notes.reads.iter().for_each(|reads| reads.depend_on_actions());
         if key_mode != self.draft.key_mode() && self.draft.view().edition() >= THIRD_EDITION {
             self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
         }
+        Ok(())
+    }
+
+    fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
+        self.use_settings(settings)?;
         self.begin_statement(statement)?;
         let result = match statement {
             Statement::Read(text) => {

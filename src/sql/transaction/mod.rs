@@ -5,6 +5,7 @@
 //! `write_set` collects the changes, and `read_set` what they depend on. An `interactive` transaction gets its
 //! statements one by one. Any can become `large`.
 
+mod command;
 mod encoded_steps;
 mod executor;
 mod interactive;
@@ -26,6 +27,7 @@ mod pipeline_tests;
 #[cfg(test)]
 mod tests;
 
+pub use command::{command_effect, command_footprint};
 pub use interactive::InteractiveTransaction;
 pub use large::LargeLimits;
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};

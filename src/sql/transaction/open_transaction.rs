@@ -11,7 +11,7 @@ use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::parse::Statements;
 use crate::remote::ShardKeys;
 use ddb_model::{Answer, Filter, Guard, IdempotencyKey, RangeRead, Script, SqlResult, THIRD_EDITION, TableRight};
-use ddb_store::{StoreError, View};
+use ddb_store::{SideEffects, StoreError, View};
 
 /// What a transaction has to commit.
 #[derive(Debug)]
@@ -152,11 +152,28 @@ impl Transaction {
         if !statements.rolls_back {
             check_keys(&mut self.workspace.draft, true)?;
         }
+        if self.is_dry_run {
+            self.warn_of_side_effects(statements, &results);
+        }
         let (mut output, ids) = self.into_output(results, Taken::default())?;
         if statements.rolls_back {
             (output.script.steps, output.pieces) = (Vec::new(), None);
         }
         Ok((output, ids))
+    }
+
+    fn warn_of_side_effects(&mut self, statements: &Statements, results: &[SqlResult]) {
+        let mut effects = SideEffects::default();
+        effects.add_draft(&self.workspace.draft);
+        for (action, result) in statements.actions().iter().zip(results) {
+            action
+                .name
+                .iter()
+                .for_each(|table| effects.subtract(table, action.action == "delete", result.changed.unwrap_or(0)));
+        }
+        let is_indirect = self.workspace.draft.has_key_work() || self.workspace.write_set.is_privileged;
+        self.warnings
+            .extend(effects.warning().filter(|_| is_indirect && !statements.declare() && !statements.rolls_back));
     }
 
     /// Ends the transaction with the script that commits it.

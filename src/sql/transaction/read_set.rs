@@ -170,17 +170,20 @@ impl ReadSet {
     pub(crate) fn children(&self, link: &Link, parent: &[Value]) {
         match (&link.children, link.in_child(parent).and_then(|values| link.child_key(&values))) {
             (Some(Lookup::RowId), Some(key)) => self.row(&link.child, RowKey(key)),
-            (Some(Lookup::Index(id, _)), Some(from)) => self.of(&link.child, |own| {
-                let to = from
-                    .iter()
-                    .rposition(|byte| *byte < u8::MAX)
-                    .map(|last| [&from[..last], &[from[last] + 1]].concat());
-                let (index, range) =
-                    if own.indexes.contains(id) { (Some(*id), KeyRange { from, to }) } else { Default::default() };
-                own.ranges.add(index, Vec::new(), [range].into_iter());
-            }),
+            (Some(Lookup::Index(id, _)), Some(from)) => self.index_prefix(&link.child, *id, from),
             _ => self.add_whole(&link.child),
         }
+    }
+
+    /// Records that the entries of an index which begin with `from` were read.
+    pub(crate) fn index_prefix(&self, table: &Table, id: u32, from: Vec<u8>) {
+        self.of(table, |own| {
+            let to =
+                from.iter().rposition(|byte| *byte < u8::MAX).map(|last| [&from[..last], &[from[last] + 1]].concat());
+            let (index, range) =
+                if own.indexes.contains(&id) { (Some(id), KeyRange { from, to }) } else { Default::default() };
+            own.ranges.add(index, Vec::new(), [range].into_iter());
+        })
     }
 
     /// Records what a cursor has read: all of `reach`, or up to the `last` row. Rows that fail the filters were skipped.

@@ -88,6 +88,10 @@ impl Setting {
 pub struct Overrides([Option<u32>; NAMES.len()]);
 
 impl Overrides {
+    pub(crate) fn has(&self, setting: Setting) -> bool {
+        self.0[setting as usize].is_some()
+    }
+
     /// Changes one.
     pub fn set(&mut self, setting: Setting, value: u32) {
         self.0[setting as usize] = Some(value);

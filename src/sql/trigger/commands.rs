@@ -10,9 +10,9 @@ use crate::{NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
     Cell, Change, Code, Counts, Effect, Failure, Ids, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation,
     OperationEffect, Part, PutMode, PutRow, Reason, Refusal, Script, ScriptHeader, ScriptStep, SqlParams, SqlQuery,
-    TableRight, Value, Write,
+    Table, TableRight, Value, Write,
 };
-use ddb_store::{IntendedRow, View};
+use ddb_store::{IntendedRow, KeyedExecutor, View};
 
 /// A command as a script.
 pub struct CommandOutput {
@@ -143,6 +143,9 @@ impl<'e> Runner<'_, 'e> {
             Write::Transaction { checks, operations } => {
                 self.one_row(&Write::Transaction { checks: checks.clone(), operations: Vec::new() }, None)?;
                 self.operations(operations)
+            }
+            Write::KeyedTransaction { checks, operations, text_ids } => {
+                self.transact_by_key(checks, operations, text_ids)
             }
             Write::PutRows { table, columns, rows, on_conflict } => {
                 self.import((table, columns), rows, *on_conflict, None)
@@ -331,7 +334,41 @@ impl<'e> Runner<'_, 'e> {
     }
 }
 
+impl KeyedExecutor for Runner<'_, '_> {
+    type Error = Stop;
+
+    fn resolve(&mut self, name: &str, key: Option<&str>, part: Part) -> Result<(Arc<Table>, Option<String>), Stop> {
+        // The rights of the whole write are checked.
+        let view = self.executor.draft.view().privileged();
+        let table =
+            view.table(name).map_err(|_| Refusal::from(Reason::TableNotFound { table: name.into() }).of(part))?;
+        let Some(key) = key else { return Ok((table, None)) };
+        let row_id = self.with(|_| Ok(view.resolve_key(&table, key)?))?.map_err(|refusal| refusal.of(part))?;
+        if let (None, Some(reads), Some(index)) = (&row_id, &self.executor.notes.reads, table.primary_key()) {
+            table.key_entries(key)?.into_iter().for_each(|entry| reads.index_prefix(&table, index.id, entry.key));
+        }
+        row_id.iter().for_each(|row_id| self.executor.note(&table, row_id, false));
+        Ok((table, row_id))
+    }
+
+    fn write_row(&mut self, write: &Write, part: Part) -> Result<Effect, Stop> {
+        self.one_row(write, Some(part))
+    }
+}
+
 impl Executor<'_> {
+    /// Runs a command whose rights are checked, as a statement of an open transaction.
+    pub(crate) fn run_command(&mut self, write: &Write) -> Result<Effect, SqlError> {
+        (!self.statements.writes_nothing()).then(|| self.set_triggers_handled(true)).transpose()?;
+        let result =
+            Runner { executor: self, command: None, done: 0, overdue: Vec::new(), has_generated_id: false }.run(write);
+        self.draft.set_part(None);
+        result.map_err(|stop| match stop {
+            Stop::Refused(refusal) => self.refused(&refusal),
+            Stop::Failed(error) => error,
+        })
+    }
+
     /// Writes the row of a command with its triggers; false if they ignore it.
     fn write_intended(
         &mut self,

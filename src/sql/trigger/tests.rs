@@ -54,6 +54,7 @@ fn firing_kind(write: &Write) -> Option<usize> {
         TakeNext { .. } => 11,
         CheckedScript { .. } => 12,
         Step(_) => 13,
+        KeyedTransaction { .. } => 14,
         // The manual lists undo, restores and replacements. A move only copies rows.
         Revert { .. } | Undrop(_) | Restore(_) | Shard(_) => return None,
         // These change no row of a table.
@@ -108,6 +109,7 @@ fn commands() -> Vec<(Write, &'static str)> {
             },
             "+10 +10",
         ),
+        (Write::KeyedTransaction { checks: Vec::new(), operations: operations.clone(), text_ids: ids() }, "+10 -1"),
         (Write::Transaction { checks: Vec::new(), operations }, "+10 -1"),
         (
             Write::ChangeRows {
@@ -170,7 +172,7 @@ fn every_kind_of_write_fires_triggers_or_is_listed() {
         tables.write(text).unwrap();
         assert_eq!(tables.line("SELECT what FROM log"), log);
     }
-    assert_eq!(kinds, (0..14).collect());
+    assert_eq!(kinds, (0..15).collect());
 }
 
 #[test]

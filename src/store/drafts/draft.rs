@@ -3,6 +3,7 @@
 
 use crate::engine::MemTableScan;
 use crate::{IntendedRow, ParentChange};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ddb_model::{
@@ -21,7 +22,7 @@ use crate::tables::{
 /// A private copy of the tables.
 pub struct Draft {
     snapshot: Arc<Snapshot>,
-    catalog: Catalog,
+    pub(super) catalog: Catalog,
     known: ExistingKeyCache,
     /// The view that the draft started from.
     before: View,
@@ -310,6 +311,20 @@ impl Draft {
             .clone()
             .map(|(changes, seq)| MemTableScan::new(changes, prefix.clone(), keys::end(&prefix), seq, false));
         scan.into_iter().flatten().filter_map(|(key, value)| value.map(|_| keys::row_key(&key)))
+    }
+
+    /// By table id, how many rows it has deleted, and how many it has written.
+    pub(super) fn changed_rows(&self) -> BTreeMap<u32, [u64; 2]> {
+        let (mut counts, end) = (BTreeMap::<u32, [u64; 2]>::new(), keys::end(&keys::rows(u32::MAX)));
+        let scan = self
+            .snapshot
+            .draft
+            .clone()
+            .map(|(changes, seq)| MemTableScan::new(changes, keys::rows(0), end, seq, false));
+        for (key, value) in scan.into_iter().flatten() {
+            counts.entry(keys::table_id(&key).unwrap_or_default()).or_default()[usize::from(value.is_some())] += 1;
+        }
+        counts
     }
 
     /// Runs code of the store that changes no table.

@@ -2,6 +2,8 @@
 
 mod draft;
 mod pipeline;
+mod side_effects;
 
 pub use draft::{Draft, DraftMark};
 pub use pipeline::{Pipeline, RowState, Ticket};
+pub use side_effects::SideEffects;

@@ -16,7 +16,7 @@ mod retained_tests;
 
 pub use changes::{Changes, LogSize, OversizedRevision};
 pub use past::PastScope;
-pub use undo::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, UndropPlan};
+pub use undo::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan};
 pub use versions::{Version, VersionCursor, Versions};
 
 pub(crate) use changes::Records;

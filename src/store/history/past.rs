@@ -7,7 +7,8 @@ use std::sync::Arc;
 use ddb_model::{Code, Failure, RowKey, Table, is_hidden};
 
 use super::changes::Records;
-use super::past_schemas::schema_at;
+use super::past_schemas::schemas_after;
+use super::retained::retained_tables;
 use crate::StoreError;
 use crate::engine::{Hashed, MemTable};
 use crate::read::View;
@@ -51,7 +52,7 @@ impl PastScope {
 }
 
 impl View {
-    /// The tables at a revision, without indexes. Tables that were dropped since are missing. `reserve` is told how much
+    /// The tables at a revision, without indexes. They have the names of that time; purged ones are missing. `reserve` is told how much
     /// memory the view takes as it grows, and lives as long as the view.
     ///
     /// # Errors
@@ -69,18 +70,21 @@ impl View {
             return Ok(Err(Failure::new(Code::Compacted, message).hint("a backup may have it: ddb restore --table")));
         }
         let snapshot = self.snapshot();
-        let tables = snapshot.schemas.values().filter(|table| !is_hidden(&table.name) && scope.has_schema(&table.name));
-        let mut tables: BTreeMap<u32, Arc<Table>> = tables.map(|table| (table.id, table.clone())).collect();
+        let mut tables = self.schemas_at(revision, scope)?;
         let read = tables.values().filter(|table| scope.has_rows(&table.name));
         // How many rows each table has gained since.
         let mut growth: BTreeMap<u32, i64> = read.map(|table| (table.id, 0)).collect();
         let (past, mut rows, mut bytes) = (snapshot.active.sibling(), 0, 0);
         let (mut records, file) = (Records::new(snapshot, revision)?, snapshot.file());
-        let mut dropped = BTreeSet::new();
+        // The revision at which each table lost its name.
+        let mut dropped = BTreeMap::new();
+        // The key of a row is made for the table that has the name now.
+        let is_current = |table: &Arc<Table>| snapshot.schemas.get(&table.name).is_some_and(|now| now.id == table.id);
+        let needs_all_rows = !tables.values().all(is_current);
         while let Some(record) = records.next()? {
             record.for_each(file, |change| {
                 match change {
-                    Logged::Row(row) if scope.has_row(row.key) => {
+                    Logged::Row(row) if needs_all_rows || scope.has_row(row.key) => {
                         let Some(growth) = growth.get_mut(&row.table) else { return Ok(()) };
                         *growth += i64::from(row.after.is_some()) - i64::from(row.before.is_some());
                         let key = [keys::rows(row.table).as_slice(), row.key].concat();
@@ -91,9 +95,11 @@ impl View {
                             past.insert(0, [Hashed { hash, key, value: row.before.map(<[u8]>::to_vec) }]);
                         }
                     }
-                    Logged::Table { table, change: TableChange::Dropped, .. } => _ = dropped.insert(table),
-                    // It has come back as it was dropped.
-                    Logged::Table { table, .. } if record.head.is_undo && dropped.contains(&table) => {}
+                    Logged::Table { table, change: TableChange::Dropped, .. } => {
+                        _ = dropped.entry(table).or_insert(record.head.revision)
+                    }
+                    // It has been renamed, or has come back as it was dropped.
+                    Logged::Table { table, .. } if dropped.contains_key(&table) => {}
                     Logged::Table { table, change: TableChange::Created | TableChange::Replaced, .. } => {
                         tables.remove(&table);
                         growth.remove(&table);
@@ -110,11 +116,33 @@ impl View {
                 return Ok(Err(failure));
             }
         }
+        for (id, dropped_at) in dropped {
+            if let Some(table) = tables.get(&id)
+                && !is_current(table)
+                && !self.may_read_dropped(table, dropped_at)?
+            {
+                tables.remove(&id);
+            }
+        }
         for (id, growth) in growth {
             let (key, count) = (keys::count(id), read_count(snapshot, id)?.saturating_add_signed(-growth));
             past.insert(0, [Hashed { hash: past.hash(&key), key, value: Some(encode(file, &count)?) }]);
         }
-        self.with(revision, &tables, past, Arc::new(reserve)).map(Ok)
+        Ok(Ok(self.with(revision, &tables, past, Arc::new(reserve))))
+    }
+
+    /// The live and the retained tables in a scope, with their schemas at a revision, or their first ones after it.
+    fn schemas_at(&self, revision: u64, scope: &PastScope) -> Result<BTreeMap<u32, Arc<Table>>, StoreError> {
+        let (snapshot, mut tables) = (self.snapshot(), BTreeMap::new());
+        let retained = retained_tables(snapshot)?.into_iter().filter(|(dropped_at, _)| *dropped_at > revision);
+        let live = snapshot.schemas.values().filter(|table| !is_hidden(&table.name)).cloned();
+        for last in live.chain(retained.map(|(_, table)| Arc::new(table))) {
+            let earlier =
+                if last.revision <= revision { None } else { schemas_after(snapshot, last.id, revision)?.next() };
+            let then = earlier.transpose()?.map_or(last, Arc::new);
+            tables.extend(scope.has_schema(&then.name).then_some((then.id, then)));
+        }
+        Ok(tables)
     }
 
     /// The same view with only these tables, overlaid with the earlier state of their rows.
@@ -124,11 +152,10 @@ impl View {
         tables: &BTreeMap<u32, Arc<Table>>,
         past: MemTable,
         reservation: Arc<dyn Send + Sync>,
-    ) -> Result<View, StoreError> {
+    ) -> View {
         let (snapshot, mut schemas) = (self.snapshot(), BTreeMap::new());
-        for (id, now) in tables {
-            let then = if now.revision <= revision { now.clone() } else { schema_at(snapshot, *id, revision)? };
-            let mut table = Table::clone(&then);
+        for then in tables.values() {
+            let mut table = Table::clone(then);
             table.indexes.clear();
             schemas.insert(table.name.clone(), Arc::new(table));
         }
@@ -136,6 +163,6 @@ impl View {
         let mut snapshot = crate::engine::Snapshot::clone(snapshot);
         (snapshot.past, snapshot.tip, snapshot.schemas) = (Some(Arc::new(past)), tip, schemas.into_iter().collect());
         snapshot._past_reservation = Some(reservation);
-        Ok(View::new(Arc::new(snapshot)).read_like(self))
+        View::new(Arc::new(snapshot)).read_like(self)
     }
 }

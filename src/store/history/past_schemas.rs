@@ -62,7 +62,7 @@ impl Schemas {
 }
 
 /// The stored schemas of a table that held until after `revision`, oldest first.
-fn schemas_after(
+pub(super) fn schemas_after(
     snapshot: &Snapshot,
     id: u32,
     revision: u64,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Row, RowKey, Table};
+use ddb_model::{Refusal, Row, RowKey, Table};
 
 use super::changes::Records;
 use super::past_schemas::schema_at;
@@ -49,6 +49,36 @@ pub struct Versions {
 }
 
 impl View {
+    /// The row that has a primary key, or else the last that had it. `None` if the history knows none.
+    #[doc(hidden)]
+    pub fn last_row_with_key(
+        &self,
+        table: &Arc<Table>,
+        key: &str,
+    ) -> Result<Result<Option<String>, Refusal>, StoreError> {
+        let key = &table.normalize_key(key);
+        let live = self.resolve_key(table, key)?;
+        let (Ok(None), Ok(entries)) = (&live, table.key_entries(key)) else { return Ok(live) };
+        let (mut records, file, mut last) =
+            (Records::new(self.snapshot(), self.oldest())?, self.snapshot().file(), None);
+        while let Some(record) = records.next()? {
+            record.for_each(file, |change| {
+                // A row may not fit a type that its table got later.
+                if let Logged::Row(LoggedRow { table: id, key, before: Some(before), .. }) = change
+                    && id == table.id
+                    && let Ok(row) = RowRecord::read(file, table, before)
+                    && let key = RowKey(key.to_vec())
+                    && let Some(entry) = table.key_entry(&key, &row.into_row(table, &key).values)
+                    && entries.iter().any(|wanted| wanted.key == entry.key)
+                {
+                    last = Some(key.text(table));
+                }
+                Ok(())
+            })?;
+        }
+        Ok(Ok(last))
+    }
+
     /// The versions of a row, newest first; with a cursor, those before its revision.
     ///
     /// # Errors

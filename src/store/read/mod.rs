@@ -1,5 +1,6 @@
 //! Reads the tables at one revision. A `view` has the rights of its `viewer`; `reader` and `cursor` return rows.
 
+mod command_input;
 mod cursor;
 mod filtered_scan;
 mod key_closure;

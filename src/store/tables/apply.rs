@@ -15,6 +15,7 @@ use super::catalog::Catalog;
 use super::change_log::{add_to_checksum, history};
 use super::records::{decode, encode};
 use super::rows::ChildIndexes;
+use super::rows::KeyedExecutor as _;
 use super::schema::restore;
 use super::shards::shard_catalog;
 use super::{idempotency, keys, limits, users};
@@ -234,6 +235,9 @@ impl WriteExecutor<'_, '_> {
                 self.all_or_nothing(|step| step.put_rows(table, columns, rows, *on_conflict, Some(text_ids)))
             }
             Write::Transaction { checks, operations } => self.transaction(checks, operations, MAX_TRANSACTION_BYTES),
+            Write::KeyedTransaction { checks, operations, text_ids } => {
+                self.all_or_nothing(|step| step.transact_by_key(checks, operations, text_ids))
+            }
             Write::Revert { schemas, checks, operations } => self.revert(schemas, checks, operations),
             Write::ChangeRows { table, row_ids, filters, change, last } => {
                 self.change_rows(table, row_ids, filters, change, *last)

@@ -228,6 +228,16 @@ impl<'a> Batch<'a> {
         self.undo.is_some()
     }
 
+    /// The last pair in a range.
+    pub(crate) fn last(&self, from: &[u8], to: &[u8]) -> Result<Option<Pair>, StoreError> {
+        let inside = self.staged.iter().filter(|change| (from..to).contains(&change.key.as_slice()));
+        let staged = inside.filter_map(|change| Some((&change.key, change.value.as_ref()?))).max();
+        let is_changed = |(key, _): &Pair| self.find(self.snapshot.hash(key), key).is_some();
+        let below =
+            self.snapshot.range_back(from.to_vec(), to.to_vec())?.find(|pair| !pair.as_ref().is_ok_and(is_changed));
+        Ok(below.transpose()?.max(staged.map(|(key, value)| (key.clone(), value.clone()))))
+    }
+
     /// The keys from `from` (inclusive) to `to` (exclusive) that the batch changes.
     pub(crate) fn changed<'b>(&'b self, from: &'b [u8], to: &'b [u8]) -> impl Iterator<Item = &'b [u8]> {
         self.staged.iter().map(|change| change.key.as_slice()).filter(move |key| *key >= from && *key < to)

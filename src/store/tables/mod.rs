@@ -26,7 +26,7 @@ mod tests;
 
 pub use cells::{read_value, write_value};
 pub use records::RaftMetadata;
-pub use rows::{ExpiryPlan, IntendedRow, ParentChange};
+pub use rows::{ExpiryPlan, IntendedRow, KeyedExecutor, ParentChange};
 pub use scripts::PieceWriter;
 pub use shards::LocalShard;
 

@@ -39,7 +39,7 @@ struct Ready {
 pub(super) async fn detach(
     (nodes, shards): (u8, u8),
     fixtures: &[Fixture],
-    options: &LoadOptions,
+    (options, env): (&LoadOptions, &[String]),
     signals: &mut Signals,
     context: &Context,
 ) -> Result<(), CliError> {
@@ -56,7 +56,7 @@ pub(super) async fn detach(
         let line = BufReader::new(stdout).lines().next_line().await.map_err(failed)?;
         let ready: Ready = serde_json::from_str(&line.ok_or(CliError::Said(exit::ERROR))?).map_err(failed)?;
         load(fixtures, options, &ready.endpoints, context).await?;
-        show(&ready, context)?;
+        show(&ready, env, context)?;
         stdin.write_all(b"\n").await.map_err(failed)
     };
     let prepared = tokio::select! {
@@ -71,16 +71,26 @@ pub(super) async fn detach(
 }
 
 /// The variables that lead later commands to these endpoints and to no others.
-fn variables(endpoints: &str, directory: &str) -> String {
+fn variables(endpoints: &str, directory: &str, env: &[String]) -> String {
+    let own: String =
+        super::environment::variables(env, endpoints).map(|(name, url)| format!("{name}={url}\n")).collect();
     let cleared: String = overriding_variables().map(|name| format!("{name}=\n")).collect();
-    format!("DDB_ENDPOINTS={endpoints}\nDDB_DEMO={directory}\n{cleared}")
+    format!("DDB_ENDPOINTS={endpoints}\nDDB_DEMO={directory}\n{cleared}{own}")
 }
 
 /// Prints variables with which later commands fail. `export $(ddb demo --detach)` hides the exit code; without any
 /// output it would list the environment, and leave the script with the cluster that it had before.
-pub(crate) fn print_failed_variables() {
+pub(crate) fn print_failed_variables(env: &[String]) {
     // The error of the demo says more.
-    let _ = output::result(&variables(FAILED_DEMO, ""));
+    let _ = output::result(&variables(FAILED_DEMO, "", env));
+}
+
+/// The names after `--env` in an invalid command line.
+pub(crate) fn env_names(words: &[String]) -> Vec<String> {
+    let names = words
+        .windows(2)
+        .filter_map(|pair| if pair[0] == "--env" { Some(&*pair[1]) } else { pair[1].strip_prefix("--env=") });
+    names.filter_map(|name| super::environment::variable_name(name).ok()).collect()
 }
 
 /// Whether an invalid command line was meant as `ddb demo --detach`.
@@ -91,9 +101,9 @@ pub(crate) fn asks_to_detach(words: &[String]) -> bool {
         && words.any(|word| word == "-d" || word.trim_start_matches('-').starts_with("det"))
 }
 
-fn show(Ready { endpoints, directory }: &Ready, context: &Context) -> Result<(), CliError> {
+fn show(Ready { endpoints, directory }: &Ready, env: &[String], context: &Context) -> Result<(), CliError> {
     if context.wants_plain_values() {
-        return output::result(&variables(endpoints, directory));
+        return output::result(&variables(endpoints, directory, env));
     }
     context.show(&View::single(&["endpoints", "demo"], vec![text(endpoints), text(directory)]))
 }

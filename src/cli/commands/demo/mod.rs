@@ -6,10 +6,11 @@
 
 mod cluster;
 mod detach;
+mod environment;
 mod fixtures;
 mod load;
 mod run;
 mod tour;
 
-pub(crate) use detach::{asks_to_detach, print_failed_variables};
+pub(crate) use detach::{asks_to_detach, env_names, print_failed_variables};
 pub(crate) use run::{Args, run};

@@ -8,6 +8,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::cluster::{Cluster, command_for, overriding_variables};
 use super::detach;
+use super::environment;
 use super::fixtures::{Fixture, find_fixtures};
 use super::load::{LoadOptions, load};
 use super::tour::{Tour, failed, until};
@@ -40,6 +41,7 @@ Examples:
   ddb demo --nodes 5 -- bash     a shell with DDB_ENDPOINTS set
   ddb demo --shards 3 -- bash    the same with three shards of three nodes
   ddb demo -- ./my-test.sh       a test with its own cluster
+  ddb demo --env DATABASE_URL -- npm test
   ddb demo --load migrations/ --load fixtures/ -- make test
   ddb demo --detach --load schema.sql > demo.env || exit
   ddb demo --stop                ends the cluster that DDB_DEMO names";
@@ -65,6 +67,9 @@ pub(crate) struct Args {
     /// End the detached cluster that DDB_DEMO names, and remove its files
     #[arg(long, conflicts_with_all = ["command", "once", "load", "detach", "nodes", "shards"])]
     stop: bool,
+    /// Set this variable to the address of one node, for the command or with --detach; may be repeated
+    #[arg(long, value_name = "NAME", value_parser = environment::variable_name, conflicts_with_all = ["once", "stop"])]
+    env: Vec<String>,
     /// Be the process that keeps a detached cluster
     #[arg(long, hide = true)]
     keeper: bool,
@@ -79,19 +84,29 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     let result = run_cluster(&args, context);
     if result.is_err() && args.detach && context.wants_plain_values() {
-        detach::print_failed_variables();
+        detach::print_failed_variables(&args.env);
     }
     result
 }
 
 fn run_cluster(args: &Args, context: &Context) -> Result<(), CliError> {
+    if args.detach || !args.command.is_empty() {
+        environment::warn_of_other_database(&args.env, context);
+    }
     let fixtures = find_fixtures(&args.files.load)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Runtime)?;
     runtime.block_on(async {
         // Handled from the start, so that a signal leaves nothing behind.
         let mut signals = Signals::listen().map_err(CliError::Runtime)?;
         if args.detach {
-            return detach::detach((args.nodes, args.shards), &fixtures, &args.files, &mut signals, context).await;
+            return detach::detach(
+                (args.nodes, args.shards),
+                &fixtures,
+                (&args.files, &args.env),
+                &mut signals,
+                context,
+            )
+            .await;
         }
         let started = tokio::select! {
             started = start(args, &fixtures, context) => started,
@@ -102,7 +117,13 @@ fn run_cluster(args: &Args, context: &Context) -> Result<(), CliError> {
             return detach::keep(cluster, &mut signals).await;
         }
         if let [program, words @ ..] = args.command.as_slice() {
-            return command(program, words, &cluster, &mut signals).await;
+            if std::io::stderr().is_terminal() {
+                context.note(&format!(
+                    "the dashboard is at {}",
+                    cluster.endpoints().rsplit(',').next().unwrap_or_default()
+                ));
+            }
+            return command(program, words, &args.env, &cluster, &mut signals).await;
         }
         tokio::select! {
             shown = show(&mut cluster, &client, context, args) => shown,
@@ -211,9 +232,18 @@ fn word(path: &Path) -> String {
 }
 
 /// Runs a command against the cluster. Signals are passed on to it, and its exit code is returned.
-async fn command(program: &str, words: &[String], cluster: &Cluster, signals: &mut Signals) -> Result<(), CliError> {
-    let mut child =
-        command_for(program, &cluster.endpoints()).args(words).spawn().map_err(|error| not_run(program, &error))?;
+async fn command(
+    program: &str,
+    words: &[String],
+    env: &[String],
+    cluster: &Cluster,
+    signals: &mut Signals,
+) -> Result<(), CliError> {
+    let mut child = command_for(program, &cluster.endpoints())
+        .envs(environment::variables(env, &cluster.endpoints()))
+        .args(words)
+        .spawn()
+        .map_err(|error| not_run(program, &error))?;
     tokio::select! {
         ended = child.wait() => Err(CliError::Said(code_of(ended.map_err(failed)?))),
         code = signals.next() => {

@@ -154,7 +154,7 @@ pub(crate) struct Reading {
     delimiter: Option<u8>,
     /// The decimal separator of numbers: . or ,
     #[arg(long, value_name = "CHAR", value_parser = decimal)]
-    decimal: Option<u8>,
+    pub(super) decimal: Option<u8>,
     /// A text that means null: NULL
     #[arg(long, value_name = "WORD")]
     null: Vec<String>,
@@ -169,7 +169,7 @@ pub(crate) struct Reading {
     encoding: Option<&'static Encoding>,
     /// The format of dates: %d/%m/%Y
     #[arg(long, value_name = "FORM", value_parser = DateForm::parse)]
-    dates: Option<DateForm>,
+    pub(super) dates: Option<DateForm>,
     /// The sheet of a workbook [default: the first]
     #[arg(long, value_name = "NAME")]
     pub(super) sheet: Option<String>,
@@ -183,11 +183,17 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
+    /// The words of `--columns`, which was split at every comma.
+    fn column_names(&self) -> Vec<String> {
+        let list = Some(self.columns.join(",")).filter(|_| !self.columns.is_empty());
+        list.iter().flat_map(|list| ddb_model::column_name::split_list(list)).map(String::from).collect()
+    }
+
     /// The options; `typed` says that the source has types of its own.
     fn options(&self, typed: bool) -> Options {
         let Reading { format, delimiter, decimal, escape, encoding, ignore_extra, keep_names, skip_lines, .. } = *self;
         let (map, columns, null, dates) =
-            (self.map.clone(), self.columns.clone(), self.null.clone(), self.dates.clone());
+            (self.map.clone(), self.column_names(), self.null.clone(), self.dates.clone());
         let options = Options {
             format,
             delimiter,

@@ -11,7 +11,7 @@ const SAMPLE_ROWS: u64 = 100;
 /// The column for the name after `--id`, which may be spelled as in the file that the table was created from.
 pub(super) fn resolve(name: &str, columns: &[ColumnSpec]) -> String {
     let has = |name: &str| columns.iter().any(|column| column.name == name);
-    [name.into(), kept_name(name), plain_name(name)]
+    [ddb_model::column_name::resolve(name, has).into(), kept_name(name), plain_name(name)]
         .into_iter()
         .find(|column| has(column))
         .unwrap_or_else(|| name.into())

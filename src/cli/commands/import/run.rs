@@ -10,10 +10,10 @@ use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number, plural, text};
 use crate::sql_settings::sqlite_types_hint;
-use ddb_client::{ClientError, Import};
+use ddb_client::{Client, ClientError, Import, Search};
 use ddb_ingest::{Target, free_name, kept_name, plain_name};
-use ddb_model::{Code, ColumnSpec, Failure, OnConflict};
-use ddb_protocol::{APPEND_HINT, Imported, missing_row_id};
+use ddb_model::{Code, ColumnSpec, DeclaredType, Failure, Filter, OnConflict, Op, TimeFormat};
+use ddb_protocol::{APPEND_HINT, Imported};
 use ddb_sql::SqliteFile;
 
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
@@ -84,7 +84,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         replacement: None,
     };
     let mut sender = Sender::new(client.clone(), import, args, context);
-    let (mut has_key, mut ordinary_id, mut old_rows) = (false, false, 0);
+    let (mut ordinary_id, mut old_rows) = (false, 0);
     let columns = match client.schema(table).await {
         Ok(info) => {
             replace::confirm(args, &info, files, context)?;
@@ -92,10 +92,10 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
             if !args.replace_table {
                 id_column::check_merge(&client, &sender.import, &info.columns).await?;
             }
-            has_key = args.id.is_none() && !args.replace_table && info.has_separate_key();
+            let has_key = args.id.is_none() && !args.replace_table && info.has_separate_key();
             ordinary_id = info.ordinary_id;
             let mut columns = info.input_columns();
-            if has_key && sender.import.on_conflict != OnConflict::Error {
+            if has_key && (sender.import.on_conflict != OnConflict::Error || !args.numbers_rows()) {
                 sender.key = info.primary_key;
             }
             if args.add_columns {
@@ -107,6 +107,10 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
                 replace::begin(&mut sender, table, args.no_triggers).await?;
             }
             Some(columns)
+        }
+        Err(error) if error.has_code(Code::Forbidden) && args.reading.decimal == Some(b',') => {
+            let hint = "--decimal , needs the types of the columns, and so the right to read the table";
+            return Err(CliError::from(error).map_failure(|failure| failure.hint = Some(hint.into())));
         }
         // Who may only insert rows cannot see the columns, and the node fits the values to them.
         Err(error) if error.has_code(Code::Forbidden) && !args.replace_table && !args.add_columns => None,
@@ -124,14 +128,13 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         }
         Err(error) => return Err(error.into()),
     };
-    let (target, replacement) =
-        (target(table, columns, sender.import.id.as_deref(), ordinary_id), sender.import.replacement.clone());
+    let formats =
+        time_formats(&sender.next_client(), table, columns.as_deref().filter(|_| args.reading.dates.is_some())).await?;
+    let target = target(table, columns, sender.import.id.as_deref(), ordinary_id).with_time_formats(formats);
+    let replacement = sender.import.replacement.clone();
     let sent = sender.send(&mut inputs, &target).await;
     let imported = match &replacement {
         Some(name) => replace::end(sent, (table, name), &client, args.dry_run).await?,
-        None if has_key && args.on_conflict == OnConflict::Error => {
-            sent.map_err(|error| error.map_failure(suggest_merge))?
-        }
         None => sent?,
     };
     let reported = report(&imported, args, &files.join("\", \""), context);
@@ -142,18 +145,30 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
     reported
 }
 
-/// Adds matching by the primary key to the ways in which a file without row ids can be imported.
-fn suggest_merge(failure: &mut Failure) {
-    if let Some(hint) = failure.hint.as_mut().filter(|hint| Some(&**hint) == missing_row_id("").hint.as_ref()) {
-        hint.insert_str(0, "--on-conflict update or skip matches rows by the primary key; ");
+/// How those of the columns that are declared as times store them.
+async fn time_formats(
+    client: &Client,
+    table: &str,
+    columns: Option<&[ColumnSpec]>,
+) -> Result<Vec<(String, TimeFormat)>, CliError> {
+    let is_time =
+        |column: &&ColumnSpec| matches!(DeclaredType::of(column), Some(DeclaredType::Timestamp | DeclaredType::Date));
+    let mut formats = Vec::new();
+    for ColumnSpec { name, .. } in columns.into_iter().flatten().filter(is_time) {
+        let filters = vec![Filter { column: name.clone(), op: Op::Null, text: "false".into() }];
+        let search =
+            Search { table: table.into(), filters, columns: vec![name.clone()], limit: Some(100), ..Search::default() };
+        let rows = client.search(&search).next().await?.map(|page| page.rows).unwrap_or_default();
+        let format = rows.iter().flat_map(|row| &row.data).find_map(|(_, value)| TimeFormat::of(value.into()));
+        formats.extend(format.map(|format| (name.clone(), format)));
     }
+    Ok(formats)
 }
 
 /// The table as far as it is known: the names and types of its columns.
 fn target(table: &str, columns: Option<Vec<ColumnSpec>>, id: Option<&str>, ordinary_id: bool) -> Target {
     let Some(columns) = columns else { return Target::open(table, id) };
-    let new = if ordinary_id { Target::with_ordinary_id } else { Target::new };
-    new(table, columns.into_iter().map(|ColumnSpec { name, kind, .. }| (name, kind)).collect(), id)
+    Target::of_table(table, &columns, id, ordinary_id)
 }
 
 /// Shows the result, which is a failure if too few lines were good.

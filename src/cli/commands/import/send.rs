@@ -19,6 +19,9 @@ use ddb_protocol::{BadLine, Imported};
 /// The timeout of each piece, if none was given for the whole.
 pub(super) const PIECE_TIME: Duration = Duration::from_secs(60);
 
+/// After this many remarks, those of the nodes are left out.
+const MAX_SHOWN: usize = 100;
+
 /// An import in progress.
 pub(super) struct Sender<'a> {
     client: Client,
@@ -195,8 +198,16 @@ impl<'a> Sender<'a> {
     /// Sends a piece, and returns its lines that were left out.
     async fn send_piece(&mut self, piece: Piece) -> Result<Vec<BadLine>, CliError> {
         let client = self.next_client();
-        let Imported { inserted, replaced, skipped, rejected, revision, command, .. } =
+        let Imported { inserted, replaced, skipped, rejected, revision, command, remarks, .. } =
             client.import(&self.import, piece).await?;
+        // The nodes get clean lines, so their only remarks are about values that misfit.
+        let warnings =
+            remarks.into_iter().filter(|remark| self.shown.len() < MAX_SHOWN && self.shown.insert(remark.clone()));
+        if self.context.format.is_json() && !self.args.reading.follow {
+            self.deferred.extend(warnings)
+        } else {
+            warnings.for_each(|warning| self.context.warn(&warning))
+        }
         if command.is_some() {
             self.client = self.client.continuing(command);
         }

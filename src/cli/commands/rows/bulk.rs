@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::show::show_rows;
+use super::show::{default_shape, show_rows};
 use super::take::take;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::filter_hints::filters;
 use crate::global::duration;
 use crate::print::{Layout, View, number, plural, text};
-use crate::rows::{ROW_ID, Shape};
+use crate::rows::ROW_ID;
 use ddb_client::{ChangeRows, Client, Search};
 use ddb_model::Change;
 use ddb_protocol::Changed;
@@ -152,10 +152,10 @@ async fn show_dry_run(client: &Client, rows: ChangeRows, verb: &str, context: &C
     let first =
         if context.format.is_json() { None } else { client.clone().warning(|_| ()).search(&search).next().await? };
     let first = first.map(|page| page.rows).unwrap_or_default();
-    let Some(row) = first.first() else {
+    if first.is_empty() {
         return context.show(&result_view(&changed).layout(Layout::Sentence(sentence)));
-    };
-    let shape = Shape::of(row);
+    }
+    let shape = default_shape(client, &search.table, &first[..1], context).await;
     let view = View {
         columns: shape.columns().to_vec(),
         rows: first.into_iter().map(|row| shape.flat(row)).collect(),

@@ -7,11 +7,11 @@ use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::filter_hints::filters;
 use ddb_client::{Client, ClientError};
-use ddb_model::{Check, Code, Failure, Operation, Precondition};
-use ddb_protocol::Written;
+use ddb_model::{Check, Code, Failure, Operation, Precondition, PutMode};
+use ddb_protocol::{Transacted, Written};
 
 /// Conditions on the row.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(crate) struct If {
     /// Only if the row passes this filter: COLUMN=VALUE, COLUMN.ge=VALUE and so on. Otherwise the exit code is 5,
     /// without a message if -q is given
@@ -50,31 +50,33 @@ impl If {
     ) -> Result<(), CliError> {
         let filters = filters(&self.conditions, context)?;
         let (table, name) = (operation.place().0.to_string(), operation.place().1);
-        check_returning(client, &table, returning).await?;
+        match check_returning(client, &table, returning).await {
+            // The transaction may have created the table.
+            Err(error) if error.has_code(Code::TableNotFound) && context.transaction.is_some() => {}
+            checked => checked?,
+        }
         let is_delete = matches!(operation, Operation::Delete { .. });
-        let write = async |row_id: String, mut checks: Vec<Check>| {
-            let mut operations = vec![operation.clone()];
-            if let Operation::Put { row_id: own, .. } | Operation::Delete { row_id: own, .. } = &mut operations[0] {
-                own.clone_from(&row_id);
-            }
-            if !returning.is_empty() {
-                operations
-                    .insert(usize::from(!is_delete), Operation::Get { table: table.clone(), row_id: row_id.clone() });
-            }
-            if self.is_given() {
-                let (table, filters) = (table.clone(), filters.clone());
-                checks.push(Check { table, row_id, exists: None, revision: self.if_revision, filters });
-            }
-            client.transact(&checks, &operations, false).await
+        let row_id = if key.is_some() { name.into() } else { client.canonical_id(&table, name).await.into_owned() };
+        let mut operations = vec![operation.clone()];
+        if let Operation::Put { row_id: own, .. } | Operation::Delete { row_id: own, .. } = &mut operations[0] {
+            own.clone_from(&row_id);
+        }
+        if !returning.is_empty() {
+            operations.insert(usize::from(!is_delete), Operation::Get { table: table.clone(), row_id: row_id.clone() });
+        }
+        let check = self.is_given().then(|| Check {
+            table: table.clone(),
+            row_id,
+            exists: None,
+            revision: self.if_revision,
+            filters,
+        });
+        let done = match send(client, key, check.as_slice(), &operations, context).await {
+            Err(CliError::Client(error)) if key.is_none() => suggest_key(client, &table, name, Err(error)).await,
+            Err(CliError::Client(error)) => Err(error),
+            done => Ok(done?),
         };
-        let done = if let Some(key) = key {
-            let write = async |checks: Vec<Check>| write(checks[0].row_id.clone(), checks).await;
-            key.transact(client, &[name], write).await.and_then(|done| done.ok_or_else(|| key.not_found(name)))
-        } else {
-            let done = write(client.canonical_id(&table, name).await.into_owned(), Vec::new()).await;
-            suggest_key(client, &table, name, done).await
-        };
-        let done = done.map_err(|error| unmet(bare(error), context))?;
+        let done = done.map_err(|error| unmet(error, context))?;
         if !returning.is_empty() {
             let rows: Vec<_> = done.results.into_iter().filter_map(|outcome| outcome.row).collect();
             if rows.is_empty() && !is_delete {
@@ -83,11 +85,48 @@ impl If {
             }
             return show_rows(&context.client()?, &table, rows, returning, true, context).await;
         }
-        let row_id = done.results.into_iter().next().map(|outcome| outcome.row_id);
-        let (did, within) = if is_delete { ("deleted", "from") } else { ("updated", "in") };
+        let (row_id, did) = done.results.into_iter().next().map(|outcome| (outcome.row_id, outcome.effect)).unzip();
+        let (did, within) = match did.as_deref().unwrap_or_default() {
+            "absent" => return Ok(()),
+            did @ "deleted" => (did, "from"),
+            did @ "inserted" => (did, "into"),
+            did => (did, "in"),
+        };
         let name = key.map(|key| key.describe(name));
-        context.done(&written::named_row(did, within, &Written { table, row_id, revision: done.revision }, name))
+        context.done(&written::named_row(
+            did,
+            within,
+            &Written { table, row_id, revision: done.revision },
+            name,
+            context,
+        ))
     }
+}
+
+/// Runs operations on one row, within the open transaction if there is one. With `key`, they name it by that.
+pub(crate) async fn send(
+    client: &Client,
+    key: Option<&PrimaryKey>,
+    checks: &[Check],
+    operations: &[Operation],
+    context: &Context,
+) -> Result<Transacted, CliError> {
+    let Some(transaction) = &context.transaction else {
+        let done = match key {
+            Some(key) => key.transact(client, checks, operations).await,
+            None => client.transact(checks, operations, false).await,
+        };
+        return Ok(done.map_err(bare)?);
+    };
+    if !matches!(operations, [Operation::Get { .. }]) {
+        context.check_writable()?;
+    }
+    // Only such a request can insert a row without an id.
+    let by_key = key.is_some()
+        || matches!(operations, [Operation::Put { row_id, mode: PutMode::Insert, .. }, ..] if row_id.is_empty());
+    transaction
+        .run(async |client| client.by_key(by_key).transact(checks, operations, false).await.map_err(bare), context)
+        .await
 }
 
 /// The error of a conditional write. With --quiet, only the exit code says that the condition did not hold.

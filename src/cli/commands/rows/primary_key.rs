@@ -1,10 +1,12 @@
-//! `--key` of get, update and delete: rows that are named by their primary key instead of their row id.
+//! `--key`: rows that are named by their primary key instead of their row id. The nodes resolve the keys of a write.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::print::value_text;
 use ddb_client::{Client, ClientError, Search};
-use ddb_model::{Check, Code, Failure, Filter, Op, Operation, Part, excerpt};
+use ddb_model::{Check, Code, Failure, Filter, Op, Operation, Part, PutMode, Value, excerpt, split_key};
 use ddb_protocol::{RowObject, TableInfo, Transacted};
 
 const CONCURRENT_LOOKUPS: usize = 16;
@@ -12,7 +14,8 @@ const CONCURRENT_LOOKUPS: usize = 16;
 /// A primary key that is not the row id.
 pub(crate) struct PrimaryKey {
     table: String,
-    columns: Vec<String>,
+    /// Empty if the schema cannot be read here.
+    pub(crate) columns: Vec<String>,
 }
 
 impl PrimaryKey {
@@ -24,19 +27,35 @@ impl PrimaryKey {
             .map(|schema| PrimaryKey { table: table.into(), columns: schema.primary_key }))
     }
 
+    /// As `of`, for a request that the nodes resolve. The table may be new in an open transaction, or not readable.
+    pub(crate) async fn for_nodes(
+        client: &Client,
+        table: &str,
+        is_wanted: bool,
+    ) -> Result<Option<PrimaryKey>, ClientError> {
+        match PrimaryKey::of(client, table, is_wanted).await {
+            Err(error) if error.has_code(Code::Forbidden) || error.has_code(Code::TableNotFound) => {
+                Ok(Some(PrimaryKey { table: table.into(), columns: Vec::new() }))
+            }
+            key => key,
+        }
+    }
+
+    /// The key of a row as `--key` takes it, if the row has these columns.
+    pub(crate) fn text(&self, row: &[(String, Value)]) -> Option<String> {
+        let value = |column: &String| row.iter().find(|(name, _)| name == column).map(|(_, value)| value_text(value));
+        Some(self.columns.iter().map(value).collect::<Option<Vec<_>>>().filter(|values| !values.is_empty())?.join(","))
+    }
+
     /// The filters for a key, whose values are separated by commas. The last value may contain more.
     pub(crate) fn filters(&self, key: &str) -> Result<Vec<Filter>, Failure> {
-        let values: Vec<&str> = key.splitn(self.columns.len(), ',').collect();
-        if values.len() < self.columns.len() {
-            let message = format!("the primary key of table \"{}\" has {} columns", self.table, self.columns.len());
-            return Err(Failure::new(Code::BadRequest, message).hint(format!("write it as {}", self.columns.join(","))));
-        }
+        let values = split_key(&self.table, &self.columns, key)?;
         self.columns.iter().zip(values).map(|(column, value)| Filter::new(column, Op::Eq, value)).collect()
     }
 
     /// A key for messages: `user_id=7`.
     pub(crate) fn describe(&self, key: &str) -> String {
-        format!("{}={}", self.columns.join(","), excerpt(key, 80))
+        format!("{}={}", if self.columns.is_empty() { "key".into() } else { self.columns.join(",") }, excerpt(key, 80))
     }
 
     async fn find(&self, client: &Client, key: &str) -> Result<Option<RowObject>, ClientError> {
@@ -65,50 +84,67 @@ impl PrimaryKey {
         self.find(client, key).await?.ok_or_else(|| self.not_found(key))
     }
 
-    /// Looks up the rows with these keys, and runs `write` with the conditions that they still have them. It starts over
-    /// if one has not. `None` if no row was found.
+    /// Runs operations that have keys in place of row ids.
     pub(crate) async fn transact(
         &self,
         client: &Client,
-        keys: &[&str],
-        write: impl AsyncFn(Vec<Check>) -> Result<Transacted, ClientError>,
-    ) -> Result<Option<Transacted>, ClientError> {
-        let client = &client.linearizable();
-        let check = async |key: &&str| {
-            let (table, filters) = (self.table.clone(), self.filters(key)?);
-            let row_id = self.find(client, key).await?.map(|row| value_text(&row.id));
-            Ok::<_, ClientError>(row_id.map(|row_id| Check { table, row_id, exists: None, revision: None, filters }))
+        checks: &[Check],
+        operations: &[Operation],
+    ) -> Result<Transacted, ClientError> {
+        let is_too_old = |failure: &Failure| {
+            matches!(failure.code, Code::NeedsUpgrade | Code::BadRequest) && failure.part().is_none()
         };
-        loop {
-            let checks: Vec<_> = stream::iter(keys).map(&check).buffered(CONCURRENT_LOOKUPS).try_collect().await?;
-            let checks: Vec<Check> = checks.into_iter().flatten().collect();
-            let count = checks.len();
-            if count == 0 {
-                return Ok(None);
+        let inserts =
+            operations.iter().any(|own| matches!(own, Operation::Put { mode: PutMode::Insert | PutMode::Replace, .. }));
+        match client.by_key(true).transact(checks, operations, false).await {
+            Err(error) if error.failure().is_some_and(is_too_old) && !inserts => {
+                // Without the key's columns, this reports why the schema cannot be read.
+                let key = PrimaryKey::of(client, &self.table, true).await?.ok_or(error)?;
+                key.transact_by_lookup(&client.linearizable(), checks, operations).await
             }
-            // The user's own conditions come after these.
-            let is_outdated = |failure: &Failure| {
-                failure.code == Code::ConditionFailed
-                    && matches!(failure.part(), Some((Part::Condition(at), _)) if at < count)
-            };
-            match write(checks).await {
-                Err(error) if error.failure().is_some_and(is_outdated) => {}
-                result => return result.map(Some),
-            }
+            result => result,
         }
     }
 
-    /// Deletes the rows with these keys in one transaction; `None` if there are none.
-    pub(crate) async fn delete(&self, client: &Client, keys: &[&str]) -> Result<Option<Transacted>, ClientError> {
-        let delete = |check: &Check| Operation::Delete {
-            table: self.table.clone(),
-            row_id: check.row_id.clone(),
-            if_exists: true,
-        };
-        let write = async |checks: Vec<Check>| {
-            client.transact(&checks, &checks.iter().map(delete).collect::<Vec<_>>(), false).await
-        };
-        self.transact(client, keys, write).await
+    /// Before edition 5: looks the rows up, and writes them on the condition that they still have their keys.
+    async fn transact_by_lookup(
+        &self,
+        client: &Client,
+        checks: &[Check],
+        operations: &[Operation],
+    ) -> Result<Transacted, ClientError> {
+        let keys: BTreeSet<&str> = operations.iter().map(|operation| operation.place().1).collect();
+        loop {
+            let lookups = stream::iter(&keys).map(async |key| {
+                Ok::<_, ClientError>((*key, self.find(client, key).await?.map(|row| value_text(&row.id))))
+            });
+            let ids: BTreeMap<&str, Option<String>> = lookups.buffered(CONCURRENT_LOOKUPS).try_collect().await?;
+            let (mut guards, mut by_id) = (Vec::new(), Vec::new());
+            for mut operation in operations.iter().cloned() {
+                let is_optional = matches!(operation, Operation::Delete { if_exists: true, .. });
+                let (Operation::Put { row_id, .. } | Operation::Delete { row_id, .. } | Operation::Get { row_id, .. }) =
+                    &mut operation;
+                let Some(id) = ids[row_id.as_str()].clone() else {
+                    if is_optional { continue } else { return Err(self.not_found(row_id)) }
+                };
+                let filters = self.filters(&std::mem::replace(row_id, id.clone()))?;
+                guards.push(Check { table: self.table.clone(), row_id: id, exists: None, revision: None, filters });
+                by_id.push(operation);
+            }
+            let Some(row_id) = guards.first().map(|guard| guard.row_id.clone()) else {
+                return Ok(Transacted { results: Vec::new(), revision: 0 });
+            };
+            // The user's own conditions are on a single row, and come last.
+            guards.extend(checks.iter().map(|check| Check { row_id: row_id.clone(), ..check.clone() }));
+            let is_outdated = |failure: &Failure| {
+                failure.code == Code::ConditionFailed
+                    && matches!(failure.part(), Some((Part::Condition(at), _)) if at < by_id.len())
+            };
+            match client.transact(&guards, &by_id, false).await {
+                Err(error) if error.failure().is_some_and(is_outdated) => {}
+                result => return result,
+            }
+        }
     }
 }
 

@@ -1,11 +1,13 @@
 //! Shows rows that were read or changed by id: all columns, some, or one as a plain value.
 
+use super::primary_key::PrimaryKey;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::print::{View, escape, value_text};
+use crate::print::{Format, View, escape, value_text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
+use crate::values::known_columns;
 use ddb_client::Client;
-use ddb_model::{Code, Failure, suggestion};
+use ddb_model::{Code, Failure, column_name, suggestion};
 use ddb_protocol::RowObject;
 
 /// Refuses a `wanted` column that is not among the `known` ones of a table.
@@ -15,6 +17,31 @@ pub(crate) fn check_columns(table: &str, wanted: &[String], known: &[&str]) -> R
     let failure = Failure::new(Code::UnknownColumn, format!("table \"{table}\" has no column \"{name}\""));
     let hint = suggestion(name, known.iter().copied());
     Err(failure.hint(hint.unwrap_or_else(|| format!("its columns are: {}", known.join(", ")))))
+}
+
+/// The names in an option such as `--columns 'a,"b,c"'`, which was split at every comma.
+pub(crate) async fn column_list(table: &str, words: &[String], context: &Context) -> Vec<String> {
+    if !words.iter().any(|word| word.starts_with('"')) {
+        return words.to_vec();
+    }
+    let (columns, list) = (known_columns(table, context).await, words.join(","));
+    let name = |word| column_name::resolve(word, |name| columns.iter().any(|column| column.name == name)).into_owned();
+    column_name::split_list(&list).into_iter().map(name).collect()
+}
+
+/// All columns of some rows. People at a terminal see the primary key first, in place of a row id that is no column.
+pub(crate) async fn default_shape(client: &Client, table: &str, rows: &[RowObject], context: &Context) -> Shape {
+    let shape = Shape::of_all(rows);
+    let is_wanted = context.style.terminal
+        && context.format == Format::Table
+        && shape.columns().first().is_some_and(|name| name == ROW_ID);
+    match PrimaryKey::of(client, table, is_wanted).await {
+        Ok(Some(key)) if key.columns.iter().all(|name| shape.columns().contains(name)) => {
+            let others = shape.columns()[1..].iter().filter(|name| !key.columns.contains(name));
+            Shape::only(&Vec::from_iter(key.columns.iter().chain(others).cloned()))
+        }
+        _ => shape,
+    }
 }
 
 /// Refuses columns that a table does not have, before a write that is to return them.
@@ -35,7 +62,11 @@ pub(crate) async fn show_rows(
     single: bool,
     context: &Context,
 ) -> Result<(), CliError> {
-    let shape = rows.first().filter(|_| columns.is_empty()).map_or_else(|| Shape::only(columns), Shape::of);
+    let shape = if columns.is_empty() && !rows.is_empty() {
+        default_shape(client, table, &rows[..1], context).await
+    } else {
+        Shape::only(columns)
+    };
     let mut rows: Vec<_> = rows.into_iter().map(|row| shape.flat(row)).collect();
     if columns.len() == 1 && context.wants_plain_values() {
         let mut pages = context.pages();

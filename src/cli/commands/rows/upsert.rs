@@ -3,7 +3,7 @@
 //! An update takes effect only if the row exists, and an insert only if it does not. They alternate until one succeeds,
 //! so concurrent clients lose no change.
 
-use super::condition::bare;
+use super::condition::{If, bare};
 use super::primary_key::{PrimaryKey, key_hint};
 use super::show::show_rows;
 use super::written;
@@ -58,12 +58,22 @@ impl Upsert<'_> {
     async fn insert(&self, context: &Context) -> Result<(), CliError> {
         let Upsert { client, table, name, key, returning, .. } = *self;
         let cells = self.new_cells().await?;
+        if context.transaction.is_some() {
+            let insert = Operation::Put { table: table.into(), row_id: name.into(), cells, mode: PutMode::Insert };
+            return If::default().transact(client, insert, key, returning, context).await;
+        }
         if returning.is_empty() {
             let written = match key {
                 Some(_) => client.insert_new(table, &cells).await?,
                 None => client.put(table, name, &cells, PutMode::Insert, Precondition::Always).await?.written,
             };
-            return context.done(&written::named_row("inserted", "into", &written, key.map(|key| key.describe(name))));
+            return context.done(&written::named_row(
+                "inserted",
+                "into",
+                &written,
+                key.map(|key| key.describe(name)),
+                context,
+            ));
         }
         let rows = if key.is_some() {
             // A transaction cannot generate the row id, so the row is read as of its insert.

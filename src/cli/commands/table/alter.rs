@@ -1,5 +1,6 @@
 //! `ddb table alter`: adds, renames and drops columns, and changes their types.
 
+use crate::commands::rows::show::column_list;
 use crate::commands::work;
 use crate::commands::work::Work;
 use crate::context::Context;
@@ -22,6 +23,7 @@ Changes, done together or not at all:
                      turns it off
   enforce            checks the rows against the foreign keys that are not
                      enforced, and enforces them
+  reset-ids          makes new ids follow the highest one that exists, not the highest that ever did
 
 Texts are converted as in an import: 007 and 3.0 are valid for int, and yes for
 bool. No row is rewritten, but the type changes only after all rows have been
@@ -36,7 +38,7 @@ Examples:
 pub(crate) struct Args {
     /// The table
     table: String,
-    /// The changes: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce; there may be several
+    /// The changes: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce, reset-ids; there may be several
     #[arg(value_name = "CHANGE", required = true)]
     changes: Vec<String>,
     /// Do not ask before a column is dropped, or rows expire at once
@@ -48,7 +50,11 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let changes = parse(&args.changes)?;
+    let mut words = Vec::new();
+    for word in &args.changes {
+        words.extend(column_list(&args.table, std::slice::from_ref(word), context).await);
+    }
+    let changes = parse(&words)?;
     let asks = if args.yes { !context.is_confirmed(true) } else { context.is_interactive() };
     if asks {
         confirm_expiry(&args.table, &changes, args.yes, context).await?;
@@ -167,7 +173,7 @@ fn checked(info: &TableInfo) -> Work {
 
 /// Parses `add email:text rename grade to mark drop notes type age int`.
 fn parse(words: &[String]) -> Result<Vec<Alteration>, CliError> {
-    let hint = "changes are: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce";
+    let hint = "changes are: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce, reset-ids";
     let mut changes = Vec::new();
     let mut words = words.iter().map(String::as_str);
     while let Some(what) = words.next() {
@@ -177,6 +183,7 @@ fn parse(words: &[String]) -> Result<Vec<Alteration>, CliError> {
             "drop" => Alteration::Drop { column: next()?.into() },
             "ttl" => Alteration::Ttl { column: Some(next()?.into()) },
             "enforce" => Alteration::Constrain(Constraint::Enforce),
+            "reset-ids" => Alteration::Constrain(Constraint::ResetIds),
             "no-ttl" => Alteration::Ttl { column: None },
             "rename" => {
                 let (from, word) = (next()?, next()?);

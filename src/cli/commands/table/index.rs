@@ -1,5 +1,6 @@
 //! `ddb table index`: adds, drops and lists secondary indexes.
 
+use crate::commands::rows::show::column_list;
 use crate::commands::work;
 use crate::commands::work::Work;
 use crate::context::Context;
@@ -85,7 +86,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let table = &args.table;
     match args.command {
         Command::Add { columns, name, unique, no_wait, if_not_exists } => {
-            let spec = IndexSpec { name, columns, unique };
+            let spec = IndexSpec { name, columns: column_list(table, &columns, context).await, unique };
             match add(table, &spec, no_wait, context).await {
                 Err(error) if if_not_exists && error.has_code(Code::IndexExists) => {
                     keep_existing(table, &spec, no_wait, context).await?.then_some(()).ok_or(error)

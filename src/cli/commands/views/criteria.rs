@@ -5,7 +5,7 @@ use crate::error::CliError;
 use ddb_client::Search;
 use ddb_model::{
     ColumnSpec, ColumnType, Condition, Failure, Filter, Op, Order, Row, RowKey, SortPosition, Table, TimeBounds, Value,
-    decode_base64,
+    column_name, decode_base64,
 };
 
 /// Conditions and an order, bound to a table that has the columns which they name.
@@ -45,7 +45,7 @@ impl Criteria {
                 if nocase && filter.op != Op::Null { filter.text.to_ascii_lowercase() } else { filter.text.clone() };
             filters.push(Filter { column: operand_name(view, position), op: filter.op, text });
         }
-        for term in search.order.iter().flat_map(|order| order.split(',')) {
+        for term in search.order.iter().flat_map(|order| column_name::split_list(order)) {
             let (sign, name) = term.split_at(usize::from(term.starts_with('-')));
             terms.push(format!("{sign}{}", operand_name(view, criteria.add_operand(view, name).await?.position)));
         }
@@ -65,7 +65,7 @@ impl Criteria {
     }
 
     async fn add_operand(&mut self, view: &SqlView, column: &str) -> Result<&Operand, CliError> {
-        let position = view.position(column)?;
+        let position = view.position(&column_name::resolve(column, |name| view.position(name).is_ok()))?;
         let index = self.operands.iter().take_while(|operand| operand.position != position).count();
         if index == self.operands.len() {
             self.operands.push(Operand {
@@ -96,7 +96,7 @@ impl Criteria {
             Op::Ge => ">=",
             Op::Lt => "<",
             Op::Le => "<=",
-            Op::Ne | Op::Prefix | Op::Contains | Op::Null => return,
+            Op::Ne | Op::Prefix | Op::Contains | Op::Null | Op::Time(_) => return,
         };
         let value = |word: &str| match kind {
             ColumnType::Int => word.parse().ok().map(Value::Int),

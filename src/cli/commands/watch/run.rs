@@ -7,6 +7,7 @@ use super::exec::Exec;
 use super::follow::Follower;
 use super::show;
 use super::spool::Spool;
+use crate::commands::rows::show::column_list;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::filter_hints::filters;
@@ -50,8 +51,8 @@ pub(crate) struct Args {
     /// Start with the current rows; with --since or --cursor only if that history is gone
     #[arg(long)]
     initial: bool,
-    /// Report a table that was restored or replaced as a whole, and continue
-    #[arg(long, requires = "all", conflicts_with = "table")]
+    /// Report a table that was restored, replaced or rebuilt by a migration, and continue
+    #[arg(long)]
     report_replaced: bool,
     /// Stop at the latest change instead of waiting for more
     #[arg(long)]
@@ -79,20 +80,36 @@ pub(crate) struct Args {
     shard: Option<u64>,
 }
 
+impl Args {
+    /// The feed, which begins after the revision `kept` if the cursor has one.
+    async fn watch(&self, kept: Option<String>, context: &Context) -> Result<Watch, CliError> {
+        Ok(Watch {
+            table: self.table.clone(),
+            filters: filters(&self.filters, context)?.iter().map(ToString::to_string).collect(),
+            columns: column_list(self.table.as_deref().unwrap_or_default(), &self.columns, context).await,
+            since: kept.or(self.since.as_deref().map(moment)),
+            initial: self.initial,
+            ends: self.no_follow,
+            reports_replaced: self.report_replaced,
+        })
+    }
+
+    /// Whether the watch goes on after a drop, because another table has taken the name.
+    async fn follows_successor(&self, context: &Context) -> bool {
+        let Some((table, Ok(client))) =
+            self.table.as_ref().filter(|_| self.report_replaced).map(|table| (table, context.client()))
+        else {
+            return false;
+        };
+        !client.schema(table).await.is_err_and(|error| error.has_code(ddb_model::Code::TableNotFound))
+    }
+}
+
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let format = format(context)?;
-    let filters = filters(&args.filters, context)?.iter().map(ToString::to_string).collect();
     let mut cursor = args.cursor.as_deref().map(Cursor::open).transpose()?;
     let kept = cursor.as_ref().and_then(Cursor::revision).map(|revision| revision.to_string());
-    let watch = Watch {
-        table: args.table.clone(),
-        filters,
-        columns: args.columns.clone(),
-        since: kept.or(args.since.as_deref().map(moment)),
-        initial: args.initial,
-        ends: args.no_follow,
-        reports_replaced: args.report_replaced,
-    };
+    let watch = args.watch(kept, context).await?;
     let exec = args.exec.as_deref().map(|command| {
         if cursor.is_none() && !args.no_follow {
             context
@@ -104,7 +121,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut follower = Follower::new(context, watch);
     follower.shard = args.shard;
     follower.known = cursor.as_ref().and_then(Cursor::position);
-    let (mut left, mut spool) = (args.limit, Spool::default());
+    let (mut left, mut spool, mut keys) = (args.limit, Spool::default(), show::PrimaryKeys::default());
     // Programs rely on the number of words in a line.
     let format_time = if context.style.terminal { local } else { time_of_day };
     let mut gone = pin!(output::reader_gone());
@@ -125,7 +142,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         has_position = true;
         match &exec {
             Some(exec) if is_told => exec.run(&raw, &line, &follower.endpoints().join(",")).await?,
-            None if is_told && format == Format::Table => output::result(&show::lines(&line, args.all, format_time))?,
+            None if is_told && format == Format::Table => {
+                keys.update(&line, context).await;
+                output::result(&show::lines(&line, args.all, format_time, &keys))?
+            }
             None if is_told => output::result_bytes(&[raw.as_slice(), b"\n"].concat())?,
             _ => {}
         }
@@ -133,7 +153,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             cursor.reach(record.revision, identity(record, &follower).await, exec.is_some() && is_told)?;
         }
         end_if_told();
-        if let (true, FeedLine::Changes(record)) = (dropped, &line) {
+        if let (true, FeedLine::Changes(record)) = (dropped, &line)
+            && !args.follows_successor(context).await
+        {
             return Err(was_dropped(args.table.unwrap_or_default(), record.revision, context).await);
         }
         if matches!(&line, FeedLine::Changes(_)) && is_told {

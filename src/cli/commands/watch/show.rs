@@ -1,5 +1,9 @@
 //! Changes as text for people, one per line.
 
+use std::collections::BTreeMap;
+
+use crate::commands::rows::primary_key::PrimaryKey;
+use crate::context::Context;
 use crate::print::{escape, value_text};
 use ddb_model::Value;
 use ddb_protocol::{ChangeLine, FeedLine};
@@ -7,8 +11,39 @@ use ddb_protocol::{ChangeLine, FeedLine};
 /// The placeholder for a missing time, with the same width.
 const NO_TIME: &str = "        ";
 
+/// The primary keys by which people at a terminal see rows named.
+#[derive(Default)]
+pub(super) struct PrimaryKeys(BTreeMap<String, Option<PrimaryKey>>);
+
+impl PrimaryKeys {
+    /// Looks up the keys of a record's tables, unless they are known and unchanged.
+    pub(super) async fn update(&mut self, line: &FeedLine, context: &Context) {
+        let tables: Vec<(&String, bool)> = match line {
+            FeedLine::Rows(rows, _) if context.style.terminal => rows.iter().map(|(table, _)| (table, false)).collect(),
+            FeedLine::Changes(record) if context.style.terminal => {
+                record.changes.iter().map(|change| (&change.table, change.row_id.is_none())).collect()
+            }
+            _ => return,
+        };
+        for (table, is_altered) in tables {
+            if is_altered {
+                self.0.remove(table);
+            } else if !self.0.contains_key(table)
+                && let Ok(client) = context.client()
+            {
+                self.0.insert(table.clone(), PrimaryKey::of(&client, table, true).await.ok().flatten());
+            }
+        }
+    }
+
+    fn name(&self, table: &str, id: &Value, row: Option<&Vec<(String, Value)>>) -> String {
+        let key = self.0.get(table).and_then(|key| key.as_ref()?.text(row?));
+        key.map_or_else(|| shown(id), |key| shown(&Value::Text(key)))
+    }
+}
+
 /// The lines of a record; they include the table if several are watched.
-pub(super) fn lines(line: &FeedLine, with_table: bool, format_time: fn(&str) -> String) -> String {
+pub(super) fn lines(line: &FeedLine, with_table: bool, format_time: fn(&str) -> String, keys: &PrimaryKeys) -> String {
     let head = |time: &str, revision: u64, op: &str, table: &str, id: &str| {
         let table = if with_table { format!("{table}  ") } else { String::new() };
         format!("{time}  {revision}  {op}  {table}{id}")
@@ -17,7 +52,7 @@ pub(super) fn lines(line: &FeedLine, with_table: bool, format_time: fn(&str) -> 
         FeedLine::Failure(..) => String::new(),
         FeedLine::Rows(rows, _) => {
             let row = |(table, row): &(String, ddb_protocol::RowObject)| {
-                let head = head(NO_TIME, row.revision, "row", table, &shown(&row.id));
+                let head = head(NO_TIME, row.revision, "row", table, &keys.name(table, &row.id, Some(&row.data)));
                 format!("{head}{}\n", cells(&row.id, &row.data))
             };
             rows.iter().map(row).collect()
@@ -25,7 +60,10 @@ pub(super) fn lines(line: &FeedLine, with_table: bool, format_time: fn(&str) -> 
         FeedLine::Changes(record) => {
             let time = record.time.as_deref().map_or(NO_TIME.into(), format_time);
             let change = |change: &ChangeLine| {
-                let id = change.row_id.as_ref().map_or_else(|| change.table.clone(), shown);
+                let id = change.row_id.as_ref().map_or_else(
+                    || change.table.clone(),
+                    |id| keys.name(&change.table, id, change.after.as_ref().or(change.before.as_ref())),
+                );
                 let table = if change.row_id.is_some() { change.table.as_str() } else { "" };
                 format!("{}{}\n", head(&time, record.revision, &change.op, table, &id), what(change))
             };
@@ -80,7 +118,12 @@ mod tests {
     use ddb_protocol::decode_feed_line;
 
     fn shown(line: &str, with_table: bool) -> String {
-        let text = lines(&decode_feed_line(line.as_bytes()).unwrap(), with_table, crate::local_time::time_of_day);
+        let text = lines(
+            &decode_feed_line(line.as_bytes()).unwrap(),
+            with_table,
+            crate::local_time::time_of_day,
+            &PrimaryKeys::default(),
+        );
         // The time depends on the zone of the machine.
         text.lines().map(|line| format!("{}\n", &line[8..])).collect()
     }

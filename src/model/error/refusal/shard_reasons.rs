@@ -69,7 +69,7 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// A filter would compare `now` or `-1d` as text.
     NotTimestamp { column: String, kind: ColumnType, word: String } TypeMismatch
         "cannot compare column \"{column}\" with the relative time {word}: it is {kind}, not timestamp"
-        hint "write the time as the column stores it, such as 2026-01-31, or use datetime('now') in ddb sql";
+        hint "write the time as the column stores it; ddb search TABLE --limit 1 shows that";
 
     // The cost of writes, from edition 5 on. These refusals are never stored.
     /// Applying the write takes more memory than the smallest member can spare.
@@ -85,6 +85,20 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// Other writes have used up the budget. The node proposes the write again.
     Postponed {} Overloaded "other writes are using the memory or disk space that this one needs" nothing written
         hint "try again in a moment";
+
+    // Rows that are named by their primary key, from edition 5 on.
+    /// A key has too few values.
+    KeyIncomplete { table: String, count: u64, columns: String } BadRequest
+        "the primary key of table \"{table}\" has {count} columns"
+        hint "write it as {columns}";
+    /// No row has the key.
+    KeyNotFound { table: String, key: String } RowNotFound "table \"{table}\" has no row with {key}";
+    /// A row has the key of a new one.
+    KeyExists { table: String, key: String } RowExists "table \"{table}\" already has a row with {key}" nothing written;
+    /// A column without a type has both a number and its text.
+    KeyAmbiguous { table: String, key: String } BadRequest
+        "table \"{table}\" has several rows with {key}"
+        hint "name one by its row id, or use ddb sql";
 } } }
 
 pub(super) use with_shard_reasons;

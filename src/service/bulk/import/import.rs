@@ -6,25 +6,28 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
+use std::sync::Arc;
 
 use futures::future::{Either, select};
 
 use super::import_auto::CleanLines;
 use super::import_batches::Batches;
-use super::import_by_key::{KeyedBatch, check_line_numbers, key_columns};
+use super::import_by_key::{KeyedBatch, needs_matching};
 use super::import_lines::Lines;
 use super::replace_table::hidden_copy;
 use crate::bulk::batch_writer::{BatchWriter, BulkError};
 use crate::bulk::upload::{Upload, UploadLimits};
+use crate::request::blocking;
 use crate::request::{RequestOptions, store_failure};
 use crate::session::Session;
 use ddb_ingest::{Options, Reader, Target};
 use ddb_model::{
-    Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, Table, Write,
-    WriteOutcome,
+    Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, Table, TimeFormat,
+    Write, WriteOutcome,
 };
 use ddb_protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, TableInfo, idempotency_key};
 use ddb_shards::DryRun;
+use ddb_store::View;
 use ddb_world::time_uuid;
 
 /// The most bad lines that an error names.
@@ -101,6 +104,8 @@ impl Session {
         let mut importer = Importer {
             import,
             writer,
+            table: table.clone(),
+            warnings: BTreeMap::new(),
             target,
             distribution,
             dry_run: options.dry_run,
@@ -114,14 +119,15 @@ impl Session {
             revision: view.revision(),
             continued_at: None,
         };
-        drop(view);
+        let time_formats = import.time_formats(view).await?;
         let mut remarks = Vec::new();
         let result = match &import.format {
             ImportFormat::Lines(format, first_line) => {
                 importer.run(import.batches(&table, Lines::new(upload, *format, import.limits, *first_line))?).await
             }
             ImportFormat::Auto(reading) => {
-                let mut clean = CleanLines::detect(upload, import.reader(&table, reading), import.limits).await?;
+                let mut clean =
+                    CleanLines::detect(upload, import.reader(&table, reading, time_formats), import.limits).await?;
                 let format = clean.format();
                 let result =
                     importer.run(import.batches(&table, Lines::new(&mut clean, format, import.limits, None))?).await;
@@ -137,6 +143,7 @@ impl Session {
                 self.after_schema_change(failure, &table, &importer.writer.key).unwrap_or_else(Failure::unknown);
             return Err(importer.stopped(self.redact(import.table, failure)));
         }
+        remarks.extend(importer.warnings.into_values());
         let imported = Imported::new(import.table, importer.counts, importer.rejected, importer.revision);
         Ok(Imported { remarks, command: importer.writer.command, ..imported })
     }
@@ -145,34 +152,48 @@ impl Session {
 impl Import<'_> {
     /// Whether rows without ids are matched with existing rows by the primary key.
     fn matches_by_key(&self, table: &Table) -> bool {
-        self.on_conflict != OnConflict::Error
-            && self.id_column.or(self.generate_ids).or(self.replacement).is_none()
-            && !key_columns(table).is_empty()
+        self.on_conflict != OnConflict::Error && self.takes_keys(table)
+    }
+
+    /// Whether a row needs no id if it has the primary key.
+    fn takes_keys(&self, table: &Table) -> bool {
+        self.id_column.or(self.generate_ids).or(self.replacement).is_none() && !table.key_columns().is_empty()
     }
 
     fn batches<'l>(&self, table: &Table, lines: Lines<'l>) -> Result<Batches<'l>, Failure> {
         let mut reader = RowReader::new(lines.format, table.clone(), self.id_column)
-            .appending(self.append || self.matches_by_key(table))
+            .appending(self.append || self.takes_keys(table))
             .merging(self.on_conflict == OnConflict::Update);
         if let Some(prefix) = self.generate_ids {
             reader = reader.generate(prefix)?;
         }
         let mut batches = Batches::new(lines, reader, self.on_conflict, self.max_errors);
-        if !self.append && self.matches_by_key(table) {
-            batches.required_key = key_columns(table);
+        if !self.append && self.takes_keys(table) {
+            batches.required_key = table.key_columns();
         }
         Ok(batches)
     }
 
+    /// How the table stores times, if the file's dates are converted.
+    async fn time_formats(&self, view: View) -> Result<Vec<(String, TimeFormat)>, Failure> {
+        if !matches!(&self.format, ImportFormat::Auto(reading) if reading.dates.is_some()) {
+            return Ok(Vec::new());
+        }
+        let table = self.table.to_string();
+        blocking(move || view.time_formats(&table).map_err(store_failure)).await
+    }
+
     /// The reader that detects the format.
-    fn reader(&self, table: &Table, reading: &Options) -> Reader {
-        let columns =
-            TableInfo::new(table, 0).input_columns().into_iter().map(|column| (column.name, column.kind)).collect();
+    fn reader(&self, table: &Table, reading: &Options, time_formats: Vec<(String, TimeFormat)>) -> Reader {
+        let columns = TableInfo::new(table, 0).input_columns();
         let (numbered, longest) =
-            (self.generate_ids.is_some() || self.append || self.matches_by_key(table), self.limits.row_bytes);
+            (self.generate_ids.is_some() || self.append || self.takes_keys(table), self.limits.row_bytes);
         let options = Options { numbered, longest, ..reading.clone() };
-        let target = if table.is_id_column("id") { Target::new } else { Target::with_ordinary_id };
-        Reader::new(target(&table.name, columns, self.id_column), options)
+        Reader::new(
+            Target::of_table(&table.name, &columns, self.id_column, !table.is_id_column("id"))
+                .with_time_formats(time_formats),
+            options,
+        )
     }
 }
 
@@ -180,6 +201,9 @@ impl Import<'_> {
 struct Importer<'a> {
     import: &'a Import<'a>,
     writer: BatchWriter,
+    table: Arc<Table>,
+    /// The first warning about each column, by its position.
+    warnings: BTreeMap<u32, String>,
     /// The name of the table in writes.
     target: String,
     distribution: Distribution,
@@ -208,7 +232,8 @@ impl Importer<'_> {
             for failure in std::mem::take(&mut batches.bad_lines) {
                 self.reject_line(failure).map_err(|failure| self.stopped_at(line, failure))?;
             }
-            let Some(write) = next.map_err(|failure| self.stopped_at(line, failure))? else { return Ok(()) };
+            let Some(mut write) = next.map_err(|failure| self.stopped_at(line, failure))? else { return Ok(()) };
+            self.convert_input(&mut write);
             // One at a time, or a change of leader could reorder two of them.
             let numbered = batches.take_numbered_lines();
             let mut applying = Box::pin(self.apply(write));
@@ -227,6 +252,18 @@ impl Importer<'_> {
             result.map_err(|failure| self.stopped_at(line, with_append_hint(failure, &numbered)))?;
             self.continued_at = None;
             next = read;
+        }
+    }
+
+    /// Reads the cells of a batch by the types that an application has declared.
+    fn convert_input(&mut self, write: &mut Write) {
+        let Write::PutRows { rows, .. } = write else { return };
+        for PutRow { cells, .. } in rows.iter_mut().filter(|_| self.table.has_sqlite_types()) {
+            for (place, cell) in cells.iter_mut().filter(|(place, _)| self.table.generated(*place as usize).is_none()) {
+                if let Some(warning) = self.table.convert_input(*place as usize, cell) {
+                    self.warnings.entry(*place).or_insert(warning);
+                }
+            }
         }
     }
 
@@ -325,18 +362,18 @@ impl Importer<'_> {
     async fn write(&mut self, mut write: Write, attempt: u32) -> Answer {
         let batch = if attempt == 0 { self.batches.to_string() } else { format!("{}.{attempt}", self.batches) };
         if self.matches_by_key
-            && let Write::PutRows { table, columns, rows, on_conflict } = &mut write
+            && let Write::PutRows { rows, .. } = &mut write
         {
             // Rows with ids and rows without are written in turns.
             let lacks_ids = rows.first().is_some_and(|row| row.row_id.is_empty());
             rows.truncate(rows.iter().take_while(|row| row.row_id.is_empty() == lacks_ids).count());
-            if lacks_ids {
-                let (table, columns, rows) = (table.clone(), columns.clone(), rows.clone());
-                let keyed = KeyedBatch { table, columns, rows, on_conflict: *on_conflict };
+            if (lacks_ids || needs_matching(&self.writer, &batch, &write).await?)
+                && let Write::PutRows { table, columns, rows, on_conflict } = write.clone()
+            {
+                let keyed = KeyedBatch { table, columns, rows, on_conflict };
                 let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
                 return keyed.write(&mut self.writer, (!self.dry_run).then_some((batch, digest))).await;
             }
-            check_line_numbers(&self.writer, &batch, &write).await?;
         }
         if self.dry_run {
             return self.try_write(write).await;
@@ -371,7 +408,7 @@ impl Importer<'_> {
                 let mut text_ids: Vec<String> = rows
                     .iter()
                     .filter(|row| is_new(row))
-                    .map(|_| self.distribution.text_id_in(shard, || time_uuid(now_ms)))
+                    .map(|_| self.distribution.text_id_in(shard, || self.table.uuid_as_id(time_uuid(now_ms))))
                     .collect();
                 text_ids.sort_unstable();
                 Write::AppendRows { table, columns, rows, on_conflict, text_ids }
@@ -393,6 +430,13 @@ impl Importer<'_> {
 
     /// The error of an import that has stopped, with the lines that were left out before.
     fn stopped(&self, mut failure: Failure) -> BulkError {
+        if failure.code == Code::UniqueViolation
+            && self.import.on_conflict == OnConflict::Error
+            && self.import.takes_keys(&self.table)
+        {
+            let advice = "--on-conflict update, replace or skip matches rows by the primary key";
+            failure.hint = Some(failure.hint.map_or(advice.into(), |hint| format!("{hint}; {advice}")));
+        }
         if !self.rejected.is_empty() {
             let mut lines: Vec<String> =
                 self.rejected.iter().take(MAX_ERRORS_SHOWN).map(|bad| bad.line.to_string()).collect();

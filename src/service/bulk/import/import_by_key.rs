@@ -13,9 +13,9 @@ use std::sync::Arc;
 use crate::bulk::batch_writer::BatchWriter;
 use crate::request::{blocking, store_failure};
 use ddb_model::{
-    Answer, Applied, Cell, Check, Code, ColumnType, Condition, Counts, Effect, Failure, Filter, Ids, Index, IndexState,
-    KeyRange, MAX_TRANSACTION_BYTES, OnConflict, Op, Operation, OperationEffect, Part, PutMode, PutRow, Row, RowKey,
-    Script, ScriptAnswer, Table, Value, Write,
+    Answer, Applied, Cell, Check, Code, ColumnType, Condition, Counts, Effect, Failure, Filter, Ids, Index, KeyRange,
+    MAX_TRANSACTION_BYTES, OnConflict, Op, Operation, OperationEffect, Part, PutMode, PutRow, Row, RowKey, Script,
+    ScriptAnswer, Table, Value, Write,
 };
 use ddb_protocol::is_line_number;
 use ddb_store::{Draft, View};
@@ -25,13 +25,7 @@ use ddb_world::time_uuid;
 const FULL_ATTEMPTS: u32 = 3;
 const MAX_ATTEMPTS: u32 = 50;
 
-/// The positions of the columns of a table's primary key; none if that is the row id.
-pub(super) fn key_columns(table: &Table) -> Vec<usize> {
-    let index = table.primary_key().filter(|index| index.state == IndexState::Ready);
-    index.iter().flat_map(|index| &index.columns).filter_map(|id| table.place_of(*id)).collect()
-}
-
-/// Rows without ids, for a table with a primary key.
+/// Rows with no ids or unknown ones, for a table with a primary key.
 pub(super) struct KeyedBatch {
     pub(super) table: String,
     pub(super) columns: Vec<String>,
@@ -147,25 +141,26 @@ impl KeyedBatch {
     }
 }
 
+/// Whether a batch with row ids has to be written as a `KeyedBatch`: an id is unknown, and its row's key is not.
+///
 /// Refuses a row whose row id is a line number, and names a stored row with another primary key. Line numbers recur in
 /// every file, so such a row may as well be a stranger as the stored one with a new key.
-pub(super) async fn check_line_numbers(writer: &BatchWriter, batch: &str, write: &Write) -> Result<(), Failure> {
-    let Write::PutRows { table, columns, rows, on_conflict } = write else { return Ok(()) };
-    let rows: Vec<PutRow> = rows.iter().filter(|row| is_line_number(&row.row_id)).cloned().collect();
-    if rows.is_empty() || *on_conflict == OnConflict::Same {
-        return Ok(());
-    }
+pub(super) async fn needs_matching(writer: &BatchWriter, batch: &str, write: &Write) -> Result<bool, Failure> {
+    let Write::PutRows { table, columns, rows, on_conflict } = write.clone() else { return Ok(false) };
     let (view, stored_key) = (writer.session.read_latest(writer.deadline()).await?, writer.key_of(batch));
-    let (table, columns) = (view.table_to(on_conflict.right(), table)?, columns.clone());
+    let table = view.table_to(on_conflict.right(), &table)?;
     let now_ms = writer.session.group().leaders_time_ms();
     blocking(move || {
         // A retry gets the stored answer, whatever has changed since.
         let is_answered = view.stored_digests(Some(stored_key)).map_err(store_failure)?.iter().any(Option::is_some);
         if is_answered || table.ids() != Ids::Text || table.id_column().is_some() {
-            return Ok(());
+            return Ok(is_answered);
         }
         let matcher = Matcher::new(&view, &table, &columns, now_ms)?;
-        rows.iter().try_for_each(|row| matcher.check_same_key(row))
+        let mut numbered = rows.iter().filter(|row| on_conflict != OnConflict::Same && is_line_number(&row.row_id));
+        numbered.try_for_each(|row| matcher.check_same_key(row))?;
+        rows.iter()
+            .try_fold(false, |any, row| Ok(any || matcher.find_by_id(row)?.is_none() && matcher.find(row)?.is_some()))
     })
     .await
 }
@@ -196,7 +191,7 @@ struct Matcher<'a> {
 impl<'a> Matcher<'a> {
     fn new(view: &'a View, table: &'a Arc<Table>, columns: &'a [String], now_ms: u64) -> Result<Matcher<'a>, Failure> {
         let lost = || Failure::new(Code::BadRequest, format!("table \"{}\" no longer has a primary key", table.name));
-        let (index, key_columns) = (table.primary_key().ok_or_else(lost)?, key_columns(table));
+        let (index, key_columns) = (table.primary_key().ok_or_else(lost)?, table.key_columns());
         let place = |name: &String| key_columns.iter().copied().find(|place| table.columns[*place].name == *name);
         let places = columns.iter().map(place).collect();
         let next_id = match table.ids() {
@@ -210,10 +205,10 @@ impl<'a> Matcher<'a> {
     fn match_rows(&mut self, rows: &[PutRow]) -> Result<(Vec<PutRow>, Vec<Target>), Failure> {
         let (mut matched, mut earlier, mut bytes) = (Vec::new(), BTreeMap::<Vec<u8>, String>::new(), 0);
         // New rows keep the order of their lines.
-        let mut text_ids: Vec<String> = rows.iter().map(|_| time_uuid(self.now_ms)).collect();
+        let mut text_ids: Vec<String> = rows.iter().map(|_| self.table.uuid_as_id(time_uuid(self.now_ms))).collect();
         text_ids.sort_unstable();
         for (mut row, text_id) in rows.iter().cloned().zip(text_ids) {
-            let mut stored = self.find(&row)?;
+            let mut stored = self.find_by_id(&row)?.map_or_else(|| self.find(&row), |stored| Ok(Some(stored)))?;
             if stored.is_none()
                 && let Some(numeric) = self.with_numeric_key(&row)
                 && let Some(found) = self.find(&numeric)?
@@ -225,6 +220,7 @@ impl<'a> Matcher<'a> {
             let (row_id, target) = match (entry.as_ref().and_then(|entry| earlier.get(entry)), stored) {
                 (Some(row_id), _) => (row_id.clone(), Target::Repeated),
                 (None, Some((row_id, stored))) => (row_id.clone(), Target::Stored(self.check(row_id, &stored))),
+                (None, None) if !row.row_id.is_empty() => (row.row_id.clone(), Target::New),
                 (None, None) if let Some(id) = self.table.computed_id(row.named_cells(self.columns))? => {
                     (id.clone(), Target::New)
                 }
@@ -244,7 +240,7 @@ impl<'a> Matcher<'a> {
         let given = row.cells.iter().filter(|(column, _)| self.places[*column as usize].is_some()).count();
         let has_key = |row: &PutRow| Ok::<_, Failure>(self.find(row)?.is_some_and(|(id, _)| id == row.row_id));
         if given < self.key_columns.len()
-            || self.view.row(self.table, &RowKey::new(self.table, &row.row_id)?).map_err(store_failure)?.is_none()
+            || self.find_by_id(row)?.is_none()
             || has_key(row)?
             || self.with_numeric_key(row).map_or(Ok(false), |numeric| has_key(&numeric))?
         {
@@ -270,6 +266,12 @@ impl<'a> Matcher<'a> {
         }
         let entry = self.index.entry(self.table, &RowKey::int(0), &values).ok()??;
         entry.is_unique.then_some(entry.key)
+    }
+
+    /// The stored row with the same id, and that id.
+    fn find_by_id(&self, row: &PutRow) -> Result<Option<(String, Row)>, Failure> {
+        let Ok(key) = RowKey::new(self.table, &row.row_id) else { return Ok(None) };
+        Ok(self.view.row(self.table, &key).map_err(store_failure)?.map(|stored| (row.row_id.clone(), stored)))
     }
 
     /// The stored row with the same key, and its id.

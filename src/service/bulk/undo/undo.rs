@@ -15,9 +15,9 @@ use crate::request::{RequestOptions, already_expired, blocking, store_failure};
 use crate::session::Session;
 use ddb_model::{
     Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, SECOND_EDITION, Script, ScriptHeader, ShardId,
-    Write,
+    Write, utc_ms,
 };
-use ddb_protocol::{Undo, UndoProgress, Undone, idempotency_key};
+use ddb_protocol::{Undo, UndoAnswer, UndoPreview, UndoProgress, Undone, idempotency_key};
 use ddb_store::{SelectedCommand, UndoError, UndoPlan, UndoScope, View};
 
 /// How often a request plans at most.
@@ -26,9 +26,9 @@ const MAX_PLANS: u32 = 5;
 /// The name of the last transaction in its key, which shows that none is left. The others have numbers.
 pub(super) const LAST: &str = "last";
 
-/// The end of an undo: what it has done, and the tables that it has brought back and its warnings, or the reason why it
+/// The end of an undo: what it has done, and its answer and warnings, or the reason why it
 /// stopped.
-pub type UndoOutcome = (Undone, Result<(Vec<String>, Vec<String>), Failure>);
+pub type UndoOutcome = (Undone, Result<(UndoAnswer, Vec<String>), Failure>);
 
 impl Session {
     /// Returns the work of an undo, which can outlive the session, and its progress.
@@ -88,6 +88,7 @@ pub(super) struct UndoTask {
     /// The tables that it has brought back, and the warnings about them.
     pub(super) tables: Vec<String>,
     pub(super) warnings: Vec<String>,
+    pub(super) preview: Option<UndoPreview>,
     pub(super) progress: watch::Sender<UndoProgress>,
 }
 
@@ -104,6 +105,7 @@ impl UndoTask {
             done,
             tables: Vec::new(),
             warnings: Vec::new(),
+            preview: None,
             progress,
         }
     }
@@ -120,7 +122,8 @@ impl UndoTask {
             }
             failure
         });
-        (self.done, result.map(|findings| (self.tables, [self.warnings, findings.warnings()].concat())))
+        let answer = UndoAnswer { done: self.done, tables: self.tables, preview: self.preview };
+        (self.done, result.map(|findings| (answer, [self.warnings, findings.warnings()].concat())))
     }
 
     pub(super) async fn revert(&mut self) -> Result<Findings, Failure> {
@@ -130,9 +133,23 @@ impl UndoTask {
                 Ok(findings) => return Ok(findings),
                 Err(Stop::Outdated(_)) if plans < MAX_PLANS => plans += 1,
                 Err(Stop::Outdated(failure) | Stop::Failed(failure)) => return Err(self.after_move(failure)?),
-                Err(Stop::Spread(command, shards)) => return self.revert_in_shards(command, shards).await,
+                Err(Stop::Spread(command, shards)) => {
+                    let findings = self.revert_in_shards(command.clone(), shards).await?;
+                    if self.undo.dry_run {
+                        Box::pin(self.preview_part(command)).await;
+                    }
+                    return Ok(findings);
+                }
             }
         }
+    }
+
+    /// Takes the preview of a hashed table from this shard's part.
+    async fn preview_part(&mut self, command: SelectedCommand) {
+        (self.part, self.only_plans) = (Some(command), true);
+        let is_planned = self.attempt().await.is_ok();
+        self.preview.take_if(|preview| !is_planned || preview.tables.len() != 1);
+        self.preview.iter_mut().flat_map(|preview| preview.tables.values_mut()).for_each(|rows| *rows = self.done.rows);
     }
 
     /// Plans what is left, and writes it.
@@ -151,7 +168,14 @@ impl UndoTask {
         let (now_ms, mut done) =
             (self.writer.session.group().leaders_time_ms(), Undone { revision: view.revision(), ..self.done });
         let plan = blocking(move || Ok(view.plan_undo(&scope, now_ms))).await?;
-        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts, triggers } = plan?;
+        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts, triggers, sample } = plan?;
+        self.warnings = sample.warnings;
+        self.preview = sample.first_write.filter(|_| dry_run).map(|(at_ms, by)| UndoPreview {
+            time: utc_ms(at_ms),
+            by: Some(by).filter(|by| !by.is_empty()),
+            tables: sample.tables,
+            rows: sample.rows,
+        });
         // `Findings` is a part of a frozen call, and has room for one such warning.
         let unfired = (!triggers.is_empty())
             .then(|| format!("undo does not fire triggers: {}", Vec::from_iter(triggers).join(", ")));

@@ -16,14 +16,9 @@ impl UndoTask {
         else {
             return Ok(check_shard(view, scope).map(|()| false)?);
         };
-        // Each warning is about a table that was changed before its drop.
-        let earlier_rows = |warning| format!("{warning}, but ddb export --at {} has its earlier rows", scope.from - 1);
         let restored = schemas.iter().map(|table| (table.name.as_str(), table.clone().into())).collect();
-        let warnings = warnings
-            .into_iter()
-            .map(earlier_rows)
-            .chain(trigger_warnings(&restored, &local_tables_with_triggers(view)))
-            .collect();
+        let warnings =
+            warnings.into_iter().chain(trigger_warnings(&restored, &local_tables_with_triggers(view))).collect();
         let names: Vec<String> = undrop.tables.iter().map(|table| table.name.clone()).collect();
         let (service, here) = (self.writer.session.service.clone(), Distribution::whole(view.shard_id()));
         // A drop gives the name back to main.

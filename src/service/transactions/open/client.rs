@@ -12,10 +12,15 @@ use super::messages::{
 };
 use super::open_transactions::lost;
 use crate::observe::AuditLevel;
+use crate::request::{targets, transacted};
 use crate::session::Session;
 use crate::transactions::commit::Committed;
 use crate::transactions::fenced_commit::{may_be_committed, new_secret, with_leader};
-use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults};
+use ddb_model::{
+    Code, FIFTH_EDITION, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults,
+    Write,
+};
+use ddb_protocol::Transacted;
 use ddb_shards::NodeId;
 use ddb_sql::{Control, Setting};
 
@@ -95,6 +100,25 @@ impl Session {
             Reply::Done(Executed { revision, results: TypedResults(mut results), warnings, .. }) => {
                 results.resize_with(results.len().max(1), || SqlResult { changed: Some(0), ..SqlResult::default() });
                 Ok(Committed::from_parts((revision, TypedResults(results), warnings)))
+            }
+            _ => self.settle(id).await.and(Err(already_committed())),
+        }
+    }
+
+    /// As `execute_in_transaction`, for operations on rows. Returns their results and warnings.
+    #[doc(hidden)]
+    pub async fn transact_in(
+        &self,
+        id: TransactionId,
+        write: Write,
+        deadline: Instant,
+    ) -> Result<(Transacted, Vec<String>), Failure> {
+        self.group().await_edition(FIFTH_EDITION, deadline).await?;
+        self.service.answers.check()?;
+        let targets = targets(&write);
+        match self.send(id, Request::Command(Arc::new(write)), until(deadline), deadline).await? {
+            Reply::Done(Executed { revision, results, warnings, .. }) => {
+                Ok((transacted(targets, ddb_sql::command_effect(&results.0)?, revision)?, warnings))
             }
             _ => self.settle(id).await.and(Err(already_committed())),
         }

@@ -108,7 +108,8 @@ impl Session {
 
 impl Turn<'_> {
     async fn serve(&mut self, request: Request) -> Result<Reply, Failure> {
-        let may_take_long = matches!(request, Request::Execute(_) | Request::RollbackTo(_) | Request::Commit);
+        let may_take_long =
+            matches!(request, Request::Execute(_) | Request::Command(_) | Request::RollbackTo(_) | Request::Commit);
         if may_take_long && self.open.draft.as_ref().is_some_and(|draft| draft.is_large()) {
             self.deadline = self.session.large_deadline(self.deadline)?;
         }
@@ -117,10 +118,10 @@ impl Turn<'_> {
                 *self.open = OpenTransaction { mode, savepoints, began_with_savepoint, ..OpenTransaction::default() };
                 return self.begin().await;
             }
-            Request::Execute(query) => {
-                return match self.execute(&query).await? {
+            Request::Execute(_) | Request::Command(_) => {
+                return match self.execute(&request).await? {
                     Placed::Here(executed) => Ok(Reply::Done(executed)),
-                    Placed::Elsewhere(shard) => Box::pin(self.move_to(shard, Request::Execute(query))).await,
+                    Placed::Elsewhere(shard) => Box::pin(self.move_to(shard, request)).await,
                 };
             }
             Request::Describe(query) => {
@@ -199,9 +200,9 @@ impl Turn<'_> {
         let begin = Request::Begin { mode, savepoints: savepoints.clone(), began_with_savepoint };
         let begin = self.session.transaction_call(self.id, begin, self.context, self.deadline);
         for _ in 0..MAX_REDIRECTS {
-            if let (true, Request::Execute(query)) = (shard == shards.id(), &request) {
+            if shard == shards.id() {
                 shards.refresh(self.deadline).await?;
-                match self.execute(query).await? {
+                match self.execute(&request).await? {
                     Placed::Here(executed) => return Ok(Reply::Done(executed)),
                     Placed::Elsewhere(other) => shard = other,
                 }

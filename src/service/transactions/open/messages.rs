@@ -70,6 +70,8 @@ pub(crate) enum Request {
     KeepAlive,
     Commit,
     Rollback,
+    /// Operations on rows. Since protocol 7.
+    Command(Arc<ddb_model::Write>),
 }
 
 #[derive(Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::messages::{Executed, STATEMENT_TIMEOUT, TransactionId};
+use super::messages::{Executed, Request, STATEMENT_TIMEOUT, TransactionId};
 use super::open_transactions::{Entry, OpenTransaction, lost};
 use crate::request::{Destination, Route, read_error};
 use crate::routing::Target;
@@ -17,7 +17,7 @@ use ddb_model::{
     Code, Detail, Failure, Reason, ShardId, SqlContext, SqlErrorKind, SqlQuery, SqlResult, TransactionMode,
     TypedResults,
 };
-use ddb_sql::{InteractiveTransaction, QueryCancellation, SqlError, Statements, TableReferences};
+use ddb_sql::{InteractiveTransaction, QueryCancellation, SqlError, Statements, TableReferences, command_footprint};
 use ddb_store::View;
 use ddb_world::time_uuids;
 
@@ -44,8 +44,23 @@ pub(super) enum Placed {
 }
 
 impl Turn<'_> {
-    pub(super) async fn execute(&mut self, query: &Arc<SqlQuery>) -> Result<Placed, Failure> {
-        let statements = self.session.parse_in(query, self.context, self.deadline).await?;
+    async fn parse(&mut self, request: &Request) -> Result<(Arc<SqlQuery>, Arc<Statements>), Failure> {
+        match request {
+            Request::Execute(query) => {
+                Ok((query.clone(), self.session.parse_in(query, self.context, self.deadline).await?))
+            }
+            Request::Command(write) => {
+                let query = Arc::new(command_footprint(write)?);
+                let mut statements = self.session.parse_text(&query, self.deadline).await?;
+                (statements.context, statements.command) = (self.context, Some(write.clone()));
+                Ok((query, Arc::new(statements)))
+            }
+            _ => Err(Failure::internal("the request has no statements")),
+        }
+    }
+
+    pub(super) async fn execute(&mut self, request: &Request) -> Result<Placed, Failure> {
+        let (ref query, statements) = self.parse(request).await?;
         if self.open.mode == TransactionMode::ReadOnly && !statements.writes_nothing() {
             let failure = Failure::new(Code::BadSql, "attempt to write a readonly database");
             return Err(failure.with_detail(Detail::Sql(SqlErrorKind::ReadOnly)).hint("the transaction is READONLY"));

@@ -56,6 +56,8 @@ pub(crate) struct Findings {
     pub(super) numeric_parameters: BTreeSet<usize>,
     /// Whether its rows may depend on numbers that are compared as texts.
     pub(crate) needs_audit: bool,
+    /// Whether it may order unlike values.
+    pub(crate) may_misorder: bool,
 }
 
 /// Why the analysis of a text ends early.

@@ -38,6 +38,8 @@ const DIGITS_AND_NUMBER: &str =
 pub(crate) struct Audit {
     /// The first comparison that gives another result with numbers.
     pub(crate) difference: OnceLock<Failure>,
+    /// Whether comparisons of unlike values count too.
+    pub(super) checks_order: bool,
     /// By table, whether all its ids are integers.
     has_integer_ids: Mutex<BTreeMap<String, bool>>,
 }
@@ -156,6 +158,10 @@ impl Analyzer<'_, '_> {
 }
 
 impl Audit {
+    pub(crate) fn new(checks_order: bool) -> Audit {
+        Audit { checks_order, ..Audit::default() }
+    }
+
     fn record(&self, operand: &str, is_id: bool) {
         self.difference.get_or_init(|| {
             let declare = if is_id {
@@ -228,6 +234,7 @@ fn numeric_order(left: &str, right: &str, shared: &Shared) -> Ordering {
 }
 
 pub(super) fn register_functions(connection: &Connection, shared: &Arc<Shared>) -> Result<()> {
+    super::unlike::register_function(connection, shared.clone())?;
     let (for_function, for_collation) = (shared.clone(), shared.clone());
     connection.create_scalar_function(AUDIT, 4, PURE, move |call| {
         Ok(converted_or_argument(None, call, choose_result(call, &for_function)?))

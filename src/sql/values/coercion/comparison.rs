@@ -67,11 +67,13 @@ impl Analyzer<'_, '_> {
             }
         }
         groups.iter().try_for_each(|group| self.collate_row_parameters(group.left, &group.right))?;
+        let checks = self.order_checks(&operator, &groups)?;
         let numeric = self.numeric_comparison(&operator, &groups)?;
         if self.context.notes.parameters.has_ambiguous_number {
             groups.iter().try_for_each(|group| self.convert_by_row(&operator, group, groups.len() == 1))?;
         }
-        numeric.map_or(Ok(()), |numeric| self.audit_comparison(&numeric))
+        numeric.map_or(Ok(()), |numeric| self.audit_comparison(&numeric))?;
+        self.add_order_checks(&checks)
     }
 
     /// The type to which an operand is converted beside a value of the type `other`.

@@ -6,7 +6,7 @@
 //! is replaced, and anything else is passed through a function of `convert`. `mismatch` finds what cannot be converted.
 //!
 //! Numbers that are stored as texts still compare as texts. For a write, `audit` makes a second query in which they
-//! compare as numbers, so that the write can be refused if it depends on the difference.
+//! compare as numbers, so that the write can be refused if it depends on the difference. `unlike` adds to it.
 //!
 //! The analysis reads tokens because the parser's syntax tree has no positions. It reports no errors in the query, which
 //! are left to SQLite. Not here: the collation of timestamps (`instants`), and checks and indexes (`convert_constants`).
@@ -23,6 +23,7 @@ mod scope;
 mod select;
 mod trigger_row;
 mod types;
+mod unlike;
 
 #[cfg(test)]
 mod tests;

@@ -8,12 +8,14 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::rebuilds::locate;
 use super::select_changes::{RowHash, Survey, row_hash};
 use crate::history::changes::{Records, row_change};
 use crate::tables::{Logged, decode, encode, keys};
 use crate::{StoreError, View};
 use ddb_model::{
-    Code, Failure, MigrationError, Row, RowKey, RowMigration, THIRD_EDITION, Table, Unfit, Value, excerpt,
+    Code, Column, Failure, MigrationError, Row, RowKey, RowMigration, THIRD_EDITION, Table, Unfit, Value, excerpt,
+    sql_literal,
 };
 
 /// A row that goes back to an earlier state.
@@ -32,7 +34,42 @@ impl Revert {
 
     /// The row, for messages.
     pub(super) fn name(&self) -> String {
-        format!("row \"{}\" of table \"{}\"", excerpt(&self.key.text(&self.table), 80), self.table.name)
+        format!("row \"{}\" of table \"{}\"", excerpt(&self.key_text(), 80), self.table.name)
+    }
+
+    /// Its primary key with the names of the columns, or else its row id.
+    pub(super) fn key_text(&self) -> String {
+        let values = self.current.as_ref().map(|row| &row.values).or(self.target.as_ref());
+        let pair = |place: usize| Some(format!("{}={}", self.table.columns[place].name, brief(&values?[place])));
+        let pairs = self.table.key_columns().into_iter().filter_map(pair);
+        pairs.reduce(|list, pair| format!("{list} {pair}")).unwrap_or_else(|| self.key.text(&self.table))
+    }
+
+    /// What happens to the row, as a line for people.
+    pub(super) fn describe(&self) -> String {
+        const MAX_COLUMNS: usize = 6;
+        let (table, current) = (&self.table, self.current.as_ref().map(|row| &row.values));
+        let key = [table.key_columns(), Vec::from_iter(table.id_column())].concat();
+        let column = |(place, column): (usize, &Column)| match (
+            current.map(|row| &row[place]),
+            self.target.as_ref().map(|row| &row[place]),
+        ) {
+            (Some(now), Some(then)) => {
+                (now != then).then(|| format!("  {}: {} → {}", column.name, brief(now), brief(then)))
+            }
+            (now, then) => now
+                .or(then)
+                .filter(|value| **value != Value::Null && !key.contains(&place))
+                .map(|value| format!("  {}={}", column.name, brief(value))),
+        };
+        let verb = match (current, &self.target) {
+            (None, _) => "restore",
+            (_, None) => "delete",
+            _ => "update",
+        };
+        let mut columns = table.columns.iter().enumerate().filter_map(column);
+        let shown: String = columns.by_ref().take(MAX_COLUMNS).collect();
+        format!("{verb} {} {}{shown}{}", table.name, self.key_text(), if columns.next().is_some() { "  …" } else { "" })
     }
 
     /// The approximate bytes of the row as it is, and as it will be.
@@ -46,6 +83,12 @@ impl Revert {
         let rows = self.current.iter().map(|row| &row.values).chain(&self.target);
         rows.map(|values| self.table.index_bytes(Some(values))).sum()
     }
+}
+
+/// The beginning of a value.
+fn brief(value: &Value) -> String {
+    let text = if let Value::Text(text) = value { Cow::Borrowed(text) } else { Cow::Owned(sql_literal(value)) };
+    text.char_indices().nth(40).map_or_else(|| text.to_string(), |(end, _)| format!("{}…", &text[..end]))
 }
 
 /// What an undo does to a row.
@@ -66,6 +109,10 @@ impl Verdict {
 /// A selected change, in today's columns.
 struct Change {
     revision: u64,
+    /// The row as it was logged. Across a rebuild, several may have become one.
+    source: RowHash,
+    /// Whether its primary key has not survived a rebuild.
+    is_unmatched: bool,
     table: Arc<Table>,
     key: RowKey,
     /// The revision of the row that it found, if there was one.
@@ -77,7 +124,7 @@ struct Change {
 /// All selected changes of a row.
 #[derive(Clone, Copy)]
 struct Span {
-    first: u64,
+    first: (u64, RowHash),
     last: u64,
     /// Whether the last one left a row, and a hash of its values unless they do not fit today's columns.
     exists: bool,
@@ -104,7 +151,7 @@ impl Change {
         let values = self.after.as_ref().ok().and_then(Option::as_deref).map(values_hash).transpose()?;
         let follows = |span: Span| self.found == span.exists.then_some(span.last);
         Ok(Span {
-            first: earlier.map_or(self.revision, |span| span.first),
+            first: earlier.map_or((self.revision, self.source), |span| span.first),
             last: self.revision,
             exists: self.after != Ok(None),
             values,
@@ -146,16 +193,16 @@ pub(super) struct Judge {
 
 impl Judge {
     pub(super) fn new(view: View, mut survey: Survey) -> Result<Judge, StoreError> {
-        let rewritten = std::mem::take(&mut survey.rewritten);
+        let (rewritten, has_rebuilds) = (std::mem::take(&mut survey.rewritten), !survey.rebuilds.is_empty());
         let mut judge = Judge { view, survey, spans: BTreeMap::new(), migrations: BTreeMap::new(), last_writer: None };
         let mut oldest_first = judge.walk();
         oldest_first.segments.reverse();
-        while !rewritten.is_empty()
+        while (has_rebuilds || !rewritten.is_empty())
             && let Some(changes) = judge.next_changes(&mut oldest_first)?
         {
             for change in changes {
                 let row = row_hash(change.table.id, &change.key.0);
-                if rewritten.contains(&row) {
+                if has_rebuilds || rewritten.contains(&row) {
                     judge.spans.insert(row, change.after(judge.spans.get(&row).copied())?);
                 }
             }
@@ -211,9 +258,10 @@ impl Judge {
                 let Some(table) = self.survey.tables.get(&row.table).cloned() else { continue };
                 let (then, migration) = match schemas.entry(row.table) {
                     Entry::Occupied(known) => known.into_mut(),
-                    Entry::Vacant(new) => new.insert(self.migration(&table, revision)?),
+                    Entry::Vacant(new) => new.insert(self.migration(row.table, &table, revision)?),
                 };
-                let key = RowKey(row.key.to_vec());
+                let (key, source) = (RowKey(row.key.to_vec()), row_hash(row.table, row.key));
+                let rebuilt_at = self.survey.rebuilds.get(&row.table).map(|rebuilds| rebuilds.revision);
                 let images = row_change(snapshot.file(), then.clone(), row)?;
                 let found = images.before.as_ref().map(|row| row.revision);
                 let migrate = |row: Option<Row>| {
@@ -221,31 +269,74 @@ impl Judge {
                 };
                 let (before, after) = (migrate(images.before), migrate(images.after));
                 bytes += before.iter().chain(&after).flatten().flatten().map(Value::size).sum::<usize>();
-                changes.push(Change { revision, table, key, found, before, after });
+                let mut change = Change { revision, source, is_unmatched: false, table, key, found, before, after };
+                rebuilt_at.map_or(Ok(()), |rebuilt_at| self.cross_rebuild(&mut change, migration, rebuilt_at))?;
+                changes.push(change);
             }
             return Ok(Some(changes));
         }
     }
 
-    /// The schema that the write of `revision` found, and its migration to `table`.
-    fn migration(&mut self, table: &Arc<Table>, revision: u64) -> Result<(Arc<Table>, Arc<RowMigration>), StoreError> {
-        let then =
-            if table.revision < revision { table.clone() } else { self.view.schema_at(table.id, revision - 1)? };
-        if self.migrations.get(&table.id).is_none_or(|(known, _)| known.revision != then.revision) {
-            let migration = Arc::new(self.view.migration(&then, table)?);
-            self.migrations.insert(table.id, (then, migration));
+    /// The schema of table `id` that the write of `revision` found, and its migration to `table`.
+    fn migration(
+        &mut self,
+        id: u32,
+        table: &Arc<Table>,
+        revision: u64,
+    ) -> Result<(Arc<Table>, Arc<RowMigration>), StoreError> {
+        let then = if table.id == id && table.revision < revision {
+            table.clone()
+        } else {
+            self.view.schema_at(id, revision - 1)?
+        };
+        if self.migrations.get(&id).is_none_or(|(known, _)| known.revision != then.revision) {
+            let migration = match self.survey.rebuilds.get(&id) {
+                Some(rebuilds) => self.view.migration(&then, &rebuilds.original)?.then(rebuilds.migration.clone()),
+                None => self.view.migration(&then, table)?,
+            };
+            self.migrations.insert(id, (then, Arc::new(migration)));
         }
-        Ok(self.migrations[&table.id].clone())
+        Ok(self.migrations[&id].clone())
+    }
+
+    /// Gives a change its row in the rebuilt table, with the values that the migration has put into new columns.
+    fn cross_rebuild(
+        &mut self,
+        change: &mut Change,
+        migration: &RowMigration,
+        rebuilt_at: u64,
+    ) -> Result<(), StoreError> {
+        let Change { table, before, after, .. } = change;
+        let Some(image) = after.iter().chain(&*before).flatten().next() else { return Ok(()) };
+        let Some(key) = locate(&self.view, table, image)? else {
+            change.is_unmatched = true;
+            return Ok(());
+        };
+        let row = Revert { current: self.view.row(table, &key)?, table: table.clone(), key, target: None };
+        let is_untouched = row.current.as_ref().is_none_or(|current| current.revision <= rebuilt_at)
+            || self.is_written_by_undo(&row)?;
+        for values in before.iter_mut().chain(after).flatten() {
+            if let Some(current) = row.current.as_ref().filter(|_| is_untouched) {
+                (0..values.len())
+                    .filter(|place| migration.source(*place).is_none())
+                    .for_each(|place| values[place].clone_from(&current.values[place]));
+            }
+            *values = with_generated(table, &row.key, std::mem::take(values));
+            // The key may have become the row id, which no update can change back.
+            change.is_unmatched |= table.id_column().is_some_and(|place| values[place] != row.key.id(table));
+        }
+        change.key = row.key;
+        Ok(())
     }
 
     /// `None` for a change that is not the row's first, and for a row that neither existed before nor exists now.
     fn judge(&mut self, change: Change) -> Result<Option<Verdict>, StoreError> {
         let span = match self.spans.get(&row_hash(change.table.id, &change.key.0)) {
-            Some(span) if span.first != change.revision => return Ok(None),
+            Some(span) if span.first != (change.revision, change.source) => return Ok(None),
             Some(span) => *span,
             None => change.after(None)?,
         };
-        let Change { table, key, before, .. } = change;
+        let Change { table, key, before, is_unmatched, .. } = change;
         let current = self.view.row(&table, &key)?;
         let is_as_written = match &current {
             Some(row) => span.exists && (row.revision == span.last || Some(values_hash(&row.values)?) == span.values),
@@ -256,7 +347,9 @@ impl Judge {
             let message = format!("{} has changed {when}; nothing was written", revert.name());
             Failure::new(Code::ConditionFailed, message).hint(SKIP)
         };
-        if span.is_interrupted {
+        if is_unmatched {
+            return Ok(Some(Verdict::Conflict(changed(&revert, "its identity in a rebuild"))));
+        } else if span.is_interrupted {
             return Ok(Some(Verdict::Conflict(changed(&revert, "between the selected changes"))));
         }
         if !is_as_written {

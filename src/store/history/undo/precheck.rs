@@ -1,6 +1,6 @@
 //! Checks all rows of an undo before any is written.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::invert_changes::{Judge, Revert, SKIP, Verdict};
@@ -69,6 +69,25 @@ pub struct UndoPlan {
     pub triggers: BTreeSet<String>,
     /// The transactions.
     pub reverts: Reverts,
+    /// What people should see before they confirm it.
+    #[doc(hidden)]
+    pub sample: UndoSample,
+}
+
+/// How many rows a sample has.
+const SAMPLE_ROWS: usize = 10;
+
+/// What an undo concerns.
+#[derive(Default)]
+pub struct UndoSample {
+    /// The time of the first selected change in milliseconds since 1970, and its user.
+    pub first_write: Option<(u64, String)>,
+    /// The number of rows by table.
+    pub tables: BTreeMap<String, u64>,
+    /// What happens to the first rows.
+    pub rows: Vec<String>,
+    /// The warnings about rebuilt tables.
+    pub warnings: Vec<String>,
 }
 
 /// Counts the rows to revert.
@@ -76,18 +95,41 @@ struct Tally {
     now_ms: u64,
     rows: u64,
     expired: Option<(u64, String)>,
+    sample: UndoSample,
+}
+
+/// A row as the tally needs it.
+struct Counted {
+    table: Arc<Table>,
+    is_expired: bool,
+    description: Option<String>,
 }
 
 impl Tally {
-    fn is_expired(&self, revert: &Revert) -> bool {
-        revert.target.as_ref().is_some_and(|values| revert.table.is_expired(values, self.now_ms))
+    fn new(survey: &Survey, now_ms: u64) -> Tally {
+        let warnings = survey.rebuilds.values().flat_map(|rebuilds| rebuilds.warnings.clone()).collect();
+        Tally {
+            now_ms,
+            rows: 0,
+            expired: None,
+            sample: UndoSample { first_write: survey.first_write.clone(), warnings, ..UndoSample::default() },
+        }
     }
 
-    /// Adds a row; `expired_in` is its table if it has expired.
-    fn add(&mut self, expired_in: Option<String>) {
+    fn inspect(&self, revert: &Revert) -> Counted {
+        Counted {
+            table: revert.table.clone(),
+            is_expired: revert.target.as_ref().is_some_and(|values| revert.table.is_expired(values, self.now_ms)),
+            description: (self.sample.rows.len() < SAMPLE_ROWS).then(|| revert.describe()),
+        }
+    }
+
+    fn add(&mut self, Counted { table, is_expired, description }: Counted) {
         self.rows += 1;
-        if let Some(table) = expired_in {
-            self.expired.get_or_insert((0, table)).0 += 1;
+        self.sample.rows.extend(description);
+        *self.sample.tables.entry(table.name.clone()).or_default() += 1;
+        if is_expired {
+            self.expired.get_or_insert_with(|| (0, table.name.clone())).0 += 1;
         }
     }
 }
@@ -104,12 +146,12 @@ impl View {
         let shards = survey.tables.values().flat_map(|table| self.distribution(&table.name).shards()).collect();
         let tables: Vec<Arc<Table>> = survey.tables.values().cloned().collect();
         let is_empty = !survey.has_changes && scope.to.is_none() && scope.by.is_none();
+        let (mut unique, mut tally) = (UniqueValues::default(), Tally::new(&survey, now_ms));
         let (mut judge, mut left_out) = (Judge::new(self.clone(), survey)?, 0);
         let mut conflict = |failure: Failure| {
             left_out += 1;
             if scope.skips_conflicts { Ok(()) } else { Err(cut.iter().fold(failure, Failure::hint)) }
         };
-        let (mut unique, mut tally) = (UniqueValues::default(), Tally { now_ms, rows: 0, expired: None });
         let held = find_key_conflicts(&mut judge)?;
         let (mut skipped, mut reverted_before, mut walk) =
             (held.keys().copied().collect::<BTreeSet<_>>(), None, judge.walk());
@@ -122,10 +164,9 @@ impl View {
                         conflict(held_by(key, &revert))?
                     }
                     Verdict::Revert(revert) => {
-                        let (row, expired_in) =
-                            (revert.hash(), tally.is_expired(&revert).then(|| revert.table.name.clone()));
+                        let (row, counted) = (revert.hash(), tally.inspect(&revert));
                         match unique.claim(self, revert)? {
-                            Claim::Free => tally.add(expired_in),
+                            Claim::Free => tally.add(counted),
                             Claim::Waits => {}
                             Claim::Conflict(failure) => {
                                 conflict(failure)?;
@@ -146,9 +187,7 @@ impl View {
         let Ordered { groups, conflicts } = unique.order();
         conflicts.iter().try_for_each(|revert| conflict(taken(revert)))?;
         groups.iter().try_for_each(|group| check_size(group))?;
-        for revert in groups.iter().flatten() {
-            tally.add(tally.is_expired(revert).then(|| revert.table.name.clone()));
-        }
+        groups.iter().flatten().for_each(|revert| tally.add(tally.inspect(revert)));
         let refusal = reverted_before.filter(|_| tally.rows == 0 && !scope.skips_conflicts);
         let refusal = refusal.or(is_empty.then(|| nothing_to_revert(scope.from)));
         refusal.clone().filter(|_| scope.part.is_none()).map_or(Ok(()), Err)?;
@@ -157,6 +196,7 @@ impl View {
         Ok(UndoPlan {
             rows: tally.rows,
             expired: tally.expired,
+            sample: tally.sample,
             conflicts: left_out,
             cut,
             refusal,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::precheck::{SelectedCommand, UndoError, UndoScope};
+use super::rebuilds::Rebuilds;
 use crate::history::changes::Records;
 use crate::history::past_schemas::Schemas;
 use crate::tables::{Head, Logged, LoggedRow, decode, keys, row_revision};
@@ -95,8 +96,12 @@ impl Selector {
 /// What an undo selects.
 pub(super) struct Survey {
     pub(super) selector: Selector,
-    /// The tables with selected rows, by id, as they are now.
+    /// The tables with selected rows, by their ids of that time, as they are now.
     pub(super) tables: BTreeMap<u32, Arc<Table>>,
+    /// Those that were rebuilt since.
+    pub(super) rebuilds: BTreeMap<u32, Rebuilds>,
+    /// The time and the user of the first selected change.
+    pub(super) first_write: Option<(u64, String)>,
     /// The revisions with selected rows, in ranges of some hundred rows: after `start`, up to `end`.
     pub(super) segments: Vec<Range<u64>>,
     /// The rows that may have more than one selected change.
@@ -117,6 +122,8 @@ impl Survey {
         let mut survey = Survey {
             selector,
             tables: BTreeMap::new(),
+            rebuilds: BTreeMap::new(),
+            first_write: None,
             segments: Vec::new(),
             rewritten: BTreeSet::new(),
             whole_range: None,
@@ -144,7 +151,10 @@ impl Survey {
                 {
                     if let Entry::Vacant(new) = survey.tables.entry(row.table) {
                         survey.selector.check_not_moved(view, &table.name)?;
-                        new.insert(current_table(view, &table, revision)?);
+                        let (now, rebuilds) = current_table(view, &table, revision)?;
+                        new.insert(now);
+                        survey.rebuilds.extend(rebuilds.map(|rebuilds| (row.table, rebuilds)));
+                        survey.first_write.get_or_insert_with(|| (record.head.at_ms, record.head.by.into()));
                         survey.selector.check_whole(view, scope, [table.name.as_str()])?;
                     }
                     survey.extend_segments(revision, &mut segment_rows);
@@ -229,8 +239,8 @@ fn schema_changed(view: &View, table: &Table, change: SchemaChange, revision: u6
     Ok(Failure::new(Code::BadRequest, message).hint(hint))
 }
 
-/// The table that `revision` changed, if it still exists and the reader may write it.
-fn current_table(view: &View, then: &Table, revision: u64) -> Result<Arc<Table>, UndoError> {
+/// The table that `revision` changed, or its rebuilt successor, if the reader may write it.
+fn current_table(view: &View, then: &Table, revision: u64) -> Result<(Arc<Table>, Option<Rebuilds>), UndoError> {
     let now = match view.table(&then.name) {
         Err(failure) if failure.code == Code::Forbidden => {
             let message = format!("revision {revision} changed a table that this login may not read");
@@ -238,10 +248,21 @@ fn current_table(view: &View, then: &Table, revision: u64) -> Result<Arc<Table>,
         }
         now => now.ok(),
     };
-    if now.is_some_and(|now| now.id == then.id) {
-        return Ok(view.table_to(TableRight::Write, &then.name)?);
-    }
     let name = &then.name;
+    match now {
+        Some(now) if now.id == then.id => return Ok((view.table_to(TableRight::Write, name)?, None)),
+        Some(now) if let Some(rebuilds) = Rebuilds::find(view, then, &now, revision)? => {
+            if rebuilds.keep_key(&now) {
+                return Ok((view.table_to(TableRight::Write, name)?, Some(rebuilds)));
+            }
+            let message = format!(
+                "table \"{name}\" was rebuilt, and no primary key tells which rows are the same; nothing was written"
+            );
+            let hint = format!("ddb export {name} --at {} has the rows as they were", revision - 1);
+            return Err(Failure::new(Code::TableNotFound, message).hint(hint).into());
+        }
+        _ => {}
+    }
     let message = format!("table \"{name}\" was dropped or replaced after revision {revision}; nothing was written");
     let hint = match view.retained_drops(name)?.into_iter().find(|dropped_at| *dropped_at > revision) {
         Some(dropped_at) => format!("bring it back first: ddb undo {dropped_at}"),

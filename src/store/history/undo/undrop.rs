@@ -1,6 +1,7 @@
 //! Plans the undo of a revision that dropped or replaced tables.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::precheck::{UndoError, UndoScope};
 use super::select_changes::row_hash;
@@ -128,10 +129,11 @@ impl View {
             rows += self.rows(table)?;
             if changes.changed.contains(&table.id) {
                 warnings.push(format!(
-                    "revision {revision} changed table \"{name}\" before dropping it; those changes stay"
+                    "revision {revision} changed table \"{name}\" before dropping it; those changes stay, but ddb export --at {} has its earlier rows", revision - 1
                 ));
             }
             self.check_no_new_readers(table, revision)?;
+            warnings.extend(self.keys_of_successor(name, &changes)?);
         }
         if tables.is_empty() {
             let why = format!("table \"{}\" has already been brought back", first.name);
@@ -143,6 +145,26 @@ impl View {
             rows,
             warnings,
         }))
+    }
+
+    /// A warning for each foreign key that has followed the replacement of a table to another name.
+    fn keys_of_successor(&self, name: &str, changes: &TableChanges) -> Result<Vec<String>, StoreError> {
+        let is_successor =
+            |table: &&Arc<Table>| table.name != name && changes.created.get(&table.id).is_some_and(|then| then == name);
+        let Some(successor) = self.shown().find(is_successor) else { return Ok(Vec::new()) };
+        let links = self
+            .links(successor)?
+            .children
+            .into_iter()
+            .filter(|link| link.child.id != successor.id && self.may_see(&link.child.name));
+        Ok(links
+            .map(|link| {
+                format!(
+                    "foreign key \"{}\" of table \"{}\" still refers to \"{}\", not to \"{name}\"",
+                    link.key.name, link.child.name, successor.name
+                )
+            })
+            .collect())
     }
 
     fn has_placement(&self, test: impl FnMut(&Placement) -> bool) -> bool {
@@ -190,7 +212,9 @@ impl View {
             } else if self.has_writes(current, revision)? {
                 let why = format!("table \"{name}\" has changed since it was replaced");
                 let hint = format!(
-                    "undo the later commands in ddb history {name}, or keep both tables: ddb table rename {name} NEW, and undo again"
+                    "ddb export {name} --at {} has its old rows; to bring it back, undo the later commands in ddb history \
+                     {name}, or keep both tables: ddb table rename {name} NEW, and undo again",
+                    revision - 1
                 );
                 return Err(refused(Code::ConditionFailed, why, hint));
             }

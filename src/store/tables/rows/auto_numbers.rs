@@ -4,7 +4,10 @@ use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::keys;
 use crate::tables::records::{decode, encode};
-use ddb_model::{Effect, Ids, Reason, Table, Value};
+use crate::tables::row_of;
+use ddb_model::{
+    Effect, Ids, Index, IndexState, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Reason, RowKey, Table, Value, equality_range,
+};
 
 impl WriteExecutor<'_, '_> {
     /// The highest number so far, or 0.
@@ -18,6 +21,44 @@ impl WriteExecutor<'_, '_> {
         if table.auto_column().is_some() && self.last_number(table)? < number {
             self.batch.put_aside(keys::last_number(table.id), encode(self.batch.file(), &number)?);
         }
+        Ok(())
+    }
+
+    /// Makes generated ids and numbers follow the highest that exist.
+    pub(crate) fn reset_ids(&mut self, table: &Table) -> Result<(), StoreError> {
+        self.begin_ids_after(table, 0)?;
+        let Some(place) = table.auto_column() else { return Ok(()) };
+        let number = |key: &RowKey| {
+            let row = self.row(table, key)?;
+            Ok::<_, StoreError>(
+                if let Some(Value::Int(number)) = row.map(|(mut row, _)| row.values.swap_remove(place)) {
+                    number
+                } else {
+                    0
+                },
+            )
+        };
+        let is_on_number = |index: &&Index| {
+            index.state == IndexState::Ready && index.columns.first() == Some(&table.columns[place].id)
+        };
+        let mut highest = 0;
+        if let Some(index) = table.indexes.iter().find(is_on_number) {
+            let from = keys::index(table.id, index.id);
+            let nulls = [from.clone(), equality_range(table, [(place, &Value::Null)]).from].concat();
+            let last = self.batch.last(&from, &nulls)?.and_then(|(entry, value)| row_of(entry, &value));
+            highest = last.as_ref().map_or(Ok(0), number)?.max(0);
+        } else {
+            let (mut from, end) = (keys::rows(table.id), keys::end(&keys::rows(table.id)));
+            while let page @ [.., (last, _)] =
+                &self.batch.range(&from, &end, MAX_OPERATIONS, MAX_TRANSACTION_BYTES)?[..]
+            {
+                highest = page
+                    .iter()
+                    .try_fold(highest, |highest, (key, _)| number(&keys::row_key(key)).map(|own| own.max(highest)))?;
+                from = [last, &[0][..]].concat();
+            }
+        }
+        self.batch.put_aside(keys::last_number(table.id), encode(self.batch.file(), &highest)?);
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 mod auto_numbers;
 mod batch_size;
+mod by_key;
 mod change_row;
 mod child_index;
 mod delete_expired;
@@ -14,6 +15,7 @@ mod transaction;
 mod trigger_guard;
 
 pub use batch_size::ExpiryPlan;
+pub use by_key::KeyedExecutor;
 pub use change_row::IntendedRow;
 pub use foreign_keys::ParentChange;
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Cell, Effect, Ids, Precondition, PutMode, Reason, RowKey, SECOND_EDITION, Table};
+use ddb_model::{Cell, Effect, FIFTH_EDITION, Ids, Precondition, PutMode, Reason, RowKey, SECOND_EDITION, Table};
 
 use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
@@ -63,9 +63,15 @@ impl WriteExecutor<'_, '_> {
     fn highest_id(&self, table: &Table) -> Result<Option<i64>, StoreError> {
         let prefix = keys::rows(table.id);
         let end = keys::end(&prefix);
+        let number = |key: Vec<u8>| keys::row_bytes(&key).try_into().ok().map(RowKey::number);
+        if self.catalog.edition >= FIFTH_EDITION {
+            // After a reset, the stored id does not cover the rows that this batch has deleted.
+            let deleted = self.deleted_id(table)?;
+            let from = deleted.map_or(prefix, |id| keys::row(table.id, &RowKey::int(id)));
+            return Ok(self.batch.last(&from, &end)?.and_then(|(key, _)| number(key)).max(deleted));
+        }
         let changed = self.batch.changed(&prefix, &end).max().map(<[u8]>::to_vec);
         let last = self.batch.snapshot.range_back(prefix, end)?.next().transpose()?.map(|(key, _)| key);
-        let number = |key: Vec<u8>| keys::row_bytes(&key).try_into().ok().map(RowKey::number);
         let live = changed.into_iter().chain(last).filter_map(number).max();
         Ok(live.max(self.deleted_id(table)?))
     }

@@ -70,6 +70,9 @@ impl WriteExecutor<'_, '_> {
         naming: Naming,
     ) -> Result<Effect, ApplyError> {
         let before = self.settled(name)?;
+        if changes.contains(&Alteration::Constrain(Constraint::ResetIds)) {
+            self.reset_ids(&before)?;
+        }
         // An empty part must change as those do that have rows.
         let rows = self.row_count(name).max(self.catalog.hashed(name).is_some().into());
         let table = self.with_index_room(&before, |table| table.alter_in(changes, self.context(rows, naming)))?;

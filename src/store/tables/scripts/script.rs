@@ -65,7 +65,7 @@ impl WriteExecutor<'_, '_> {
         let adjust = |revision: &mut u64| *revision = if *revision > read { self.revision } else { *revision };
         match &mut effect {
             Effect::Taken(rows) => rows.iter_mut().for_each(|row| adjust(&mut row.revision)),
-            Effect::Transacted(results) => {
+            Effect::Transacted(results) | Effect::TransactedByKey(results, _) => {
                 for result in results {
                     if let OperationEffect::Read(Some(row)) = &mut result.done {
                         adjust(&mut row.revision);

@@ -282,7 +282,7 @@ fn show_answer(answer: &Answer) -> String {
         Effect::Imported(Counts { inserted, replaced, skipped }) => {
             return format!("{inserted} inserted, {replaced} replaced, {skipped} skipped, revision {revision}\n");
         }
-        Effect::Transacted(done) => {
+        Effect::Transacted(done) | Effect::TransactedByKey(done, _) => {
             let done: String = done.iter().map(|did| show_done(&did.done)).collect();
             return format!("{done}revision {revision}\n");
         }

@@ -13,19 +13,19 @@ fn is_separator(c: char) -> bool {
 }
 
 /// The word at the end of a statement.
-pub(super) fn last_word(statement: &str) -> &str {
+pub(crate) fn last_word(statement: &str) -> &str {
     statement.rsplit(is_separator).next().unwrap_or_default()
 }
 
 /// The keywords that begin with `word`, in its case.
-pub(super) fn keywords(word: &str) -> Vec<String> {
+pub(crate) fn keywords(word: &str) -> Vec<String> {
     let is_lower = word.ends_with(|c: char| c.is_ascii_lowercase());
     let rests = KEYWORDS.split_whitespace().filter_map(|keyword| keyword.strip_prefix(&word.to_ascii_uppercase()));
     rests.map(|rest| word.to_string() + &if is_lower { rest.to_ascii_lowercase() } else { rest.into() }).collect()
 }
 
 /// The words that may complete the last one of `statement`; names come before keywords.
-pub(super) fn complete(
+pub(crate) fn complete(
     statement: &str,
     tables: impl Fn() -> Vec<String>,
     columns: impl Fn(&str) -> Vec<String>,

@@ -1,0 +1,40 @@
+//! Commands on an application's table, for the log of a release: rows by key, filters on times, and `reset-ids`.
+
+use ddb_model::{Alteration, Cell, Change, Check, Constraint, Filter, Op, Operation, Proposal, PutMode, TimeOp, Write};
+
+use super::triggers::Recorder;
+
+pub(super) fn keyed_writes() -> Vec<Vec<Proposal>> {
+    let (mut recorder, table) = (Recorder::new(), || "visits".to_string());
+    recorder.apply_sql(
+        "PRAGMA sqlite_types = ON; CREATE TABLE visits (k INTEGER PRIMARY KEY, at DATETIME);
+         INSERT INTO visits (row_id, k, at) VALUES ('a', 1, 1900000000000), ('b', 2, '2020-01-01 10:00:00.000 +00:00'),
+            ('c', 3, 'soon'), ('d', 4, 1500000000000), ('e', 900, NULL)",
+    );
+    let filters = |op| vec![Filter { column: "at".into(), op: Op::Time(op), text: "2024-01-01T00:00:00Z".into() }];
+    let (row_ids, change) = (["a", "b", "c", "d", "e"].map(String::from).into(), Change::Delete);
+    recorder
+        .apply(Write::ChangeRows { table: table(), row_ids, filters: filters(TimeOp::Lt), change, last: true })
+        .unwrap();
+    recorder.assert_rows("SELECT k FROM visits ORDER BY k", &[1, 3, 900]);
+
+    let put = |key: &str, mode| Operation::Put {
+        table: table(),
+        row_id: key.into(),
+        cells: vec![("at".into(), Cell::Text("2001-02-03".into()))],
+        mode,
+    };
+    let delete = |key: &str| Operation::Delete { table: table(), row_id: key.into(), if_exists: false };
+    let keyed = |operations, text_id: &str| {
+        let check =
+            Check { table: table(), row_id: "1".into(), exists: None, revision: None, filters: filters(TimeOp::Ge) };
+        Write::KeyedTransaction { checks: vec![check], operations, text_ids: vec![text_id.into()] }
+    };
+    recorder.apply(keyed(vec![put("7", PutMode::Replace), put("7", PutMode::Update), delete("900")], "f")).unwrap();
+    assert_eq!(recorder.apply(keyed(vec![put("7", PutMode::Insert)], "g")), Err("row_exists"));
+    assert_eq!(recorder.apply(keyed(vec![delete("3"), delete("3")], "g")), Err("row_not_found"));
+    recorder.apply(Write::alter_table(table(), vec![Alteration::Constrain(Constraint::ResetIds)])).unwrap();
+    recorder.apply(keyed(vec![put("", PutMode::Insert)], "g")).unwrap();
+    recorder.assert_rows("SELECT k FROM visits ORDER BY k", &[1, 3, 7, 8]);
+    recorder.batches
+}

@@ -1,0 +1,181 @@
+//! Follows a table through the rebuilds of migrations, which copy its rows into a new table and give that its name.
+//! Rows are followed by their primary key, and columns by their names.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::history::changes::{Records, row_change};
+use crate::tables::{Logged, TableChange, decode_table};
+use crate::{StoreError, View};
+use ddb_model::{Ids, RowKey, RowMigration, SHARED_TABLE_IDS, Table, Value};
+
+/// The rebuilds of a table since some revision.
+pub(super) struct Rebuilds {
+    /// The table before the first one.
+    pub(super) original: Table,
+    /// From that schema to today's.
+    pub(super) migration: RowMigration,
+    /// The revision of the last one.
+    pub(super) revision: u64,
+    /// What may differ in a row that is brought back.
+    pub(super) warnings: Vec<String>,
+}
+
+/// One table that takes the name of another.
+struct Succession {
+    old: Table,
+    dropped_at: u64,
+    new_id: u32,
+    named_at: u64,
+}
+
+/// The successions of a name after a revision, if all are rebuilds: both tables existed in one revision, and the new
+/// one was neither restored nor imported.
+fn successions(view: &View, name: &str, after: u64) -> Result<Option<Vec<Succession>>, StoreError> {
+    let (mut records, file) = (Records::new(view.snapshot(), after)?, view.snapshot().file());
+    let (mut found, mut vacated, mut are_rebuilds) = (Vec::<Succession>::new(), None, true);
+    // A rename is logged as a drop and a replacement with the same id.
+    let (mut gone, mut created) = (BTreeSet::new(), BTreeMap::new());
+    while let Some(record) = records.next()? {
+        let revision = record.head.revision;
+        record.for_each(file, |change| {
+            let Logged::Table {
+                table: id,
+                change: change @ (TableChange::Dropped | TableChange::Created | TableChange::Replaced),
+                schema,
+            } = change
+            else {
+                return Ok(());
+            };
+            let table = decode_table(file, schema)?;
+            if change == TableChange::Dropped {
+                gone.insert(id);
+                vacated = (table.name == name).then_some((table, revision)).or(vacated.take());
+                return Ok(());
+            } else if !gone.remove(&id) {
+                created.insert(id, (revision, change));
+            }
+            let Some((old, dropped_at)) = vacated.take_if(|_| table.name == name).filter(|(old, _)| old.id != id)
+            else {
+                return Ok(());
+            };
+            if let Some(undone) = found.iter().position(|earlier| earlier.old.id == id) {
+                found.truncate(undone);
+                return Ok(());
+            }
+            let (created_at, how) = created.get(&id).copied().unwrap_or((0, TableChange::Created));
+            are_rebuilds &= how == TableChange::Created && (created_at <= dropped_at || !gone.contains(&old.id));
+            found.push(Succession { old, dropped_at, new_id: id, named_at: revision });
+            Ok(())
+        })?;
+    }
+    Ok(are_rebuilds.then_some(found))
+}
+
+/// For each column of a new table, the value that all rows got in the write that filled it, if there is one. Django
+/// keeps the default of a new field out of the schema.
+fn backfills(view: &View, new: &Arc<Table>, after: u64) -> Result<Vec<Option<Value>>, StoreError> {
+    let (mut records, file) = (Records::new(view.snapshot(), after)?, view.snapshot().file());
+    let (mut common, mut filled_at) = (None::<Vec<Option<Value>>>, None);
+    // Later rows come from the application.
+    while let Some(record) = records.next()?.filter(|record| record.head.revision <= filled_at.unwrap_or(new.revision))
+    {
+        record.for_each(file, |change| {
+            if let Logged::Row(row) = change
+                && row.table == new.id
+                && let Some(row) = row_change(file, new.clone(), row)?.after
+            {
+                filled_at = Some(record.head.revision);
+                let common = common.get_or_insert_with(|| row.values.iter().cloned().map(Some).collect());
+                common
+                    .iter_mut()
+                    .zip(&row.values)
+                    .for_each(|(common, own)| drop(common.take_if(|common| common != own)));
+            }
+            Ok(())
+        })?;
+    }
+    Ok(common.unwrap_or_default())
+}
+
+/// The columns that name a row in every version of its table.
+fn identity(table: &Table) -> Vec<usize> {
+    Some(table.key_columns()).filter(|key| !key.is_empty()).unwrap_or_else(|| Vec::from_iter(table.id_column()))
+}
+
+impl Rebuilds {
+    /// How the table `then` has become `now` after a revision. `None` if not by rebuilds, or if the reader could not
+    /// read one of the old tables.
+    pub(super) fn find(view: &View, then: &Table, now: &Table, after: u64) -> Result<Option<Rebuilds>, StoreError> {
+        let steps = successions(view, &then.name, after)?
+            .filter(|_| then.id.max(now.id) < SHARED_TABLE_IDS)
+            .unwrap_or_default();
+        let Some((first, last)) =
+            steps.first().zip(steps.last()).filter(|(first, last)| (first.old.id, last.new_id) == (then.id, now.id))
+        else {
+            return Ok(None);
+        };
+        let (mut migration, mut warnings) = (RowMigration::through(&first.old, []), Vec::new());
+        for (index, Succession { old, dropped_at, new_id, named_at }) in steps.iter().enumerate() {
+            if !view.may_read_dropped(old, *dropped_at)? {
+                return Ok(None);
+            }
+            let later = steps.get(index + 1).map_or(now, |next| &next.old);
+            let new =
+                if later.revision <= *named_at { Arc::new(later.clone()) } else { view.schema_at(*new_id, *named_at)? };
+            let (mut added, step) = (new.defaults(), RowMigration::by_name(old, &new, |_| Value::Null));
+            let lacks_value = |place: &usize| {
+                step.source(*place).is_none() && added[*place] == Value::Null && new.generated(*place).is_none()
+            };
+            let missing: Vec<usize> = (0..added.len()).filter(lacks_value).collect();
+            let common = if missing.is_empty() { Vec::new() } else { backfills(view, &new, after)? };
+            for place in missing.into_iter().filter(|place| new.columns[*place].not_null) {
+                if let Some(Some(value)) = common.get(place) {
+                    added[place] = value.clone();
+                    warnings.push(format!(
+                        "in the new column \"{}\", restored rows get the value that the migration gave all others",
+                        new.columns[place].name
+                    ));
+                }
+            }
+            let kept: BTreeSet<usize> = (0..added.len()).filter_map(|place| step.source(place)).collect();
+            let lost =
+                (0..old.columns.len()).filter(|place| !kept.contains(place)).map(|place| &old.columns[place].name);
+            warnings.extend(lost.map(|name| {
+                format!(
+                    "column \"{name}\" is gone since revision {named_at}; ddb search {} --at {} shows its values",
+                    old.name,
+                    after - 1
+                )
+            }));
+            migration = migration
+                .then(RowMigration::by_name(old, &new, |place| added[place].clone()))
+                .then(view.migration(&new, later)?);
+        }
+        Ok(Some(Rebuilds { original: first.old.clone(), migration, revision: last.named_at, warnings }))
+    }
+
+    /// Whether the table has had the same primary key before and after.
+    pub(super) fn keep_key(&self, now: &Table) -> bool {
+        let sources: Option<BTreeSet<usize>> =
+            identity(now).into_iter().map(|place| self.migration.source(place)).collect();
+        sources.is_some_and(|sources| !sources.is_empty() && sources == identity(&self.original).into_iter().collect())
+    }
+}
+
+/// The row of today's table that has the primary key in these values, or else the id that such a row gets. `None` if
+/// they have no valid key.
+pub(super) fn locate(view: &View, table: &Table, values: &[Value]) -> Result<Option<RowKey>, StoreError> {
+    let id = table.id_column().and_then(|place| match &values[place] {
+        Value::Int(id) => RowKey::new(table, &id.to_string()).ok(),
+        Value::Text(id) => RowKey::new(table, id).ok(),
+        _ => None,
+    });
+    let Some(index) = table.primary_key().filter(|_| !table.key_columns().is_empty()) else { return Ok(id) };
+    let Some(entry) = table.key_entry(id.as_ref().unwrap_or(&RowKey::int(0)), values) else { return Ok(None) };
+    // An interrupted undo has to choose the same id again.
+    let derived = || (table.ids() == Ids::Text).then(|| RowKey(format!("{:032x}", xxh3_128(&entry.key)).into_bytes()));
+    Ok(view.holder(table, index, &entry)?.or(id).or_else(derived))
+}
