@@ -12,6 +12,7 @@ mod terminal;
 mod workload;
 
 mod api;
+mod applications;
 mod changes;
 mod drivers;
 mod files;

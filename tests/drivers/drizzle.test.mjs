@@ -91,6 +91,17 @@ test('drizzle-kit migrates, and pulls the same schema as from SQLite', async (t)
   assert.deepEqual(tables('actual'), tables('expected'));
 });
 
-test('drizzle-kit pushes', async (t) => {
-  await applyVersions(t, 'drizzle-kit push --verbose');
+test('drizzle-kit pushes under a lock, and Drizzle reads what commands wrote', async (t) => {
+  const project = await applyVersions(t, 'ddb lock deploy -- drizzle-kit push --verbose');
+  const url = await project.sh(`
+    ddb update authors 2 active=false -q
+    ddb update books 2 'details:={"tags":["c"]}' -q
+    ddb insert loans book_id=2 reader=noor -q
+    ddb delete loans --key 2,kim -q
+    echo "$DATABASE_URL"`);
+  const book = await drizzle(url.trim(), { schema: librarySchema(4) }).query.books.findFirst({
+    columns: { details: true },
+    with: { author: { columns: { active: true } }, loans: { columns: { reader: true } } },
+  });
+  assert.deepEqual(book, { details: { tags: ['c'] }, author: { active: false }, loans: [{ reader: 'noor' }] });
 });

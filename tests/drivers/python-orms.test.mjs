@@ -29,6 +29,12 @@ test('Django migrates and queries as on SQLite', options, async (t) => {
   assert.equal(await run(['scenario.py'], { ...env, DATABASE_URL: cluster.urls[1] }), expected);
 });
 
+test('Django reads what commands wrote, and what an undo brought back after a migration', options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'django_project');
+  const env = { DJANGO_SETTINGS_MODULE: 'settings', DATABASE_URL: cluster.urls[1], DDB_ENDPOINTS: cluster.urls[0] };
+  await run(['commands.py', String(process.env.DDB_BINARY)], env);
+});
+
 test("Django's test runner uses only an empty cluster, and leaves it empty", options, async (t) => {
   const { cluster, run } = await startProject(t, python, 'django_project');
   const env = { DJANGO_SETTINGS_MODULE: 'settings', DATABASE_URL: cluster.urls[0] };

@@ -65,6 +65,7 @@ fn costly_kind(write: &Write) -> Option<&'static str> {
         Write::ChangeRows { .. } => "change",
         Write::TakeRows { .. } => "take",
         Write::Revert { .. } => "undo",
+        Write::KeyedTransaction { .. } => "transaction by key",
         Write::Expire { .. } => "expire",
         Write::Script(_) | Write::CheckedScript { .. } | Write::TakeNext { .. } | Write::Step(_) => "script",
         Write::AlterTable { .. } | Write::Define(_) => "alter",
@@ -97,7 +98,7 @@ fn costly_kind(write: &Write) -> Option<&'static str> {
     })
 }
 
-const COSTLY_KINDS: usize = 16;
+const COSTLY_KINDS: usize = 17;
 
 /// Two shards of one node each.
 struct Run {
@@ -179,6 +180,7 @@ impl Run {
         ));
         for atomic in [
             "insert t --generate-id s=x",
+            "insert t --generate-id --key s=x",
             "update t 1 n=2",
             "delete t 1",
             "txn -f deletes",

@@ -23,7 +23,8 @@ const SHOWN_REQUESTS: usize = 8;
 const MAX_STEPS: u64 = 3_000;
 
 /// The kinds that a hashed table refuses, as they need several shard keys or the rows of all shards.
-const NOT_FOR_HASHED: [&str; 23] = [
+const NOT_FOR_HASHED: [&str; 24] = [
+    "transaction by key",
     "transaction",
     "take rows",
     "replace table",

@@ -54,7 +54,7 @@ pub(super) const GENERATED_IDS: Kind =
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
-pub(super) const KINDS: [Kind; 47] = [
+pub(super) const KINDS: [Kind; 49] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -102,6 +102,8 @@ pub(super) const KINDS: [Kind; 47] = [
     ("CREATE TABLE AS", Release::V0_4, Scope::Schema, |g| sql(g.update_from_copy(false).join("; "))),
     ("key with ON CONFLICT", Release::V0_4, Scope::Schema, |g| g.update_by_declared_conflict()),
     ("user version", Release::V0_4, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
+    ("transaction by key", Release::Current, Scope::Rows, |g| g.transaction_by_key()),
+    ("reset ids", Release::Current, Scope::Schema, |g| g.alter(json!({"reset_ids": true}), "")),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

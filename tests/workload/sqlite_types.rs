@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::generator::{Generator, Operation, sql};
+use super::table::text;
 use super::transport::Request;
 
 /// Creates a table with `sqlite_types`, an ordinary `id`, an indexed variant and a computed default.
@@ -19,6 +20,36 @@ pub(super) fn sqlite_table(name: &str) -> Operation {
 }
 
 impl Generator<'_> {
+    /// Names rows by their primary key, which may be the row id. An update may change the key that a later operation names.
+    pub(super) fn transaction_by_key(&mut self) -> Operation {
+        let (table, mut operations, mut statements) = (&self.table.name, Vec::new(), Vec::new());
+        let has_key = self.table.schema["primary_key"] == json!(["k"]);
+        let column = if has_key { "k" } else { self.table.id_column() };
+        let mut keys: Vec<String> =
+            self.table.rows.iter().map(|(id, cells)| if has_key { text(&cells["k"]) } else { id.clone() }).collect();
+        for _ in 0..1 + self.below(3) {
+            let (k, g) = (self.below(80), self.below(3));
+            keys.push(k.to_string());
+            let key = self.one_of(&keys);
+            let row = |key: &str| json!({"table": table, "row_id": key, "data": {"k": k, "g": g}});
+            let (operation, statement) = match self.below(3) {
+                0 => (json!({"insert": row("")}), format!("INSERT INTO {table} (k, g) VALUES ({k}, {g})")),
+                1 => (
+                    json!({"update": row(key)}),
+                    format!("UPDATE {table} SET k = {k}, g = {g} WHERE {column} = '{key}'"),
+                ),
+                _ => (
+                    json!({"delete": {"table": table, "row_id": key}}),
+                    format!("DELETE FROM {table} WHERE {column} = '{key}'"),
+                ),
+            };
+            operations.push(operation);
+            statements.push(statement);
+        }
+        let request = Request::new("POST", "/v1/transactions?key=true").json(json!({"operations": operations}));
+        Operation { requests: vec![request], ..sql(statements.join("; ")) }
+    }
+
     pub(super) fn add_variant_column(&self) -> Operation {
         let name = format!("x{}", self.serial);
         self.alter(json!({"add": format!("{name}:variant")}), &format!("ADD COLUMN {name} NUMERIC"))

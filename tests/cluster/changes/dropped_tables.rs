@@ -33,7 +33,7 @@ fn dropped_table_returns_with_schema_ids_and_history() {
         dropped=$((deleted + 1))
         says 0 "to bring it back: ddb undo $dropped" table drop t --yes
         says 4 "ddb undo $dropped" history t
-        says 4 "ddb undo $dropped" export t --at $deleted
+        is '1,a, 2,b,' export t --at $deleted
         says 4 "ddb undo $dropped" undo $deleted --yes
         says 2 "ddb undo $dropped brings" undo $dropped..$dropped --yes
         ddb backup without.ddb

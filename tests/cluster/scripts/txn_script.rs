@@ -72,12 +72,12 @@ async fn queries_print_as_outside_of_a_transaction() {
 async fn commands_that_cannot_join_exit_with_2() {
     let cluster = counter().await;
     let commands = [
-        "get t 1",
-        "insert t 2",
+        "search t",
+        "update t --where id=1 n=1 --yes",
         "wait t id=1",
         "txn -- true",
         "lock a -- true",
-        r#"shell -c "delete t 1""#,
+        r#"shell -c "export t""#,
         "sql --write COMMIT",
         r#"sql "DELETE FROM t WHERE id = 1""#,
         r#"sql --write "DELETE FROM t WHERE id = 1; COMMIT""#,

@@ -66,7 +66,7 @@ async fn key_option_names_rows_by_their_primary_key() {
 #[tokio::test]
 async fn import_without_row_ids_matches_by_the_primary_key() {
     let cluster = start().await;
-    let refused = cluster.ddb(&["import", "cfg", "-"]).write_stdin("key,value\nk,w\n").assert().code(8);
+    let refused = cluster.ddb(&["import", "cfg", "-"]).write_stdin("key,value\nk,w\n").assert().code(5);
     refused.stderr(predicates::str::contains("--on-conflict update"));
     let mixed = "{\"key\":\"z\"}\n{\"row_id\":\"r\",\"key\":\"y\"}\n{\"key\":\"y\",\"n\":1}";
     for (table, options, file, code, expected) in [

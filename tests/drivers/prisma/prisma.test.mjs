@@ -74,4 +74,16 @@ test('transactions and constraints', async () => {
   assert.deepEqual((await compare(allTickets)).map(({ id, labels }) => [id, labels.length]), [['moved', 2]]);
 });
 
+test('Prisma reads what commands wrote', async () => {
+  project.write('tickets.csv', 'id;title;createdAt;cost;teamId\nfile;b;31.01.2090;1.200,5;2\n');
+  await project.sh(`
+    ddb insert Ticket typed title=a createdAt=+1h done=true 'fields:={"size":1}' teamId=2
+    ddb import Ticket tickets.csv --decimal , --dates %d.%m.%Y
+    ddb delete Ticket --where createdAt.lt=-30d --yes`);
+  const [typed, file] = await ddb.ticket.findMany({ where: { createdAt: { gt: new Date() } }, orderBy: { createdAt: 'asc' } });
+  assert.deepEqual([typed.done, typed.fields, file.createdAt, String(file.cost)], [true, { size: 1 }, new Date('2090-01-31'), '1200.5']);
+  assert.equal(await ddb.ticket.count({ where: { createdAt: { in: [typed.createdAt, file.createdAt] } } }), 2);
+  assert.equal(await ddb.ticket.count(), 2);
+});
+
 test('the example in the manual', () => new Project(cluster, 'prisma').runManualSection('Prisma'));

@@ -1,0 +1,87 @@
+//! Commands on the tables of applications. Most tests are shell functions of the same name in this folder's scripts.
+
+use serde_json::json;
+
+use crate::harness::Cluster;
+use crate::scripts::{at_home, stdout_of};
+use crate::shards::three_shards;
+use crate::terminal::Terminal;
+
+fn run(cluster: &Cluster, script: &str, function: &str) {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/applications");
+    let prelude = format!("export DDB_TIMEOUT=1m; . '{folder}/assert.sh'; . '{folder}/{script}.sh'");
+    stdout_of(cluster, &format!("{prelude}; {function}"));
+    let failures = std::fs::read_to_string(cluster.path().join("failures")).unwrap_or_default();
+    assert!(failures.is_empty(), "{failures}");
+}
+
+macro_rules! shell_tests {
+    ($script:literal: $($function:ident),*) => {$(
+        #[tokio::test]
+        async fn $function() {
+            run(&Cluster::start(1).await, $script, stringify!($function));
+        }
+    )*};
+}
+
+shell_tests!("every_table": commands_on_a_django_table);
+shell_tests!("values":
+    write_that_orders_unlike_values_is_refused,
+    input_follows_the_declared_type,
+    rebuild_inherits_sqlite_types,
+    any_column_name_may_be_quoted,
+    reset_ids_forgets_a_stray_id,
+    import_with_unknown_row_ids_uses_the_key,
+    tab_offers_files_values_tables_and_sql,
+    commands_roll_back_with_their_transaction
+);
+shell_tests!("history":
+    history_follows_the_name_across_rebuilds,
+    replaced_table_is_hidden_from_later_readers,
+    undrop_names_keys_that_stay_with_the_successor,
+    dry_runs_show_cascades_and_rows
+);
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn commands_on_every_table_and_key() {
+    run(&Cluster::start(1).await, "every_table", "commands_on_every_table_and_key");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn commands_with_logins_and_triggers() {
+    run(&Cluster::start(3).await, "every_table", "commands_with_logins_and_triggers");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn commands_in_another_shard() {
+    run(&three_shards().await[0], "every_table", "commands_in_another_shard");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn demo_sets_or_warns_of_database_url() {
+    run(&Cluster::prepare(1, json!({})), "values", "demo_sets_or_warns_of_database_url");
+}
+
+#[tokio::test]
+async fn terminal_shows_keys_and_what_a_question_is_about() {
+    let cluster = Cluster::start(1).await;
+    let tables = "CREATE TABLE teams (name TEXT, team_id INTEGER PRIMARY KEY);
+        CREATE TABLE players (team INT REFERENCES teams ON DELETE CASCADE);
+        INSERT INTO teams VALUES ('red', 41); INSERT INTO players VALUES (41), (41)";
+    cluster.ddb(&["sql", "--write", tables]).assert().success();
+    cluster.type_in("update teams 41 --key name=blue", 0);
+    for (command, texts) in [
+        ("ddb search teams", &["team_id", "name", "41", "blue"][..]),
+        ("ddb watch teams --since 1 --no-follow", &["update", "41", "blue"]),
+        ("ddb delete teams --where name=blue", &["2 rows of", "players", "?"]),
+        ("ddb undo $(ddb history --all --limit 1 -o tsv --no-header | cut -f 2)", &["teams", "41", "red", "?"]),
+    ] {
+        let mut terminal = Terminal::start("sh", &["-c", command], |command| at_home(command, &cluster));
+        texts.iter().for_each(|text| terminal.wait_for(text));
+    }
+    assert!(cluster.type_in("search teams -o csv", 0).starts_with("row_id,name,team_id"));
+}
