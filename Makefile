@@ -107,6 +107,7 @@ mutants:
 format: export STORE_WRITES = $(TARGET)/store-writes
 format:
 	@test -n "$(RELEASE)" || { echo "name the release: make format RELEASE=0.2" >&2; exit 2; }
+	rm -rf "tests/data/formats/$(RELEASE)/log"
 	$(CARGO) test --locked -p ddb-store -- --ignored saves_the_writes_of_all_scripts
 	RELEASE=$(RELEASE) $(CARGO) test --locked -p ddb-replication -- --ignored writes_the_log_of_this_release
 

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { createClient } from '@libsql/client';
 import { LibsqlDialect } from '@libsql/kysely-libsql';
 import { Kysely, sql } from 'kysely';
 import { Cluster } from './cluster.mjs';
@@ -82,3 +83,10 @@ for (const [save, load] of [['dump >', 'import --all'], ['backup', 'restore']]) 
     await assert.rejects(copy.insertInto('Stop').values({ tripId: 9, id: 1 }).execute(), /FOREIGN KEY constraint failed/);
   });
 }
+
+test('a column name that looks like a parameter stays intact', async () => {
+  const client = createClient({ url: cluster.urls[0] });
+  await client.execute('CREATE TABLE answers (id INTEGER PRIMARY KEY, "Q?1" TEXT)');
+  const { columns } = await client.execute('SELECT "Q?1", :k + 1 FROM answers WHERE id = :k', { k: 1 });
+  assert.deepEqual(columns, ['Q?1', ':k + 1']);
+});

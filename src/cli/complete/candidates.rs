@@ -182,7 +182,9 @@ fn in_sql(current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
         |table| cluster.columns(table).into_iter().map(|(name, _)| name).collect(),
     );
     let typed = &current[..current.len() - sql::last_word(current).len()];
-    names(words).into_iter().map(|word| word.behind(typed).open()).collect()
+    let needs_quotes = |word: &String| sql::last_word(word) != word && !typed.ends_with(['"', '`', '[']);
+    let words = words.into_iter().map(|word| if needs_quotes(&word) { column_name::quote(&word) } else { word });
+    names(words.collect()).into_iter().map(|word| word.behind(typed).open()).collect()
 }
 
 /// A column as a word takes it: in quotes if it needs them, or if `typed` begins with one.

@@ -59,7 +59,8 @@ pub(crate) fn candidates(words: &[String], current: &str) -> Vec<Candidate> {
 fn bash(passed: &[String]) -> String {
     let [breaks, text] = passed else { return String::new() };
     let line = split(text, breaks);
-    if line.has_dollar_quote {
+    // After a closed quote with spaces in it, bash would append the candidate to the word.
+    if line.has_dollar_quote || line.quote.is_none() && text.ends_with(['\'', '"']) && line.current.contains(' ') {
         return String::new();
     }
     let found = candidates(line.words.get(1..).unwrap_or_default(), &line.current);

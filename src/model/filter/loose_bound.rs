@@ -1,5 +1,6 @@
 //! Filters such as `price.lt=` on columns that order values of any kind, where a row can pass by accident.
 
+use crate::value::ends_with_year;
 use crate::{
     Code, ColumnType, Failure, Filter, Row, Table, Value, ValueRef, excerpt, is_misordered, sql_literal, stored_instant,
 };
@@ -20,7 +21,11 @@ impl LooseBound {
             let place = table.columns.iter().position(|column| column.name == filter.column)?;
             let is_text_column = match table.columns[place].kind {
                 ColumnType::Variant => false,
-                ColumnType::Text if stored_instant(ValueRef::Text(&filter.text)).is_some() => true,
+                ColumnType::Text
+                    if stored_instant(ValueRef::Text(&filter.text)).is_some() || ends_with_year(&filter.text) =>
+                {
+                    true
+                }
                 _ => return None,
             };
             Some(LooseBound { filter: filter.clone(), place, is_text_column })

@@ -17,6 +17,7 @@ pub use base64::{decode_base64, encode_base64};
 pub use compare::compare_numbers;
 pub use decimal::{Decimal, Precision};
 pub use row_id::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
+pub(crate) use stored_time::ends_with_year;
 pub use stored_time::{TimeFormat, is_misordered, stored_instant};
 pub use time::{instant, is_date, relative_time, span_ms, utc, utc_ms};
 pub use value::{Cell, Misfit, Value, ValueRef};

@@ -111,13 +111,20 @@ fn starts_with_month(text: &str) -> bool {
     matches!(text.as_bytes().get(..5), Some([year @ .., b'-']) if year.iter().all(u8::is_ascii_digit))
 }
 
+/// Whether a text is a date such as `31/12/2020`.
+pub(crate) fn ends_with_year(text: &str) -> bool {
+    let lengths: Vec<usize> = text.split(['/', '.', '-']).take(4).map(str::len).collect();
+    matches!(lengths[..], [1 | 2, 1 | 2, 4]) && !text.contains(char::is_alphabetic)
+}
+
 /// Whether SQLite's order of two values says nothing about what they stand for: they are a number and a text, a time
-/// and a word, or times whose texts sort the wrong way. With `is_text_column`, only words such as `now` count.
+/// and a word, or times whose texts sort the wrong way. With `is_text_column`, only words such as `now` and
+/// `31/12/2020` count.
 pub fn is_misordered(left: &Value, right: &Value, is_text_column: bool) -> bool {
     let stored = |value: &Value| if is_text_column { Ok(value.clone()) } else { super::with_affinity(value.clone()) };
     match (stored(left), stored(right)) {
         (Ok(Value::Text(left)), Ok(Value::Text(right))) if starts_with_month(&left) != starts_with_month(&right) => {
-            !is_text_column || is_relative_word(&left) || is_relative_word(&right)
+            !is_text_column || [left, right].iter().any(|text| is_relative_word(text) || ends_with_year(text))
         }
         (Ok(Value::Text(left)), Ok(Value::Text(right))) => {
             let time = |text: &str| stored_instant(ValueRef::Text(text)).filter(|_| !is_date(text));

@@ -380,7 +380,7 @@ fn needed_shards(target: &Target, map: &ShardMap, tables: &[String]) -> Result<B
         {
             Err(cross_shard(
                 "a table outside shard 0 is dropped or renamed among other statements",
-                "send that statement alone, outside of a transaction",
+                "send that statement alone, outside of a transaction; for a rebuild, move the tables to shard 0 first",
             ))
         }
         _ => Ok(of_tables),

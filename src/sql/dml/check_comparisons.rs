@@ -43,7 +43,10 @@ impl Executor<'_> {
             mismatch = has_extra_row.then_some(difference);
         }
         match mismatch {
-            Some(mismatch) if self.is_dry_run => self.notes.report(mismatch),
+            Some(mismatch) if self.is_dry_run => self.notes.report(Failure {
+                message: format!("{}, so the write would be refused", mismatch.message),
+                ..mismatch
+            }),
             Some(mismatch) => {
                 return Err(
                     Failure { message: format!("{}; nothing was written", mismatch.message), ..mismatch }.into()

@@ -240,7 +240,7 @@ fn dates_and_relative_times_compare_as_instants() {
         ),
         (
             "+1h",
-            &["at > 'now'", "'NOW' < at", "at < '+2h'", "at IN ('+60m')", "cut < 'now'"],
+            &["at > 'now'", "'NOW' < at", "at < '+2h'", "at IN ('+60m')"],
             &["at < 'now'", "coalesce(at, NULL) < 'now'"],
         ),
         ("-1h", &["at < '-10m'", "at < 'now'"], &["at > '-10m'"]),
@@ -254,6 +254,7 @@ fn dates_and_relative_times_compare_as_instants() {
         }
     }
     let tables = events("+1h", "");
+    assert_eq!(tables.run("DELETE FROM e WHERE cut < 'now'").unwrap_err().code, Code::TypeMismatch);
     for text in ["yesterday", "10m", "06/02/2024"] {
         assert!(tables.run(&format!("DELETE FROM e WHERE at > '{text}'")).unwrap().warnings[0].contains("not a time"));
     }

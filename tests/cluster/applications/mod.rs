@@ -37,6 +37,7 @@ shell_tests!("values":
 );
 shell_tests!("history":
     history_follows_the_name_across_rebuilds,
+    undo_follows_renamed_columns_and_warns_of_computed_ones,
     replaced_table_is_hidden_from_later_readers,
     undrop_names_keys_that_stay_with_the_successor,
     dry_runs_show_cascades_and_rows

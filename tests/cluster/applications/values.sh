@@ -17,6 +17,9 @@ write_that_orders_unlike_values_is_refused() {
     prints '1 2' csv search t price!= --columns id
     ok ddb sql --write "DELETE FROM t WHERE at < 1700000000000"
     rows 2 'SELECT count(*) FROM t'
+    exits 8 orders ddb sql --write "DELETE FROM t WHERE id < '2020-01-01'"
+    exits 0 refused ddb sql --write "DELETE FROM t WHERE s < '31/12/2020'" --dry-run
+    exits 8 '"s"' ddb delete t --where s.lt=31/12/2020 --yes
     app_sql 'UPDATE t SET at = 3793456800'
     exits 8 '"at"' ddb delete t --where at.lt=now --yes
     ok ddb update t 1 at=now

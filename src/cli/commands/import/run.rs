@@ -69,11 +69,8 @@ fn inputs<'a>(args: &Args, table: &str, files: &'a [String]) -> Result<Vec<Input
     Ok(inputs)
 }
 
-/// Imports files into one table.
-async fn import(args: &Args, table: &str, files: &[String], context: &Context) -> Result<(), CliError> {
-    let mut inputs = inputs(args, table, files)?;
-    let client = context.client_for(PIECE_TIME)?;
-    let import = Import {
+fn request(args: &Args, table: &str) -> Import {
+    Import {
         table: table.into(),
         on_conflict: if args.resume { OnConflict::Same } else { args.on_conflict },
         id: args.id.clone(),
@@ -82,8 +79,14 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         max_errors: args.max_errors as usize,
         dry_run: args.dry_run,
         replacement: None,
-    };
-    let mut sender = Sender::new(client.clone(), import, args, context);
+    }
+}
+
+/// Imports files into one table.
+async fn import(args: &Args, table: &str, files: &[String], context: &Context) -> Result<(), CliError> {
+    let mut inputs = inputs(args, table, files)?;
+    let client = context.client_for(PIECE_TIME)?;
+    let mut sender = Sender::new(client.clone(), request(args, table), args, context);
     let (mut ordinary_id, mut old_rows) = (false, 0);
     let columns = match client.schema(table).await {
         Ok(info) => {

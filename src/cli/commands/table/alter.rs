@@ -23,7 +23,7 @@ Changes, done together or not at all:
                      turns it off
   enforce            checks the rows against the foreign keys that are not
                      enforced, and enforces them
-  reset-ids          makes new ids follow the highest one that exists, not the highest that ever did
+  reset-ids          makes new ids follow the highest one that exists
 
 Texts are converted as in an import: 007 and 3.0 are valid for int, and yes for
 bool. No row is rewritten, but the type changes only after all rows have been

@@ -25,12 +25,16 @@ impl Analyzer<'_, '_> {
         groups: &[Group<'_>],
     ) -> Step<Vec<(Range<usize>, String)>> {
         let Operator::Order(range) = operator else { return Ok(Vec::new()) };
-        let is_variant = |ty: Type| ty.kind == Kind::Opaque && ty.origin.is_some();
+        let may_be_unlike = |column: Type, other: Type| match column.kind {
+            Kind::Opaque => column.origin.is_some(),
+            Kind::Stored(ColumnType::Int | ColumnType::Float) => other.kind == Kind::Text && !other.varies_by_row,
+            _ => false,
+        };
         let is_text_bound =
             |column: Type, bound: Type| column.kind == Kind::Stored(ColumnType::Text) && !bound.varies_by_row;
         let mut checks = Vec::new();
         for (left, right) in groups.iter().flat_map(|group| group.right.iter().map(|right| (group.left, *right))) {
-            let is_text = !is_variant(left.ty) && !is_variant(right.ty);
+            let is_text = !may_be_unlike(left.ty, right.ty) && !may_be_unlike(right.ty, left.ty);
             let is_unsuitable = |side: &Operand| side.range.is_empty() || side.ty.is_volatile || side.ty.kind.is_time();
             if is_unsuitable(left)
                 || is_unsuitable(right)
@@ -72,10 +76,13 @@ pub(super) fn register_function(connection: &Connection, shared: Arc<Shared>) ->
             && let Some(audit) = shared.request()?.notes.audit.as_ref().filter(|audit| audit.checks_order)
         {
             audit.difference.get_or_init(|| {
-                let message = format!("a row matches only because of how SQLite orders {} and {}", sql_literal(&left), sql_literal(&right));
-                Failure::new(Code::TypeMismatch, message).hint(
-                    "write the value as the column stores it: a number, datetime('now'), or unixepoch() * 1000 for milliseconds",
-                )
+                let message = format!(
+                    "a row matches only because of how SQLite orders {} and {}",
+                    sql_literal(&left),
+                    sql_literal(&right)
+                );
+                Failure::new(Code::TypeMismatch, message)
+                    .hint("write the value as the column stores it; unixepoch(…) turns any time in text into seconds")
             });
             return Ok(None);
         }

@@ -1,5 +1,5 @@
 //! Follows a table through the rebuilds of migrations, which copy its rows into a new table and give that its name.
-//! Rows are followed by their primary key, and columns by their names.
+//! Rows are followed by their primary key, and columns by their names, or else by their values.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,6 +10,9 @@ use crate::history::changes::{Records, row_change};
 use crate::tables::{Logged, TableChange, decode_table};
 use crate::{StoreError, View};
 use ddb_model::{Ids, RowKey, RowMigration, SHARED_TABLE_IDS, Table, Value};
+
+/// How many rows of a rebuilt table are compared with their originals.
+const COMPARED_ROWS: usize = 100_000;
 
 /// The rebuilds of a table since some revision.
 pub(super) struct Rebuilds {
@@ -74,30 +77,85 @@ fn successions(view: &View, name: &str, after: u64) -> Result<Option<Vec<Success
     Ok(are_rebuilds.then_some(found))
 }
 
-/// For each column of a new table, the value that all rows got in the write that filled it, if there is one. Django
-/// keeps the default of a new field out of the schema.
-fn backfills(view: &View, new: &Arc<Table>, after: u64) -> Result<Vec<Option<Value>>, StoreError> {
+/// What the write that filled a new table has put into one of its columns.
+struct Filling {
+    /// The value of every row, if they all have the same.
+    common: Option<Value>,
+    /// The old columns that every row has the value of. Only its namesake counts, or else those that have none.
+    sources: Vec<usize>,
+    /// Whether any row was found in the old table.
+    is_compared: bool,
+}
+
+/// Compares the first rows of a new table with those of the old one. Empty if no rows were copied.
+fn fillings(view: &View, old: &Table, new: &Arc<Table>, after: u64) -> Result<Vec<Filling>, StoreError> {
+    let (forward, back) =
+        (RowMigration::by_name(old, new, |_| Value::Null), RowMigration::by_name(new, old, |_| Value::Null));
+    let lost: Vec<usize> = (0..old.columns.len()).filter(|place| back.source(*place).is_none()).collect();
+    let first = |(place, value): (usize, &Value)| Filling {
+        common: Some(value.clone()),
+        sources: forward.source(place).map_or(lost.clone(), |source| vec![source]),
+        is_compared: false,
+    };
     let (mut records, file) = (Records::new(view.snapshot(), after)?, view.snapshot().file());
-    let (mut common, mut filled_at) = (None::<Vec<Option<Value>>>, None);
+    let (mut columns, mut filled_at, mut rows) = (None::<Vec<Filling>>, new.revision, 0);
     // Later rows come from the application.
-    while let Some(record) = records.next()?.filter(|record| record.head.revision <= filled_at.unwrap_or(new.revision))
+    while let Some(record) = records.next()?.filter(|record| record.head.revision <= filled_at && rows < COMPARED_ROWS)
     {
         record.for_each(file, |change| {
-            if let Logged::Row(row) = change
-                && row.table == new.id
-                && let Some(row) = row_change(file, new.clone(), row)?.after
-            {
-                filled_at = Some(record.head.revision);
-                let common = common.get_or_insert_with(|| row.values.iter().cloned().map(Some).collect());
-                common
-                    .iter_mut()
-                    .zip(&row.values)
-                    .for_each(|(common, own)| drop(common.take_if(|common| common != own)));
+            let Logged::Row(logged) = change else { return Ok(()) };
+            if logged.table != new.id {
+                return Ok(());
+            }
+            let Some(row) = row_change(file, new.clone(), logged)?.after else { return Ok(()) };
+            (filled_at, rows) = (record.head.revision, rows + 1);
+            let key: Vec<Value> = (0..old.columns.len())
+                .map(|place| back.value(old, place, &row.values).unwrap_or(Value::Null))
+                .collect();
+            let original = locate(view, old, &key)?.map(|key| view.row(old, &key)).transpose()?.flatten();
+            let columns = columns.get_or_insert_with(|| row.values.iter().enumerate().map(first).collect());
+            for (place, (column, value)) in columns.iter_mut().zip(&row.values).enumerate() {
+                column.common.take_if(|common| common != value);
+                let Some(original) = &original else { continue };
+                column.is_compared = true;
+                column.sources.retain(|source| {
+                    original.values[*source] == *value
+                        || forward.converts(place)
+                            && forward.value(new, place, &original.values).is_ok_and(|own| own == *value)
+                });
             }
             Ok(())
         })?;
     }
-    Ok(common.unwrap_or_default())
+    Ok(columns.unwrap_or_default())
+}
+
+/// How a row of the old table becomes one of the new. Adds a warning wherever that may differ from the migration.
+fn infer_migration(old: &Table, new: &Table, fillings: Vec<Filling>, warnings: &mut Vec<String>) -> RowMigration {
+    let (by_name, mut renamed, mut added) =
+        (RowMigration::by_name(old, new, |_| Value::Null), old.clone(), new.defaults());
+    for (place, Filling { common, sources, is_compared }) in fillings.into_iter().enumerate() {
+        let (column, is_new) = (&new.columns[place], by_name.source(place).is_none());
+        let (name, needs_value) = (&column.name, is_new && column.not_null && added[place] == Value::Null);
+        if new.generated(place).is_some()
+            || if is_new { common.as_ref() == Some(&added[place]) } else { !sources.is_empty() }
+        {
+            continue;
+        }
+        warnings.push(match (&sources[..], common) {
+            (&[source], _) if is_compared && renamed.columns[source].name == old.columns[source].name => {
+                renamed.columns[source].name.clone_from(name);
+                format!("column \"{}\" is taken to be \"{name}\" now, which got its values", old.columns[source].name)
+            }
+            // Django keeps the default of a new field out of the schema.
+            ([], Some(value)) if needs_value => {
+                added[place] = value;
+                format!("in the new column \"{name}\", restored rows get the value that the migration gave all others")
+            }
+            _ => format!("a migration has computed the values of column \"{name}\"; repeat that for the restored rows"),
+        });
+    }
+    RowMigration::by_name(&renamed, new, |place| added[place].clone())
 }
 
 /// The columns that name a row in every version of its table.
@@ -125,22 +183,8 @@ impl Rebuilds {
             let later = steps.get(index + 1).map_or(now, |next| &next.old);
             let new =
                 if later.revision <= *named_at { Arc::new(later.clone()) } else { view.schema_at(*new_id, *named_at)? };
-            let (mut added, step) = (new.defaults(), RowMigration::by_name(old, &new, |_| Value::Null));
-            let lacks_value = |place: &usize| {
-                step.source(*place).is_none() && added[*place] == Value::Null && new.generated(*place).is_none()
-            };
-            let missing: Vec<usize> = (0..added.len()).filter(lacks_value).collect();
-            let common = if missing.is_empty() { Vec::new() } else { backfills(view, &new, after)? };
-            for place in missing.into_iter().filter(|place| new.columns[*place].not_null) {
-                if let Some(Some(value)) = common.get(place) {
-                    added[place] = value.clone();
-                    warnings.push(format!(
-                        "in the new column \"{}\", restored rows get the value that the migration gave all others",
-                        new.columns[place].name
-                    ));
-                }
-            }
-            let kept: BTreeSet<usize> = (0..added.len()).filter_map(|place| step.source(place)).collect();
+            let step = infer_migration(old, &new, fillings(view, old, &new, after)?, &mut warnings);
+            let kept: BTreeSet<usize> = (0..new.columns.len()).filter_map(|place| step.source(place)).collect();
             let lost =
                 (0..old.columns.len()).filter(|place| !kept.contains(place)).map(|place| &old.columns[place].name);
             warnings.extend(lost.map(|name| {
@@ -150,9 +194,7 @@ impl Rebuilds {
                     after - 1
                 )
             }));
-            migration = migration
-                .then(RowMigration::by_name(old, &new, |place| added[place].clone()))
-                .then(view.migration(&new, later)?);
+            migration = migration.then(step).then(view.migration(&new, later)?);
         }
         Ok(Some(Rebuilds { original: first.old.clone(), migration, revision: last.named_at, warnings }))
     }
