@@ -9,7 +9,7 @@ use crate::pasted::{is_curly, is_no_break};
 use ddb_sql::{Control, Unterminated, find_semicolon};
 
 /// The words that SQL begins with; no command is called like one of them.
-const SQL: [&str; 12] = [
+const SQL: [&str; 15] = [
     "select",
     "with",
     "values",
@@ -22,6 +22,9 @@ const SQL: [&str; 12] = [
     "pragma",
     "savepoint",
     "release",
+    "analyze",
+    "reindex",
+    "vacuum",
 ];
 
 /// The words that SQL and commands begin with. Commands are lower-case.

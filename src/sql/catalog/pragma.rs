@@ -11,13 +11,38 @@ use crate::transaction::Setting;
 const MAX_TOKENS: usize = 8;
 
 /// The settings of SQLite's files: the value that describes ddb best, and whether setting one has an answer.
-const FILE_SETTINGS: [(&str, &str, bool); 5] = [
+const FILE_SETTINGS: [(&str, &str, bool); 19] = [
     ("journal_mode", "'wal'", true),
     ("journal_size_limit", "-1", true),
     ("synchronous", "2", false),
     ("cache_size", "-2000", false),
     ("temp_store", "2", false),
+    ("analysis_limit", "0", true),
+    ("auto_vacuum", "0", false),
+    ("automatic_index", "1", false),
+    ("cache_spill", "0", false),
+    ("cell_size_check", "0", false),
+    ("checkpoint_fullfsync", "0", false),
+    ("freelist_count", "0", true),
+    ("fullfsync", "0", false),
+    ("mmap_size", "0", true),
+    ("page_size", "4096", false),
+    ("soft_heap_limit", "0", true),
+    ("threads", "0", true),
+    ("trusted_schema", "0", false),
+    ("wal_autocheckpoint", "1000", true),
 ];
+
+/// Settings that promise something, and so take no other value: the value, its spellings, and whether setting it has an
+/// answer.
+const FIXED_SETTINGS: [(&str, &str, &[&str], bool); 5] = [
+    ("encoding", "'UTF-8'", &["utf-8", "utf8"], false),
+    ("locking_mode", "'normal'", &["normal"], true),
+    ("query_only", "0", OFF, false),
+    ("recursive_triggers", "0", OFF, false),
+    ("secure_delete", "0", OFF, true),
+];
+const OFF: &[&str] = &["off", "0", "no", "false"];
 
 #[derive(Debug)]
 pub(crate) struct Pragma {
@@ -60,12 +85,22 @@ impl Pragma {
     }
 
     pub(crate) fn has_no_effect(&self) -> bool {
-        let is_off = |word: &String| ["off", "0", "no", "false"].contains(&word.to_ascii_lowercase().as_str());
-        self.name == "recursive_triggers" && self.value.iter().all(is_off)
-            || self.name == "optimize"
-            || FILE_SETTINGS.iter().any(|(name, ..)| *name == self.name)
+        ["incremental_vacuum", "optimize", "shrink_memory", "wal_checkpoint"].contains(&self.name.as_str())
+            || self.constant().is_some()
     }
 
+    /// The value of a setting that never changes, and whether setting it has an answer.
+    fn constant(&self) -> Option<(&'static str, bool)> {
+        let is_kept =
+            |spellings: &[&str]| self.value.iter().all(|word| spellings.contains(&word.to_ascii_lowercase().as_str()));
+        let fixed = FIXED_SETTINGS
+            .into_iter()
+            .filter_map(|(name, value, spellings, answers)| is_kept(spellings).then_some((name, value, answers)));
+        FILE_SETTINGS
+            .into_iter()
+            .chain(fixed)
+            .find_map(|(name, value, answers)| (name == self.name).then_some((value, answers)))
+    }
     pub(crate) fn relation(&self) -> Option<&'static Relation> {
         Relation::named(&format!("pragma_{}", self.name))
     }
@@ -79,10 +114,10 @@ impl Pragma {
     pub(crate) fn to_select(&self, context: &SqlContext) -> Option<String> {
         if let Some(setting) = Setting::named(&self.name) {
             return self.value.is_none().then(|| format!("SELECT {} AS {}", setting.get(context), setting.column()));
-        } else if self.name == "recursive_triggers" {
-            return self.value.is_none().then(|| "SELECT 0 AS recursive_triggers".into());
-        } else if let Some((name, value, answers)) = FILE_SETTINGS.iter().find(|(name, ..)| *name == self.name) {
-            return (self.value.is_none() || *answers).then(|| format!("SELECT {value} AS {name}"));
+        } else if self.name == "wal_checkpoint" {
+            return Some("SELECT 0 AS busy, 0 AS log, 0 AS checkpointed".into());
+        } else if let Some((value, answers)) = self.constant() {
+            return (self.value.is_none() || answers).then(|| format!("SELECT {value} AS {}", self.name));
         }
         let Relation { name, kind, .. } = self.relation()?;
         let [schema, value] =

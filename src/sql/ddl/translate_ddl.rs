@@ -132,7 +132,7 @@ fn unknown(statement: &Stmt<'_>) -> Failure {
             ("such PRAGMA", "leave it out; it has those that describe tables, those of foreign keys, and user_version")
         }
         Stmt::Attach { .. } | Stmt::Detach(_) => ("other databases to attach", "read the file with: ddb import"),
-        _ => ("VACUUM and REINDEX", "leave it out: the cluster looks after its files by itself"),
+        _ => ("VACUUM INTO", "copy the database with: ddb backup"),
     };
     refused(format!("ddb has no {what}"), instead)
 }

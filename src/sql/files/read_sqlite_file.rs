@@ -35,9 +35,10 @@ impl SqliteFile {
         let open = || {
             crate::limits::install();
             let connection = Connection::open_with_flags(path, flags)?;
-            // The file's own views and triggers are not trusted.
+            // The file's own views and triggers are not trusted. Defensive mode only guards writes, and would reject a
+            // schema with a trigger on a shadow table.
             connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
-            connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
+
             Ok(connection)
         };
         Ok(SqliteFile { path: path.into(), connection: open().map_err(|error| bad(&error))? })

@@ -36,6 +36,9 @@ pub(crate) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
         [TK_SELECT | TK_VALUES | TK_EXPLAIN, ..] => Ok(Statement::Read(tokens.source.into())),
         [TK_ID, TK_TRANSACTION, TK_EOF] if tokens.is_any(0, &["start"]) => Ok(Statement::Begin),
         [TK_ANALYZE, ..] if verb == 0 => Ok(Statement::Statistics),
+        [TK_VACUUM | TK_REINDEX, ..] if !tokens.indexes().any(|at| tokens.kind(at) == TK_INTO) => {
+            check_syntax(tokens.source, line).map(|()| Statement::Statistics)
+        }
         [TK_INSERT, TK_INTO, _] if super::parse_ddl::is_statistics(&tokens.name(2)) => Ok(Statement::Statistics),
         [TK_SET, ..] if tokens.is_any(1, &["foreign_keys"]) => {
             Ok(Statement::Set(Setting::ForeignKeys, Setting::ForeignKeys.parse(tokens.text(tokens.len().min(4) - 1))?))

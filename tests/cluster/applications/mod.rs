@@ -35,6 +35,12 @@ shell_tests!("values":
     tab_offers_files_values_tables_and_sql,
     commands_roll_back_with_their_transaction
 );
+shell_tests!("untidy":
+    null_keys_get_generated_ones,
+    key_with_orphans_stays_unenforced,
+    import_names_every_table_that_does_not_fit,
+    harmless_statements_succeed
+);
 shell_tests!("history":
     history_follows_the_name_across_rebuilds,
     undo_follows_renamed_columns_and_warns_of_computed_ones,
@@ -85,4 +91,20 @@ async fn terminal_shows_keys_and_what_a_question_is_about() {
         texts.iter().for_each(|text| terminal.wait_for(text));
     }
     assert!(cluster.type_in("search teams -o csv", 0).starts_with("row_id,name,team_id"));
+}
+
+#[tokio::test]
+async fn file_with_a_trigger_on_a_shadow_table_is_imported() {
+    let cluster = Cluster::start(1).await;
+    let schema = "CREATE TABLE notes (id INTEGER PRIMARY KEY, n INT); INSERT INTO notes VALUES (1, 0);
+        CREATE VIRTUAL TABLE words USING fts5(body);
+        CREATE TRIGGER counts AFTER INSERT ON words_data BEGIN UPDATE notes SET n = n + 1; END";
+    rusqlite::Connection::open(cluster.path().join("app.db")).unwrap().execute_batch(schema).unwrap();
+    assert!(
+        cluster
+            .type_in("import --all app.db --sqlite-types --skip-unsupported", 0)
+            .contains("left out trigger \"counts\"")
+    );
+    cluster.type_in("import copy app.db --from notes --create", 0);
+    assert_eq!(stdout_of(&cluster, "ddb sql 'SELECT * FROM notes, copy' -o csv --no-header"), "1,0,1,0\n");
 }

@@ -84,7 +84,7 @@ pub(crate) struct Args {
     #[arg(long, requires = "all")]
     pub(super) keep_schema: bool,
     /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each; with --sqlite-types, supported
-    /// triggers are kept
+    /// triggers are kept. A foreign key with orphans stays unenforced
     #[arg(long, requires = "all")]
     pub(super) skip_unsupported: bool,
     #[command(flatten)]
@@ -157,7 +157,7 @@ pub(crate) struct Reading {
     pub(super) decimal: Option<u8>,
     /// A text that means null: NULL
     #[arg(long, value_name = "WORD")]
-    null: Vec<String>,
+    pub(super) null: Vec<String>,
     /// The escape character before a quote inside quotes; a doubled quote always works: \
     #[arg(long, value_name = "CHAR", value_parser = delimiter)]
     escape: Option<u8>,

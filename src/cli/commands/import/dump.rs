@@ -35,6 +35,8 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
         let message = format!("table \"{}\" already exists; nothing was imported", excerpt(name, 80));
         return Err(Failure::new(Code::TableExists, message).hint("drop or rename it first").into());
     }
+    staged.null_words.clone_from(&args.reading.null);
+    staged.new_id = || uuid::Uuid::now_v7().to_string();
     staged.is_for_edition_3 = !context.client()?.retains_tables().await?;
     // The option may also be the remedy for an error. In JSON, that must be alone on stderr.
     let mut hint = staged.variant_column.as_deref().map(sqlite_types_hint);

@@ -7,6 +7,7 @@ use sqlite3_parser::dialect::TokenType::TK_ON;
 
 use super::column_types::NO_AFFINITY;
 use super::conversions::Conversions;
+use super::repairs::Repairs;
 use super::stage::{StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
 use crate::dml::{ID_SEQUENCE, row_id};
 use crate::files::read_sqlite_file::quoted;
@@ -15,8 +16,8 @@ use crate::transaction::column_of;
 use crate::values::convert_value;
 use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
-    Alteration, Code, ColumnType, Constraint, Definition, Failure, HistoryLimits, NEWEST_EDITION, OnConflict, Proposal,
-    PutRow, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
+    Alteration, Code, ColumnType, Constraint, Definition, Failure, ForeignKey, HistoryLimits, NEWEST_EDITION,
+    OnConflict, Proposal, PutRow, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
 };
 use ddb_store::{Build, RaftMetadata, Store};
 
@@ -42,6 +43,7 @@ struct Loader<'a> {
     progress: &'a mut dyn FnMut(String),
     conversions: Conversions,
     keeps_texts: bool,
+    warnings: Vec<String>,
 }
 
 impl StagedDump {
@@ -103,6 +105,7 @@ impl StagedDump {
                 progress,
                 conversions: Conversions::default(),
                 keeps_texts: !self.is_for_edition_3,
+                warnings: Vec::new(),
             },
         );
         for table in objects.iter_mut().filter(|object| object.kind == "table") {
@@ -117,10 +120,37 @@ impl StagedDump {
         for object in objects.iter().filter(|object| object.kind != TRIGGER) {
             loader.create(object).map_err(|error| refused(error, object.kind, &object.name))?;
         }
-        let mut rows = 0;
+        self.copy_tables(&objects, &mut loader)?;
+        let view = store.view();
+        view.shown()
+            .filter(|table| table.foreign_keys().next().is_some())
+            .try_for_each(|table| loader.enforce(table, self.skips_unsupported))?;
+        let mut warnings = loader.conversions.warnings();
+        warnings.append(&mut loader.warnings);
+        warnings.extend(self.create_triggers(&objects, &loader)?);
+        match self
+            .connection
+            .query_row("PRAGMA user_version", [], |row| row.get::<_, i32>(0))
+            .map_err(|error| bad(&error))?
+        {
+            0 => {}
+            version if self.is_for_edition_3 => {
+                warnings.push(format!("left out user_version {version}, which needs: ddb upgrade finish"))
+            }
+            version => loader.execute(&format!("PRAGMA user_version = {version}"))?,
+        }
+        Ok(warnings)
+    }
+
+    /// Copies the rows and the last ids. A refusal names every table with a row that does not fit.
+    fn copy_tables(&self, objects: &[Object], loader: &mut Loader<'_>) -> Result<(), SqlError> {
+        let (mut rows, mut refusals) = (0, Vec::new());
         for Object { name, .. } in objects.iter().filter(|object| object.kind == "table") {
-            let table = store.view().table(&normalize_name(name))?;
-            self.copy_rows(name, &table, &mut loader, &mut rows).map_err(|error| refused(error, "table", name))?;
+            let table = loader.store.view().table(&normalize_name(name))?;
+            match self.copy_rows(name, &table, loader, &mut rows).map_err(|error| refused(error, "table", name)) {
+                Err(SqlError::Refused(failure)) => refusals.push((name, failure)),
+                other => other?,
+            }
             for suffix in ["", ID_SEQUENCE] {
                 let last = self.connection.query_row(
                     "SELECT max(seq) FROM sqlite_sequence WHERE name = ?",
@@ -136,24 +166,14 @@ impl StagedDump {
                 }
             }
         }
-        let view = store.view();
-        view.shown()
-            .filter(|table| table.foreign_keys().next().is_some())
-            .try_for_each(|table| loader.enforce(&table.name))?;
-        let mut warnings = loader.conversions.warnings();
-        warnings.extend(self.create_triggers(&objects, &loader)?);
-        match self
-            .connection
-            .query_row("PRAGMA user_version", [], |row| row.get::<_, i32>(0))
-            .map_err(|error| bad(&error))?
-        {
-            0 => {}
-            version if self.is_for_edition_3 => {
-                warnings.push(format!("left out user_version {version}, which needs: ddb upgrade finish"))
-            }
-            version => loader.execute(&format!("PRAGMA user_version = {version}"))?,
+
+        let others: Vec<String> =
+            refusals.iter().skip(1).map(|(name, _)| format!("\"{}\"", excerpt(name, 80))).collect();
+        let Some((_, mut failure)) = refusals.into_iter().next() else { return Ok(()) };
+        if !others.is_empty() {
+            failure.message += &format!(" (rows of these tables do not fit either: {})", others.join(", "));
         }
-        Ok(warnings)
+        Err(failure.into())
     }
 
     /// Creates the triggers, once all rows are there. Returns warnings about those that cannot run.
@@ -194,6 +214,7 @@ impl StagedDump {
         places.retain(|(_, place)| place.is_none_or(|place| table.generated(place).is_none()));
         let columns: Vec<String> = table.columns.iter().map(|column| column.name.clone()).collect();
         let (mut source, mut rows, mut bytes) = (query.raw_query(), Vec::new(), 0);
+        let mut repairs = Repairs::new(self, name, table);
         for line in 1.. {
             let row = source.next().map_err(|error| bad(&error))?;
             if let Some(row) = row {
@@ -205,6 +226,7 @@ impl StagedDump {
                     let value = convert_value::own(row.get_ref(*at).map_err(|error| bad(&error))?)
                         .map_err(|failure| failure.at_line(line))?;
                     convert_value::check_blob(name, kind, &value).map_err(|failure| failure.at_line(line))?;
+                    let value = repairs.apply(*place, value)?;
                     bytes += value.size();
                     loader.conversions.record(table, *place, &value);
                     match place {
@@ -229,6 +251,7 @@ impl StagedDump {
                 break;
             }
         }
+        loader.warnings.extend(repairs.warning());
         Ok(())
     }
 }
@@ -275,13 +298,63 @@ impl Loader<'_> {
         }
     }
 
-    /// Enforces the keys of a table, and does what a leader would do afterwards.
-    fn enforce(&mut self, name: &str) -> Result<(), SqlError> {
-        let broken = |failure: Failure| {
-            Failure { hint: None, code: Code::ForeignKeyViolation, ..failure }.with_consequence("nothing was imported")
+    /// Enforces the keys of a table; with `allows_orphans`, only those that hold.
+    fn enforce(&mut self, table: &Table, allows_orphans: bool) -> Result<(), SqlError> {
+        match self.constrain(&table.name, Constraint::Enforce) {
+            Err(SqlError::Refused(_)) if allows_orphans => {
+                table.foreign_keys().try_for_each(|key| self.enforce_if_held(table, key))?
+            }
+            other => other?,
+        }
+        // A change of the schema discards the texts, which are still right.
+        table.source().cloned().map_or(Ok(()), |source| {
+            self.apply(Write::Define(Definition::SetSource { name: table.name.clone(), source: Arc::new(source) }))
+        })
+    }
+
+    /// Declares a key again, enforced unless it has an orphan.
+    fn enforce_if_held(&mut self, child: &Table, key: &ForeignKey) -> Result<(), SqlError> {
+        let add = |is_enforced| {
+            let ForeignKey {
+                name, columns, table, references, on_delete, on_update, is_deferred, ignores_case, ..
+            } = key.clone();
+            let columns =
+                columns.iter().filter_map(|id| Some(child.columns[child.place_of(*id)?].name.clone())).collect();
+            Constraint::AddForeignKey(ForeignKey {
+                name,
+                columns,
+                table,
+                references,
+                on_delete,
+                on_update,
+                is_deferred,
+                is_enforced,
+                ignores_case,
+            })
         };
-        let source = self.store.view().table(name)?.source().cloned();
-        match self.apply(Write::alter_table(name.into(), vec![Alteration::Constrain(Constraint::Enforce)])) {
+        self.constrain(&child.name, Constraint::Drop(key.name.clone()))?;
+        match self.constrain(&child.name, add(true)) {
+            Err(SqlError::Refused(failure)) => {
+                self.warnings.push(format!(
+                    "foreign key \"{}\" of table \"{}\" is not enforced: {}",
+                    key.name,
+                    child.name,
+                    failure.cause()
+                ));
+                self.constrain(&child.name, add(false))
+            }
+            other => other,
+        }
+    }
+
+    /// Changes the keys of a table, and does what a leader would do afterwards.
+    fn constrain(&mut self, name: &str, change: Constraint) -> Result<(), SqlError> {
+        let broken = |failure: Failure| {
+            Failure { code: Code::ForeignKeyViolation, ..failure }
+                .with_consequence("nothing was imported")
+                .hint("--skip-unsupported leaves such a key unenforced")
+        };
+        match self.apply(Write::alter_table(name.into(), vec![Alteration::Constrain(change)])) {
             Err(SqlError::Refused(failure)) => return Err(broken(failure).into()),
             other => other?,
         }
@@ -296,10 +369,7 @@ impl Loader<'_> {
         if let Some(refusal) = self.store.view().table(name)?.retype_refusal() {
             return Err(broken(refusal.clone().into()).into());
         }
-        // A change of the schema discards the texts, which are still right.
-        source.map_or(Ok(()), |source| {
-            self.apply(Write::Define(Definition::SetSource { name: name.into(), source: Arc::new(source) }))
-        })
+        Ok(())
     }
 }
 
@@ -323,6 +393,9 @@ fn refused(error: SqlError, kind: &str, name: &str) -> SqlError {
         Code::RowExists => Some(
             "a column called id is the row id, which is unique; give it another name, or add --sqlite-types".into(),
         ),
+        Code::TypeMismatch if failure.hint.is_none() && !place.is_empty() => {
+            Some("if it is a text that means null, name it with --null, as in --null ''".into())
+        }
         _ => failure.hint.clone(),
     };
     Failure { hint, ..Failure::new(Code::BadLine, message) }.into()

@@ -10,6 +10,7 @@ mod column_types;
 mod conversions;
 mod load;
 mod references;
+mod repairs;
 mod shell_text;
 mod split;
 mod stage;

@@ -37,6 +37,12 @@ pub struct StagedDump {
     /// Whether to leave out the texts of declarations and `user_version`, which need edition 4.
     #[doc(hidden)]
     pub is_for_edition_3: bool,
+    /// Texts that mean null in a column that would refuse them.
+    #[doc(hidden)]
+    pub null_words: Vec<String>,
+    /// Makes the text id of a row whose key is null.
+    #[doc(hidden)]
+    pub new_id: fn() -> String,
 }
 
 /// An object or statement that is left out.
@@ -72,6 +78,8 @@ impl StagedDump {
             table_types,
             variant_column,
             is_for_edition_3,
+            null_words: Vec::new(),
+            new_id: String::new,
         }
     }
 

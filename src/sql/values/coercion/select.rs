@@ -357,7 +357,11 @@ impl<'c> Analyzer<'_, 'c> {
         };
         let name = self.alias().unwrap_or(name);
         self.at += match self.peek() {
-            TK_INDEXED => 3,
+            // SQLite knows no index of a virtual table.
+            TK_INDEXED if self.tokens.kind(self.at + 1) == TK_BY && self.at + 3 <= self.tokens.len() => {
+                (self.at..self.at + 3).try_for_each(|token| self.edits.replace(token, String::new()))?;
+                3
+            }
             TK_NOT => 2,
             _ => 0,
         };

@@ -1,0 +1,55 @@
+# What applications leave in their SQLite files, and what they send to tune them.
+
+import_dump() { ddb import --all app.sql --sqlite-types "$@"; }
+
+null_keys_get_generated_ones() {
+    echo "CREATE TABLE h (id SERIAL PRIMARY KEY, hash TEXT); INSERT INTO h VALUES (NULL, 'a'), (1, 'b'), (NULL, 'c');
+        CREATE TABLE k (nr SERIAL PRIMARY KEY); INSERT INTO k VALUES (NULL), (1);
+        CREATE TABLE t (id TEXT PRIMARY KEY); INSERT INTO t VALUES (NULL), (NULL);" >app.sql
+    exits 0 '^warning.*"h".* 2 ' import_dump
+    app_sql "INSERT INTO h (hash) VALUES ('d')"
+    rows '1,b 2,a 3,c 4,d' 'SELECT * FROM h'
+    rows '1 2' 'SELECT * FROM k ORDER BY 1'
+    rows '36 36' 'SELECT length(id) FROM t'
+}
+
+key_with_orphans_stays_unenforced() {
+    for count in 3 12000; do
+        echo "CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1);
+            CREATE TABLE c (id INTEGER PRIMARY KEY, a INT REFERENCES p, b INT REFERENCES p, d INT REFERENCES p);
+            WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT $count) INSERT INTO c SELECT i, 1, 1 + i / $count, 1 FROM n;" >app.sql
+        exits 5 skip-unsupported import_dump
+        exits 0 '^warning.*not enforced' import_dump --skip-unsupported
+        lacks 'nothing was'
+        rows $count 'SELECT count(*) FROM c'
+        exits 5 . ddb update c 1 a=9
+        exits 5 . ddb update c 1 d=9
+        ok ddb update c $count b=9
+        ok ddb delete c $count
+        ok ddb table alter c enforce
+        exits 5 . ddb update c 1 b=9
+        app_sql 'DROP TABLE c; DROP TABLE p'
+    done
+}
+
+import_names_every_table_that_does_not_fit() {
+    echo "CREATE TABLE a (n INTEGER, s TEXT); INSERT INTO a VALUES ('', '');" >small.sql
+    { cat small.sql && echo "CREATE TABLE fine (n INT); CREATE TABLE pages (s TEXT); INSERT INTO pages VALUES (hex(zeroblob(600000)));"; } >app.sql
+    exits 8 '"a", row 1.*either: "pages"' import_dump
+    has --null
+    ok ddb import --all small.sql --sqlite-types --null ''
+    rows null,text 'SELECT typeof(n), typeof(s) FROM a'
+}
+
+harmless_statements_succeed() {
+    ok ddb sql --write "PRAGMA page_size = 8192; PRAGMA mmap_size = 1000; PRAGMA encoding = 'UTF-8'; PRAGMA secure_delete = OFF;
+        BEGIN; CREATE TABLE t (n INT); CREATE INDEX i ON t (n); INSERT INTO t VALUES (7); COMMIT; VACUUM; REINDEX t"
+    ok ddb shell -c 'VACUUM;'
+    rows 0,0,0 'PRAGMA wal_checkpoint(TRUNCATE)'
+    rows 7 'SELECT n FROM t AS x INDEXED BY i WHERE n > 1'
+    exits 2 'ddb backup' ddb sql --write "VACUUM INTO 'copy.db'"
+    exits 2 syntax ddb sql --write 'VACUUM DELETE FROM t'
+    for promise in "key = 'x'" 'secure_delete = ON' 'query_only = ON' 'locking_mode = EXCLUSIVE'; do
+        exits 2 PRAGMA ddb sql --write "PRAGMA $promise"
+    done
+}
