@@ -180,7 +180,6 @@ impl Run {
         ));
         for atomic in [
             "insert t --generate-id s=x",
-            "insert t --generate-id --key s=x",
             "update t 1 n=2",
             "delete t 1",
             "txn -f deletes",
@@ -191,6 +190,12 @@ impl Run {
         ] {
             self.with_undo(atomic);
         }
+        let updates: Vec<_> = (1..=1_000.min(*rows))
+            .map(|key| json!({"update": {"table": "t", "row_id": key, "data": {"n": 1}}}))
+            .collect();
+        let by_key =
+            self.shards[0].post(1, "/v1/transactions?key=true&timeout=19s", json!({"operations": updates})).await;
+        assert!(matches!(by_key.status, 200 | 413) || self.is_disk_small && by_key.status != 500, "{}", by_key.text);
         assert!(self.with_undo("delete t --where n=1 --yes") || self.is_disk_small);
         let (before, cluster) = (self.totals(), &mut self.shards[0]);
         cluster.kill(1);

@@ -11,7 +11,7 @@ use rand::seq::IteratorRandom as _;
 use serde_json::{Value, json};
 
 use super::Request;
-use super::oracle::{into_values, literal, replace_row};
+use super::oracle::{into_values, literal, replace_row, with_key_fallback};
 use super::table::{Cells, EXPIRED, TableState, identity, text};
 use super::triggers::is_generated;
 
@@ -268,8 +268,10 @@ impl Generator<'_> {
         let ((mode, verb), mut lines, mut sql) = (self.one_of(modes), String::new(), String::new());
         for _ in 0..2 + self.below(6) {
             let (id, mut cells) = (self.any_id(), self.cells(true));
-            let insert = format!("{verb} {}", into_values(self.table, Some(&id), &cells));
-            sql += &format!("{};", if mode == "replace" { replace_row(self.table, &id, &cells) } else { insert });
+            sql += &with_key_fallback(self.table, &id, &cells["k"], |id| match mode {
+                "replace" => replace_row(self.table, id, &cells) + ";",
+                _ => format!("{verb} {};", into_values(self.table, Some(id), &cells)),
+            });
             let id = if self.table.has_integer_ids() { id.parse().unwrap() } else { json!(id) };
             cells.insert(self.table.id_column().into(), id);
             lines += &format!("{}\n", json!(cells));
@@ -309,7 +311,8 @@ impl Generator<'_> {
         for _ in 0..2 + self.below(4) {
             let (id, k, s) = (self.any_id(), self.below(80), self.one_of([json!("m"), Value::Null]));
             lines += &format!("{id},{k},{}\n", s.as_str().unwrap_or_default());
-            let into = into_values(self.table, Some(&id), &Cells::from_iter([("k".into(), json!(k)), ("s".into(), s)]));
+            let cells = Cells::from_iter([("k".into(), json!(k)), ("s".into(), s)]);
+            let into = with_key_fallback(self.table, &id, &cells["k"], |id| into_values(self.table, Some(id), &cells));
             sql += &format!("INSERT {into} ON CONFLICT ({key}) DO UPDATE SET k = excluded.k, s = excluded.s;");
         }
         operation(self.request("POST", "/import?on_conflict=update").body("text/csv", lines), sql)

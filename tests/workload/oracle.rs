@@ -28,6 +28,20 @@ pub(super) fn into_values(table: &TableState, id: Option<&str>, cells: &Cells) -
     format!("INTO {} ({}) VALUES ({})", table.name, names.join(", "), values.join(", "))
 }
 
+/// Lets the row id in an imported line's statement fall back to the row with its primary key, if it is unknown.
+pub(super) fn with_key_fallback(
+    table: &TableState,
+    id: &str,
+    key: &Value,
+    statement: impl Fn(&str) -> String,
+) -> String {
+    if table.schema["primary_key"] != json!(["k"]) {
+        return statement(id);
+    }
+    let find = format!("SELECT row_id FROM {} WHERE", table.name);
+    statement("?").replace("'?'", &format!("coalesce(({find} row_id = '{id}'), ({find} k = {key}), '{id}')"))
+}
+
 /// Runs `sql` on a copy of `before`; returns the names of the columns, and the rows. Rows without an id get a number.
 fn execute(before: &TableState, sql: &str) -> rusqlite::Result<(Vec<String>, Rows)> {
     let (sqlite, name) = (Connection::open_in_memory()?, &before.name);

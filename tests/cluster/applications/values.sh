@@ -108,6 +108,10 @@ import_with_unknown_row_ids_uses_the_key() {
     ok ddb import teams plain.csv
     exits 5 . ddb import teams plain.csv
     rows '1,blue 2,new 3,plain' 'SELECT * FROM teams ORDER BY 1'
+    # The second line takes a key that the first has given up.
+    printf '%s\n' row_id,team_id,name "$(csv sql 'SELECT row_id FROM teams WHERE team_id = 3'),9,moved" other,3,next >moved.csv
+    ok ddb import teams moved.csv --on-conflict update
+    rows '3,next 9,moved' 'SELECT * FROM teams WHERE team_id > 2 ORDER BY 1'
 }
 
 tab_offers_files_values_tables_and_sql() {

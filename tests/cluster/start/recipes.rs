@@ -279,8 +279,10 @@ async fn reset_tables(cluster: &Cluster, example: &str, fixture: &mut Option<Fix
     let student = |(id, grade)| put("students", id, json!({"name": "Ahmed", "grade": grade, "age": 20}));
     let others = [put("accounts", 7, json!({"balance": 100})), put("jobs", 1, json!({"state": "queued"}))];
     let index = ("/v1/tables/students/indexes".into(), Some(json!({"name": "by_grade", "columns": ["grade"]})));
+    let teams = "CREATE TABLE teams (team_id INTEGER PRIMARY KEY, name TEXT); INSERT INTO teams VALUES (7, 'blue')";
+    let teams = ("/v1/sql".into(), Some(json!({"query": teams, "write": true})));
     let steps = [
-        ("POST", tables.map(create).into()),
+        ("POST", tables.map(create).into_iter().chain([teams]).collect()),
         ("PUT", [(1, "A"), (2, "F"), (3, "B")].map(student).into_iter().chain(others).collect()),
         ("POST", vec![index]),
     ];

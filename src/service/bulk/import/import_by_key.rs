@@ -103,7 +103,8 @@ impl KeyedBatch {
     /// The write for the first `count` rows.
     fn plan(&self, view: &View, count: usize, now_ms: u64) -> Result<Write, Failure> {
         let table = view.table_to(self.on_conflict.right(), &self.table)?;
-        let (rows, targets) = Matcher::new(view, &table, &self.columns, now_ms)?.match_rows(&self.rows[..count])?;
+        let (rows, targets) = Matcher::new(view, &table, &self.columns, now_ms)?
+            .match_rows(&self.rows[..count], self.on_conflict.overwrites())?;
         let too_large = || answer_only(Err(Failure::new(Code::TooLarge, "the rows are too large for one write")));
         if rows.len() < count {
             return Ok(too_large());
@@ -202,8 +203,10 @@ impl<'a> Matcher<'a> {
     }
 
     /// The rows with their ids, up to as many existing bytes as a transaction may change.
-    fn match_rows(&mut self, rows: &[PutRow]) -> Result<(Vec<PutRow>, Vec<Target>), Failure> {
+    fn match_rows(&mut self, rows: &[PutRow], overwrites: bool) -> Result<(Vec<PutRow>, Vec<Target>), Failure> {
         let (mut matched, mut earlier, mut bytes) = (Vec::new(), BTreeMap::<Vec<u8>, String>::new(), 0);
+        // The key that earlier lines have given each row, by its id.
+        let mut keys = BTreeMap::<String, Vec<u8>>::new();
         // New rows keep the order of their lines.
         let mut text_ids: Vec<String> = rows.iter().map(|_| self.table.uuid_as_id(time_uuid(self.now_ms))).collect();
         text_ids.sort_unstable();
@@ -217,7 +220,14 @@ impl<'a> Matcher<'a> {
             }
             bytes += stored.iter().flat_map(|(_, stored)| &stored.values).map(Value::size).sum::<usize>();
             let entry = self.entry(&row);
-            let (row_id, target) = match (entry.as_ref().and_then(|entry| earlier.get(entry)), stored) {
+            let has_known_id =
+                keys.contains_key(&row.row_id) || stored.as_ref().is_some_and(|(id, _)| *id == row.row_id);
+            let repeated = if has_known_id {
+                Some(&row.row_id).filter(|id| keys.contains_key(*id))
+            } else {
+                entry.as_ref().and_then(|entry| earlier.get(entry))
+            };
+            let (row_id, target) = match (repeated, stored.filter(|(id, _)| !keys.contains_key(id))) {
                 (Some(row_id), _) => (row_id.clone(), Target::Repeated),
                 (None, Some((row_id, stored))) => (row_id.clone(), Target::Stored(self.check(row_id, &stored))),
                 (None, None) if !row.row_id.is_empty() => (row.row_id.clone(), Target::New),
@@ -226,7 +236,12 @@ impl<'a> Matcher<'a> {
                 }
                 (None, None) => (self.take_id().unwrap_or(text_id), Target::New),
             };
-            earlier.extend(entry.map(|entry| (entry, row_id.clone())));
+            if let Some(entry) = entry.filter(|_| overwrites || matches!(target, Target::New)) {
+                if let Some(former) = keys.insert(row_id.clone(), entry.clone()) {
+                    earlier.remove(&former);
+                }
+                earlier.insert(entry, row_id.clone());
+            }
             matched.push((PutRow { row_id, ..row }, target));
             if bytes >= MAX_TRANSACTION_BYTES || self.next_id == Some(i64::MAX) {
                 break;
