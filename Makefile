@@ -224,9 +224,10 @@ dashboard:
 	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)
 	DDB_BINARY="$(abspath $(or $(DDB_BINARY),$(BINARY)))" tests/dashboard/run $(TESTS)
 
-# Takes the README's picture of the dashboard, after five minutes of light load; needs npm, chromium and the font Inter.
+# Takes two pictures of the dashboard, after five minutes of light load; needs npm, chromium and the font Inter.
 picture:
-	PICTURE="$(CURDIR)/docs/dashboard-cluster.png" $(MAKE) --no-print-directory dashboard TESTS=picture
+	PICTURE="$(CURDIR)/docs/dashboard-cluster.png" TABLE_PICTURE="$(CURDIR)/docs/dashboard-table.png" \
+		$(MAKE) --no-print-directory dashboard TESTS=picture
 
 # Tests the JavaScript and Python drivers, and the examples of docs/drivers.md, with real nodes; needs npm, pip and
 # haproxy. DDB_BINARY=path tests another build, TESTS="progress python" selects tests.

@@ -1,4 +1,4 @@
-// The cluster page of three nodes under a light load. `make picture` saves it for the README and the manual.
+// The cluster page under a light load, and a table. `make picture` saves them for the README and the manual.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -40,4 +40,18 @@ test('the cluster page shows healthy nodes and their load', async (context) => {
   assert.ok(chart);
   // The picture ends below the first row of charts.
   await page.screenshot({ path: PICTURE, clip: { x: 0, y: 0, width: WIDTH, height: chart.y + chart.height + 12 } });
+});
+
+test('the grid shows the tables, the declared types and an editor', async (context) => {
+  const [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY, 1), launch()]);
+  context.after(() => Promise.all([browser.close(), cluster.stop()]));
+  const query = `PRAGMA sqlite_types = ON; CREATE TABLE customers (name TEXT); CREATE TABLE products (name TEXT);
+    CREATE TABLE orders (id INTEGER PRIMARY KEY, item varchar(40), price DECIMAL, placed_at DATETIME, paid BOOLEAN);
+    INSERT INTO orders SELECT key + 1, value, 2.25 + key * 1.5, datetime(1790000000 + key * 4321, 'unixepoch'), key % 3 > 0
+    FROM json_each('["tea", "coffee", "dates", "honey", "almonds", "saffron", "olive oil", "cardamom"]')`;
+  await cluster.send('POST', '/v1/sql', { query, write: true });
+  const page = await open(browser, `${cluster.address(1)}/#/tables/orders`, { viewport: { width: 1200, height: 620 }, reducedMotion: 'reduce' });
+  await page.locator('.rows tbody tr').nth(2).locator('td').nth(1).press('F2');
+  assert.equal(await page.locator('.editor textarea').inputValue(), 'dates');
+  await page.screenshot({ path: process.env.TABLE_PICTURE });
 });
