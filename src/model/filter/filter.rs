@@ -95,7 +95,7 @@ impl Op {
         matches!(self, Op::Time(_))
     }
 
-    pub(super) fn is_order(self) -> bool {
+    pub(crate) fn is_order(self) -> bool {
         matches!(self.on_values(), Op::Lt | Op::Le | Op::Gt | Op::Ge)
     }
 

@@ -1,5 +1,6 @@
 //! Filters such as `price.lt=` on columns that order values of any kind, where a row can pass by accident.
 
+use crate::TimeFormat;
 use crate::value::ends_with_year;
 use crate::{
     Code, ColumnType, Failure, Filter, Row, Table, Value, ValueRef, excerpt, is_misordered, sql_literal, stored_instant,
@@ -12,6 +13,8 @@ pub struct LooseBound {
     /// The position of the column.
     pub place: usize,
     is_text_column: bool,
+    /// Whether the column is declared as a time, and the bound is a number such as a year or seconds.
+    is_coarse_number: bool,
 }
 
 impl LooseBound {
@@ -28,7 +31,9 @@ impl LooseBound {
                 }
                 _ => return None,
             };
-            Some(LooseBound { filter: filter.clone(), place, is_text_column })
+            let is_coarse_number =
+                table.is_declared_time(place) && matches!(filter.text.parse::<u64>(), Ok(1_900..10_000_000_000));
+            Some(LooseBound { filter: filter.clone(), place, is_text_column, is_coarse_number })
         };
         filters.iter().filter(|filter| filter.op.is_order()).filter_map(bind).collect()
     }
@@ -43,6 +48,7 @@ impl LooseBound {
         let (value, Filter { column, text, .. }) = (&row.values[self.place], &self.filter);
         let is_mismatch = match value {
             Value::Null => false,
+            _ if self.is_coarse_number && TimeFormat::of(value.into()) == Some(TimeFormat::Millis) => true,
             _ if !self.compares_times() => is_misordered(value, &Value::Text(text.clone()), self.is_text_column),
             Value::Int(_) | Value::Float(_) if text.parse::<f64>().is_ok() => false,
             _ => stored_instant(value.into()).is_none(),

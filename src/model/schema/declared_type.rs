@@ -73,6 +73,12 @@ impl Table {
         matches!(self.meant_type(place), Some(DeclaredType::Timestamp | DeclaredType::Date))
     }
 
+    /// The format of a stored time, if new times in its column can have it. A date lacks the time of day.
+    pub fn time_format(&self, place: usize, value: ValueRef<'_>) -> Option<TimeFormat> {
+        TimeFormat::of(value)
+            .filter(|format| *format != TimeFormat::Date || self.meant_type(place) == Some(DeclaredType::Date))
+    }
+
     /// A UUID as the id of a new row.
     pub fn uuid_as_id(&self, uuid: String) -> String {
         uuid_for(self.id_column().filter(|_| self.has_sqlite_types()).and_then(|place| self.declared_type(place)), uuid)

@@ -93,6 +93,8 @@ impl Filter {
         let words = self.text.split(|c| c == ',' && self.op == Op::In);
         if edition >= FIFTH_EDITION
             && table.is_declared_time(place)
+// No time equals now, but release 0.4 has stored that word.
+&& (self.op.is_order() || !words.clone().any(is_relative_time))
             && let Some(times) = words.clone().map(time_bound).collect::<Option<Vec<_>>>()
         {
             return Cow::Owned(Filter { op: time_op, text: times.join(","), ..filter.into_owned() });

@@ -74,6 +74,11 @@ impl TimeFormat {
         })
     }
 
+    /// The most frequent of these formats, so that a stray row does not decide; the first if several are.
+    pub fn most_frequent(formats: &[TimeFormat]) -> Option<TimeFormat> {
+        formats.iter().rev().max_by_key(|format| formats.iter().filter(|other| other == format).count()).copied()
+    }
+
     /// A date or an ISO time in this format, unless that would lose a part of it.
     pub fn convert(&self, time: &str) -> Option<String> {
         let nanos = stored_instant(ValueRef::Text(time))?;

@@ -21,6 +21,18 @@ const ENTRY_BYTES: usize = 40;
 /// How often each row occurs, by its hash.
 type RowCounts = HashMap<u64, u64>;
 
+/// An audit in which a comparison has differed.
+pub(super) struct Audited {
+    difference: Failure,
+    rows: RowCounts,
+    /// Whether it has ordered unlike values.
+    has_unlike: bool,
+}
+
+fn has_more(rows: &RowCounts, other: &RowCounts) -> bool {
+    rows.iter().any(|(row, count)| other.get(row) < Some(count))
+}
+
 impl Executor<'_> {
     /// Checks a query that has just found rows to write.
     pub(crate) fn check_comparisons(
@@ -31,16 +43,17 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         let mut mismatch = query.mismatch.clone().or_else(|| self.notes.take_mismatch());
         if mismatch.is_none()
-            && let Some((difference, numeric)) = self.audit(query, layout, inputs)?
+            && let Some(Audited { difference, rows: numeric, has_unlike }) = self.audit(query, layout, inputs, None)?
         {
             let as_written = self.count_rows(query, layout, inputs)?;
             // New rows with random values or the time differ in each run, so only their number can be compared.
             let has_extra_row = if layout == Layout::Plain && as_written != self.count_rows(query, layout, inputs)? {
                 as_written.values().sum::<u64>() > numeric.values().sum()
             } else {
-                as_written.iter().any(|(row, count)| numeric.get(row) < Some(count))
+                has_more(&as_written, &numeric)
             };
-            mismatch = has_extra_row.then_some(difference);
+            mismatch =
+                (has_extra_row || has_unlike && self.depends_on_unlike(query, layout, inputs)?).then_some(difference);
         }
         match mismatch {
             Some(mismatch) if self.is_dry_run => self.notes.report(Failure {
@@ -57,19 +70,38 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// Runs a query with numeric texts compared as numbers. If any comparison differs, returns that and the rows.
+    /// Whether a row or a new value depends on the order of unlike values where unknown acts as false: in `NOT EXISTS`
+    /// or `CASE`.
+    fn depends_on_unlike(&self, query: &mut Query<'_>, layout: Layout, inputs: &[Input<'_>]) -> Result<bool, SqlError> {
+        // If the new values differ in each run, only the ids count.
+        for layout in [if layout == Layout::Keyed { Layout::Plain } else { layout }, layout] {
+            let (as_written, mut differs) = (self.count_rows(query, layout, inputs)?, false);
+            for assumed in [false, true] {
+                differs |= self
+                    .audit(query, layout, inputs, Some(assumed))?
+                    .is_some_and(|audited| has_more(&as_written, &audited.rows));
+            }
+            if as_written == self.count_rows(query, layout, inputs)? {
+                return Ok(differs);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Runs a query with numeric texts compared as numbers, and `assumed` for the order of unlike values.
     pub(super) fn audit(
         &self,
         query: &Query<'_>,
         layout: Layout,
         inputs: &[Input<'_>],
-    ) -> Result<Option<(Failure, RowCounts)>, SqlError> {
+        assumed: Option<bool>,
+    ) -> Result<Option<Audited>, SqlError> {
         let checks_order = !self.settings.is_driver && !self.notes.is_trigger;
         let is_needed = checks_order || query.prepared.findings.needs_audit;
         let Some(text) = query.prepared.audited_text.as_ref().filter(|_| is_needed) else { return Ok(None) };
         // It records no reads, as nothing that it finds is written.
         let notes = Arc::new(Notes {
-            audit: Some(Audit::new(checks_order)),
+            audit: Some(Audit::new(checks_order, assumed)),
             spelled: self.notes.spelled.clone(),
             now_ms: self.notes.now_ms,
             parameters: self.notes.parameters,
@@ -84,7 +116,13 @@ impl Executor<'_> {
         session.position.set(self.session.position.get());
         let rows = self.count_rows(&mut self.prepare(&session, text)?, layout, inputs)?;
         Rc::into_inner(session).into_iter().for_each(Session::finish);
-        Ok(notes.audit.as_ref().and_then(|audit| audit.difference.get()).map(|difference| (difference.clone(), rows)))
+        Ok(notes.audit.as_ref().and_then(|audit| {
+            Some(Audited {
+                difference: audit.difference.get()?.clone(),
+                rows,
+                has_unlike: audit.has_unlike.get().is_some(),
+            })
+        }))
     }
 
     /// The rows that a query would write. Existing rows count by their ids alone, and new ones by their values.

@@ -43,7 +43,7 @@ impl Executor<'_> {
         let mut query = self.prepare(&session, &first_rows)?;
         let rows = self.answer(&mut query, &[])?;
         // Whether the statement is refused then depends on its first row alone.
-        if !rows.is_empty() && self.audit(&query, Layout::Keyed, &[])?.is_some() {
+        if !rows.is_empty() && self.audit(&query, Layout::Keyed, &[], None)?.is_some() {
             return Ok(None);
         }
         let rank = |id: &str| rows.iter().position(|row| text(&row[0]) == id);

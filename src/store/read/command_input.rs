@@ -13,6 +13,8 @@ use ddb_model::{
 
 /// How many rows at each end of a table are searched for the format of a time.
 const SAMPLE_ROWS: usize = 1_000;
+/// How many times are enough for that.
+const SAMPLE_TIMES: usize = 15;
 
 type Cells = Vec<(String, Cell)>;
 
@@ -156,19 +158,19 @@ impl View {
         let is_alike =
             |other: &usize| table.is_declared_time(*other) && table.declared_type(*other) == table.declared_type(place);
         let alike: Vec<usize> = (0..table.columns.len()).filter(is_alike).collect();
-        let (mut rows, mut of_other) = (self.cursor(table), None);
+        let (mut rows, mut formats, mut of_other) = (self.cursor(table), Vec::new(), None);
         for is_newest_first in [true, false] {
             if is_newest_first { rows.scan_back(&KeyRange::default()) } else { rows.scan(&KeyRange::default()) }?;
             for _ in 0..SAMPLE_ROWS {
-                if !rows.advance()? {
-                    return Ok(None);
-                } else if let Some(format) = TimeFormat::of(rows.value(place)?) {
-                    return Ok(Some(format));
+                if formats.len() == SAMPLE_TIMES || !rows.advance()? {
+                    return Ok(TimeFormat::most_frequent(&formats));
                 }
-                of_other = of_other.or_else(|| alike.iter().find_map(|other| TimeFormat::of(rows.value(*other).ok()?)));
+                formats.extend(table.time_format(place, rows.value(place)?));
+                of_other = of_other
+                    .or_else(|| alike.iter().find_map(|other| table.time_format(*other, rows.value(*other).ok()?)));
             }
         }
-        Ok(of_other)
+        Ok(TimeFormat::most_frequent(&formats).or(of_other))
     }
 
     /// Normalizes a condition. Returns a refusal if it compares its row's value with one of another kind.

@@ -37,13 +37,18 @@ history_follows_the_name_across_rebuilds() {
 }
 
 undo_follows_renamed_columns_and_warns_of_computed_ones() {
-    app_sql "CREATE TABLE t (k TEXT PRIMARY KEY, ok bool, price INT); INSERT INTO t VALUES ('a', 1, 1), ('b', 1, 2), ('c', 0, 3)"
+    app_sql "CREATE TABLE t (k TEXT PRIMARY KEY, ok bool, price INT); INSERT INTO t VALUES ('a', 1, 1), ('b', 0, 2), ('c', 0, 3)"
     ddb delete t --key c && deletion=$(revision)
     app_sql 'CREATE TABLE n (k TEXT PRIMARY KEY, active bool NOT NULL, price INT, slug TEXT, note TEXT);
         INSERT INTO n SELECT k, ok, price * 100, upper(k), NULL FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t'
     exits 0 '"ok".*"active"' ddb undo "$deletion" --yes
     has 'computed.*"price"' && has 'computed.*"slug"' && lacks '"note"|"k"'
-    rows c 'SELECT k FROM t WHERE NOT active'
+    rows 'b c' 'SELECT k FROM t WHERE NOT active ORDER BY k'
+
+    ddb delete t --key a && deletion=$(revision)
+    app_sql 'CREATE TABLE n (k TEXT PRIMARY KEY, admin bool NOT NULL); INSERT INTO n SELECT k, 0 FROM t;
+        DROP TABLE t; ALTER TABLE n RENAME TO t'
+    exits 8 admin ddb undo "$deletion" --yes
 }
 
 replaced_table_is_hidden_from_later_readers() {

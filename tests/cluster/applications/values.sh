@@ -5,11 +5,15 @@ create_table() { app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, p
 write_that_orders_unlike_values_is_refused() {
     create_table "INSERT INTO t VALUES (1, 3793456800000, 20, NULL, NULL), (2, '2090-03-17 18:00:00', 20, '2090-03-17 18:00:00', NULL)"
     for condition in "at < datetime('now')" "id = 2 AND at < 'now'" "s < 'now'" "id = 2 AND at < '2090-03-17T09:00:00Z'" \
-        "at BETWEEN 0 AND date('now')" "id IN (SELECT id FROM t WHERE price <= '')"; do
+        "at BETWEEN 0 AND date('now')" "id IN (SELECT id FROM t WHERE price <= '')" \
+        "id NOT IN (SELECT id FROM t WHERE at > datetime('now') AND at < '3000-01-01')"; do
         exits 8 hint ddb sql --write "DELETE FROM t WHERE $condition"
     done
     exits 8 "20 and ''" ddb sql --write 'DELETE FROM t WHERE price < :n' --param n=
     exits 8 price ddb update t 1 s=x --if price.lt=
+    exits 8 orders ddb sql --write "UPDATE t SET s = CASE WHEN at < datetime('now') THEN 'expired' END WHERE id = 1"
+    ok ddb sql --write 'UPDATE t SET j = random() WHERE at < 4000000000000'
+    exits 8 2091 ddb delete t --where id=1 --where at.gt=2091 --yes
     exits 8 price ddb delete t --where price.lt= --limit 1
     exits 8 '"at"' ddb delete t --where at.lt=yesterday --yes
     exits 0 ^warning ddb search t price.lt=
@@ -37,6 +41,10 @@ input_follows_the_declared_type() {
     exits 0 '^warning.*soon' ddb update t --where id=1 at=soon --yes
     printf '%s\n' id,price '4,#DIV/0!' >sheet.csv
     exits 0 '^warning.*DIV' ddb import t sheet.csv
+    app_sql "INSERT INTO t (id, at) VALUES (5, 'now'), (6, '2020-01-01 10:00:00'), (7, 1900000000000), (8, '2030-01-01')"
+    prints 5 csv search t at=now --columns id
+    ok ddb update t 5 at=+10m
+    rows 1 'SELECT at = datetime(at) FROM t WHERE id = 5'
     exits 0 'variant \(DATETIME\)' ddb table show t
     exits 0 '"declared_type": ?"DATETIME"' ddb table show t -o json
 
@@ -112,6 +120,8 @@ import_with_unknown_row_ids_uses_the_key() {
     printf '%s\n' row_id,team_id,name "$(csv sql 'SELECT row_id FROM teams WHERE team_id = 3'),9,moved" other,3,next >moved.csv
     ok ddb import teams moved.csv --on-conflict update
     rows '3,next 9,moved' 'SELECT * FROM teams WHERE team_id > 2 ORDER BY 1'
+    exits 4 'deleted 1 other' ddb delete teams 9 99 --key -o json
+    lacks not_applied
 }
 
 tab_offers_files_values_tables_and_sql() {

@@ -162,8 +162,9 @@ async fn time_formats(
         let search =
             Search { table: table.into(), filters, columns: vec![name.clone()], limit: Some(100), ..Search::default() };
         let rows = client.search(&search).next().await?.map(|page| page.rows).unwrap_or_default();
-        let format = rows.iter().flat_map(|row| &row.data).find_map(|(_, value)| TimeFormat::of(value.into()));
-        formats.extend(format.map(|format| (name.clone(), format)));
+        let found: Vec<_> =
+            rows.iter().flat_map(|row| &row.data).filter_map(|(_, value)| TimeFormat::of(value.into())).collect();
+        formats.extend(TimeFormat::most_frequent(&found).map(|format| (name.clone(), format)));
     }
     Ok(formats)
 }

@@ -40,6 +40,9 @@ pub(crate) struct Audit {
     pub(crate) difference: OnceLock<Failure>,
     /// Whether comparisons of unlike values count too.
     pub(super) checks_order: bool,
+    /// The result that they get, and whether there was one.
+    pub(super) assumed: Option<bool>,
+    pub(crate) has_unlike: OnceLock<()>,
     /// By table, whether all its ids are integers.
     has_integer_ids: Mutex<BTreeMap<String, bool>>,
 }
@@ -158,8 +161,8 @@ impl Analyzer<'_, '_> {
 }
 
 impl Audit {
-    pub(crate) fn new(checks_order: bool) -> Audit {
-        Audit { checks_order, ..Audit::default() }
+    pub(crate) fn new(checks_order: bool, assumed: Option<bool>) -> Audit {
+        Audit { checks_order, assumed, ..Audit::default() }
     }
 
     fn record(&self, operand: &str, is_id: bool) {

@@ -1,5 +1,5 @@
-//! The audit of comparisons that order unlike values, such as milliseconds and a date in a `variant` column. They count
-//! as unknown, so that a write which depends on one is refused. Drivers and triggers keep SQLite's results.
+//! The audit of comparisons that order unlike values, such as milliseconds and a date in a `variant` column. They get
+//! other results, so that a write which depends on one is refused. Drivers and triggers keep SQLite's results.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::functions::PURE;
 use crate::query::Shared;
 use ddb_model::{Code, ColumnType, Failure, Value, is_misordered, sql_literal};
 
-/// `f(result, is_text_column, left, right)` is the result, or null if the two values are misordered.
+/// `f(result, is_text_column, left, right)` is the result, or the assumed one if the two values are misordered.
 const IF_ALIKE: &str = "_ddb_if_alike";
 
 impl Analyzer<'_, '_> {
@@ -84,7 +84,8 @@ pub(super) fn register_function(connection: &Connection, shared: Arc<Shared>) ->
                 Failure::new(Code::TypeMismatch, message)
                     .hint("write the value as the column stores it; unixepoch(…) turns any time in text into seconds")
             });
-            return Ok(None);
+            audit.has_unlike.get_or_init(|| ());
+            return Ok(audit.assumed.map(i64::from));
         }
         call.get::<Option<i64>>(0)
     })

@@ -143,7 +143,8 @@ fn infer_migration(old: &Table, new: &Table, fillings: Vec<Filling>, warnings: &
             continue;
         }
         warnings.push(match (&sources[..], common) {
-            (&[source], _) if is_compared && renamed.columns[source].name == old.columns[source].name => {
+            // Equal constants may be a coincidence.
+            (&[source], None) if is_compared && renamed.columns[source].name == old.columns[source].name => {
                 renamed.columns[source].name.clone_from(name);
                 format!("column \"{}\" is taken to be \"{name}\" now, which got its values", old.columns[source].name)
             }
