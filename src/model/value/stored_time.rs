@@ -169,7 +169,7 @@ mod tests {
             ("2030-03-17 18:00:00", "2030-03-18T09:00:00Z", false, false),
             ("2030-03-17 18:00:00", "2030-03", false, false),
             ("2030-03-17 18:00:00", "now", true, true),
-            ("2030-03-17", "31.01.2026", true, false),
+            ("2030-03-17", "31.01.2026", true, true),
             ("apple", "now", false, false),
         ] {
             let (left, right) = (Value::Text(left.into()), Value::Text(right.into()));
