@@ -25,7 +25,7 @@ lacks() { ! grep -qE -e "$1" out err || fail "unexpected: $1"; }
 csv() { ddb "$@" -o csv --no-header; }
 rows() { prints "$1" csv sql "$2"; }
 app_sql() { ddb sql --write --yes --sqlite-types -q "$1"; }
-revision() { ddb status -o json | sed -n 's/.*"revision": *\([0-9]*\).*/\1/p' | head -n 1; }
+revision() { csv history --all --limit 1 | cut -d , -f 2; }
 tab() { DDB_COMPLETE=fish ddb "$@" | cut -f 1; }
 
 require_logins() {
