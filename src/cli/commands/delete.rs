@@ -289,10 +289,6 @@ fn beside(mut error: ClientError, deleted: u64) -> ClientError {
         && let ClientError::Failed { failure, .. } = &mut error
     {
         *failure = failure.clone().with_consequence(&format!("deleted {}", plural(deleted, "other row")));
-        if failure.code == Code::RowNotFound {
-            // Without the outcome of that one request.
-            return failure.clone().into();
-        }
     }
     error
 }

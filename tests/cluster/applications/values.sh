@@ -121,7 +121,6 @@ import_with_unknown_row_ids_uses_the_key() {
     ok ddb import teams moved.csv --on-conflict update
     rows '3,next 9,moved' 'SELECT * FROM teams WHERE team_id > 2 ORDER BY 1'
     exits 4 'deleted 1 other' ddb delete teams 9 99 --key -o json
-    lacks not_applied
 }
 
 tab_offers_files_values_tables_and_sql() {
