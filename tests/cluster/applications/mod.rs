@@ -89,6 +89,10 @@ async fn terminal_shows_keys_and_what_a_question_is_about() {
     ] {
         let mut terminal = Terminal::start("sh", &["-c", command], |command| at_home(command, &cluster));
         texts.iter().for_each(|text| terminal.wait_for(text));
+        if texts.contains(&"?") {
+            terminal.type_keys("n\r");
+        }
+        terminal.wait_for_end();
     }
     assert!(cluster.type_in("search teams -o csv", 0).starts_with("row_id,name,team_id"));
 }
