@@ -126,6 +126,13 @@ async fn update_beyond_the_disks_of_a_majority_is_refused() {
     }
     (1..=3).for_each(|id| cluster.spawn(id));
     fill(&cluster, 1_000, 50_000).await;
+    // A node that stops writes its checkpoint, which would otherwise take from the space that is left below.
+    for id in 2..=3 {
+        assert_eq!(totals(&cluster, id).await, json!([1_000, 0]));
+        cluster.terminate(id);
+        cluster.spawn(id);
+        cluster.type_in("wait --for nodes=all --timeout 1m", 0);
+    }
     (2..=3).for_each(|id| leave_free(&cluster, id, 130));
     let refused = run(&cluster, "UPDATE d SET n = n + 1").await.expect(507);
     assert_eq!((refused.code(), &refused.json["error"]["outcome"]), ("disk_full", &json!("not_applied")));
