@@ -136,7 +136,7 @@ pub(crate) fn export(
                 .columns
                 .iter()
                 .zip(&row.values)
-                .any(|(column, value)| matches!((column.kind, value), (ColumnType::Variant, Value::Bytes(_))));
+                .any(|(column, value)| changes_in_export(column.kind, value, format));
         }
         if out.len() >= BYTES {
             write(&out)?;
@@ -144,4 +144,15 @@ pub(crate) fn export(
         }
     }
     write(&out).map(|()| has_blobs)
+}
+
+/// Whether an import of the exported value would refuse it, or store another.
+fn changes_in_export(kind: ColumnType, value: &Value, format: LineFormat) -> bool {
+    match (kind.for_commands(), value) {
+        _ if !kind.is_dynamic() || *value == Value::Null => false,
+        (kind, Value::Bytes(_)) => kind != ColumnType::Bytes,
+        (ColumnType::Bytes, _) => true,
+        (ColumnType::Any, Value::Int(_) | Value::Float(_)) => format == LineFormat::Csv,
+        (kind, _) => ddb_model::Cell::Exact(value.clone()).fit(kind).is_err(),
+    }
 }

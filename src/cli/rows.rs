@@ -16,11 +16,6 @@ pub(crate) const REVISION: &str = "_revision";
 pub(crate) struct Shape(Vec<String>);
 
 impl Shape {
-    /// All columns of rows like this one.
-    pub(crate) fn of(row: &RowObject) -> Shape {
-        Shape::of_all(std::slice::from_ref(row))
-    }
-
     /// All columns of these rows. An ordinary column `id` does not show their row ids.
     pub(crate) fn of_all(rows: &[RowObject]) -> Shape {
         let shows_id = |row: &RowObject| row.data.iter().any(|(name, value)| name == "id" && *value == row.id);
@@ -30,7 +25,7 @@ impl Shape {
 
     /// All columns of a table.
     pub(crate) fn table(table: &TableInfo) -> Shape {
-        Shape::new(table.columns.iter().map(|column| column.name.clone()).collect(), table.id_column().is_some())
+        Shape::new(table.columns.iter().map(|column| column.name.clone()).collect(), table.has_name_columns())
     }
 
     fn new(mut columns: Vec<String>, has_row_id: bool) -> Shape {
@@ -131,12 +126,15 @@ mod tests {
 
     #[test]
     fn the_row_id_comes_first_where_no_column_has_it() {
-        let shape = Shape::of(&row(&["a", "b"]));
+        let shape = Shape::of_all(&[row(&["a", "b"])]);
         assert_eq!(shape.columns(), ["row_id", "a", "b"]);
         assert_eq!(shape.flat(row(&["a", "b"]))[0], Value::Int(7));
-        let shape = Shape::of(&row(&["a", "id"]));
+        let shape = Shape::of_all(&[row(&["a", "id"])]);
         assert_eq!(shape.columns(), ["row_id", "a", "id"]);
-        assert_eq!(Shape::of(&RowObject { id: Value::Text("ID".into()), ..row(&["a", "id"]) }).columns(), ["a", "id"]);
+        assert_eq!(
+            Shape::of_all(&[RowObject { id: Value::Text("ID".into()), ..row(&["a", "id"]) }]).columns(),
+            ["a", "id"]
+        );
     }
 
     #[test]

@@ -1,19 +1,27 @@
 //! `--sqlite-types`, and the PRAGMAs of a shell. A request has no connection, so they go in front of its statements.
 
-use ddb_model::{SqlContext, excerpt};
+use ddb_model::{Code, SqlContext, SqlParams, SqlQuery, TableKind, Value, excerpt};
 use ddb_sql::{Control, Dump, Setting};
 
 use crate::context::Context;
 use crate::error::CliError;
+use ddb_client::Client;
+use ddb_protocol::TableInfo;
 
 pub(crate) const SQLITE_TYPES_VARIABLE: &str = "DDB_SQLITE_TYPES";
 
 /// The option `--sqlite-types`. Its variable is not read by clap, where it would count in conflicts between options.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(crate) struct SqliteTypes {
-    /// Create tables as a driver does: dates, decimals and JSON stay as SQLite stores them [env: DDB_SQLITE_TYPES]
-    #[arg(long)]
-    pub(crate) sqlite_types: bool,
+    /// Create tables as a driver does; with =exact, they behave as in SQLite [env: DDB_SQLITE_TYPES]
+    #[arg(long, value_name = "KIND", num_args = 0..=1, require_equals = true, hide_possible_values = true)]
+    pub(crate) sqlite_types: Option<Option<Exact>>,
+}
+
+/// The value of the option.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(crate) enum Exact {
+    Exact,
 }
 
 impl SqliteTypes {
@@ -21,9 +29,18 @@ impl SqliteTypes {
     pub(crate) fn settings(self, of_shell: Option<SqlContext>) -> SqlContext {
         let variable = std::env::var(SQLITE_TYPES_VARIABLE).unwrap_or_default().to_lowercase();
         let is_set = !["", "0", "n", "no", "f", "false", "off"].contains(&variable.as_str());
-        let mut settings = of_shell.unwrap_or(SqlContext { sqlite_types: is_set, ..SqlContext::default() });
-        settings.sqlite_types |= self.sqlite_types;
+        let mut settings = of_shell.unwrap_or(SqlContext {
+            sqlite_types: is_set,
+            is_exact: (variable == "exact").then_some(true),
+            ..SqlContext::default()
+        });
+        settings.sqlite_types |= self.sqlite_types.is_some();
+        settings.is_exact = self.sqlite_types.flatten().map(|_| true).or(settings.is_exact);
         settings
+    }
+
+    pub(crate) fn is_exact(self, context: &Context) -> bool {
+        self.settings(context.sql_settings).table_kind() == Some(TableKind::Exact)
     }
 
     pub(crate) fn is_on(self, context: &Context) -> bool {
@@ -31,10 +48,53 @@ impl SqliteTypes {
     }
 }
 
+fn query(text: &str) -> SqlQuery {
+    SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }
+}
+
+/// `PRAGMA default_sqlite_types`, which nodes of release 0.4 refuse.
+pub(crate) async fn default_kind(client: &Client) -> Result<TableKind, CliError> {
+    match async { client.linearizable().sql(&query("PRAGMA default_sqlite_types")).await?.next().await }.await {
+        Ok(Some(rows)) if rows == [[Value::Int(TableKind::Exact as i64)]] => Ok(TableKind::Exact),
+        Err(error) if !error.has_code(Code::BadSql) => Err(error.into()),
+        _ => Ok(TableKind::Legacy),
+    }
+}
+
+/// The kind of table that these settings create in a cluster.
+pub(crate) async fn table_kind(settings: &SqlContext, client: &Client) -> Result<TableKind, CliError> {
+    match settings.table_kind() {
+        Some(kind) => Ok(kind),
+        None => default_kind(client).await,
+    }
+}
+
+/// Whether it is an application's table with the SQLite types of release 0.4.
+pub(crate) fn is_legacy(table: &TableInfo) -> bool {
+    table.sqlite_types && !table.exact && table.name != "ddb_migrations"
+}
+
+/// Makes exact tables the default, unless that would convert existing ones. Returns what to say about it.
+pub(crate) async fn offer_exact_default(client: &Client) -> Option<String> {
+    let attempt = async {
+        if default_kind(client).await? == TableKind::Exact {
+            return Ok(None);
+        } else if let Some(table) = client.tables().await?.tables.iter().find(|table| is_legacy(table)) {
+            return Ok(Some(format!(
+                "default_sqlite_types was not set to EXACT: table \"{}\" has the SQLite types of release 0.4",
+                table.name
+            )));
+        }
+        client.sql_write(&query("PRAGMA default_sqlite_types = EXACT"), false).await?;
+        Ok::<_, CliError>(Some("set default_sqlite_types to EXACT: drivers now create exact tables too".into()))
+    };
+    attempt.await.unwrap_or_else(|error| Some(format!("default_sqlite_types was not set to EXACT: {error}")))
+}
+
 /// The remark about a column to which the option would have given another type.
 pub(crate) fn sqlite_types_hint(column: &str) -> String {
     format!(
-        "hint: columns such as \"{}\" get ddb's strict types; for an application that uses a driver, create them with --sqlite-types",
+        "hint: columns such as \"{}\" get ddb's strict types; for an application that uses a driver, create them with --sqlite-types=exact",
         excerpt(column, 80)
     )
 }
@@ -56,7 +116,9 @@ impl Preamble {
         let switches = [Setting::SqliteTypes, Setting::LegacyAlterTable, Setting::DeferForeignKeys].into_iter();
         let pragmas: String = switches
             .filter(|setting| setting.get(&settings) != 0)
-            .map(|setting| format!("PRAGMA {} = ON; ", setting.name()))
+            .map(|setting| {
+                format!("PRAGMA {} = {}; ", setting.name(), if setting.get(&settings) == 1 { "ON" } else { "EXACT" })
+            })
             .collect();
         script.insert_str(0, &pragmas);
         Preamble(pragmas)

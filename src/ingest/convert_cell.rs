@@ -74,7 +74,12 @@ pub(super) fn spelled<'a>(
     }
     let made = |made: Option<String>| made.map_or(Word::Same, |made| Word::Made(made.into()));
     let plain = match kind {
-        ColumnType::Variant | ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => {
+        ColumnType::Exact(_)
+        | ColumnType::Variant
+        | ColumnType::Any
+        | ColumnType::Text
+        | ColumnType::Json
+        | ColumnType::Bytes => {
             return Ok(Word::Same);
         }
         ColumnType::Bool => {
@@ -165,7 +170,12 @@ pub(super) fn is_plain(word: &[u8], kind: ColumnType) -> bool {
             matches!(word, [_, _, _, _, b'-', _, _, b'-', _, _, b'T', _, _, b':', _, _, b':', .., b'Z'])
         }
         ColumnType::Date => matches!(word, [_, _, _, _, b'-', _, _, b'-', b'0'..=b'9', b'0'..=b'9']),
-        ColumnType::Variant | ColumnType::Any | ColumnType::Text | ColumnType::Json | ColumnType::Bytes => false,
+        ColumnType::Exact(_)
+        | ColumnType::Variant
+        | ColumnType::Any
+        | ColumnType::Text
+        | ColumnType::Json
+        | ColumnType::Bytes => false,
     }
 }
 

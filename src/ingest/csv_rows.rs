@@ -426,7 +426,12 @@ fn note_null(noted: &mut Option<String>, column: &Column) {
 fn exact(word: Option<&str>, quoted: bool, kind: ColumnType) -> Value {
     let Some(word) = word else { return Value::Null };
     let exact = match kind {
-        ColumnType::Text | ColumnType::Timestamp | ColumnType::Date | ColumnType::Variant | ColumnType::Bytes => None,
+        ColumnType::Text
+        | ColumnType::Timestamp
+        | ColumnType::Date
+        | ColumnType::Variant
+        | ColumnType::Exact(_)
+        | ColumnType::Bytes => None,
         ColumnType::Any if quoted => None,
         ColumnType::Any
         | ColumnType::Json

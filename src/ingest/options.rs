@@ -217,7 +217,7 @@ impl Target {
     /// As `new`, for the description of a table. With `has_ordinary_id`, its column `id` is not the row id.
     #[doc(hidden)]
     pub fn of_table(table: &str, specs: &[ColumnSpec], id: Option<&str>, has_ordinary_id: bool) -> Target {
-        let columns = specs.iter().map(|column| (column.name.clone(), column.kind)).collect();
+        let columns = specs.iter().map(|column| (column.name.clone(), column.kind.for_commands())).collect();
         let new = if has_ordinary_id { Target::with_ordinary_id } else { Target::new };
         let declared =
             specs.iter().filter_map(|column| Some((column.name.clone(), DeclaredType::of(column)?))).collect();

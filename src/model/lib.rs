@@ -40,17 +40,18 @@ pub use expression::{
 };
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{
-    Condition, Filter, IndexPlan, KeyRange, LooseBound, MAX_FILTER_BYTES, MAX_FILTERS, NumericIdBound, Op, Order,
-    RowIdPlan, SortPosition, TimeBounds, TimeOp, Walk, equality_range, is_integer_id,
+    Condition, Filter, IndexPlan, IndexSpan, KeyRange, LooseBound, MAX_FILTER_BYTES, MAX_FILTERS, NumericIdBound, Op,
+    Order, RowIdPlan, SortPosition, TimeBounds, TimeOp, Walk, equality_range, is_integer_id,
 };
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
 pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
-    ColumnType, Constraint, DeclaredType, Entry, ForeignKey, GeneratedColumn, Index, IndexExpression, IndexSource,
-    IndexSpec, IndexState, IndexTerm, Link, Lookup, MAX_COLUMNS, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES,
-    MigrationError, Naming, NowForm, Resolution, Retype, RowMigration, Table, TableFlags, TableOption, TableSource,
-    Trigger, TriggerEvent, USER_VERSION, Unchecked, Unfit, ViewDefinition, check_name, column_name, covered_columns,
-    decode_indexed, excerpt, io_message, new_name, normalize_name, split_key, uuid_for,
+    ColumnType, Constraint, DeclaredType, EXACT_BY_DEFAULT, Entry, ExactOptions, ForeignKey, GeneratedColumn, Index,
+    IndexExpression, IndexSource, IndexSpec, IndexState, IndexTerm, Link, Lookup, MAX_COLUMNS, MAX_INDEX_COLUMNS,
+    MAX_INDEXED_BYTES, MAX_INDEXES, MigrationError, Naming, NowForm, Resolution, Retype, RowLocator, RowMigration,
+    STORED_SETTINGS, Table, TableFlags, TableKind, TableOption, TableSource, Trigger, TriggerEvent, USER_VERSION,
+    Unchecked, Unfit, ViewDefinition, check_name, check_table_name, column_name, covered_columns, decode_indexed,
+    excerpt, io_message, new_name, normalize_name, split_key, uuid_for,
 };
 pub use shard::{
     CatalogUpdate, CopiedAnswer, CopyPosition, DefineAction, Distribution, MAIN, MAX_SHARD, MapChange, Move, MoveKind,
@@ -62,9 +63,9 @@ pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, 
 pub use value::spelling;
 pub use value::value_from_text;
 pub use value::{
-    Cell, Decimal, Ids, MAX_ROW_ID, Misfit, Precision, Row, RowKey, TimeFormat, Value, ValueRef, check_row_id,
-    compare_numbers, decode_base64, encode_base64, instant, is_date, is_misordered, relative_time, span_ms,
-    stored_instant, utc, utc_ms,
+    Cell, Decimal, ExactType, Ids, MAX_ROW_ID, Misfit, Precision, Row, RowKey, TimeFormat, Value, ValueRef,
+    check_row_id, compare_numbers, decode_base64, encode_base64, instant, is_date, is_misordered, relative_time,
+    span_ms, stored_instant, utc, utc_ms,
 };
 pub use write::{
     Answer, Applied, Change, Check, Choice, ComputedDefault, Counts, Definition, Effect, FIFTH_EDITION, FIRST_EDITION,

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{ColumnType, KeyMode, SqlResult, Value};
+use crate::TableKind;
 
 /// One read-only SQL query.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -86,6 +87,7 @@ pub enum TransactionMode {
 
 /// What a statement takes from the connection on which it runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "EncodedContext", into = "EncodedContext")]
 pub struct SqlContext {
     /// A driver gets SQLite's values and messages, and after the result of an INSERT one more with `last_insert_rowid()`.
     pub is_driver: bool,
@@ -103,9 +105,74 @@ pub struct SqlContext {
     pub legacy_alter_table: bool,
     /// `PRAGMA read_uncommitted`, which has no effect.
     pub read_uncommitted: bool,
+    /// Whether `sqlite_types` makes exact tables; `None` leaves that to `PRAGMA default_sqlite_types`.
+    pub is_exact: Option<bool>,
+}
+
+/// A context in messages and batons. Release 0.4 knows 0 and 1 in the byte of `sqlite_types`; 2 and 3 need edition 5.
+type EncodedContext = (bool, KeyMode, u32, Option<i64>, u32, u8, bool, bool);
+
+impl From<SqlContext> for EncodedContext {
+    fn from(context: SqlContext) -> EncodedContext {
+        let SqlContext { is_driver, key_mode, busy_timeout_ms, last_insert_rowid, changes, .. } = context;
+        let types =
+            if context.sqlite_types { context.is_exact.map_or(1, |is_exact| 2 + u8::from(is_exact)) } else { 0 };
+        (
+            is_driver,
+            key_mode,
+            busy_timeout_ms,
+            last_insert_rowid,
+            changes,
+            types,
+            context.legacy_alter_table,
+            context.read_uncommitted,
+        )
+    }
+}
+
+impl From<EncodedContext> for SqlContext {
+    fn from(encoded: EncodedContext) -> SqlContext {
+        let (
+            is_driver,
+            key_mode,
+            busy_timeout_ms,
+            last_insert_rowid,
+            changes,
+            types,
+            legacy_alter_table,
+            read_uncommitted,
+        ) = encoded;
+        let (sqlite_types, is_exact) = (types > 0, (types > 1).then_some(types > 2));
+        SqlContext {
+            is_driver,
+            key_mode,
+            busy_timeout_ms,
+            last_insert_rowid,
+            changes,
+            sqlite_types,
+            legacy_alter_table,
+            read_uncommitted,
+            is_exact,
+        }
+    }
 }
 
 impl SqlContext {
+    /// The kind of table that it creates; `None` for the cluster's default.
+    #[doc(hidden)]
+    pub fn table_kind(&self) -> Option<TableKind> {
+        match self.sqlite_types {
+            true => Some(if self.is_exact? { TableKind::Exact } else { TableKind::Legacy }),
+            false => Some(TableKind::Ddb),
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn set_table_kind(&mut self, kind: TableKind) {
+        self.sqlite_types = kind != TableKind::Ddb;
+        self.is_exact = self.sqlite_types.then_some(kind == TableKind::Exact);
+    }
+
     /// `busy_timeout_ms` as a duration.
     pub fn busy_timeout(&self) -> std::time::Duration {
         std::time::Duration::from_millis(self.busy_timeout_ms.into())

@@ -181,6 +181,9 @@ pub struct TableInfo {
     /// Whether it was created under `PRAGMA sqlite_types`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sqlite_types: bool,
+    /// Whether it is an exact table, whose rows are named by its primary key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exact: bool,
     /// Whether it has a column `id` that is not its row id.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ordinary_id: bool,
@@ -245,6 +248,7 @@ impl TableInfo {
             indexes,
             primary_key,
             sqlite_types: false,
+            exact: false,
             ordinary_id: false,
             checks,
             foreign_keys,
@@ -272,7 +276,8 @@ impl TableInfo {
             indexes,
             primary_key: primary_key(table),
             sqlite_types: table.has_sqlite_types(),
-            ordinary_id: !table.is_id_column("id") && table.columns.iter().any(|column| column.name == "id"),
+            exact: table.is_exact(),
+            ordinary_id: !table.is_named_by("id") && table.columns.iter().any(|column| column.name == "id"),
             checks: checks(table),
             foreign_keys,
             generated: generated_columns(table),
@@ -305,13 +310,25 @@ impl TableInfo {
 
     /// The column that is the row id.
     pub fn id_column(&self) -> Option<&ColumnSpec> {
-        self.columns.iter().find(|column| column.name == "id" && !self.ordinary_id)
+        self.columns.iter().find(|column| {
+            if self.exact {
+                self.primary_key == [column.name.as_str()]
+            } else {
+                column.name == "id" && !self.ordinary_id
+            }
+        })
     }
 
     /// Whether its primary key is something else than the row id.
     #[doc(hidden)]
     pub fn has_separate_key(&self) -> bool {
-        self.primary_key.iter().any(|column| column != "id" || self.ordinary_id)
+        !self.exact && self.primary_key.iter().any(|column| column != "id" || self.ordinary_id)
+    }
+
+    /// Whether its columns tell the name of a row, so that printed rows need no `row_id`.
+    #[doc(hidden)]
+    pub fn has_name_columns(&self) -> bool {
+        self.id_column().is_some() || self.exact && !self.primary_key.is_empty()
     }
 
     /// Adds what the schema does not say: the size of the rows, and the progress of indexes being built or, for `None`,

@@ -128,7 +128,9 @@ impl<'de> Visitor<'de> for DeclaredVisitor {
 
 /// The declarations of the columns of `table`.
 pub(super) fn specs(table: &Table) -> Vec<ColumnSpec> {
-    (0..table.columns.len()).map(|place| table.spec(place)).collect()
+    (0..table.columns.len())
+        .map(|place| ColumnSpec { kind: table.columns[place].kind.for_commands(), ..table.spec(place) })
+        .collect()
 }
 
 /// A column as written; default settings are omitted.

@@ -56,7 +56,11 @@ impl ForeignKeyInfo {
 
 /// The columns of a table's primary key. One without options is described as in release 0.2, which has none.
 pub(super) fn primary_key(table: &Table) -> Vec<String> {
-    let row_id = || table.id_column().filter(|_| table.has_rules()).map(|_| "id".into()).into_iter().collect();
+    if table.has_named_rows() {
+        return table.name_columns().map(|place| table.columns[place].name.clone()).collect();
+    }
+    let row_id =
+        || table.id_column().filter(|_| table.has_rules()).map(|_| table.id_name().into()).into_iter().collect();
     table.primary_key().map_or_else(row_id, |index| table.index_terms(index))
 }
 

@@ -7,8 +7,8 @@ use super::column_json::Declared;
 use super::json::{bad_json, read_object, write_text, write_value};
 use super::row_json::{Columns, Exact, RowId};
 use ddb_model::{
-    Cell, ColumnSpec, Distribution, Failure, Naming, Precondition, PutMode, Table, Write, check_name, check_row_id,
-    excerpt, new_name,
+    Cell, ColumnSpec, Distribution, Failure, Naming, Precondition, PutMode, Table, Write, check_row_id,
+    check_table_name, excerpt, new_name,
 };
 
 #[derive(Deserialize)]
@@ -107,7 +107,7 @@ pub fn parse_update(body: &[u8]) -> Result<Write, Failure> {
 
 fn put_v0(body: &[u8], mode: PutMode) -> Result<Write, Failure> {
     let PutV0 { table_name, row_id: RowId(row_id), data, text, increment } = read_object(body)?;
-    check_name("table", &table_name)?;
+    check_table_name(&table_name)?;
     check_row_id(&row_id)?;
     Ok(Write::Put {
         table: table_name,
@@ -124,7 +124,7 @@ fn put_v0(body: &[u8], mode: PutMode) -> Result<Write, Failure> {
 /// `bad_json` or `bad_name`.
 pub fn parse_delete(body: &[u8]) -> Result<Write, Failure> {
     let DeleteV0 { table_name, row_id: RowId(row_id) } = read_object(body)?;
-    check_name("table", &table_name)?;
+    check_table_name(&table_name)?;
     check_row_id(&row_id)?;
     Ok(Write::Delete { table: table_name, row_id, when: Precondition::Always })
 }

@@ -85,7 +85,7 @@ impl RowObject {
 /// Appends a row's object with the columns at the positions `shown`, or with all columns.
 pub fn write_row(out: &mut Vec<u8>, table: &Table, row: &Row, shown: Option<&[usize]>) {
     out.extend_from_slice(b"{\"row_id\":");
-    write_value(out, &row.id);
+    write_value(out, &table.public_id(row));
     out.extend_from_slice(b",\"data\":{");
     let mut first = true;
     let mut cell = |index: usize| {

@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::json::read_object;
-use ddb_model::{Code, Distribution, Failure, MAX_SHARD, ShardId, check_name, excerpt, normalize_name, parse_address};
+use ddb_model::{
+    Code, Distribution, Failure, MAX_SHARD, ShardId, check_table_name, excerpt, normalize_name, parse_address,
+};
 
 /// The most tables of a move.
 const MAX_MOVED_TABLES: usize = 1_000;
@@ -75,6 +77,6 @@ pub fn parse_move(body: &[u8]) -> Result<(Vec<String>, Distribution), Failure> {
         return Err(bad(format!("a move has 1 to {MAX_MOVED_TABLES} tables")));
     }
     let tables: Vec<String> = tables.iter().map(|name| normalize_name(name).into_owned()).collect();
-    tables.iter().try_for_each(|name| check_name("table", name))?;
+    tables.iter().try_for_each(|name| check_table_name(name))?;
     Ok((tables, Distribution::new(&shards, separator.as_deref())?))
 }

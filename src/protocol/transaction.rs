@@ -9,7 +9,7 @@ use super::request::{join, write_cells};
 use super::row_json::{Columns, Exact, RowId};
 use ddb_model::{
     Check, Code, Failure, Filter, Operation, OperationEffect, OperationResult, Part, PutMode, ReadRow, Value, Write,
-    check_name, check_row_id, check_transaction,
+    check_row_id, check_table_name, check_transaction,
 };
 
 #[derive(Deserialize)]
@@ -174,7 +174,7 @@ impl OperationBody {
 }
 
 fn check_place(table: &str, row_id: &str, by_key: bool) -> Result<(), Failure> {
-    check_name("table", table)?;
+    check_table_name(table)?;
     if by_key { Ok(()) } else { Ok(check_row_id(row_id)?) }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use ddb_model::{Code, Failure, Level, Naming, check_name, check_row_id, excerpt};
+use ddb_model::{Code, Failure, Level, Naming, check_row_id, check_table_name, excerpt};
 
 /// The characters that need no encoding in a path segment or a query value.
 const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
@@ -90,7 +90,7 @@ pub fn decode_segment(segment: &str) -> Result<String, Failure> {
 /// # Errors
 /// `bad_name`: an invalid name must not become another path.
 pub fn table_path(table: &str) -> Result<String, Failure> {
-    check_name("table", table)?;
+    check_table_name(table)?;
     Ok(format!("/v1/tables/{}", encode_segment(table)))
 }
 

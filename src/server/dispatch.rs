@@ -31,7 +31,7 @@ use super::request::{PREFER, RequestContext, check_headers, host, is_encoded};
 use super::routes::{BodyKind, Endpoint, Route};
 use super::shard_dispatch::route_upload;
 use super::{Limits, assets, openapi, reply};
-use ddb_model::{Code, Failure, PutMode, check_name, check_row_id, excerpt, normalize_name};
+use ddb_model::{Code, Failure, PutMode, check_row_id, check_table_name, excerpt, normalize_name};
 use ddb_protocol::{decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
 use ddb_service::{Destination, Disconnected, Outcome, SHARD_HEADER, Session};
 use ddb_tls::Shown;
@@ -414,7 +414,7 @@ fn named(route: &Route, segments: [&str; 2]) -> Result<[String; 2], Failure> {
         if !table.is_ascii() {
             table = normalize_name(&table).into_owned();
         }
-        check_name("table", &table)?;
+        check_table_name(&table)?;
     }
     if route.names() > 1 {
         check_row_id(&row_id)?;

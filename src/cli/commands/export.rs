@@ -114,31 +114,54 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         lines.write(&bytes)?;
     }
     lines.end()?;
-    warn_of_blobs(&client, &args.table, context).await;
+    warn_of_blobs(&client, (&args.table, format == LineFormat::Jsonl), context).await;
     Ok(())
 }
 
 fn blob_warning(table: &str) -> String {
     format!(
-        "blobs in the variant columns of table \"{table}\" are exported as base64, and come back as text; ddb dump keeps them"
+        "some values of table \"{table}\" do not fit their declared types, and would not be imported as they are: blobs are exported as base64, and come back as text; ddb dump keeps them"
     )
 }
 
-/// Warns if a `variant` column has a blob, or may have one. The export is complete, whatever fails here.
-async fn warn_of_blobs(client: &Client, table: &str, context: &Context) {
+/// Warns if a value would change when it is imported again, or may. The export is complete, whatever fails here.
+async fn warn_of_blobs(client: &Client, (table, keeps_numbers): (&str, bool), context: &Context) {
     let client = client.until(client.timeout());
-    let columns = client.schema_then(table).await.map(|table| table.columns).unwrap_or_default();
+    let (columns, is_exact) =
+        client.schema_then(table).await.map(|table| (table.columns, table.exact)).unwrap_or_default();
+    if is_exact {
+        let misfits = columns.iter().map(|column| misfit_condition(column, keeps_numbers)).collect();
+        return warn_if_any(&client, table, misfits, context).await;
+    }
     warn_of_blobs_in(&client, table, columns.into_iter().map(|column| (column.name, column.kind)).collect(), context)
         .await;
 }
 
 async fn warn_of_blobs_in(client: &Client, table: &str, columns: Vec<(String, ColumnType)>, context: &Context) {
     let variants = columns.iter().filter(|(_, kind)| *kind == ColumnType::Variant);
-    let types: Vec<String> = variants.map(|(name, _)| format!("typeof({})", quote_if_needed(name))).collect();
-    if types.is_empty() {
+    let blobs = variants.map(|(name, _)| format!("typeof({}) = 'blob'", quote_if_needed(name)));
+    warn_if_any(client, table, blobs.collect(), context).await;
+}
+
+/// The condition for a value in an exact table that its declared type does not read back.
+fn misfit_condition(column: &ddb_model::ColumnSpec, keeps_numbers: bool) -> String {
+    let name = quote_if_needed(&column.name);
+    let classes = match column.kind {
+        ColumnType::Bool => return format!("{name} NOT IN (0, 1)"),
+        ColumnType::Int => "'integer'",
+        ColumnType::Float => "'real'",
+        ColumnType::Bytes => "'blob'",
+        ColumnType::Any if !keeps_numbers => "'text'",
+        _ => "'integer', 'real', 'text'",
+    };
+    format!("typeof({name}) NOT IN ('null', {classes})")
+}
+
+async fn warn_if_any(client: &Client, table: &str, conditions: Vec<String>, context: &Context) {
+    if conditions.is_empty() {
         return;
     }
-    let text = format!("SELECT 1 FROM {} WHERE 'blob' IN ({}) LIMIT 1", quote_if_needed(table), types.join(", "));
+    let text = format!("SELECT 1 FROM {} WHERE 1 IN ({}) LIMIT 1", quote_if_needed(table), conditions.join(", "));
     let first = async { client.sql(&SqlQuery { text, params: SqlParams::Listed(Vec::new()) }).await?.next().await };
     if !matches!(first.await, Ok(None)) {
         context.warn(&blob_warning(table));
@@ -189,7 +212,7 @@ async fn into(file: &str, args: &Args, filters: &[Filter], context: &Context) ->
         count += rows.len() as u64;
     }
     into.finish()?;
-    warn_of_blobs(&context.client()?, table, context).await;
+    warn_of_blobs(&context.client()?, (table, true), context).await;
     let sentence = format!("wrote {} of {table} into {file}", plural(count, "row"));
     let row = vec![text(table), number(count), text(file)];
     context.done(&View::single(&["table", "rows", "file"], row).layout(Layout::Sentence(sentence)))
@@ -201,7 +224,8 @@ fn columns(table: &TableInfo) -> Vec<(String, ColumnType)> {
     let shape = Shape::table(table);
     // Row ids are texts unless declared otherwise.
     let typed = |name: &String| match (name.as_str(), kind(name)) {
-        ("id", Some(ColumnType::Any)) if !table.ordinary_id => ColumnType::Text,
+        ("id", Some(ColumnType::Any)) if !table.ordinary_id && !table.exact => ColumnType::Text,
+        (_, None) if table.exact => ColumnType::Int,
         (_, None) => ColumnType::Text,
         (_, Some(kind)) => kind,
     };

@@ -36,6 +36,9 @@ pub(crate) struct Args {
     /// Configure the nodes of this new shard of an existing cluster, whose key they need
     #[arg(long, value_name = "N", requires = "hosts", value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_SHARD)))]
     shard: Option<ShardId>,
+    /// With exact, drivers create tables that behave as in SQLite
+    #[arg(long, value_name = "KIND", conflicts_with = "shard", hide_possible_values = true)]
+    sqlite_types: Option<crate::sql_settings::Exact>,
 }
 
 pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(), CliError> {
@@ -54,7 +57,8 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
         true => addresses.iter().map(|address| address.replacen("http://", "https://", 1)).collect(),
         false => addresses,
     };
-    write(&path, &document(&addresses, args.shard))?;
+    let types = args.sqlite_types.map_or("\n", |_| "\n  \"default_sqlite_types\": \"exact\",\n");
+    write(&path, &document(&addresses, args.shard).replacen('\n', types, 1))?;
     let has_key = path.with_file_name("cluster.key").exists();
     if keyed && args.shard.is_none() {
         // An existing key is kept: a cluster may use it.

@@ -142,8 +142,9 @@ fn key_among(schema: &TableInfo, cells: &[(String, Cell)]) -> Option<String> {
     };
     let values: Vec<String> = schema.primary_key.iter().map(value).collect::<Option<_>>()?;
     // Only the last value of a key may have a comma.
-    (schema.has_separate_key() && values.iter().rev().skip(1).all(|value| !value.contains(',')))
-        .then(|| values.join(","))
+    ((schema.has_separate_key() || schema.exact && schema.has_name_columns())
+        && values.iter().rev().skip(1).all(|value| !value.contains(',')))
+    .then(|| values.join(","))
 }
 
 /// Refuses COLUMN=VALUE in place of the row id, which would create a row with an unintended id.

@@ -12,7 +12,7 @@ use crate::offline_backup::Rows;
 use crate::pager::Pages;
 use crate::pasted::{CURLY, plain_query};
 use crate::print::{Format, Printer};
-use crate::sql_settings::{Preamble, SqliteTypes, read_setting};
+use crate::sql_settings::{Preamble, SqliteTypes, read_setting, table_kind};
 use crate::{text_file, values};
 use ddb_model::{Cell, SqlParams, SqlQuery, Value};
 use ddb_sql::{Control, Statements, find_semicolon};
@@ -121,7 +121,7 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
     if curly {
         context.note(CURLY);
     }
-    let settings = args.types.settings(context.sql_settings);
+    let mut settings = args.types.settings(context.sql_settings);
     text = read_setting(&plain, &settings).unwrap_or_else(|| plain.into_owned());
     if args.explain {
         text.insert_str(0, "EXPLAIN QUERY PLAN ");
@@ -154,6 +154,9 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
         if !all.is_query() {
             if args.at.is_some() {
                 return Err(usage("--at is for queries: the past cannot be changed", "leave --at out"));
+            }
+            if all.declare() {
+                settings.set_table_kind(table_kind(&settings, &context.client()?).await?);
             }
             let preamble = Preamble::insert(&mut query.text, settings);
             return sql_write::run(&query, &all, (args.yes, args.dry_run), context)

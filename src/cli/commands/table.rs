@@ -298,9 +298,9 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         title.extend(table.separator.map(|separator| format!(" by the id up to \"{separator}\"")));
     }
     if table.sqlite_types {
-        title += "\nwith sqlite_types";
+        title += if table.exact { "\nan exact table" } else { "\nwith sqlite_types" };
     }
-    if table.ordinary_id {
+    if table.ordinary_id && !table.exact {
         title += "; its column id is not the row id";
     }
     if !table.primary_key.is_empty() {

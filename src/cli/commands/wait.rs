@@ -9,7 +9,7 @@ use super::watch::wait_for_row;
 use crate::context::Context;
 use crate::error::{CliError, exit};
 use ddb_client::{Client, ClientError};
-use ddb_model::{ClusterStatus, Code, NodeStatus, check_name};
+use ddb_model::{ClusterStatus, Code, NodeStatus, check_table_name};
 
 /// The default timeout.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -86,7 +86,7 @@ impl Condition {
                 _ => Err("write nodes=3 or nodes=all".into()),
             },
             Some(("table", name)) => {
-                check_name("table", name).map_err(|refusal| refusal.to_string())?;
+                check_table_name(name).map_err(|refusal| refusal.to_string())?;
                 Ok(Condition::Table(name.into()))
             }
             _ => Err("write leader, ready, nodes=3, nodes=all or table=students".into()),

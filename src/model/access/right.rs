@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Code, Failure, check_name, excerpt, nearest};
+use crate::{Code, Failure, check_table_name, excerpt, nearest};
 
 /// The wildcard at the end of a table's name.
 const ANY: &str = "%";
@@ -101,7 +101,7 @@ impl Right {
                 let table = |name: &str| {
                     let head = name.strip_suffix(ANY).unwrap_or(name);
                     if !(head.is_empty() && name == ANY) {
-                        check_name("table", head).map_err(|why| bad(word, &why.to_string()))?;
+                        check_table_name(head).map_err(|why| bad(word, &why.to_string()))?;
                     }
                     Ok(Right::Table(right, name.into()))
                 };

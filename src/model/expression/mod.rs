@@ -18,3 +18,4 @@ pub use print::{quote_if_needed, sql_literal};
 pub use tree::{Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule};
 
 pub(crate) use error::EvaluationError;
+pub(crate) use operand::real_text;

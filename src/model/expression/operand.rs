@@ -185,7 +185,7 @@ pub(super) fn leading_number(text: &str) -> Option<(Operand<'static>, &str)> {
 }
 
 /// The shortest text of a float, which always has a point.
-fn real_text(number: f64) -> String {
+pub(crate) fn real_text(number: f64) -> String {
     let scientific = format!("{number:e}");
     let point = |digits: &str| if digits.contains('.') { "" } else { ".0" };
     match scientific.split_once('e').and_then(|(digits, exponent)| Some((digits, exponent.parse::<i32>().ok()?))) {

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 
 use super::filter::TimeOp;
+use crate::ExactType;
+use crate::schema::ROWID_PREFIX;
 use crate::value::{Literal, Number, relative_time, shown, utc};
 use crate::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, ValueRef, excerpt};
 
@@ -19,6 +21,8 @@ pub struct Condition {
     test: Predicate,
     /// Whether the column ignores case; the predicate is in lower case then.
     nocase: bool,
+    /// The table, if the test is on the names of its rows.
+    named: Option<Box<Table>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +69,12 @@ impl Condition {
     }
 }
 
+/// What a word equals in an exact column without a type.
+fn text_and_number(word: String) -> impl Iterator<Item = Literal> {
+    let number = Number::of_text(&word).map(Literal::Number);
+    number.into_iter().chain([Literal::Text(word)]).map(|literal| Literal::Variant(Box::new(literal)))
+}
+
 impl Filter {
     /// The filter with the timestamps that `now`, `+30m` and `-1d` mean at `now_ms`, if it compares a `timestamp`
     /// column.
@@ -88,27 +98,32 @@ impl Filter {
     /// not work on it.
     pub fn bind(&self, table: &Table) -> Result<Condition, Refusal> {
         let place = match self.column.as_str() {
-            "row_id" => Operand::RowId,
-            "id" if table.id_column().is_some() => Operand::RowId,
+            "row_id" => self.name_column(table).map_or(Operand::RowId, Operand::Column),
+            name if name == table.id_name() => Operand::RowId,
             name => Operand::Column(table.column(name)?),
         };
+        let named = (place == Operand::RowId && table.has_named_rows()).then(|| Box::new(table.clone()));
         let kind = match place {
-            Operand::RowId if table.id_type() == Some(ColumnType::Int) => ColumnType::Int,
+            Operand::RowId if named.is_none() && table.id_type() == Some(ColumnType::Int) => ColumnType::Int,
             Operand::RowId => ColumnType::Text,
             Operand::Column(index) => table.columns[index].kind,
         };
-        if kind == ColumnType::Variant && self.has_relative_bound() {
+        if kind.for_commands() == ColumnType::Variant && self.has_relative_bound() {
             return Err(self.not_timestamp(kind));
         }
         let nocase = matches!(place, Operand::Column(index) if table.is_nocase(index));
         let folded = |text: &str| if nocase { text.to_ascii_lowercase() } else { text.to_string() };
         let word = |text: &str| {
             // A table may have been rebuilt with another type since the filter was made.
-            let is_time = self.op.is_on_times() && kind == ColumnType::Variant;
+            let is_time = self.op.is_on_times() && kind.for_commands() == ColumnType::Variant;
             let literal = if is_time { Literal::stored_time(text) } else { Literal::read(kind, &folded(text)) };
             literal.ok_or_else(|| self.misfit(table, kind, text))
         };
         let test = match self.op {
+            Op::Eq | Op::In if kind == ColumnType::Exact(ExactType::Untyped) => {
+                let words = if self.op == Op::In { self.words()? } else { vec![&*self.text] };
+                Predicate::In(words.into_iter().flat_map(|word| text_and_number(folded(word))).collect())
+            }
             Op::Eq | Op::Time(TimeOp::Eq) => Predicate::Equal(word(&self.text)?),
             Op::Ne | Op::Time(TimeOp::Ne) => Predicate::Unequal(word(&self.text)?),
             Op::Lt | Op::Time(TimeOp::Lt) => Predicate::Less(word(&self.text)?, false),
@@ -131,7 +146,18 @@ impl Filter {
                 }
             },
         };
-        Ok(Condition { place, test, nocase })
+        Ok(Condition { place, test, nocase, named })
+    }
+
+    /// The column that a filter on the names of rows can test in their place, and through its index.
+    fn name_column(&self, table: &Table) -> Option<usize> {
+        let [place] = table.name_columns().collect::<Vec<_>>()[..] else { return None };
+        let is_like_name = match self.op {
+            Op::Null | Op::Ne | Op::Contains => false,
+            Op::Prefix => table.columns[place].kind.is_searched_as_text(),
+            _ => true,
+        };
+        (is_like_name && !self.text.contains(ROWID_PREFIX)).then_some(place)
     }
 
     /// The values after `.in=`.
@@ -203,7 +229,16 @@ impl Condition {
 
     /// Whether `row`, of the bound table, passes.
     pub fn passes(&self, row: &Row) -> bool {
-        self.holds(self.value(row).into())
+        match &self.named {
+            Some(table) => self.holds(ValueRef::Text(&shown(&*table.public_id(row)))),
+            None => self.holds(self.value(row).into()),
+        }
+    }
+
+    /// Whether only `passes` can test it, as it is on several values.
+    #[doc(hidden)]
+    pub fn needs_whole_row(&self) -> bool {
+        self.named.is_some()
     }
 
     /// Whether this value passes.
@@ -241,7 +276,7 @@ impl Condition {
 
     /// The test, if the condition is on the row id.
     pub(super) fn on_row_id(&self) -> Option<&Predicate> {
-        (self.place == Operand::RowId).then_some(&self.test)
+        (self.place == Operand::RowId && self.named.is_none()).then_some(&self.test)
     }
 }
 

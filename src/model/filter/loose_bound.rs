@@ -22,8 +22,10 @@ impl LooseBound {
     pub fn all(filters: &[Filter], table: &Table) -> Vec<LooseBound> {
         let bind = |filter: &Filter| {
             let place = table.columns.iter().position(|column| column.name == filter.column)?;
-            let is_text_column = match table.columns[place].kind {
-                ColumnType::Variant => false,
+            let is_text_column = match table.columns[place].kind.for_commands() {
+                ColumnType::Variant | ColumnType::Int | ColumnType::Float if table.columns[place].kind.is_dynamic() => {
+                    false
+                }
                 ColumnType::Text
                     if stored_instant(ValueRef::Text(&filter.text)).is_some() || ends_with_year(&filter.text) =>
                 {

@@ -2,6 +2,7 @@
 
 mod condition;
 mod filter;
+mod index_span;
 mod loose_bound;
 mod numeric_ids;
 mod order;
@@ -11,6 +12,7 @@ mod search_index_plan;
 
 pub use condition::Condition;
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op, TimeOp};
+pub use index_span::IndexSpan;
 pub use loose_bound::LooseBound;
 pub use numeric_ids::{NumericIdBound, is_integer_id};
 pub use order::{Order, SortPosition, Walk};

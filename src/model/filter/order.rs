@@ -55,6 +55,20 @@ pub enum Walk {
     BackwardByValues,
 }
 
+impl By {
+    fn new(table: &Table, column: Option<usize>, falling: bool) -> By {
+        let kind = match column {
+            Some(index) => table.columns[index].kind,
+            None if table.id_type() == Some(ColumnType::Int) => ColumnType::Int,
+            None => ColumnType::Text,
+        };
+        let is_indexed =
+            |place: usize| table.indexes.iter().any(|index| index.columns.contains(&table.columns[place].id));
+        let texts = column.map(|place| TextOrder { nocase: table.is_nocase(place), is_indexed: is_indexed(place) });
+        By { column, kind, texts: texts.unwrap_or_default(), falling }
+    }
+}
+
 impl Order {
     /// Parses `a,-b`; `None` if that is the natural order, by row id.
     ///
@@ -71,7 +85,7 @@ impl Order {
                 return Err(bad("the order names no column".into()));
             }
             let name = &*table.column_named(name);
-            let is_id = name == "row_id" || (name == "id" && table.id_column().is_some());
+            let is_id = name == "row_id" || name == table.id_name();
             let column = if is_id { None } else { Some(table.column(name)?) };
             if by.iter().any(|other| other.column == column) {
                 return Err(bad(format!("the order names column \"{name}\" twice")));
@@ -79,15 +93,10 @@ impl Order {
             if by.len() == MAX_COLUMNS {
                 return Err(bad(format!("the order names more than {MAX_COLUMNS} columns")));
             }
-            let kind = match column {
-                Some(index) => table.columns[index].kind,
-                None if table.id_type() == Some(ColumnType::Int) => ColumnType::Int,
-                None => ColumnType::Text,
-            };
-            let is_indexed =
-                |place: usize| table.indexes.iter().any(|index| index.columns.contains(&table.columns[place].id));
-            let texts = column.map(|place| TextOrder { nocase: table.is_nocase(place), is_indexed: is_indexed(place) });
-            by.push(By { column, kind, texts: texts.unwrap_or_default(), falling });
+            if is_id && table.has_named_rows() {
+                by.extend(table.name_columns().map(|place| By::new(table, Some(place), falling)));
+            }
+            by.push(By::new(table, column, falling));
         }
         // A cursor contains values of the types that the columns had when it was created.
         let retyped = by.iter().filter_map(|by| by.column).map(|place| table.columns[place].id);

@@ -27,7 +27,7 @@ impl TimeBounds {
     pub fn new(filters: &[Filter], table: &Table) -> TimeBounds {
         let bind = |filter: &Filter| {
             let place = table.column(&filter.column).ok()?;
-            let kind = table.columns[place].kind;
+            let kind = table.columns[place].kind.for_commands();
             matches!(kind, ColumnType::Text | ColumnType::Any).then(|| (filter.clone(), place, kind))
         };
         TimeBounds(filters.iter().filter(|filter| filter.has_relative_bound()).filter_map(bind).collect())

@@ -5,6 +5,8 @@
 //! an index.
 
 use super::condition::Predicate;
+use crate::ExactType;
+use crate::schema::BLOB;
 use crate::schema::{NULL, NUMBER, TEXT, begin_text, encode_value};
 use crate::value::{Literal, NANOS_PER_MS, Number, SortKey, TextOrder};
 use crate::{ColumnType, Condition, IndexState, KeyRange, Order, RowKey, SortPosition, Table, Value, Walk};
@@ -223,6 +225,7 @@ fn point(word: &Literal) -> Option<Vec<u8>> {
         Literal::Untyped { json: Some(_), .. } | Literal::StoredTime(..) => return None,
         Literal::Text(text) | Literal::Untyped { text, .. } => text_key(text.as_bytes(), &mut bytes),
         Literal::Bytes(own) => text_key(own, &mut bytes),
+        Literal::Variant(inner) if matches!(**inner, Literal::Bytes(_)) => bytes = [vec![BLOB], point(inner)?].concat(),
         Literal::Variant(inner) => return point(inner),
     }
     Some(bytes)
@@ -250,9 +253,11 @@ fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
         // Only values with the same first byte can equal an array or object.
         Predicate::Equal(Literal::Untyped { text, json: Some(_), .. }) => Some(vec![beginning(text.get(..1)?)]),
         Predicate::Prefix(text) => match kind {
-            ColumnType::Text | ColumnType::Date => Some(vec![beginning(text)]),
+            ColumnType::Text | ColumnType::Date | ColumnType::Exact(ExactType::Text) => Some(vec![beginning(text)]),
             // A number can begin with any text.
-            ColumnType::Variant | ColumnType::Any => Some(vec![(vec![NUMBER], vec![TEXT]), beginning(text)]),
+            ColumnType::Variant | ColumnType::Any | ColumnType::Exact(_) => {
+                Some(vec![(vec![NUMBER], vec![TEXT]), beginning(text)])
+            }
             ColumnType::Int
             | ColumnType::Float
             | ColumnType::Bool
@@ -261,6 +266,8 @@ fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
             | ColumnType::Bytes
             | ColumnType::Decimal(_) => None,
         },
+        // Filters take the text of a number for that number, and this index does not.
+        Predicate::Less(..) | Predicate::Greater(..) if kind == ColumnType::Exact(ExactType::Untyped) => None,
         // Long texts with the same beginning are in no order, so all of them are read.
         Predicate::Less(word, _) if let Some(start) = long_start(word) => Some(vec![(Vec::new(), end(start))]),
         Predicate::Greater(word, _) if let Some(start) = long_start(word) => {
@@ -295,6 +302,9 @@ fn long_start(word: &Literal) -> Option<Vec<u8>> {
     let text = match word {
         Literal::Text(text) | Literal::Untyped { text, .. } => text.as_bytes(),
         Literal::Bytes(bytes) => bytes,
+        Literal::Variant(inner) if matches!(**inner, Literal::Bytes(_)) => {
+            return Some([vec![BLOB], long_start(inner)?].concat());
+        }
         Literal::Variant(inner) => return long_start(inner),
         Literal::Number(_) | Literal::Bool(_) | Literal::Instant(_) | Literal::StoredTime(..) => return None,
     };
@@ -326,7 +336,7 @@ fn within((from, to): Span, (other_from, other_to): Span) -> Span {
 }
 
 /// The range of texts that begin with `text`.
-fn beginning(text: impl AsRef<[u8]>) -> Span {
+pub(super) fn beginning(text: impl AsRef<[u8]>) -> Span {
     let (text, mut bytes) = (text.as_ref(), Vec::new());
     begin_text(&text[..text.len().min(SortKey::TEXT)], &mut bytes);
     (bytes.clone(), end(bytes))
@@ -339,7 +349,7 @@ fn common(a: &[Span], b: &[Span]) -> Vec<Span> {
 }
 
 /// The smallest key after all keys that begin with `bytes`.
-fn end(mut bytes: Vec<u8>) -> Vec<u8> {
+pub(super) fn end(mut bytes: Vec<u8>) -> Vec<u8> {
     while let Some(last) = bytes.pop() {
         if last < u8::MAX {
             bytes.push(last + 1);

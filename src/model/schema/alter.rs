@@ -67,6 +67,7 @@ impl Alteration {
             Alteration::Rename { .. } | Alteration::Drop { .. } => FIRST_EDITION,
             Alteration::Retype { kind, .. } => kind.edition().max(SECOND_EDITION),
             Alteration::Ttl { .. } => SECOND_EDITION,
+            Alteration::Constrain(Constraint::SetExact(_) | Constraint::RaiseLimits) => crate::FIFTH_EDITION,
             Alteration::Constrain(
                 Constraint::SetFlags(_)
                 | Constraint::Generate(_)
@@ -146,6 +147,7 @@ impl Table {
                         Constraint::AddIndex(_)
                             | Constraint::FillIndex { .. }
                             | Constraint::Enforce
+                            | Constraint::RaiseLimits
                             | Constraint::ResetIds
                     )
                 )
@@ -182,18 +184,24 @@ impl Table {
         if rows > 1 && spec.unique && spec.default.is_some() {
             return Err(Reason::SameDefault { column: spec.name.clone(), rows }.into());
         }
-        self.put_column(spec, revision, rows == 0)
+        let spec = self.adopt_column(spec)?;
+        self.put_column(&spec, revision, rows == 0)
     }
 
     fn rename_column(&mut self, from: &str, to: &str, naming: Naming) -> Result<(), Refusal> {
         let place = self.column(from)?;
-        if self.is_id_column(from) || self.is_id_column(to) {
+        if !self.is_exact() && (self.is_id_column(from) || self.is_id_column(to)) {
             return Err(Reason::IdRenamed {}.into());
         }
         if from != to {
             self.check_new(to, naming)?;
             check_id_column(self, &ColumnSpec::plain(to, self.columns[place].kind))?;
             self.columns[place].name = to.into();
+            if let Some(alias) =
+                self.exact_mut().and_then(|exact| exact.rowid_alias.as_mut()).filter(|alias| *alias == from)
+            {
+                *alias = to.into();
+            }
             self.edit_source(super::source::TableSource::discard_texts);
         }
         Ok(())
@@ -201,7 +209,8 @@ impl Table {
 
     pub(super) fn drop_column(&mut self, name: &str) -> Result<(), Refusal> {
         let place = self.column(name)?;
-        if self.is_id_column(name) {
+        if self.is_id_column(name) || self.name_columns().any(|key| key == place) {
+            self.refuse_if_exact("lose its primary key")?;
             return Err(Reason::IdDropped {}.into());
         }
         if self.columns.len() == 1 {
@@ -219,6 +228,7 @@ impl Table {
 
     /// Makes rows expire at the time in a column, which gets an index for this if it has none.
     pub fn expire_by(&mut self, name: &str, empty: bool) -> Result<(), Refusal> {
+        self.refuse_if_exact("have rows that expire")?;
         let Column { id, kind, .. } = self.columns[self.column(name)?];
         if kind != ColumnType::Timestamp {
             return Err(Reason::TtlNotTimestamp { column: name.into(), kind }.into());

@@ -14,7 +14,9 @@ macro_rules! column_types {
     ($($(#[$doc:meta])* $kind:ident $(($size:ty))? $name:literal $about:literal;)*) => {
         /// The type of a column. A new type goes at the end, together with its edition.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        pub enum ColumnType { $($(#[$doc])* $kind $(($size))?,)* }
+        pub enum ColumnType { $($(#[$doc])* $kind $(($size))?,)*
+            /// A column of an exact table, which only SQL declares. Since edition 5; later types follow it.
+            Exact(crate::ExactType), }
 
         impl ColumnType {
             /// All types with their names.
@@ -23,12 +25,12 @@ macro_rules! column_types {
 
             /// The type's name; `Display` adds the precision of a decimal.
             pub fn as_str(self) -> &'static str {
-                match self { $(ColumnType::$kind { .. } => $name),* }
+                match self { $(ColumnType::$kind { .. } => $name,)* ColumnType::Exact(_) => self.for_commands().as_str() }
             }
 
             /// A short description.
             pub fn about(self) -> &'static str {
-                match self { $(ColumnType::$kind { .. } => $about),* }
+                match self { $(ColumnType::$kind { .. } => $about,)* ColumnType::Exact(_) => self.for_commands().about() }
             }
         }
     };
@@ -93,6 +95,7 @@ impl ColumnType {
             | ColumnType::Date
             | ColumnType::Variant
             | ColumnType::Bytes
+            | ColumnType::Exact(_)
             | ColumnType::Decimal(_) => false,
         }
     }
@@ -110,6 +113,7 @@ impl ColumnType {
             | ColumnType::Date
             | ColumnType::Bytes
             | ColumnType::Variant
+            | ColumnType::Exact(_)
             | ColumnType::Decimal(_) => true,
         }
     }
@@ -127,6 +131,7 @@ impl ColumnType {
             ColumnType::Date => SECOND_EDITION,
             ColumnType::Bytes | ColumnType::Decimal(_) => THIRD_EDITION,
             ColumnType::Variant => crate::FOURTH_EDITION,
+            ColumnType::Exact(_) => crate::FIFTH_EDITION,
         }
     }
 
@@ -139,6 +144,7 @@ impl ColumnType {
             | ColumnType::Timestamp
             | ColumnType::Variant
             | ColumnType::Date => true,
+            ColumnType::Exact(_) => self.for_commands().is_searched_as_text(),
             ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Bytes | ColumnType::Decimal(_) => {
                 false
             }

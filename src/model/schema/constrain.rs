@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::constraint_names::ConstraintNames;
 use crate::{
     AlterContext, Cell, CheckConstraint, ColumnDefault, ColumnSpec, ColumnType, ForeignKey, IndexExpression, IndexSpec,
-    MAX_INDEX_COLUMNS, Naming, NowForm, Reason, Refusal, Table, TableOption, Unchecked, Value,
+    Naming, NowForm, Reason, Refusal, Table, TableOption, Unchecked, Value,
 };
 
 /// The most options of a table: several for each column.
@@ -62,6 +62,12 @@ pub enum Constraint {
     OnConflict(Option<String>, super::options::Resolution),
     /// Makes generated ids follow the highest that exists. Since edition 5.
     ResetIds,
+    /// Makes a new table exact. Since edition 5, as is the following.
+    #[doc(hidden)]
+    SetExact(Box<super::ExactOptions>),
+    /// Allows a table the long names and wide indexes that exact ones may have.
+    #[doc(hidden)]
+    RaiseLimits,
 }
 
 impl Table {
@@ -76,11 +82,11 @@ impl Table {
         let empty = context.rows == 0;
         let mut unchecked = Vec::new();
         match constraint {
-            Constraint::PrimaryKey(index) => {
-                self.index(index)?;
-                self.options.retain(|option| !matches!(option, TableOption::PrimaryKey(_)));
-                self.options.push(TableOption::PrimaryKey(index.clone()));
+            Constraint::PrimaryKey(index) => self.set_primary_key(index, empty)?,
+            Constraint::SetExact(exact) if empty && self.options.len() == 1 => {
+                self.options.push(TableOption::Exact(exact.clone()))
             }
+            Constraint::RaiseLimits => self.options.push(TableOption::RaisedLimits),
             Constraint::Auto(column) => self.set_auto(column, empty)?,
             Constraint::NoCase(column) => self.set_nocase(column, context)?,
             Constraint::AddStamped(spec, form) => {
@@ -115,7 +121,7 @@ impl Table {
                 self.add_expression_index(name, *unique, definition, empty)?;
                 unchecked.extend(unique.then(|| Unchecked::Constraint(name.clone())));
             }
-            Constraint::SetFlags(_) => {}
+            Constraint::SetFlags(_) | Constraint::SetExact(_) => {}
             Constraint::Generate(generated) => self.set_generated(generated)?,
             Constraint::AllowOrdinaryId => self.allow_ordinary_id(),
             Constraint::OnConflict(index, resolution) => {
@@ -145,6 +151,21 @@ impl Table {
         Reason::ColumnUnfit { table: self.name.clone(), column: column.into(), what: what.into() }.into()
     }
 
+    fn set_primary_key(&mut self, name: &str, empty: bool) -> Result<(), Refusal> {
+        let index = &self.indexes[self.index(name)?];
+        let terms = self.index_expression(index).into_iter().flat_map(|definition| &definition.terms);
+        let key = terms.filter_map(|term| term.expression.as_column()).chain(index.columns.iter().copied()).collect();
+        if !empty || !self.prints_row_id() {
+            self.refuse_if_exact("get another primary key")?;
+        }
+        if let Some(exact) = self.exact_mut() {
+            exact.key = key;
+        }
+        self.options.retain(|option| !matches!(option, TableOption::PrimaryKey(_)));
+        self.options.push(TableOption::PrimaryKey(name.into()));
+        Ok(())
+    }
+
     fn set_auto(&mut self, name: &str, empty: bool) -> Result<(), Refusal> {
         let place = self.column(name)?;
         match self.columns[place].kind {
@@ -167,7 +188,7 @@ impl Table {
         let column = &self.columns[self.column(name)?];
         if self.is_id_column(name)
             || column.since != context.revision
-            || !matches!(column.kind, ColumnType::Text | ColumnType::Any | ColumnType::Variant)
+            || !matches!(column.kind, ColumnType::Text | ColumnType::Any | ColumnType::Variant | ColumnType::Exact(_))
         {
             return Err(self.unfit_for(name, "ignore case: only a new text column can, and not the row id"));
         }
@@ -246,29 +267,18 @@ impl Table {
         key: &ForeignKey<String>,
         names: &mut Option<ConstraintNames>,
     ) -> Result<String, Refusal> {
-        Naming::Wide.check("table", &key.table)?;
+        self.table_naming().check("table", &key.table)?;
         key.references.iter().try_for_each(|column| self.naming(Naming::Wide).check("column", column))?;
         let columns: Vec<u32> =
             key.columns.iter().map(|name| Ok(self.columns[self.column(name)?].id)).collect::<Result<_, Refusal>>()?;
-        if !(1..=MAX_INDEX_COLUMNS).contains(&columns.len()) || ![0, columns.len()].contains(&key.references.len()) {
+        if !(1..=self.max_index_columns()).contains(&columns.len())
+            || ![0, columns.len()].contains(&key.references.len())
+        {
             let columns = key.columns.iter().map(String::as_str).collect();
             return Err(Reason::NoParentKey { table: self.name.clone(), columns, parent: key.table.clone() }.into());
         }
-        let ForeignKey { table, references, on_delete, on_update, is_deferred, is_enforced, ignores_case, .. } =
-            key.clone();
         let name = self.constraint_name(&key.name, &columns, "fkey", names)?;
-        let key = ForeignKey {
-            name: name.clone(),
-            columns,
-            table,
-            references,
-            on_delete,
-            on_update,
-            is_deferred,
-            is_enforced,
-            ignores_case,
-        };
-        self.options.push(TableOption::ForeignKey(key));
+        self.options.push(TableOption::ForeignKey(ForeignKey { name: name.clone(), ..key.with_columns(columns) }));
         Ok(name)
     }
 
@@ -280,6 +290,7 @@ impl Table {
         } else if self.checks().any(|check| is_named(&check.name)) {
             self.options.retain(|option| !matches!(option, TableOption::Check(check) if is_named(&check.name)));
         } else if let Some(place) = self.indexes.iter().position(|index| index.unique && is_named(&index.name)) {
+            self.check_droppable(place)?;
             self.remove_index(place);
         } else {
             return Err(

@@ -14,9 +14,12 @@ impl Value {
     pub(crate) fn converted(self, from: ColumnType, to: ColumnType) -> Result<Value, Misfit> {
         let text = match &self {
             Value::Null => return Ok(self),
+            Value::Bool(truth) if matches!(from, ColumnType::Exact(_)) => {
+                return Value::Int((*truth).into()).converted(from, to);
+            }
             Value::Text(text) => Some(text.trim()),
             // Other types take them as their text, or as the number that it is.
-            Value::Bytes(_) if matches!(to, ColumnType::Bytes | ColumnType::Variant) => return Ok(self),
+            Value::Bytes(_) if to == ColumnType::Bytes || to.is_dynamic() => return Ok(self),
             Value::Bytes(bytes) => {
                 let text = String::from_utf8(bytes.clone()).map_err(|_| Misfit::new(self.clone()))?;
                 return Value::Text(text).converted(ColumnType::Text, to);
@@ -29,20 +32,19 @@ impl Value {
         };
         let converted = match to {
             ColumnType::Any => return Ok(self),
-            ColumnType::Variant => {
+            ColumnType::Variant | ColumnType::Exact(_) => {
                 return match self {
                     Value::Text(text) if from == ColumnType::Json => {
                         Ok(Value::Text(serde_json::json!(text).to_string()))
                     }
-                    value => crate::value::with_affinity(value),
+                    value => crate::ExactType::like(to).store(value),
                 };
             }
-            ColumnType::Json if from == ColumnType::Variant && text.is_some() => {
-                text.and_then(|text| json::parse(text).ok())
-            }
+            ColumnType::Json if from.is_dynamic() && text.is_some() => text.and_then(|text| json::parse(text).ok()),
             // JavaScript's milliseconds. A smaller number may be seconds.
             ColumnType::Timestamp
-                if let (ColumnType::Variant, Value::Int(millis @ 100_000_000_000..)) = (from, &self) =>
+                if let (ColumnType::Variant | ColumnType::Exact(_), Value::Int(millis @ 100_000_000_000..)) =
+                    (from, &self) =>
             {
                 crate::utc(i128::from(*millis) * 1_000_000).map(Value::Text)
             }

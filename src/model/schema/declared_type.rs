@@ -21,7 +21,8 @@ pub enum DeclaredType {
 
 impl DeclaredType {
     fn new(kind: ColumnType, declared: Option<&str>) -> Option<DeclaredType> {
-        let mut words = declared.filter(|_| kind == ColumnType::Variant)?.split(|c: char| !c.is_ascii_alphabetic());
+        let mut words =
+            declared.filter(|_| kind.for_commands() == ColumnType::Variant)?.split(|c: char| !c.is_ascii_alphabetic());
         Some(match words.find(|word| !word.is_empty())?.to_ascii_uppercase().as_str() {
             "DATETIME" | "TIMESTAMP" => DeclaredType::Timestamp,
             "DATE" => DeclaredType::Date,
@@ -81,13 +82,20 @@ impl Table {
 
     /// A UUID as the id of a new row.
     pub fn uuid_as_id(&self, uuid: String) -> String {
-        uuid_for(self.id_column().filter(|_| self.has_sqlite_types()).and_then(|place| self.declared_type(place)), uuid)
+        uuid_for(
+            self.id_column()
+                .or(self.name_columns().next())
+                .filter(|_| self.has_sqlite_types())
+                .and_then(|place| self.declared_type(place)),
+            uuid,
+        )
     }
 
     /// `true` or `false` in an application's `INTEGER`.
     pub(crate) fn integer_boolean(&self, place: usize, word: &str) -> Option<Value> {
         let number = ["false", "true"].iter().position(|own| own.eq_ignore_ascii_case(word))?;
-        (self.has_sqlite_types() && self.columns[place].kind == ColumnType::Int).then_some(Value::Int(number as i64))
+        (self.has_sqlite_types() && self.columns[place].kind.for_commands() == ColumnType::Int)
+            .then_some(Value::Int(number as i64))
     }
 
     /// Whether `convert_time` needs the format of the column's other rows.
@@ -121,7 +129,7 @@ impl Table {
             Cell::Text(word) => self.integer_boolean(place, word),
             Cell::Exact(Value::Bool(truth)) => self.integer_boolean(place, &truth.to_string()),
             Cell::Exact(Value::Json(json))
-                if matches!(self.columns[place].kind, ColumnType::Text | ColumnType::Variant) =>
+                if matches!(self.columns[place].kind.for_commands(), ColumnType::Text | ColumnType::Variant) =>
             {
                 Some(Value::Text(json.clone()))
             }

@@ -43,7 +43,22 @@ impl Table {
     /// Whether a column with this name is, or would be, its row id.
     #[inline]
     pub fn is_id_column(&self, name: &str) -> bool {
-        name == "id" && !self.flags().is_some_and(|flags| flags.ordinary_id)
+        match self.exact() {
+            Some(exact) => exact.rowid_alias.as_deref() == Some(name),
+            None => name == "id" && !self.flags().is_some_and(|flags| flags.ordinary_id),
+        }
+    }
+
+    /// The name of the column that is its row id, or else `row_id`.
+    #[doc(hidden)]
+    pub fn id_name(&self) -> &str {
+        self.id_column().map_or("row_id", |place| &self.columns[place].name)
+    }
+
+    /// The rules for its own name, and for those of its parents.
+    #[doc(hidden)]
+    pub fn table_naming(&self) -> Naming {
+        if self.has_raised_limits() { Naming::Long } else { Naming::Wide }
     }
 
     /// The same schema with the index limit of edition 4.

@@ -64,6 +64,17 @@ pub struct ForeignKey<Column = u32> {
     pub ignores_case: bool,
 }
 
+impl<Column: Clone> ForeignKey<Column> {
+    /// The same key with its columns in another form.
+    #[doc(hidden)]
+    pub fn with_columns<Other>(&self, columns: Vec<Other>) -> ForeignKey<Other> {
+        let ForeignKey {
+            name, table, references, on_delete, on_update, is_deferred, is_enforced, ignores_case, ..
+        } = self.clone();
+        ForeignKey { name, columns, table, references, on_delete, on_update, is_deferred, is_enforced, ignores_case }
+    }
+}
+
 impl ForeignKey {
     /// The name of the index that ddb adds if no other one serves the key.
     pub fn index_name(&self) -> String {

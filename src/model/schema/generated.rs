@@ -58,7 +58,7 @@ impl Table {
             values.to_mut()[place] = convert(value, kind).map_err(misfit)?;
             bytes += values[place].size() - Value::Null.size();
             if bytes > max_bytes {
-                let (table, row_id) = (self.name.clone(), key.text(self));
+                let (table, row_id) = (self.name.clone(), self.row_name(key, &values));
                 return Err(Reason::RowTooLarge { table, row_id, bytes: bytes as u64, most: max_bytes as u64 }.into());
             }
         }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use super::indexes::encode_value;
 use crate::{
-    Action, ColumnType, ForeignKey, Ids, Index, IndexState, Names, Reason, Refusal, RowKey, Table, Unchecked, Value,
+    Action, ColumnType, ExactType, ForeignKey, Ids, Index, IndexState, Names, Reason, Refusal, RowKey, Table,
+    Unchecked, Value,
 };
 
 /// A column of a key.
@@ -66,7 +67,16 @@ impl KeyColumn {
 
     /// Converts one of its values to the type of another column.
     fn convert(self, value: &Value, to: KeyColumn) -> Option<Value> {
-        if self.kind == to.kind { Some(value.clone()) } else { value.clone().converted(self.kind, to.kind).ok() }
+        match (self.kind, to.kind) {
+            (from, to) if from == to => Some(value.clone()),
+            // As for a rowid, so that a blob is no number.
+            (ColumnType::Exact(_), ColumnType::Int) => ExactType::Integer
+                .store(value.clone())
+                .ok()
+                .filter(|value| matches!(value, Value::Int(_) | Value::Null)),
+            (ColumnType::Exact(_), ColumnType::Text) if matches!(value, Value::Bytes(_)) => None,
+            (from, to) => value.clone().converted(from, to).ok(),
+        }
     }
 
     fn encoded(self, value: &Value) -> Vec<u8> {
@@ -80,7 +90,7 @@ impl Table {
     /// The indexes that may be its primary key, if that is not known: release 0.2 did not record it.
     pub fn candidate_keys(&self) -> impl Iterator<Item = &Index> {
         let is_required = |id: &u32| self.place_of(*id).is_some_and(|place| self.columns[place].not_null);
-        let is_unknown = self.hides_ids() && self.primary_key().is_none();
+        let is_unknown = !self.is_exact() && self.hides_ids() && self.primary_key().is_none();
         self.indexes.iter().filter(move |index| is_unknown && index.unique && index.columns.iter().all(is_required))
     }
 }
@@ -140,6 +150,15 @@ impl Link {
         let is_number = |kind| matches!(kind, ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_));
         // Whether a parent's value has only one equivalent in the child's type.
         let is_invertible = |(child, parent): (&KeyColumn, &KeyColumn)| {
+            if let ColumnType::Exact(_) = parent.kind {
+                return is_found_by_affinity(child.kind, parent.kind);
+            } else if let ColumnType::Exact(exact) = child.kind {
+                return if exact.is_numeric() {
+                    parent.kind == ColumnType::Int
+                } else {
+                    exact == ExactType::Text && parent.kind == ColumnType::Text
+                };
+            }
             child.kind == parent.kind
                 || matches!(parent.kind, ColumnType::Text | ColumnType::Int)
                 || is_number(child.kind) && is_number(parent.kind)
@@ -237,7 +256,10 @@ impl Link {
             // Children are found by the plain spelling of an integer, so '01' refers to nothing.
             let is_plain =
                 || parent.convert(&converted, *child).is_some_and(|back| child.encoded(&back) == child.encoded(value));
-            (parent.kind != ColumnType::Int || child.kind == ColumnType::Int || is_plain()).then_some(converted)
+            (parent.kind != ColumnType::Int
+                || matches!(child.kind, ColumnType::Int | ColumnType::Exact(_))
+                || is_plain())
+            .then_some(converted)
         };
         let pairs = self.child_columns.iter().zip(&self.parent_columns).zip(values);
         self.parent_key(&pairs.map(convert).collect::<Option<Vec<_>>>()?)
@@ -265,10 +287,19 @@ impl Link {
 
     /// The refusal for a child that has no parent, or whose parent cannot go. `row` is left out if it must not be shown.
     pub fn violation(&self, row: Option<&RowKey>, is_parent_removed: bool) -> Refusal {
+        self.violation_by(
+            row.filter(|_| !self.child.has_named_rows()).map(|key| key.text(&self.child)),
+            is_parent_removed,
+        )
+    }
+
+    /// As `violation`, with the name of the child.
+    #[doc(hidden)]
+    pub fn violation_by(&self, row: Option<String>, is_parent_removed: bool) -> Refusal {
         let (table, columns, parent) = (self.child.name.clone(), self.child_names(), self.key.table.as_str().into());
         let names = self.referenced_names();
         let references = names.iter().map(String::as_str).chain(names.is_empty().then_some("primary key")).collect();
-        let (constraint, row) = (self.key.name.as_str().into(), row.map(|key| key.text(&self.child)).into());
+        let (constraint, row) = (self.key.name.as_str().into(), row.into());
         match is_parent_removed {
             true => Reason::StillReferenced { table, columns, parent, references, constraint, row },
             false => Reason::NoParent { table, columns, parent, references, constraint, row },
@@ -284,6 +315,18 @@ impl Link {
             parent: self.key.table.clone(),
         }
         .into()
+    }
+}
+
+/// Whether all children of a value in an exact column have that value, after their own conversion.
+fn is_found_by_affinity(child: ColumnType, parent: ColumnType) -> bool {
+    match ExactType::like(parent) {
+        _ if child == parent => true,
+        _ if !(child.is_dynamic() || matches!(child, ColumnType::Int | ColumnType::Text)) => false,
+        ExactType::Blob | ExactType::Untyped => true,
+        ExactType::Text => child == ColumnType::Text || child.has_numeric_affinity(),
+        ExactType::Real => false,
+        ExactType::Integer | ExactType::Numeric | ExactType::Boolean => child.has_numeric_affinity(),
     }
 }
 

@@ -8,6 +8,7 @@ mod constrain;
 mod constraint_names;
 mod convert_type;
 mod declared_type;
+mod exact;
 mod flags;
 mod foreign_key;
 mod generated;
@@ -19,10 +20,16 @@ mod options;
 mod primary_key;
 mod retype;
 mod row_migration;
+mod row_name;
 mod source;
 mod table;
 mod trigger;
 mod user_version;
+
+pub use exact::{ExactOptions, TableKind};
+pub(crate) use indexes::BLOB;
+pub(crate) use row_name::ROWID_PREFIX;
+pub use row_name::RowLocator;
 
 pub use alter::{AlterContext, Alteration};
 pub use column::{Column, ColumnOptions, ColumnSpec};
@@ -37,6 +44,7 @@ pub use indexes::{
     covered_columns, decode_indexed,
 };
 pub use link::{Link, Lookup};
+pub use name::check_table_name;
 pub use name::{Naming, check_name, excerpt, io_message, new_name, normalize_name};
 pub use not_null_and_defaults::{ColumnDefault, NowForm};
 pub use options::{CheckConstraint, Resolution, TableOption, Unchecked, ViewDefinition};
@@ -46,6 +54,6 @@ pub use row_migration::{MigrationError, RowMigration};
 pub use source::{IndexSource, TableSource};
 pub use table::{MAX_COLUMNS, Table};
 pub use trigger::{Trigger, TriggerEvent};
-pub use user_version::USER_VERSION;
+pub use user_version::{EXACT_BY_DEFAULT, STORED_SETTINGS, USER_VERSION};
 
 pub(crate) use indexes::{NULL, NUMBER, TEXT, begin_text, encode_value};

@@ -29,6 +29,8 @@ pub enum Naming {
     Punctuated,
     /// Since edition 4, for ddb's own view `USER_VERSION`: also reserved names.
     Internal,
+    /// Since edition 5, for the names of some tables with `sqlite_types`: as `Wide`, with up to 255 bytes.
+    Long,
 }
 
 impl Naming {
@@ -39,7 +41,14 @@ impl Naming {
     pub fn check(self, what: &str, name: &str) -> Result<(), Refusal> {
         let is_outer = |c: char| c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii();
         let is_wide = || {
-            name.len() <= if matches!(what, "index" | "constraint") { 128 } else { 63 }
+            name.len()
+                <= if self == Naming::Long {
+                    255
+                } else if matches!(what, "index" | "constraint") {
+                    128
+                } else {
+                    63
+                }
                 && name.starts_with(|first: char| is_outer(first) && !first.is_ascii_digit())
                 && name.ends_with(is_outer)
                 && name.chars().all(|c| is_outer(c) || matches!(c, ' ' | '-'))
@@ -55,7 +64,7 @@ impl Naming {
             {
                 Ok(())
             }
-            Naming::Wide if is_wide() && !is_reserved() => Ok(()),
+            Naming::Wide | Naming::Long if is_wide() && !is_reserved() => Ok(()),
             Naming::Wide if name.len() > 63 && !name.is_ascii() => {
                 Err(Reason::NameTooLong { what: what.into(), name: excerpt(name, 80) }.into())
             }
@@ -70,10 +79,20 @@ impl Naming {
 /// # Errors
 /// `bad_name`, saying which rule is broken.
 pub fn check_name(what: &str, name: &str) -> Result<(), Refusal> {
+    check_letters(Naming::Wide, what, name)
+}
+
+/// As `check_name`, for a table that may have been created with `sqlite_types`.
+#[doc(hidden)]
+pub fn check_table_name(name: &str) -> Result<(), Refusal> {
+    check_letters(Naming::Long, "table", name)
+}
+
+fn check_letters(naming: Naming, what: &str, name: &str) -> Result<(), Refusal> {
     let is_letter = |c: char| c.is_ascii() || unicode_ident::is_xid_continue(c) && c != '\u{200c}' && c != '\u{200d}';
     let has_letters = name.is_ascii()
         || name.chars().all(is_letter) && name.starts_with(|first: char| first.is_ascii() || first.is_alphabetic());
-    if has_letters { Naming::Wide } else { Naming::Ascii }.check(what, name)
+    if has_letters { naming } else { Naming::Ascii }.check(what, name)
 }
 
 /// Checks a name that is made outside of SQL, which starts with a letter and has no spaces or `-`. Returns it as NFC.

@@ -57,6 +57,7 @@ impl NowForm {
         let (stamp, seconds) = (utc_ms(now_ms), Value::Int((now_ms / 1_000) as i64));
         let (date, time) = (&stamp[..10], &stamp[11..19]);
         Some(match (kind, self) {
+            (ColumnType::Exact(exact), _) => exact.store(self.value(ColumnType::Any, now_ms)?).ok()?,
             (ColumnType::Bool | ColumnType::Json | ColumnType::Bytes, _) => return None,
             (ColumnType::Text | ColumnType::Any | ColumnType::Variant, NowForm::Time) => Value::Text(time.into()),
             (_, NowForm::Time) => return None,
@@ -125,12 +126,12 @@ impl Table {
     /// Refuses a row without a value in a column that cannot be null; `values` are in column order.
     ///
     /// # Errors
-    /// `not_null_violation`.
+    /// `not_null_violation`; in a `STRICT` exact table also `type_mismatch`.
     pub fn check_nulls(&self, values: &[Value]) -> Result<(), Refusal> {
         let missing = |(column, value): &(&Column, &Value)| column.not_null && **value == Value::Null;
         // The id is in the row's key, so it is never null.
         match self.columns.iter().zip(values).filter(|(column, _)| !self.is_id_column(&column.name)).find(missing) {
-            None => Ok(()),
+            None => self.check_strict(values),
             Some((column, _)) => {
                 Err(Reason::NullValue { table: self.name.clone(), column: column.name.clone() }.into())
             }

@@ -44,6 +44,12 @@ pub enum TableOption {
     /// What SQL does about a conflict in the unique index with this name, or else in the row id. Since edition 4.
     #[doc(hidden)]
     OnConflict(Option<String>, Resolution),
+    /// It is an exact table. Since edition 5, as is the following.
+    #[doc(hidden)]
+    Exact(Box<super::ExactOptions>),
+    /// It has the limits of an exact table.
+    #[doc(hidden)]
+    RaisedLimits,
 }
 
 /// The `ON CONFLICT` of a key.
@@ -53,6 +59,8 @@ pub enum Resolution {
     Ignore,
     /// The other row is deleted.
     Replace,
+    /// The transaction ends. Only exact tables have it.
+    Rollback,
 }
 
 /// A `CHECK`.
@@ -211,7 +219,7 @@ impl Table {
         for CheckConstraint { name, expression } in self.checks() {
             let truth = expression.truth(self, key, values).map_err(|error| self.expression_failed(name, error))?;
             if truth == Some(false) {
-                let (table, constraint, row_id) = (self.name.clone(), name.clone(), key.text(self));
+                let (table, constraint, row_id) = (self.name.clone(), name.clone(), self.row_name(key, values));
                 return Err(Reason::CheckFailed { table, constraint, row_id }.into());
             }
         }
@@ -244,12 +252,14 @@ impl Table {
             TableOption::ForeignKey(key) => {
                 !key.columns.is_empty()
                     && key.columns.iter().all(|id| is_known(*id))
-                    && Naming::Wide.check("table", &key.table).is_ok()
+                    && Naming::Long.check("table", &key.table).is_ok()
             }
             TableOption::View(_) => self.view().is_some() && self.rules().count() == 1,
             TableOption::Flags(flags) => self.flags() == Some(*flags),
             TableOption::Generated(generated) => is_known(generated.column) && is_sound(&generated.expression),
+            TableOption::Exact(exact) => self.exact_options_are_sound(exact),
             TableOption::Temporary
+            | TableOption::RaisedLimits
             | TableOption::Trigger(_)
             | TableOption::OnConflict(..)
             | TableOption::PrimaryKey(_)

@@ -25,9 +25,9 @@ pub fn split_key<'k>(
 
 #[doc(hidden)]
 impl Table {
-    /// The positions of the columns of the primary key; none if that is the row id, or missing.
+    /// The positions of the columns of the primary key; none if rows are named by it anyway, or it is missing.
     pub fn key_columns(&self) -> Vec<usize> {
-        match self.primary_key().filter(|index| index.state == IndexState::Ready) {
+        match self.primary_key().filter(|index| index.state == IndexState::Ready && !self.is_exact()) {
             Some(index) if index.columns.is_empty() => self
                 .index_terms(index)
                 .iter()

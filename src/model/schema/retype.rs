@@ -73,6 +73,7 @@ impl Table {
     /// Changes a column's type; `empty` says that the table has no rows.
     pub(crate) fn retype_column(&mut self, name: &str, kind: ColumnType, empty: bool) -> Result<(), Refusal> {
         let place = self.column(name)?;
+        self.refuse_if_exact("change the type of a column in place")?;
         let old = self.columns[place].clone();
         if old.kind == kind {
             return Ok(());
@@ -239,8 +240,11 @@ impl Table {
             || self.expressions().any(|expression| expression.needs() > THIRD_EDITION)
             || self.generated_columns().next().is_some()
             || self.computed_defaults().next().is_some()
-            || self.is_user_version();
+            || self.stored_setting().is_some();
         let waits = match &self.retype.waits {
+            _ if self.has_raised_limits() || self.stored_setting() == Some(crate::EXACT_BY_DEFAULT) => {
+                crate::FIFTH_EDITION
+            }
             _ if is_of_edition_4 => crate::FOURTH_EDITION,
             _ if is_new => THIRD_EDITION,
             Waits::Refused(why) if why.is_of_constraint() => THIRD_EDITION,

@@ -159,9 +159,9 @@ impl Table {
         self.columns.iter().position(|column| self.is_id_column(&column.name))
     }
 
-    /// The declared type of the row id; `None` if there is no `id` column.
+    /// The declared type of the row id; `None` if it is a hidden text.
     pub fn id_type(&self) -> Option<ColumnType> {
-        self.id_column().map(|index| self.columns[index].kind)
+        if self.is_exact() { Some(ColumnType::Int) } else { self.id_column().map(|index| self.columns[index].kind) }
     }
 
     /// The type of its row ids.

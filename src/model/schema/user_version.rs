@@ -1,10 +1,14 @@
-//! `PRAGMA user_version`. It is stored as a view with a reserved name, and so lies in shard 0, and is part of transactions,
-//! snapshots and backups. Since edition 4.
+//! `PRAGMA user_version` and `default_sqlite_types`. Each is stored as a view with a reserved name, and so lies in shard 0,
+//! and is part of transactions, snapshots and backups. Since edition 4.
 
 use crate::{Table, ViewDefinition, hidden_parts};
 
-/// The name of that view.
+/// The view that has the version.
 pub const USER_VERSION: &str = "_ddb_user_version";
+/// The view that exists while the default is `EXACT`. Since edition 5.
+pub const EXACT_BY_DEFAULT: &str = "_ddb_exact_by_default";
+/// All such views.
+pub const STORED_SETTINGS: [&str; 2] = [USER_VERSION, EXACT_BY_DEFAULT];
 
 #[doc(hidden)]
 impl ViewDefinition {
@@ -15,9 +19,10 @@ impl ViewDefinition {
 
 #[doc(hidden)]
 impl Table {
-    /// Whether this is the view `USER_VERSION`, or its hidden copy in a restore.
-    pub fn is_user_version(&self) -> bool {
-        self.view().is_some() && hidden_parts(&self.name).map_or(&*self.name, |(_, name)| name) == USER_VERSION
+    /// Which of `STORED_SETTINGS` this view is, perhaps as a hidden copy in a restore.
+    pub fn stored_setting(&self) -> Option<&'static str> {
+        let name = self.view().map(|_| hidden_parts(&self.name).map_or(&*self.name, |(_, name)| name))?;
+        STORED_SETTINGS.into_iter().find(|setting| *setting == name)
     }
 
     /// The number, if this is the view `USER_VERSION`.

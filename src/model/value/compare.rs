@@ -115,7 +115,7 @@ pub(crate) enum Literal {
     Instant(i128),
     Text(String),
     Bytes(Vec<u8>),
-    /// For a `variant` column: a number or a text, which also compares with values of the other classes.
+    /// For a `variant` or exact column: a number, a text or bytes, which also compares with values of the other classes.
     Variant(Box<Literal>),
     /// For a column that is declared as a time: an instant, and the number if it was written as one.
     StoredTime(i128, Option<Number>),
@@ -143,6 +143,11 @@ impl Literal {
                 text.parse().ok().map(Number::Int).or_else(fraction).map(Literal::Number)
             }
             ColumnType::Any => Some(Literal::loose(text)),
+            ColumnType::Exact(_) => Some(match Literal::read(kind.for_commands(), text)? {
+                literal @ (Literal::Variant(_) | Literal::Untyped { .. }) => literal,
+                Literal::Bool(truth) => Literal::Variant(Box::new(Literal::Number(Number::Int(truth.into())))),
+                literal => Literal::Variant(Box::new(literal)),
+            }),
             ColumnType::Variant => Some(Literal::Variant(Box::new(
                 match super::variant::with_affinity(Value::Text(text.into())).ok()? {
                     Value::Text(text) => Literal::Text(text),
@@ -191,6 +196,10 @@ impl Literal {
             (_, Literal::StoredTime(nanos, _)) => Some(stored_instant(value)?.cmp(nanos)),
             (ValueRef::Int(_) | ValueRef::Float(_), Literal::Variant(inner)) => {
                 inner.compare(value).or(Some(Ordering::Less))
+            }
+            (ValueRef::Bool(truth), Literal::Variant(_)) => self.compare(ValueRef::Int(truth.into())),
+            (ValueRef::Text(_), Literal::Variant(inner)) if matches!(**inner, Literal::Bytes(_)) => {
+                Some(Ordering::Less)
             }
             (_, Literal::Variant(inner)) => inner.compare(value).or(Some(Ordering::Greater)),
             (_, Literal::Untyped { text, number, .. }) => {
@@ -293,11 +302,12 @@ impl SortKey {
             (_, Value::Null) => return None,
             (ColumnType::Bool, Value::Bool(truth)) => SortKey::Bool(*truth),
             (ColumnType::Timestamp, Value::Text(own)) => instant(own).map_or_else(|| text(value), SortKey::Instant),
-            (ColumnType::Variant, Value::Bytes(bytes)) => {
+            (ColumnType::Exact(_), Value::Bool(truth)) => SortKey::Number(Number::Int((*truth).into())),
+            (ColumnType::Variant | ColumnType::Exact(_), Value::Bytes(bytes)) => {
                 SortKey::Blob(SortKey::shortened(bytes, TextOrder { nocase: false, ..order }))
             }
-            (ColumnType::Variant, Value::Text(_)) => text(value),
-            (ColumnType::Variant, _) => loose(value),
+            (ColumnType::Variant | ColumnType::Exact(_), Value::Text(_)) => text(value),
+            (ColumnType::Variant | ColumnType::Exact(_), _) => loose(value),
             (_, Value::Bytes(bytes)) => SortKey::of_text(bytes, TextOrder { nocase: false, ..order }),
             (ColumnType::Text | ColumnType::Date, _) => text(value),
             (ColumnType::Any | ColumnType::Int | ColumnType::Float | ColumnType::Json | ColumnType::Decimal(_), _) => {

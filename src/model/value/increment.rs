@@ -9,7 +9,7 @@ use crate::{Column, ColumnType, Reason, Value};
 pub(crate) fn add(table: &str, column: &Column, value: &Value, amount: &Value) -> Result<Value, Reason> {
     let parsed = match value {
         Value::Null => Some(Value::Int(0)),
-        Value::Text(text) if column.kind == ColumnType::Any => json::parse(text).ok(),
+        Value::Text(text) if column.kind.for_commands() == ColumnType::Any => json::parse(text).ok(),
         _ => None,
     };
     let is_decimal = matches!(column.kind, ColumnType::Decimal(_));

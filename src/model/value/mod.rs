@@ -3,6 +3,7 @@
 mod base64;
 mod compare;
 mod decimal;
+mod exact_type;
 pub(crate) mod increment;
 pub(crate) mod json;
 mod row_id;
@@ -16,6 +17,7 @@ mod variant;
 pub use base64::{decode_base64, encode_base64};
 pub use compare::compare_numbers;
 pub use decimal::{Decimal, Precision};
+pub use exact_type::ExactType;
 pub use row_id::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
 pub(crate) use stored_time::ends_with_year;
 pub use stored_time::{TimeFormat, is_misordered, stored_instant};

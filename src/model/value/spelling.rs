@@ -17,6 +17,7 @@ use crate::{
 pub fn parse(kind: ColumnType, text: &str) -> Option<Value> {
     let text = text.trim();
     match kind {
+        ColumnType::Exact(_) => parse(kind.for_commands(), text),
         ColumnType::Int => value_from_text::whole_number(text).map(Value::Int),
         ColumnType::Float | ColumnType::Decimal(_) => value_from_text::number(text).map(Value::Float),
         ColumnType::Bool => value_from_text::boolean(text).map(Value::Bool),

@@ -131,6 +131,7 @@ fn fit_exact(value: Value, kind: ColumnType) -> Result<Value, Misfit> {
     let fits = match kind {
         _ if value == Value::Null => true,
         ColumnType::Variant => return super::variant::with_affinity(value),
+        ColumnType::Exact(exact) => return exact.store(value),
         ColumnType::Bytes => matches!(value, Value::Bytes(_)),
         ColumnType::Decimal(precision) => {
             let fitted = value.as_decimal().and_then(|number| number.fit(precision));
@@ -160,6 +161,7 @@ fn fit_text(text: String, kind: ColumnType) -> Result<Value, Misfit> {
     let value = match kind {
         ColumnType::Any | ColumnType::Text => return Ok(Value::Text(text)),
         ColumnType::Variant => return super::variant::with_affinity(Value::Text(text)),
+        ColumnType::Exact(exact) => return exact.store(Value::Text(text)),
         ColumnType::Int => text.parse().ok().map(Value::Int),
         ColumnType::Float => {
             text.parse().ok().filter(|f: &f64| f.is_finite() && !vanishes(&text, *f)).map(Value::Float)

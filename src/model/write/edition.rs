@@ -73,6 +73,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "every write is checked against the memory and disk space of the nodes as it is applied",
             "updates and deletes compare an application's times as instants: ddb delete --where at.lt=-30d",
             "ddb insert --key, ddb table alter reset-ids, and commands within ddb txn",
+            "exact tables, which behave as SQLite's: --sqlite-types=exact",
         ],
         _ => &[],
     }
@@ -166,6 +167,7 @@ impl Definition {
             | Definition::SetTriggers { .. }
             | Definition::CreateTemporaryView { .. }
             | Definition::RenameTableOnly { .. } => FOURTH_EDITION,
+            Definition::CreateView { name, .. } if name == crate::EXACT_BY_DEFAULT => FIFTH_EDITION,
             Definition::CreateView { name, .. } if name == crate::USER_VERSION => FOURTH_EDITION,
             Definition::RenameTable { .. } | Definition::CreateView { .. } | Definition::DropView { .. } => {
                 THIRD_EDITION

@@ -175,7 +175,8 @@ impl Table {
     /// Whether the schema satisfies the invariants that other code relies on.
     pub fn is_sound(&self) -> bool {
         let (columns, indexes) = (&self.columns, &self.indexes);
-        let named = (Naming::Wide.check("table", &self.name).is_ok() || self.user_version().is_some())
+        let named = (self.table_naming().check("table", &self.name).is_ok()
+            || self.stored_setting() == Some(&self.name))
             && columns.iter().all(|column| self.naming(Naming::Wide).check("column", &column.name).is_ok())
             && indexes.iter().all(|index| self.naming(Naming::Wide).check("index", &index.name).is_ok());
         let numbered = self.next_column < u32::MAX / 2

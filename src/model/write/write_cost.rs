@@ -144,5 +144,5 @@ impl Table {
 
 fn has_fixed_size(kind: ColumnType) -> bool {
     use ColumnType::{Bool, Date, Decimal, Float, Int, Timestamp};
-    matches!(kind, Bool | Date | Decimal(_) | Float | Int | Timestamp)
+    matches!(kind.for_commands(), Bool | Date | Decimal(_) | Float | Int | Timestamp)
 }

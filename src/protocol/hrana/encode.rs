@@ -72,7 +72,7 @@ fn write_column(out: &mut Vec<u8>, column: &SqlColumn) {
     out.extend(br#"{"name":"#);
     write_string(out, &column.name);
     out.extend(br#","decltype":"#);
-    match column.kind {
+    match column.kind.for_commands() {
         _ if let Some(declared) = &column.declared_type => write_string(out, declared),
         ColumnType::Any => out.extend(b"null"),
         ColumnType::Int => write_text(out, "INTEGER"),

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::super::json::read_line;
 use super::super::row_json::{Columns, Exact};
 use super::LineFormat;
-use ddb_model::{Cell, Code, ColumnType, Failure, PutRow, Table, Value, check_row_id};
+use ddb_model::{Cell, Code, ColumnType, Failure, Ids, PutRow, Table, Value, check_row_id};
 
 /// The meaning of a name in a line.
 #[derive(Clone, Copy, Debug)]
@@ -40,8 +40,7 @@ impl RowReader {
     /// Parses rows for `table`. `id` names the row id's column; by default it is the table's `id` column, or else
     /// `row_id`.
     pub fn new(format: LineFormat, table: Table, id: Option<&str>) -> RowReader {
-        let own = if table.id_column().is_some() { "id" } else { "row_id" };
-        let id = id.unwrap_or(own).to_string();
+        let id = id.unwrap_or(table.id_name()).to_string();
         let mut slots: HashMap<String, Slot> = table
             .columns
             .iter()
@@ -53,6 +52,10 @@ impl RowReader {
         if table.is_id_column(&id) {
             // The column is the row id itself, which is not stored among the values.
             slot.column = None;
+        }
+        if table.is_exact() {
+            // Clients of release 0.4 know only this name for a row id that is not `id`.
+            slots.insert("row_id".into(), Slot { id: true, column: None });
         }
         let (generate, numbered_lines, appends, merges, header) = Default::default();
         RowReader { format, table, id, slots, generate, numbered_lines, appends, merges, header }
@@ -82,7 +85,7 @@ impl RowReader {
     /// # Errors
     /// `bad_request` for a prefix if row ids are integers, `bad_name` for a prefix that is not valid in a row id.
     pub fn generate(mut self, prefix: &str) -> Result<RowReader, Failure> {
-        if self.table.id_type() == Some(ColumnType::Int) && !prefix.is_empty() {
+        if self.table.name_type() == Ids::Int && !prefix.is_empty() {
             let what = "generated row ids can have no prefix: in this table they are integers";
             return Err(Failure::new(Code::BadRequest, what).hint(APPEND_HINT));
         }
@@ -126,7 +129,7 @@ impl RowReader {
         for (name, Exact(value)) in given {
             let slot = self.slot(&name)?;
             if slot.id {
-                row_id = self.id_text(&value)?;
+                row_id = self.id_text(&value)?.or(row_id);
             }
             if let Some(column) = slot.column {
                 cells.push((column, Cell::Exact(value)));
@@ -215,7 +218,7 @@ impl RowReader {
         let made = || {
             let prefix = self.generate.as_deref()?;
             self.numbered_lines.push(line);
-            let int = self.table.id_type() == Some(ColumnType::Int);
+            let int = self.table.name_type() == Ids::Int;
             Some(if int { line.to_string() } else { generated(prefix, line) })
         };
         let row_id = row_id.or_else(made).ok_or_else(|| self.no_id())?;

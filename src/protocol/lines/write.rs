@@ -7,7 +7,7 @@ use ddb_model::{ColumnType, Row, Table, Value, encode_base64};
 
 /// Appends the header of a CSV file.
 pub fn write_csv_head(out: &mut Vec<u8>, table: &Table) {
-    let own = table.id_column().is_none().then_some("row_id");
+    let own = table.prints_row_id().then_some("row_id");
     for (at, name) in own.into_iter().chain(table.columns.iter().map(|column| column.name.as_str())).enumerate() {
         if at > 0 {
             out.push(b',');
@@ -20,7 +20,7 @@ pub fn write_csv_head(out: &mut Vec<u8>, table: &Table) {
 
 /// Appends a row as a line.
 pub fn write_line(out: &mut Vec<u8>, format: LineFormat, table: &Table, row: &Row) {
-    let own = table.id_column().is_none().then_some(("row_id", ColumnType::Any, &row.id));
+    let own = table.prints_row_id().then_some(("row_id", ColumnType::Any, &row.id));
     let columns = table.columns.iter().zip(&row.values);
     let cells = own.into_iter().chain(columns.map(|(column, value)| (column.name.as_str(), column.kind, value)));
     if format == LineFormat::Jsonl {

@@ -19,8 +19,8 @@ use crate::group_state::GroupState;
 use crate::peer::{CallError, Knows, Refusal, Request, Response};
 use crate::raft::{Entry, Item, is_newer};
 use ddb_model::{
-    Actor, Code, FIRST_EDITION, Failure, NEWEST_EDITION, NodeStatus, Proposal, Requester, SECOND_EDITION, Upgrade,
-    Write, editions_up_to,
+    Actor, Code, Definition, EXACT_BY_DEFAULT, FIFTH_EDITION, FIRST_EDITION, Failure, NEWEST_EDITION, NodeStatus,
+    Proposal, Requester, SECOND_EDITION, Upgrade, ViewDefinition, Write, editions_up_to,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -63,10 +63,26 @@ impl GroupState {
 
     /// Makes the store of every node follow the edition of this leader's directory.
     pub(crate) async fn enter_edition(&self) -> Result<(), Refusal> {
-        let write = Write::RaiseEdition { to: self.directory.edition() };
-        let proposal = Proposal { write, key: None, at_ms: self.world.clock.now_ms() };
-        let item = Item::write(&Actor::Trusted, proposal, self.store.view().edition());
-        let items = item.encode().map_err(|e| Refusal::Refused(Failure::internal(e.to_string())))?;
+        let (view, to) = (self.store.view(), self.directory.edition());
+        // The first entry of a new cluster also stores its default.
+        let is_exact = self.config.default_sqlite_types == "exact"
+            && self.config.shard == ddb_model::MAIN
+            && to >= FIFTH_EDITION
+            && (view.edition(), view.revision()) == (FIRST_EDITION, 0);
+        let default = is_exact.then(|| Definition::CreateView {
+            name: EXACT_BY_DEFAULT.into(),
+            view: ViewDefinition::of_user_version(1),
+        });
+        let mut items = Vec::new();
+        for write in [Write::RaiseEdition { to }].into_iter().chain(default.map(Write::Define)) {
+            let item = Item::write(
+                &Actor::Trusted,
+                Proposal { write, key: None, at_ms: self.world.clock.now_ms() },
+                view.edition(),
+            );
+            items.extend(item.encode().map_err(|e| Refusal::Refused(Failure::internal(e.to_string())))?);
+        }
+        drop(view);
         self.append(items.into()).await.map(|_| ())
     }
 

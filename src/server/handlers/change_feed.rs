@@ -14,7 +14,7 @@ use crate::connection::in_flight::Watching;
 use crate::reply;
 use crate::request::{RequestContext, bad};
 use crate::status_codes::status;
-use ddb_model::{Failure, Level, ShardId, check_name};
+use ddb_model::{Failure, Level, ShardId, check_table_name};
 use ddb_protocol::{feed_end, feed_failure, parse_duration};
 use ddb_service::{Revisioned, Session};
 use ddb_watch::{Selection, Terms};
@@ -81,7 +81,7 @@ fn accepts_events(headers: &HeaderMap) -> bool {
 fn selection(request: &RequestContext, events: bool, shard: Option<ShardId>) -> Result<Selection, Failure> {
     let is_single = !request.table.is_empty();
     let mut tables: Vec<String> = request.params.all("table").map(String::from).collect();
-    tables.iter().try_for_each(|table| check_name("table", table))?;
+    tables.iter().try_for_each(|table| check_table_name(table))?;
     if is_single {
         tables.push(request.table.clone());
     }

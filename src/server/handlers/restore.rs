@@ -5,7 +5,7 @@ use warp::reply::Response;
 use crate::Limits;
 use crate::reply::{at_revision, encoded_with};
 use crate::request::RequestContext;
-use ddb_model::{Code, Failure, check_name, new_name};
+use ddb_model::{Code, Failure, check_table_name, new_name};
 use ddb_protocol::parse_shard_list;
 use ddb_service::{RestoreOptions, Session, Upload};
 
@@ -24,7 +24,7 @@ pub(crate) async fn restore(
 fn restore_options(request: &RequestContext) -> Result<RestoreOptions, Failure> {
     let (table, name) = (request.params.get("table"), request.params.get("as"));
     for name in table.iter().flat_map(|tables| tables.split(',')).chain(name) {
-        check_name("table", name)?;
+        check_table_name(name)?;
     }
     if table.is_none_or(|tables| tables.contains(',')) && name.is_some() {
         return Err(Failure::new(Code::BadRequest, "parameter \"as\" requires \"table\" with one name"));

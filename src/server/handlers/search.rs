@@ -5,14 +5,14 @@ use warp::reply::Response;
 use crate::params::Params;
 use crate::reply;
 use crate::request::{RequestContext, bad};
-use ddb_model::{Failure, Filter, Op, check_name};
+use ddb_model::{Failure, Filter, Op, check_table_name};
 use ddb_protocol::RowShape;
 use ddb_service::{Search, Session};
 
 /// `GET /search?table=&column=&value=`.
 pub(crate) async fn search_v0(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let table = request.params.get("table").ok_or_else(|| bad("parameter \"table\" is missing"))?;
-    check_name("table", table)?;
+    check_table_name(table)?;
     let filters = match (request.params.get("column"), request.params.get("value")) {
         (None, None) => Vec::new(),
         (Some(column), Some(value)) => vec![Filter::new(column, Op::Eq, value)?],

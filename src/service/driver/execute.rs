@@ -12,7 +12,9 @@ use crate::sql::RowEncoder;
 use crate::transactions::{
     Reply, Request, STATEMENT_TIMEOUT, TransactionId, already_committed, lost, outcome_unknown, wrong_state,
 };
-use ddb_model::{Code, ColumnType, Failure, SqlColumn, SqlResult, TransactionMode, Value, WriteOutcome};
+use ddb_model::{
+    Code, ColumnType, FIFTH_EDITION, Failure, SqlColumn, SqlResult, TableKind, TransactionMode, Value, WriteOutcome,
+};
 use ddb_mutants::{Mutant, on};
 use ddb_sql::{Control, DriverStatement, Setting, Statements, in_sqlite_words};
 
@@ -77,8 +79,14 @@ impl Connection {
         });
         let (query, statement) = bind.await?;
         if self.is_autocommit() && statement.is_query {
-            let rows = session.query_for_driver(query, (statement, encoder), self.baton.context).await?;
-            return Ok((StatementOutput::Encoded(rows.value), Some(rows.revision)));
+            match session.query_for_driver(query.clone(), (statement.clone(), encoder), self.baton.context).await {
+                // Only statements know the connection's settings, by which an unknown name in double quotes is a text.
+                Err(failure)
+                    if failure.code == Code::UnknownColumn
+                        && query.text.contains('"')
+                        && self.table_kind() == TableKind::Exact => {}
+                rows => return rows.map(|rows| (StatementOutput::Encoded(rows.value), Some(rows.revision))),
+            }
         }
         let statements = session.parse_in(&query, self.baton.context, deadline).await?;
         let mut executed = None;
@@ -144,21 +152,35 @@ impl Connection {
                 if !is_autocommit {
                     self.send(session, Request::KeepAlive).await?;
                 }
+                if (setting, value) == (Setting::SqliteTypes, Some(TableKind::Exact as u32))
+                    && session.read_latest(self.deadline()).await?.edition() < FIFTH_EDITION
+                {
+                    return Err(
+                        Failure::new(Code::NeedsUpgrade, "exact tables need edition 5").hint("ddb upgrade finish")
+                    );
+                }
                 result = self.pragma(setting, value);
             }
         }
         Ok((StatementOutput::Values(result), revision))
     }
 
+    fn table_kind(&self) -> TableKind {
+        self.baton.context.table_kind().unwrap_or_else(|| self.session.group().local().default_table_kind())
+    }
+
     pub(super) fn pragma(&mut self, setting: Setting, value: Option<u32>) -> SqlResult {
         let (is_autocommit, context) = (self.is_autocommit(), &mut self.baton.context);
         if let Some(value) = value.filter(|_| is_autocommit || setting != Setting::ForeignKeys) {
             setting.set(context, value);
+            // A node of release 0.4 could not read the baton, and there is no other default yet.
+            context.is_exact.take_if(|_| self.session.group().local().edition() < FIFTH_EDITION);
         }
         if value.is_some() && setting != Setting::BusyTimeout {
             return SqlResult::default();
         }
-        let (columns, number) = (vec![SqlColumn::new(setting.column(), ColumnType::Any)], setting.get(context));
+        let number = if setting == Setting::SqliteTypes { self.table_kind() as u32 } else { setting.get(context) };
+        let columns = vec![SqlColumn::new(setting.column(), ColumnType::Any)];
         SqlResult { columns, rows: vec![vec![Value::Int(number.into())]], changed: None }
     }
 

@@ -8,8 +8,11 @@ use tokio::time::{Duration, Instant, timeout};
 
 use crate::request::{Destination, RequestOptions, Revisioned, blocking, check_deadline, read_error, store_failure};
 use crate::session::Session;
-use ddb_model::{Changed, Code, Failure, HistoryLimits, RowChange, RowKey, SchemaChange, Table, Write, utc_ms};
+use ddb_model::{
+    Changed, Code, Failure, HistoryLimits, RowChange, RowKey, RowLocator, SchemaChange, Table, Write, utc_ms,
+};
 use ddb_protocol::{Command, CommandList, HistoryInfo, write_version};
+use ddb_store::Version;
 use ddb_store::{StoreError, VersionCursor, View};
 
 /// A page of versions ends after this many bytes.
@@ -112,55 +115,45 @@ impl Session {
         self.require_history(deadline).await?;
         let view = self.read(self.consistency, deadline).await?;
         let (revision, table) = (view.revision(), view.table(table)?);
-        let key = if by_key {
-            Box::pin(self.row_with_key(&view, &table, row_id)).await?
-        } else {
-            RowKey::new(&table, row_id)?
+        let subject = match table.has_named_rows() {
+            true => Subject::Name(table.parse_row_name(row_id)?),
+            false if by_key => Subject::Row(Box::pin(self.row_with_key(&view, &table, row_id)).await?),
+            false => Subject::Row(RowKey::new(&table, row_id)?),
         };
         let since = since.map(|since| self.revision_of(&view, since)).transpose()?;
         let (group, is_part) = (self.group().clone(), since.is_some() || before.is_some());
         self.service.answers.check()?;
+        let permit = if table.has_named_rows() { Some(self.scan_permit().await?) } else { None };
         let body = blocking(move || {
             let mut out = b"{\"versions\":[".to_vec();
-            let mut versions = view.versions(&table, &key, before).map_err(read_error(&group))?;
-            let (mut count, mut last, mut has_more) = (0, None, true);
-            while count < limit
-                && out.len() < PAGE_BYTES
-                && let Some(version) = versions.next().transpose().map_err(read_error(&group))?
-            {
-                check_deadline(deadline)?;
-                if since.is_some_and(|since| version.revision <= since) {
-                    has_more = false;
-                    break;
+            let (_permit, failed) = (permit, read_error(&group));
+            let mut write = |versions: &mut dyn Iterator<Item = Result<Version, StoreError>>| {
+                write_versions(&mut out, versions.map(|version| version.map_err(&failed)), (since, limit), deadline)
+            };
+            let (last, deleted, is_cut) = match subject {
+                Subject::Row(key) => {
+                    let mut versions = view.versions(&table, &key, before).map_err(&failed)?;
+                    (write(&mut versions)?.filter(|_| versions.has_more()), versions.last_deletion(), versions.is_cut)
                 }
-                if count > 0 {
-                    out.push(b',');
+                Subject::Name(name) => {
+                    let page = (before.map_or(u64::MAX, |cursor| cursor.revision), limit as usize + 1);
+                    let mut versions =
+                        view.name_versions(&table, &name, page, || Instant::now() < deadline).map_err(&failed)?;
+                    check_deadline(deadline)?;
+                    (write(&mut versions)?.filter(|_| versions.has_more()), 0, versions.is_cut)
                 }
-                let op = match (&version.row, version.had_before) {
-                    (None, _) => "delete",
-                    (_, false) => "insert",
-                    _ => "update",
-                };
-                write_version(
-                    &mut out,
-                    version.revision,
-                    &utc_ms(version.at_ms),
-                    op,
-                    &version.table,
-                    version.row.as_ref(),
-                );
-                (count, last) = (count + 1, Some(version.revision));
-            }
-            let cursor = match (last.filter(|_| has_more && versions.has_more()), versions.last_deletion()) {
+            };
+            let has_versions = !out.ends_with(b"[");
+            let cursor = match (last, deleted) {
                 (None, _) => "null".into(),
                 (Some(last), 0) => format!("\"{last}\""),
                 (Some(last), deleted) => format!("\"{last}.{deleted}\""),
             };
-            let complete = !versions.is_cut;
+            let complete = !is_cut;
             out.extend_from_slice(
                 format!("],\"cursor\":{cursor},\"complete\":{complete},\"revision\":{revision}}}").as_bytes(),
             );
-            Ok((count > 0 || is_part).then_some(out))
+            Ok((has_versions || is_part).then_some(out))
         })
         .await?;
         let missing = || format!("the history has no version of row \"{}\"", row_id.escape_debug());
@@ -199,6 +192,43 @@ impl Session {
         let limits = change(view.history().map(|history| history.limits).unwrap_or_default())?;
         Ok(Revisioned { value: limits, revision: self.write(Write::LimitHistory(limits), options).await?.revision })
     }
+}
+
+/// Whose versions are listed.
+enum Subject {
+    Row(RowKey),
+    /// All rows that have had this name.
+    Name(RowLocator),
+}
+
+/// Appends a page of versions. Returns the revision of the last one, unless `since` has ended the list.
+fn write_versions(
+    out: &mut Vec<u8>,
+    mut versions: impl Iterator<Item = Result<Version, Failure>>,
+    (since, limit): (Option<u64>, u64),
+    deadline: Instant,
+) -> Result<Option<u64>, Failure> {
+    let (mut count, mut last) = (0, None);
+    while count < limit
+        && out.len() < PAGE_BYTES
+        && let Some(version) = versions.next().transpose()?
+    {
+        check_deadline(deadline)?;
+        if since.is_some_and(|since| version.revision <= since) {
+            return Ok(None);
+        }
+        if count > 0 {
+            out.push(b',');
+        }
+        let op = match (&version.row, version.had_before) {
+            (None, _) => "delete",
+            (_, false) => "insert",
+            _ => "update",
+        };
+        write_version(out, version.revision, &utc_ms(version.at_ms), op, &version.table, version.row.as_ref());
+        (count, last) = (count + 1, Some(version.revision));
+    }
+    Ok(last)
 }
 
 /// The last commands after `from` and before `before`, newest first, and whether all of the available history was

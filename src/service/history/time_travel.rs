@@ -117,7 +117,12 @@ fn past_scope(view: &View, scope: Scope<'_>) -> PastScope {
             PastScope::Named(words)
         }
         Scope::Table(name) => PastScope::Table(name.into()),
-        Scope::Row(name, row_id) => match view.table(name).ok().and_then(|table| RowKey::new(&table, row_id).ok()) {
+        Scope::Row(name, row_id) => match view
+            .table(name)
+            .ok()
+            .filter(|table| !table.has_named_rows())
+            .and_then(|table| RowKey::new(&table, row_id).ok())
+        {
             Some(key) => PastScope::Row(name.into(), key),
             None => PastScope::Table(name.into()),
         },

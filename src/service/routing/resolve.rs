@@ -62,8 +62,11 @@ fn unfinished_move(shard: ShardId) -> Failure {
 
 /// The error for tables in several shards.
 pub(crate) fn split(map: &ShardMap, tables: &[String]) -> Failure {
-    if tables.iter().any(|name| name == ddb_model::USER_VERSION) {
-        return cross_shard("user_version is in shard 0, and a table is in another shard", "send the PRAGMA alone");
+    if tables.iter().any(|name| ddb_model::STORED_SETTINGS.contains(&name.as_str())) {
+        return cross_shard(
+            "user_version and default_sqlite_types are in shard 0, and a table is in another shard",
+            "send the PRAGMA alone",
+        );
     }
     let places: Vec<String> = tables.iter().map(|name| format!("\"{name}\" in {}", map.distribution(name))).collect();
     let shard = tables.iter().map(|name| map.distribution(name).first()).max().unwrap_or(MAIN);

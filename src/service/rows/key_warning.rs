@@ -11,7 +11,7 @@ impl Session {
             return None;
         };
         let table = self.group().local().table(table).ok()?;
-        let key = table.index_columns(table.primary_key().filter(|_| table.id_column().is_none())?);
+        let key = table.index_columns(table.primary_key().filter(|_| table.prints_row_id())?);
         let is_given =
             |column: &&str| cells.iter().any(|(name, cell)| name == column && *cell != Cell::Exact(Value::Null));
         let (column, row_id) = (key.first().filter(|_| !key.iter().any(is_given))?, excerpt(row_id, 80));

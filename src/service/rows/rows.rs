@@ -12,8 +12,8 @@ use crate::request::{RequestOptions, Revisioned, blocking, history_lost, read_er
 use crate::request::{targets, transacted};
 use crate::session::Session;
 use ddb_model::{
-    Actor, Answer, Applied, Cell, Code, Effect, Failure, Level, Principal, Requester, Row, RowKey, SECOND_EDITION,
-    ShardId, Table, Value, Write,
+    Actor, Answer, Applied, Cell, Code, Effect, Failure, Level, Principal, Requester, Row, SECOND_EDITION, ShardId,
+    Table, Value, Write,
 };
 use ddb_protocol::{Transacted, write_row};
 use ddb_replication::ReadWant;
@@ -61,10 +61,11 @@ fn find_row(view: &View, GetRow { actor, table, row_id, .. }: &GetRow) -> Result
         view.check_served(std::slice::from_ref(table), u64::MAX).ok()?;
         (view.distribution(table).shard_of(row_id) == view.shard_id()).then_some(())?;
         let table = view.clone().seen_by(&Requester { actor: actor.clone(), trial: None }).ok()?.table(table).ok()?;
-        Some((RowKey::new(&table, row_id).ok()?, table))
+        Some(table)
     };
-    let Some((key, table)) = find() else { return Ok(Ok(None)) };
-    Ok(match view.row(&table, &key)? {
+    let Some(table) = find() else { return Ok(Ok(None)) };
+    let Ok(row) = view.named_row(&table, row_id)? else { return Ok(Ok(None)) };
+    Ok(match row {
         None => Err(no_row(&table, row_id)),
         Some(row) if row.values.iter().map(Value::size).sum::<usize>() > MAX_RELAYED_BYTES => Ok(None),
         Some(row) => EncodedRow::new(&table, &row, |json| Ok(json.into())).map(|row| Some((row, view.revision()))),
@@ -84,8 +85,8 @@ impl Session {
         }
         let view = self.snapshot(Scope::Row(table, row_id), options).await?;
         let table = view.table(table)?;
-        let key = RowKey::new(&table, row_id)?;
-        let row = self.read_row(&view, &table, key).await?.ok_or_else(|| no_row(&table, row_id))?;
+
+        let row = self.read_row(&view, &table, row_id).await?.ok_or_else(|| no_row(&table, row_id))?;
         Ok(Revisioned { value: EncodedRow::new(&table, &row, |json| self.hold(json))?, revision: view.revision() })
     }
 
@@ -125,17 +126,19 @@ impl Session {
     pub async fn row_revision(&self, table: &str, row_id: &str, deadline: Instant) -> Result<Option<u64>, Failure> {
         let view = self.read_latest(deadline).await?;
         let table = view.table(table)?;
-        let row = self.read_row(&view, &table, RowKey::new(&table, row_id)?).await?;
+        let row = self.read_row(&view, &table, row_id).await?;
         Ok(row.map(|row| row.revision))
     }
 
-    /// Reads a row on this thread, unless that has to wait for the disk.
-    async fn read_row(&self, view: &View, table: &Arc<Table>, key: RowKey) -> Result<Option<Row>, Failure> {
-        if let Some(row) = try_nonblocking(|| view.row(table, &key)) {
-            return row.map_err(read_error(self.group()));
+    /// Reads a row on this thread, unless that has to wait for the disk, or to scan a table of the past.
+    async fn read_row(&self, view: &View, table: &Arc<Table>, row_id: &str) -> Result<Option<Row>, Failure> {
+        if (!table.has_named_rows() || table.primary_key().is_some())
+            && let Some(row) = try_nonblocking(|| view.named_row(table, row_id))
+        {
+            return Ok(row.map_err(read_error(self.group()))??);
         }
-        let (view, table, group) = (view.clone(), table.clone(), self.group().clone());
-        Box::pin(blocking(move || view.row(&table, &key).map_err(read_error(&group)))).await
+        let (view, table, group, row_id) = (view.clone(), table.clone(), self.group().clone(), row_id.to_string());
+        Box::pin(blocking(move || Ok(view.named_row(&table, &row_id).map_err(read_error(&group))??))).await
     }
 
     /// Replicates a single write.

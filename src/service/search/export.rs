@@ -18,7 +18,7 @@ impl ExportFormat {
         let mut head = Vec::new();
         match self {
             ExportFormat::Excel => {
-                let row_id = table.id_column().is_none().then_some("row_id");
+                let row_id = table.prints_row_id().then_some("row_id");
                 let names = table.columns.iter().map(|column| column.name.as_str());
                 write_excel_head(&mut head, row_id.into_iter().chain(names));
             }
@@ -32,7 +32,7 @@ impl ExportFormat {
         match self {
             ExportFormat::Lines(format) => write_line(out, format, table, row),
             ExportFormat::Excel => {
-                let row_id = table.id_column().is_none().then_some(&row.id);
+                let row_id = table.prints_row_id().then_some(&row.id);
                 write_excel_row(out, row_id.into_iter().chain(&row.values));
             }
         }

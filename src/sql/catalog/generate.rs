@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::iter::once;
 
 use ddb_model::{
-    Action, ColumnDefault, ColumnType, ForeignKey, Ids, Index, IndexState, Resolution, Table, Value, quote_if_needed,
-    sql_literal,
+    Action, ColumnDefault, ColumnType, ExactType, ForeignKey, Ids, Index, IndexState, Resolution, Table, Value,
+    quote_if_needed, sql_literal,
 };
 
 use crate::ddl::strict_name;
@@ -101,7 +101,13 @@ pub(crate) fn create_table(table: &Table, layout: Layout, is_kept: impl Fn(&Fore
         )
     }));
     parts.extend(table.foreign_keys().filter(|key| is_kept(key)).map(|key| foreign_key(table, key)));
-    format!("CREATE TABLE {} (\n  {}\n)", quote_if_needed(&table.name), parts.join(",\n  "))
+    let options = match table.exact().map(|exact| (exact.is_strict, exact.is_without_rowid)) {
+        Some((true, true)) => " STRICT, WITHOUT ROWID",
+        Some((true, false)) => " STRICT",
+        Some((false, true)) => " WITHOUT ROWID",
+        Some((false, false)) | None => "",
+    };
+    format!("CREATE TABLE {} (\n  {}\n){options}", quote_if_needed(&table.name), parts.join(",\n  "))
 }
 
 fn on_conflict(table: &Table, index: Option<&Index>) -> &'static str {
@@ -109,6 +115,7 @@ fn on_conflict(table: &Table, index: Option<&Index>) -> &'static str {
         None => "",
         Some(Resolution::Ignore) => " ON CONFLICT IGNORE",
         Some(Resolution::Replace) => " ON CONFLICT REPLACE",
+        Some(Resolution::Rollback) => " ON CONFLICT ROLLBACK",
     }
 }
 
@@ -135,6 +142,10 @@ fn column_type(table: &Table, place: usize, layout: Layout) -> String {
         ColumnType::Int if table.primary_key().is_some_and(|index| index.columns == [column.id]) => {
             source.filter(|name| *name != "INTEGER").unwrap_or("BIGINT").into()
         }
+        ColumnType::Exact(ExactType::Integer) if table.has_rowid() && table.name_columns().eq([place]) => {
+            source.filter(|name| *name != "INTEGER").unwrap_or("INT").into()
+        }
+        ColumnType::Exact(ExactType::Untyped) if table.exact().is_some_and(|exact| exact.is_strict) => "ANY".into(),
         _ if let Some(source) = source => source.into(),
         kind if table.has_sqlite_types() => strict_name(kind),
         kind => declared(kind).into(),
@@ -161,6 +172,8 @@ fn column(table: &Table, place: usize, layout: Layout) -> String {
     };
     let (not_null, nocase) =
         (if column.not_null { "NOT NULL" } else { "" }, if table.is_nocase(place) { "COLLATE NOCASE" } else { "" });
+    let rolls_back = column.not_null && table.exact().is_some_and(|exact| exact.rollback_on_null.contains(&column.id));
+    let not_null = if rolls_back { "NOT NULL ON CONFLICT ROLLBACK" } else { not_null };
     // Without a column `row_id` before it, a column `ID` would become the row id.
     let resembles_id = !table.is_id_column(&column.name)
         && column.name.eq_ignore_ascii_case("id")

@@ -125,8 +125,8 @@ impl Pragma {
         Some(match kind {
             // It is a statement of its own, whose rows are streamed.
             Kind::KeyCheck if self.is_of_main() => return None,
-            Kind::UserVersion if self.value.is_some() || !self.is_of_main() => return None,
-            Kind::UserVersion | Kind::DatabaseList => format!("SELECT * FROM {name}"),
+            Kind::UserVersion | Kind::DefaultTypes if self.value.is_some() || !self.is_of_main() => return None,
+            Kind::UserVersion | Kind::DefaultTypes | Kind::DatabaseList => format!("SELECT * FROM {name}"),
             Kind::TableList => format!("SELECT * FROM {name}({value}) WHERE schema = coalesce({schema}, schema)"),
             _ => format!("SELECT * FROM {name}({value}, {schema})"),
         })

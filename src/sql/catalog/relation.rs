@@ -25,6 +25,8 @@ pub(crate) enum Kind {
     KeyCheck,
     DatabaseList,
     UserVersion,
+    DefaultTypes,
+    Integrity,
 }
 
 #[derive(Debug)]
@@ -41,7 +43,7 @@ const fn relation(name: &'static str, kind: Kind, columns: &'static str) -> Rela
     Relation { name, kind, columns }
 }
 
-pub(crate) static RELATIONS: [Relation; 15] = [
+pub(crate) static RELATIONS: [Relation; 18] = [
     relation("sqlite_master", Kind::Master, MASTER),
     relation("sqlite_schema", Kind::Master, MASTER),
     relation("sqlite_temp_master", Kind::TempMaster, MASTER),
@@ -57,6 +59,9 @@ pub(crate) static RELATIONS: [Relation; 15] = [
     relation("pragma_foreign_key_check", Kind::KeyCheck, "table rowid parent fkid"),
     relation("pragma_database_list", Kind::DatabaseList, "seq name file"),
     relation("pragma_user_version", Kind::UserVersion, "user_version"),
+    relation("pragma_default_sqlite_types", Kind::DefaultTypes, "default_sqlite_types"),
+    relation("pragma_integrity_check", Kind::Integrity, "integrity_check"),
+    relation("pragma_quick_check", Kind::Integrity, "quick_check"),
 ];
 
 impl Relation {
@@ -72,9 +77,14 @@ impl Relation {
     /// The hidden columns that take the arguments of a table function.
     pub(crate) fn arguments(&self) -> &'static [&'static str] {
         match self.kind {
-            Kind::Columns | Kind::OfTable | Kind::OfIndex | Kind::KeyCheck => &["arg", "schema"],
+            Kind::Columns | Kind::OfTable | Kind::OfIndex | Kind::KeyCheck | Kind::Integrity => &["arg", "schema"],
             Kind::TableList => &["arg"],
-            Kind::Master | Kind::TempMaster | Kind::Sequence | Kind::DatabaseList | Kind::UserVersion => &[],
+            Kind::Master
+            | Kind::TempMaster
+            | Kind::Sequence
+            | Kind::DatabaseList
+            | Kind::UserVersion
+            | Kind::DefaultTypes => &[],
         }
     }
 

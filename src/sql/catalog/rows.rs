@@ -56,7 +56,7 @@ impl Reader {
             (Rows { all: Vec::new(), memory: self.request.notes.budget.empty() }, arguments[0].as_deref());
         let (view, is_local) = (&self.scope.view, self.request.notes.cluster_catalog.is_none());
         if is_local
-            && relation.kind != Kind::UserVersion
+            && !matches!(relation.kind, Kind::UserVersion | Kind::DefaultTypes)
             && view.shard().is_some_and(|local| local.map.active().count() > 1)
         {
             return Err(Failure::new(Code::CrossShard, "a view cannot read the catalog of several shards").into());
@@ -89,6 +89,16 @@ impl Reader {
                 let (check, is_draft) = (KeyCheck { table: name.map(String::from) }, self.scope.view.is_speculative());
                 check.run(&self.scope, is_draft, &self.request.gate, |row| rows.push(row))?;
             }
+            Kind::Integrity => {
+                let lines = crate::query::check_integrity(
+                    &self.scope,
+                    name,
+                    relation.name == "pragma_integrity_check",
+                    &self.request.gate,
+                )?;
+                lines.into_iter().try_for_each(|line| rows.push(vec![Value::Text(line)]))?
+            }
+            Kind::DefaultTypes => rows.push(vec![Value::Int(view.default_table_kind() as i64)])?,
             Kind::DatabaseList => rows.push(vec![Value::Int(0), text("main"), text("")])?,
             Kind::UserVersion => rows.push(vec![Value::Int(self.scope.view.user_version().into())])?,
         }
@@ -188,7 +198,7 @@ impl Reader {
         for table in self.listed(
             wanted.map_or_else(|| self.scope.all().to_vec(), |name| self.scope.find(name).into_iter().collect()),
         ) {
-            let sql = table.source_sql().filter(|_| table.view().is_none()).unwrap_or_default();
+            let sql = &if table.view().is_none() { table_sql(&table) } else { String::new() };
             let tokens: Vec<&str> = lex(sql).map(|(range, _)| &sql[range]).collect();
             let has = |option: &str| {
                 tokens.iter().rev().take_while(|token| **token != ")").any(|token| token.eq_ignore_ascii_case(option))

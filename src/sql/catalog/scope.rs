@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use ddb_model::{Distribution, Index, KeyRange, Row, Table, USER_VERSION, Value};
+use ddb_model::{Distribution, Index, KeyRange, Row, Table, Value};
 use ddb_store::{StoreError, View, VisibleSchemas};
 
 use super::generate::{free_index_name, has_autoincrement, separate_indexes};
@@ -110,8 +110,9 @@ impl Scope {
 
     /// The table or view with this name, in any case.
     pub(crate) fn find(&self, name: &str) -> Option<Arc<Table>> {
-        let is_shown =
-            |table: &Arc<Table>| table.name != USER_VERSION && self.view.may_see(&table.name) && self.is_local(table);
+        let is_shown = |table: &Arc<Table>| {
+            table.stored_setting().is_none() && self.view.may_see(&table.name) && self.is_local(table)
+        };
         let local =
             self.view.named_ignoring_case(name).into_iter().filter(is_shown).min_by_key(|table| table.name != name);
         let exact = || self.cluster.as_ref()?.0.get(name).map(|(table, _)| table).filter(|table| !self.is_local(table));

@@ -153,7 +153,7 @@ impl Executor<'_> {
         let mut spec = unique_key(columns, |name| table.indexes.iter().any(|index| index.name == name));
         spec.name = existing.map(|index| index.name.clone()).or(is_named.then(|| key.name.clone())).or(spec.name);
         let index = spec.name.clone().unwrap_or_default();
-        let primary = (key.is_primary && has_constraints && is_plain)
+        let primary = (key.is_primary && has_constraints && (is_plain || table.is_exact()))
             .then(|| Alteration::Constrain(Constraint::PrimaryKey(index.clone())));
         let resolution = key
             .resolution

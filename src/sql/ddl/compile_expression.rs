@@ -312,13 +312,13 @@ struct OperandRule {
 /// The affinity and the collation of a column, as its virtual table has them.
 fn rule_of(table: &Table, place: usize) -> OperandRule {
     let column = &table.columns[place];
-    let affinity = match column.kind {
+    let affinity = match column.kind.for_commands() {
         ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Variant | ColumnType::Decimal(_) => {
             Affinity::Numeric
         }
         ColumnType::Text | ColumnType::Timestamp | ColumnType::Date => Affinity::Text,
         ColumnType::Any if table.is_id_column(&column.name) => Affinity::Text,
-        ColumnType::Any | ColumnType::Json | ColumnType::Bytes => Affinity::None,
+        ColumnType::Any | ColumnType::Json | ColumnType::Bytes | ColumnType::Exact(_) => Affinity::None,
     };
     let collation = match column.kind {
         ColumnType::Timestamp => Collation::Instant,

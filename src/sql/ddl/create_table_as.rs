@@ -9,11 +9,13 @@ use super::translate_ddl::NewTable;
 use crate::SqlError;
 use crate::dml::check_syntax;
 use crate::files::quoted;
+use crate::parse::Original;
 use crate::parse::parse_ddl::check_schema;
 use crate::parse::{Dml, Insert};
 use crate::text::Tokens;
 use crate::transaction::Executor;
-use ddb_model::{ColumnSpec, Failure, TableFlags, check_name};
+use crate::values::ROWID_NAMES;
+use ddb_model::{ColumnSpec, Failure, TableFlags, TableKind, check_name, check_table_name, quote_if_needed};
 
 /// The statement that begins on this line, if it is of this form.
 pub(crate) fn parse(tokens: &Tokens<'_>, line: usize) -> Result<Option<NewTable>, Failure> {
@@ -26,14 +28,46 @@ pub(crate) fn parse(tokens: &Tokens<'_>, line: usize) -> Result<Option<NewTable>
     }
     (last > first).then(|| check_schema(&tokens.name(first))).transpose()?;
     let (name, query) = (tokens.name(last).into_owned(), tokens.span(last + 2..tokens.len()));
-    check_name("table", &name)?;
+    check_table_name(&name)?;
     check_syntax(&format!("CREATE TABLE t AS {query}"), line)?;
     let is_temporary = keyword == 2 || names_temp_schema(tokens.source);
     Ok(Some(NewTable { name, if_not_exists, is_temporary, query: Some(query.into()), ..NewTable::default() }))
 }
 
 impl Executor<'_> {
-    pub(crate) fn create_table_as(&mut self, table: &NewTable, query: &str) -> Result<(), SqlError> {
+    /// Creates an exact table with the columns of a query, whose affinities SQLite finds. Returns their names.
+    fn create_exact_for(&mut self, table: &NewTable, query: &str) -> Result<Vec<String>, SqlError> {
+        let (session, mut names, mut definitions) = (self.session.clone(), Vec::new(), Vec::new());
+        let described = self.prepare(&session, query)?.columns;
+        session.declare(&format!("CREATE TEMP TABLE _ddb_shape AS SELECT * FROM ({query}\n) LIMIT 0"))?;
+        let shape = session
+            .connection
+            .sqlite
+            .prepare("SELECT * FROM temp._ddb_shape")
+            .map_err(|error| session.map_error(&error))?;
+        for (column, described) in shape.columns().zip(described) {
+            // A subquery keeps the name `rowid` for an integer key.
+            let name = if ROWID_NAMES.contains(&column.name()) && !names.contains(&described.name) {
+                described.name
+            } else {
+                column.name().into()
+            };
+            definitions.push(
+                format!("{} {}", quote_if_needed(&name), column.decl_type().unwrap_or_default()).trim_end().to_string(),
+            );
+            names.push(name);
+        }
+        let temporary = if table.is_temporary { "TEMP " } else { "" };
+        let (text, kind) = (
+            format!("CREATE {temporary}TABLE {}({})", quote_if_needed(&table.name), definitions.join(",")),
+            TableKind::Exact,
+        );
+        self.declare_with_source(&*self.parse_declaration(&text, kind)?, &Original { text: text.into(), kind })?;
+        Ok(names)
+    }
+
+    /// The same for another kind of table, with the types of the query's columns.
+    fn create_for(&mut self, table: &NewTable, query: &str) -> Result<Vec<String>, SqlError> {
         let (sqlite_types, mut taken, mut columns) = (self.settings.sqlite_types, HashSet::new(), Vec::new());
         for column in self.prepare(&self.session, query)?.columns {
             let numbered =
@@ -46,7 +80,7 @@ impl Executor<'_> {
             if !sqlite_types {
                 check_name("column", &name).map_err(|refusal| Failure::from(refusal).hint("name it with AS"))?;
             }
-            columns.push(ColumnSpec::plain(&name, column.kind));
+            columns.push(ColumnSpec::plain(&name, column.kind.for_commands()));
         }
         let names = columns.iter().map(|column| column.name.clone()).collect();
         let hides_ids = columns.extract_if(.., |column| column.name == "row_id").count() == 0;
@@ -54,11 +88,15 @@ impl Executor<'_> {
         let new = NewTable { name, columns, hides_ids, flags, is_temporary: table.is_temporary, ..NewTable::default() };
         self.create_table(&new, self.settings.key_mode)?;
         self.reopen()?;
-        let dml = Dml {
-            text: format!("INSERT INTO {} DEFAULT VALUES", quoted(&new.name)),
-            table: new.name,
-            ..Dml::default()
-        };
+        Ok(names)
+    }
+
+    pub(crate) fn create_table_as(&mut self, table: &NewTable, query: &str) -> Result<(), SqlError> {
+        let kind = self.table_kind();
+        let name = super::translate_ddl::table_name(table.name.clone(), kind)?;
+        let names =
+            if kind == TableKind::Exact { self.create_exact_for(table, query) } else { self.create_for(table, query) }?;
+        let dml = Dml { text: format!("INSERT INTO {} DEFAULT VALUES", quoted(&name)), table: name, ..Dml::default() };
         let restore = self.last.checkpoint();
         self.insert(&Insert { dml, columns: Some(names), rows: Some(query.into()), upserts: Vec::new() })
             .map(|_| restore())

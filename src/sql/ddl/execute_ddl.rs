@@ -9,7 +9,7 @@ use crate::transaction::{Executor, column_of};
 use crate::values::convert_value;
 use ddb_model::{
     Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, FOURTH_EDITION, Failure,
-    KeyMode, Need, Precondition, PutMode, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write,
+    KeyMode, Need, Precondition, PutMode, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write, check_name,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -50,6 +50,7 @@ impl Executor<'_> {
                 self.redefine_column(table, column, definition).map(|()| Some(table))?
             }
             Declared::UserVersion(version) => self.set_user_version(*version).map(|()| None)?,
+            Declared::ExactByDefault(is_exact) => self.set_default_kind(*is_exact).map(|()| None)?,
             Declared::Rename { table, to } => self.rename_table(table, to).map(|()| Some(to))?,
             Declared::View { name, view, is_temporary: true, .. } => {
                 self.create_temporary_view(name, view).map(|()| None)?
@@ -127,10 +128,20 @@ impl Executor<'_> {
             }
         }
         columns.iter().try_for_each(|column| self.check_column_default(column))?;
-        let write = match table.flags.or(table.is_temporary.then(Default::default)) {
+        let mut write = match table.flags.or(table.is_temporary.then(Default::default)) {
             Some(flags) => Write::create_table_with(name.clone(), columns, table.hides_ids, flags),
             None => Write::create_table(name.clone(), columns, None, table.hides_ids),
         };
+        if let Write::Define(Definition::CreateTable { changes, .. }) = &mut write
+            && table.flags.is_some_and(|flags| flags.sqlite_types)
+        {
+            let raised = (table.constraints.exceed_limits() || check_name("table", &name).is_err())
+                .then_some(Constraint::RaiseLimits);
+            changes.splice(
+                1..1,
+                table.exact.clone().map(Box::new).map(Constraint::SetExact).or(raised).map(Alteration::Constrain),
+            );
+        }
         if table.is_temporary { self.create_temporary(&name, write) } else { self.step(&name, write) }?;
         self.add_generated(&name, &table.constraints)?;
         self.add_constraints(&name, &table.constraints, key_mode)?;
@@ -157,6 +168,8 @@ impl Executor<'_> {
     fn rename_table(&mut self, name: &str, to: &str) -> Result<(), SqlError> {
         let table = self.altered(name)?;
         let to = if alike(&table.name, to) { to.into() } else { self.free_name(to) };
+        self.check_successor(&table, &to)?;
+        self.raise_limits(&table, check_name("table", &to).is_err())?;
         let rename = match (table.name.clone(), to.clone()) {
             (name, to) if self.keys_follow_renames() => Definition::RenameTable { name, to },
             (name, to) => Definition::RenameTableOnly { name, to },
@@ -176,6 +189,7 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         let table = self.altered(name)?;
         let name = &table.name;
+        self.raise_limits(&table, constraints.exceed_limits())?;
         let Some(change) = change else { return self.add_constraints(name, constraints, key_mode) };
         let (mut change, mut key) = (spelled(&table, change)?, None);
         match &mut change {
@@ -246,6 +260,9 @@ impl Executor<'_> {
 
     /// Warns of the keys that go with a column. With `sqlite_types` no index may, as in SQLite.
     fn check_dropped_indexes(&self, table: &Table, column: &str) -> Result<(), Failure> {
+        if table.is_exact() && table.is_id_column(column) {
+            return Err(bad(&format!("cannot drop PRIMARY KEY column: \"{column}\"")));
+        }
         for index in table.indexes.iter().filter(|index| !table.is_key_index(index)) {
             let columns = table.index_columns(index);
             if !columns.contains(&column) {

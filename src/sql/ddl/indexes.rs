@@ -13,8 +13,8 @@ use crate::errors::SqlError;
 use crate::parse::refused;
 use crate::transaction::{Executor, creates_table};
 use ddb_model::{
-    Alteration, Cell, Code, Constraint, Failure, Index, IndexSpec, IndexState, PutMode, Reason, Refusal, THIRD_EDITION,
-    Table, Write, suggestion,
+    Alteration, Cell, Code, Constraint, Expression, Failure, Index, IndexExpression, IndexSpec, IndexState, IndexTerm,
+    MAX_INDEX_COLUMNS, Node, PutMode, Reason, Refusal, THIRD_EDITION, Table, Write, suggestion,
 };
 
 /// The longest name of an index, in bytes.
@@ -49,6 +49,18 @@ pub(super) fn unique_key(columns: Vec<String>, is_taken: impl Fn(&str) -> bool) 
     IndexSpec { name: (1..).map(numbered).find(|name| !is_taken(name)), columns, unique: true }
 }
 
+/// As in SQLite, an index of a table `WITHOUT ROWID` ends with the primary key, which so orders its ties.
+fn with_clustered_key(table: &Table, mut index: IndexExpression, is_unique: bool) -> IndexExpression {
+    for place in table.name_columns().filter(|_| !is_unique && !table.has_rowid()) {
+        let expression = Expression(vec![Node::Column(table.columns[place].id)]);
+        if index.terms.len() < table.max_index_columns() && index.terms.iter().all(|term| term.expression != expression)
+        {
+            index.terms.push(IndexTerm { expression, nocase: table.is_nocase(place) });
+        }
+    }
+    index
+}
+
 impl Executor<'_> {
     pub(super) fn create_index(
         &mut self,
@@ -59,7 +71,8 @@ impl Executor<'_> {
         if_not_exists: bool,
     ) -> Result<(), SqlError> {
         let table = self.altered(table)?;
-        let definition = convert_index(index.bind(&table)?, &table, &self.notes);
+        self.raise_limits(&table, index.terms.len() > MAX_INDEX_COLUMNS)?;
+        let definition = with_clustered_key(&table, convert_index(index.bind(&table)?, &table, &self.notes), unique);
         let mut same =
             table.indexes.iter().find(|own| alike(table.declared_index_name(own).unwrap_or(&own.name), name));
         let mut name = name.to_string();
@@ -89,8 +102,8 @@ impl Executor<'_> {
             ));
         }
         let has_constraints = self.draft.view().edition() >= THIRD_EDITION;
-        let is_plain =
-            index.as_columns().is_some() && !(has_constraints && terms == ["id"] && table.is_id_column("id"));
+        let is_plain = index.as_columns().is_some()
+            && !(has_constraints && matches!(&terms[..], [only] if table.is_id_column(only)));
         let builds_at_once = !is_plain || !self.is_single_statement && has_constraints;
         // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
         let is_unreliable = |own: &Index| own.is_failed() || own.unique && own.state != IndexState::Ready;

@@ -1,13 +1,15 @@
-//! A table that is rebuilt keeps `sqlite_types`, even if the script does not ask for it. This has to be known when the
+//! A table that is rebuilt keeps its kind, even if the script does not ask for it. This has to be known when the
 //! new table is created, as strict columns convert the values that are copied into them.
 
 use std::sync::Arc;
 
 use super::translate_ddl::Declared;
+use super::translate_ddl::NewTable;
 use crate::TableReferences;
 use crate::parse::Statement;
+use crate::parse::refused;
 use crate::transaction::{Executor, column_of};
-use ddb_model::{ColumnType, Table};
+use ddb_model::{ColumnType, Failure, SqlContext, Table, TableKind};
 
 /// How many statements a rebuild may span. Each `CREATE TABLE` of a script looks at that many.
 const MAX_STATEMENTS: usize = 1_000;
@@ -35,18 +37,82 @@ fn names_in(query: &str) -> Vec<String> {
     TableReferences::of(query).map(|references| references.tables.iter().cloned().collect()).unwrap_or_default()
 }
 
+/// Whether migration tools use a name for a table while they rebuild the one called `original`.
+fn is_scratch_name(name: &str, original: &str) -> bool {
+    let (name, original) = (name.to_ascii_lowercase(), original.to_ascii_lowercase());
+    let rest = name.strip_prefix(&original).or_else(|| name.strip_suffix(&original)).or_else(|| name.strip_prefix('_'));
+    let mut words = rest.unwrap_or_default().split(|c: char| !c.is_ascii_alphabetic());
+    words.any(|word| ["new", "old", "tmp", "temp", "temporary", "backup"].contains(&word))
+}
+
+fn no_longer_exact(table: &str) -> Failure {
+    refused(
+        format!("this rebuild would turn the exact table \"{table}\" into one of another kind"),
+        "set PRAGMA default_sqlite_types = EXACT, or use --sqlite-types=exact; to convert it to ddb's types, begin with PRAGMA sqlite_types = OFF",
+    )
+}
+
 impl Executor<'_> {
     fn with_sqlite_types(&self, name: &str) -> Option<Arc<Table>> {
         self.draft.view().tables_ignoring_case(name).into_iter().find(|table| table.has_sqlite_types())
     }
 
-    /// Whether a statement creates a table that is filled from one with `sqlite_types`, and takes its place.
-    pub(crate) fn inherits_sqlite_types(&self, index: usize) -> bool {
-        let (earlier, later) = self.statements.all.split_at(index);
-        let Some(Declared::Table(new)) = later[0].declared().filter(|_| !self.statements.sets_sqlite_types(index))
-        else {
-            return false;
+    /// The kind of the tables that the current statement creates.
+    pub(super) fn table_kind(&self) -> TableKind {
+        self.settings.table_kind().unwrap_or_else(|| self.draft.view().default_table_kind())
+    }
+
+    /// The settings of a statement. A table that takes the place of another has that one's kind, unless one is chosen.
+    pub(crate) fn settings_for(&self, index: usize) -> Result<SqlContext, Failure> {
+        let (mut settings, is_chosen) = (self.statements.settings(index), self.statements.sets_sqlite_types(index));
+        let Some(Declared::Table(new)) = self.statements.all[index].declared() else { return Ok(settings) };
+        let default = self.draft.view().default_table_kind();
+        if is_chosen && settings.table_kind().unwrap_or(default) != TableKind::Legacy {
+            return Ok(settings);
+        }
+        match self.replaced_by(index, new) {
+            Some((_, TableKind::Legacy)) | None if is_chosen => {}
+            Some((name, _)) if is_chosen => return Err(no_longer_exact(name)),
+            Some((name, kind)) => {
+                settings.set_table_kind(kind);
+                self.notes.warn(format!(
+                "table \"{name}\" keeps SQLite's types, as it is rebuilt; to convert its values to ddb's types, begin with PRAGMA sqlite_types = OFF"
+            ));
+            }
+            None if default == TableKind::Exact && !new.is_temporary => self.notes.warn(
+                "new tables get ddb's types here; for exact ones, as drivers create them, add --sqlite-types".into(),
+            ),
+            None => {}
+        }
+        Ok(settings)
+    }
+
+    /// Refuses the step of a rebuild in which an exact table would be lost, if the rebuild comes statement by statement.
+    /// A table with release 0.4's types is taken for its successor if it has a name like `new__users`.
+    pub(crate) fn check_copy(&self, index: usize) -> Result<(), Failure> {
+        let Some((to, query)) = copy(&self.statements.all[index]) else { return Ok(()) };
+        let Some(target) = self.with_sqlite_types(to).filter(|table| !table.is_exact()) else { return Ok(()) };
+        let is_successor = |source: &Arc<Table>| {
+            source.is_exact()
+                && (is_scratch_name(&target.name, &source.name) || is_scratch_name(&source.name, &target.name))
         };
+        let source = names_in(query).iter().filter_map(|name| self.with_sqlite_types(name)).find(is_successor);
+        source
+            .filter(|_| self.statements.settings(index).sqlite_types)
+            .map_or(Ok(()), |source| Err(no_longer_exact(&source.name)))
+    }
+
+    /// Refuses to give the name that an exact table had before this transaction to a table of another kind.
+    pub(super) fn check_successor(&self, table: &Table, name: &str) -> Result<(), Failure> {
+        let was_exact = self.draft.before().tables_ignoring_case(name).iter().any(|old| old.is_exact());
+        let is_off = !self.settings.sqlite_types
+            && (0..self.statements.all.len()).any(|index| self.statements.sets_sqlite_types(index));
+        if was_exact && !table.is_exact() && !is_off { Err(no_longer_exact(name)) } else { Ok(()) }
+    }
+
+    /// The final name and the kind of a table with SQLite types from which a new one is filled, and whose place it takes.
+    fn replaced_by<'s>(&'s self, index: usize, new: &'s NewTable) -> Option<(&'s str, TableKind)> {
+        let (earlier, later) = self.statements.all.split_at(index);
         let later = &later[..later.len().min(MAX_STATEMENTS)];
         let is = |name: &str, other: &str| name.eq_ignore_ascii_case(other);
         let end = later.iter().position(|own| renaming(own).is_some_and(|(name, _)| is(name, &new.name)));
@@ -66,16 +132,13 @@ impl Executor<'_> {
                 .find(|(_, to)| to.is_some_and(|to| is(to, &source)))
                 .map_or(source, |(name, _)| name.into())
         };
-        let mut sources =
+        let sources =
             copies().filter(|(to, _)| is(to, &new.name)).flat_map(|(_, query)| names_in(query)).map(current_name);
-        let inherits = sources.any(|source| self.with_sqlite_types(&source).is_some() && takes_place_of(&source));
-        if inherits {
-            self.notes.warn(format!(
-                "table \"{}\" keeps SQLite's types, as it is rebuilt; to convert its values to ddb's types, begin with PRAGMA sqlite_types = OFF",
-                new_name.unwrap_or(&new.name)
-            ));
-        }
-        inherits
+        let kind = sources
+            .filter_map(|source| self.with_sqlite_types(&source).filter(|_| takes_place_of(&source)))
+            .map(|table| table.kind())
+            .max()?;
+        Some((new_name.unwrap_or(&new.name), kind))
     }
 
     /// Warns if a statement copies an application's values into columns that convert them.
@@ -95,7 +158,7 @@ impl Executor<'_> {
         };
         for source in names_in(query).iter().filter_map(|name| self.with_sqlite_types(name)) {
             if let Some(column) =
-                source.columns.iter().find(|column| column.kind == ColumnType::Variant && converts(&column.name))
+                source.columns.iter().find(|column| column.kind.is_dynamic() && converts(&column.name))
             {
                 self.notes.warn(format!(
                     "table \"{to}\" has ddb's types, and converts values such as those of \"{}\"; to replace \"{}\", create it with --sqlite-types (PRAGMA sqlite_types = ON)",

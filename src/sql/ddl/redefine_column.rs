@@ -81,8 +81,11 @@ impl Executor<'_> {
     }
 
     fn parse_column(&self, table: &Table, definition: &str) -> Result<(ColumnSpec, Constraints), SqlError> {
-        match *self.parse_declaration(&format!("CREATE TABLE t ({definition})"), table.has_sqlite_types())? {
-            Declared::Table(mut new) if new.columns.len() == 1 => Ok((new.columns.remove(0), new.constraints)),
+        match *self.parse_declaration(&format!("CREATE TABLE t ({definition})"), table.kind())? {
+            Declared::Table(mut new) if new.columns.len() == 1 => {
+                new.columns[0].unique |= !new.constraints.keys.is_empty();
+                Ok((new.columns.remove(0), new.constraints))
+            }
             _ => Err(bad("near \",\": syntax error").into()),
         }
     }
@@ -115,7 +118,7 @@ impl Executor<'_> {
         }
         let not_null = spec.not_null
             || table.auto_column() == Some(place)
-            || table.primary_key().is_some_and(|key| key.columns.contains(&column.id));
+            || column.not_null && table.primary_key().is_some_and(|key| key.columns.contains(&column.id));
         // If rows are checked later and one fails, only what was added is taken back.
         self.is_single_statement &= changes.is_empty() && not_null >= column.not_null;
         changes.push(Constraint::SetNotNull(column.name.clone(), not_null));
@@ -129,7 +132,8 @@ impl Executor<'_> {
             return Ok(());
         };
         let table = self.altered(table)?;
-        if Some(column_of(&table, from)?) != table.id_column()
+        if table.is_exact()
+            || Some(column_of(&table, from)?) != table.id_column()
             || self.draft.view().edition() < ddb_model::FOURTH_EDITION
         {
             return Ok(());
@@ -153,19 +157,14 @@ impl Executor<'_> {
         old.check_settled().map_err(Failure::from)?;
         self.notes.reads.iter().for_each(|reads| reads.add_whole(old));
         self.step(name, Write::DropTable { name: name.clone() })?;
-        let sqlite_types = old.has_sqlite_types();
-        (self.settings.sqlite_types, self.is_single_statement) = (sqlite_types, false);
+        let kind = old.kind();
+        self.settings.set_table_kind(kind);
+        self.is_single_statement = false;
         let indexes = separate_indexes(old)
             .map(|index| index_sql(old, index, old.declared_index_name(index).unwrap_or(&index.name)));
-        self.declare_with_source(
-            &*self.parse_declaration(sql, sqlite_types)?,
-            &Original { text: source.into(), sqlite_types },
-        )?;
+        self.declare_with_source(&*self.parse_declaration(sql, kind)?, &Original { text: source.into(), kind })?;
         for text in indexes {
-            self.declare_with_source(
-                &*self.parse_declaration(&text, sqlite_types)?,
-                &Original { text: text.into(), sqlite_types },
-            )?;
+            self.declare_with_source(&*self.parse_declaration(&text, kind)?, &Original { text: text.into(), kind })?;
         }
         self.alter(
             name,

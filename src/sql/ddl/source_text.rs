@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use ddb_model::{
-    Alteration, Definition, FOURTH_EDITION, IndexSource, Need, SqlResult, Table, TableRight, TableSource, Write,
+    Alteration, Definition, FOURTH_EDITION, IndexSource, Need, SqlResult, Table, TableKind, TableRight, TableSource,
+    Write,
 };
 use sqlite3_parser::dialect::TokenType::TK_AUTOINCR;
 
@@ -42,9 +43,9 @@ pub(super) fn add_types(source: &mut TableSource, table: &Table, tokens: &Tokens
 }
 
 impl Executor<'_> {
-    pub(super) fn parse_declaration(&self, text: &str, sqlite_types: bool) -> Result<Box<Declared>, SqlError> {
+    pub(super) fn parse_declaration(&self, text: &str, kind: TableKind) -> Result<Box<Declared>, SqlError> {
         let line = self.session.position.get().map_or(1, |(line, _)| line);
-        match parse_ddl::parse(&Tokens::new(text, &self.notes.budget)?, line, sqlite_types)? {
+        match parse_ddl::parse(&Tokens::new(text, &self.notes.budget)?, line, kind)? {
             Statement::Declare(declared, _) => Ok(declared),
             _ => Err(bad("incomplete input").into()),
         }
@@ -67,11 +68,13 @@ impl Executor<'_> {
             }
             _ => None,
         };
-        let is_new_with_types =
-            matches!(parsed, Declared::Table(table) if table.query.is_none()) && self.settings.sqlite_types;
-        let sqlite_types = target.as_ref().map_or(is_new_with_types, |table| table.has_sqlite_types());
-        let again =
-            (sqlite_types != original.sqlite_types).then(|| self.parse_declaration(text, sqlite_types)).transpose()?;
+        let is_new = matches!(parsed, Declared::Table(table) if table.query.is_none());
+        let kind =
+            target.as_ref().map_or(if is_new { self.table_kind() } else { TableKind::Ddb }, |table| table.kind());
+        let mut again = (kind != original.kind || kind == TableKind::Exact)
+            .then(|| self.parse_declaration(text, kind))
+            .transpose()?;
+        again.iter_mut().try_for_each(|declared| self.check_exact(declared, target.as_deref(), text))?;
         let declared = again.as_deref().unwrap_or(parsed);
         let result = self.declare(declared, self.settings.key_mode)?;
         match (declared, target) {

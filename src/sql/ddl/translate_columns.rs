@@ -11,7 +11,8 @@ use crate::parse::parse_ddl::{IDENTITY, NOT_ROW_ID, OTHER_IDENTITY, new_name, pl
 use crate::parse::{ColumnText, refused};
 use crate::values::convert_value;
 use ddb_model::{
-    Action, ColumnDefault, ColumnSpec, ColumnType, Failure, ForeignKey, NowForm, Resolution, Value, check_name,
+    Action, ColumnDefault, ColumnSpec, ColumnType, ExactType, Failure, ForeignKey, MAX_INDEX_COLUMNS, NowForm,
+    Resolution, TableKind, Value, check_name,
 };
 
 /// The constraints of a statement, beyond those in its `ColumnSpec`s.
@@ -25,8 +26,12 @@ pub(crate) struct Constraints {
     pub(crate) is_added: bool,
     /// Whether a column is declared as the primary key, which is not among the keys if it is the row id.
     pub(super) has_primary_key: bool,
-    /// Whether their table has `sqlite_types`.
-    pub(crate) sqlite_types: bool,
+    /// Whether their table is exact and `STRICT`.
+    pub(super) is_strict: bool,
+    /// The columns with `NOT NULL ON CONFLICT ROLLBACK`.
+    pub(super) rollback_on_null: Vec<String>,
+    /// That of their table.
+    pub(crate) kind: TableKind,
     /// Whether `id` is generated, or marked as `NOT_ROW_ID`.
     pub(super) has_ordinary_id: bool,
     /// The `ON CONFLICT` of the row id.
@@ -50,8 +55,9 @@ fn constraint_name(name: Option<&Name<'_>>) -> String {
     name.map(plain).filter(|name| check_name("constraint", name).is_ok()).unwrap_or_default()
 }
 
-fn resolution(clause: Option<ResolveType>) -> Option<Resolution> {
+fn resolution(clause: Option<ResolveType>, kind: TableKind) -> Option<Resolution> {
     match clause? {
+        ResolveType::Rollback if kind == TableKind::Exact => Some(Resolution::Rollback),
         ResolveType::Abort | ResolveType::Rollback | ResolveType::Fail => None,
         ResolveType::Ignore => Some(Resolution::Ignore),
         ResolveType::Replace => Some(Resolution::Replace),
@@ -59,7 +65,7 @@ fn resolution(clause: Option<ResolveType>) -> Option<Resolution> {
 }
 
 fn check_not_null_clause(clause: Option<ResolveType>) -> Result<(), Failure> {
-    resolution(clause)
+    resolution(clause, TableKind::Ddb)
         .map_or(Ok(()), |_| Err(refused("NOT NULL has no ON CONFLICT", "write INSERT OR IGNORE, or INSERT OR REPLACE")))
 }
 
@@ -80,6 +86,15 @@ impl Constraints {
         self.keys.is_empty() && self.checks.is_empty() && self.foreign_keys.is_empty()
     }
 
+    /// Whether a key has more columns, or a parent a longer name, than ddb's tables allow.
+    pub(super) fn exceed_limits(&self) -> bool {
+        self.keys.iter().any(|key| key.index.terms.len() > MAX_INDEX_COLUMNS)
+            || self
+                .foreign_keys
+                .iter()
+                .any(|key| key.columns.len() > MAX_INDEX_COLUMNS || check_name("table", &key.table).is_err())
+    }
+
     /// Translates a column, and adds its constraints. `has_row_id` says that its table declares `row_id`.
     pub(super) fn add_column(
         &mut self,
@@ -87,19 +102,20 @@ impl Constraints {
         text: Option<&ColumnText<'_>>,
         has_row_id: bool,
     ) -> Result<ColumnSpec, Failure> {
-        let name = new_name("column", &definition.col_name, self.sqlite_types)?;
-        let is_ordinary = self.sqlite_types
+        let name = new_name("column", &definition.col_name, self.kind)?;
+        let is_ordinary = self.kind != TableKind::Ddb
             || has_row_id
             || definition.constraints.iter().any(|own| constraint_name(own.name.as_ref()) == NOT_ROW_ID);
         // SQL ignores case, but only a column named `id` in lower case is the row id.
         let name = if name.eq_ignore_ascii_case("id") && !is_ordinary { "id".into() } else { name };
-        let mut spec = ColumnSpec::plain(&name, column_type(&name, definition.col_type.as_ref(), self.sqlite_types)?);
-        spec.options.auto = is_numbered(&name, definition)?;
+        let mut spec = ColumnSpec::plain(&name, self.column_type(&name, definition)?);
+        let (kind, is_exact) = (self.kind, self.kind == TableKind::Exact);
+        spec.options.auto = !is_exact && is_numbered(&name, definition)?;
         let mut default = ColumnDefault::Constant(Value::Null);
         for own in definition.constraints {
             let constraint = constraint_name(own.name.as_ref());
             let key = |is_primary, clause| UniqueKey {
-                resolution: resolution(clause),
+                resolution: resolution(clause, kind),
                 name: constraint.clone(),
                 index: UnboundIndex::of_columns([&name]),
                 is_primary,
@@ -110,11 +126,12 @@ impl Constraints {
             match &own.constraint {
                 ColumnConstraint::PrimaryKey { conflict_clause, auto_increment, .. } => {
                     spec.options.auto |= auto_increment;
-                    (spec.not_null, spec.unique, self.has_primary_key) = (true, true, true);
+                    (spec.not_null, spec.unique, self.has_primary_key) = (spec.not_null || !is_exact, true, true);
                     self.keys.push(key(true, *conflict_clause));
                 }
                 ColumnConstraint::NotNull { nullable, conflict_clause } => {
                     check_not_null_clause(*conflict_clause)?;
+                    self.rollback_on_null.extend(resolution(*conflict_clause, kind).map(|_| name.clone()));
                     spec.not_null |= !nullable;
                 }
                 ColumnConstraint::Unique(conflict_clause) => {
@@ -122,7 +139,7 @@ impl Constraints {
                     self.keys.push(key(false, *conflict_clause));
                 }
                 ColumnConstraint::Default(value) => {
-                    default = column_default(&name, value, text.and_then(ColumnText::default_expression))?
+                    default = self.column_default(&spec, value, text.and_then(ColumnText::default_expression))?
                 }
                 ColumnConstraint::Defer(clause) => {
                     self.foreign_keys.last_mut().into_iter().for_each(|key| key.is_deferred = is_deferred(Some(clause)))
@@ -134,7 +151,10 @@ impl Constraints {
                 // Only texts have a case.
                 ColumnConstraint::Collate { collation_name } => {
                     spec.options.nocase = is_nocase(collation_name.0)?
-                        && matches!(spec.kind, ColumnType::Text | ColumnType::Any | ColumnType::Variant);
+                        && matches!(
+                            spec.kind,
+                            ColumnType::Text | ColumnType::Any | ColumnType::Variant | ColumnType::Exact(_)
+                        );
                 }
                 ColumnConstraint::Generated { expr, typ } => self.generated.push((
                     name.clone(),
@@ -144,13 +164,37 @@ impl Constraints {
             }
         }
         // A number column whose default is a text, such as `''`, is meant to hold both.
-        if self.sqlite_types
+        if kind == TableKind::Legacy
             && matches!(spec.kind, ColumnType::Int | ColumnType::Float)
             && with_default(spec.clone(), default.clone()).is_err()
         {
             spec.kind = ColumnType::Variant;
         }
         with_default(spec, default)
+    }
+
+    fn column_type(&self, name: &str, definition: &ColumnDefinition<'_>) -> Result<ColumnType, Failure> {
+        match type_name(definition.col_type.as_ref()).as_str() {
+            "ANY" if self.is_strict => Ok(ColumnType::Exact(ExactType::Untyped)),
+            _ => column_type(name, definition.col_type.as_ref(), self.kind),
+        }
+    }
+
+    fn column_default(
+        &self,
+        spec: &ColumnSpec,
+        value: &Expr<'_>,
+        text: Option<&str>,
+    ) -> Result<ColumnDefault, Failure> {
+        Ok(match (column_default(&spec.name, value, text)?, spec.kind, text) {
+            // Without an affinity, the expression decides whether seconds are a number or a text.
+            (
+                ColumnDefault::Now(NowForm::Seconds),
+                ColumnType::Exact(ExactType::Untyped | ExactType::Blob),
+                Some(sql),
+            ) => ColumnDefault::Computed(sql.into()),
+            (default, ..) => default,
+        })
     }
 
     /// Adds a constraint of the table; returns whether it is a primary key with `AUTOINCREMENT`.
@@ -164,7 +208,7 @@ impl Constraints {
                     name,
                     index: UnboundIndex::new(columns, None)?,
                     is_primary,
-                    resolution: resolution(*conflict_clause),
+                    resolution: resolution(*conflict_clause, self.kind),
                 });
             }
             TableConstraint::Check(expression, _) => self.checks.push((name, Unbound::new(expression)?)),
@@ -263,7 +307,7 @@ pub(crate) fn column_default(column: &str, value: &Expr<'_>, text: Option<&str>)
 /// The form in which an expression gives the current time, if it does.
 fn now_form(value: &Expr<'_>) -> Option<NowForm> {
     let (value, cast) = match value {
-        Expr::Cast { expr, type_name } => (*expr, Some(column_type("", type_name.as_ref(), false).ok()?)),
+        Expr::Cast { expr, type_name } => (*expr, Some(column_type("", type_name.as_ref(), TableKind::Ddb).ok()?)),
         value => (value, None),
     };
     let form = match value {

@@ -10,7 +10,10 @@ use super::type_names::type_name;
 use crate::parse::parse_ddl::{new_name, own_name, plain};
 use crate::parse::{ColumnText, Statement, refused};
 use crate::text::Tokens;
-use ddb_model::{Alteration, ColumnSpec, ColumnType, Constraint, Failure, TableFlags, ViewDefinition, check_name};
+use ddb_model::{
+    Alteration, ColumnSpec, ColumnType, Constraint, ExactOptions, Failure, TableFlags, TableKind, ViewDefinition,
+    check_name, check_table_name,
+};
 
 /// A change of tables, indexes or views.
 #[derive(Debug)]
@@ -36,6 +39,8 @@ pub(crate) enum Declared {
         definition: String,
     },
     UserVersion(i32),
+    /// `PRAGMA default_sqlite_types`.
+    ExactByDefault(bool),
     Trigger {
         table: String,
         trigger: ddb_model::Trigger,
@@ -83,17 +88,18 @@ pub(crate) struct NewTable {
     /// The position of its `INTEGER PRIMARY KEY`, which is numbered since edition 3.
     pub(super) integer_key: Option<usize>,
     pub(super) flags: Option<TableFlags>,
+    pub(super) exact: Option<ExactOptions>,
     pub(super) is_temporary: bool,
     /// The query of `CREATE TABLE … AS`, which decides the columns.
     pub(super) query: Option<String>,
 }
 
 /// Translates a statement that declares tables or indexes; refuses everything that ddb does not support.
-pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: bool) -> Result<Statement, Failure> {
+pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, kind: TableKind) -> Result<Statement, Failure> {
     let texts = ColumnText::all(tokens);
     let what = match statement {
         Stmt::CreateTable { temporary, if_not_exists, tbl_name, body } => {
-            let table = create_table(own_name(tbl_name)?, *if_not_exists, body, &texts, sqlite_types)?;
+            let table = create_table(table_name(own_name(tbl_name)?, kind)?, *if_not_exists, body, &texts, kind)?;
             Declared::Table(NewTable {
                 is_temporary: *temporary || super::temporary::names_temp_schema(tokens.source),
                 ..table
@@ -101,10 +107,10 @@ pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: 
         }
         Stmt::CreateIndex { unique, if_not_exists, idx_name, tbl_name, columns, where_clause } => {
             let (name, index) = (own_name(idx_name)?, UnboundIndex::new(columns, where_clause.as_ref())?);
-            new_name("index", &idx_name.name, sqlite_types)?;
+            new_name("index", &idx_name.name, kind)?;
             Declared::Index { table: plain(tbl_name), name, unique: *unique, index, if_not_exists: *if_not_exists }
         }
-        Stmt::AlterTable(table, body) => alter_table(own_name(table)?, body, texts.first(), sqlite_types)?,
+        Stmt::AlterTable(table, body) => alter_table(own_name(table)?, body, texts.first(), kind)?,
         Stmt::DropTable { if_exists, tbl_name } => {
             Declared::DropTable { name: own_name(tbl_name)?, if_exists: *if_exists }
         }
@@ -119,7 +125,13 @@ pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, sqlite_types: 
         }
         other => return Err(unknown(other)),
     };
-    Ok(Statement::declaring(what, tokens.source, sqlite_types))
+    Ok(Statement::declaring(what, tokens.source, kind))
+}
+
+/// Checks the name of a new table.
+pub(super) fn table_name(name: String, kind: TableKind) -> Result<String, Failure> {
+    if kind == TableKind::Ddb { check_name("table", &name) } else { check_table_name(&name) }?;
+    Ok(name)
 }
 
 fn unknown(statement: &Stmt<'_>) -> Failure {
@@ -142,19 +154,39 @@ fn create_table(
     if_not_exists: bool,
     body: &CreateTableBody<'_>,
     texts: &[ColumnText<'_>],
-    sqlite_types: bool,
+    kind: TableKind,
 ) -> Result<NewTable, Failure> {
     let CreateTableBody::ColumnsAndConstraints { columns: definitions, constraints: declared, flags } = body else {
         return Err(crate::errors::bad("near \"AS\": syntax error"));
     };
-    check_name("table", &name)?;
-    let mut constraints = Constraints { sqlite_types, ..Constraints::default() };
-    let (mut columns, positions) = add_columns(definitions, texts, &mut constraints)?;
+
+    let mut constraints = Constraints {
+        kind,
+        is_strict: kind == TableKind::Exact && flags.contains(TabFlags::Strict),
+        ..Constraints::default()
+    };
+    let (columns, positions) = add_columns(definitions, texts, &mut constraints)?;
     let counts = declared
         .iter()
         .copied()
         .flatten()
         .try_fold(false, |counts, own| constraints.add(own).map(|own| counts | own))?;
+    let table = NewTable { name, if_not_exists, columns, constraints, ..NewTable::default() };
+    if kind == TableKind::Exact {
+        super::exact_table::translate(table, definitions, *flags)
+    } else {
+        with_row_id(table, (definitions, &positions), *flags, counts)
+    }
+}
+
+/// Decides which column of a table is its row id, and which is numbered. `counts` says that its key has `AUTOINCREMENT`.
+fn with_row_id(
+    table: NewTable,
+    (definitions, positions): (&[sqlite3_parser::ast::ColumnDefinition<'_>], &HashMap<String, usize>),
+    flags: TabFlags,
+    counts: bool,
+) -> Result<NewTable, Failure> {
+    let NewTable { name, if_not_exists, mut columns, mut constraints, .. } = table;
     let flags_of_table = table_flags(&columns, &constraints);
     let is_id = |column: &ColumnSpec| column.name == "id" && flags_of_table.is_none_or(|flags| !flags.ordinary_id);
     let (mut integer_key, mut row_id) = (None, None);
@@ -176,7 +208,7 @@ fn create_table(
                 && column.not_null
                 && column.name == "row_id"
                 && column.kind == ColumnType::Text
-                && (place == 0 || !sqlite_types)
+                && (place == 0 || constraints.kind == TableKind::Ddb)
             {
                 row_id = Some(place);
             }
@@ -252,7 +284,7 @@ fn table_flags(columns: &[ColumnSpec], constraints: &Constraints) -> Option<Tabl
                 || composite.any(|(term, _)| term.as_name().is_some_and(is_id))
         },
     );
-    let sqlite_types = constraints.sqlite_types;
+    let sqlite_types = constraints.kind != TableKind::Ddb;
     (sqlite_types || is_unfit)
         .then(|| TableFlags { sqlite_types, ordinary_id: is_unfit || !has_id_key(columns, constraints) })
 }
@@ -274,16 +306,16 @@ fn alter_table(
     table: String,
     body: &AlterTableBody<'_>,
     text: Option<&ColumnText<'_>>,
-    sqlite_types: bool,
+    kind: TableKind,
 ) -> Result<Declared, Failure> {
-    let mut constraints = Constraints { sqlite_types, ..Constraints::default() };
+    let mut constraints = Constraints { kind, ..Constraints::default() };
     let change = match body {
-        AlterTableBody::RenameTo(to) => return Ok(Declared::Rename { table, to: new_name("table", to, false)? }),
+        AlterTableBody::RenameTo(to) => return Ok(Declared::Rename { table, to: table_name(plain(to), kind)? }),
         AlterTableBody::AddColumn(definition) => {
             Some(Alteration::Add(constraints.add_column(definition, text, false)?))
         }
         AlterTableBody::RenameColumn { old, new } => {
-            Some(Alteration::Rename { from: plain(old), to: new_name("column", new, sqlite_types)? })
+            Some(Alteration::Rename { from: plain(old), to: new_name("column", new, kind)? })
         }
         AlterTableBody::DropColumn(name) => Some(Alteration::Drop { column: plain(name) }),
         AlterTableBody::SetColumnNotNull(name, _) => {
@@ -295,7 +327,7 @@ fn alter_table(
         AlterTableBody::DropConstraint(name) => Some(Alteration::Constrain(Constraint::Drop(plain(name)))),
         AlterTableBody::AddConstraint(constraint) => constraints.add(constraint).map(|_| None)?,
     };
-    if constraints.keys.iter().any(|key| key.resolution.is_some()) {
+    if !constraints.rollback_on_null.is_empty() || constraints.keys.iter().any(|key| key.resolution.is_some()) {
         return Err(refused("an added key has no ON CONFLICT", "declare it in CREATE TABLE"));
     } else if change.is_some() {
         // The declaration of the column has these.

@@ -6,7 +6,7 @@ use super::compile_expression::constant;
 use crate::files::declared;
 use crate::parse::parse_ddl::unquoted;
 use crate::parse::refused;
-use ddb_model::{ColumnType, Failure, Precision, Value};
+use ddb_model::{ColumnType, ExactType, Failure, Precision, TableKind, Value};
 
 /// The SQL names of column types that SQLite's rules do not give.
 const NAMES: [(ColumnType, &[&str]); 10] = [
@@ -56,21 +56,30 @@ pub(super) fn type_name(declared: Option<&Type<'_>>) -> String {
     words.map(unquoted).collect::<Vec<_>>().join(" ").to_ascii_uppercase()
 }
 
+/// The type of a column in an exact table that is not `STRICT`, by its name in upper case.
+pub(crate) fn exact_type(name: &str) -> ExactType {
+    match PARTS.iter().find(|(part, _)| name.contains(part)) {
+        Some((_, kind)) => ExactType::like(*kind),
+        None if name.is_empty() => ExactType::Untyped,
+        None if matches!(name, "BOOL" | "BOOLEAN") => ExactType::Boolean,
+        None => ExactType::Numeric,
+    }
+}
+
 /// The type of a column that is declared so.
-pub(super) fn column_type(
-    column: &str,
-    declared: Option<&Type<'_>>,
-    sqlite_types: bool,
-) -> Result<ColumnType, Failure> {
+pub(super) fn column_type(column: &str, declared: Option<&Type<'_>>, kind: TableKind) -> Result<ColumnType, Failure> {
     let name = type_name(declared);
+    if kind == TableKind::Exact {
+        return Ok(ColumnType::Exact(exact_type(&name)));
+    }
     let named = NAMES.iter().find(|(_, names)| names.contains(&name.as_str())).map(|(kind, _)| *kind);
-    let kind = named.or_else(|| PARTS.iter().find(|(part, _)| name.contains(part)).map(|(_, kind)| *kind));
-    if sqlite_types && (kind.is_none() || VARIANTS.contains(&name.as_str())) {
+    let strict = named.or_else(|| PARTS.iter().find(|(part, _)| name.contains(part)).map(|(_, kind)| *kind));
+    if kind == TableKind::Legacy && (strict.is_none() || VARIANTS.contains(&name.as_str())) {
         return Ok(ColumnType::Variant);
     }
     let number =
         |size: &Expr<'_>| if let Some(Value::Int(number)) = constant(size) { u32::try_from(number).ok() } else { None };
-    let kind = match (kind, declared.and_then(|declared| declared.size.as_ref())) {
+    let kind = match (strict, declared.and_then(|declared| declared.size.as_ref())) {
         (Some(ColumnType::Decimal(_)), Some(size)) => {
             let (digits, scale) = match size {
                 TypeSize::MaxSize(digits) => (number(digits), Some(0)),

@@ -51,6 +51,7 @@ impl Executor<'_> {
                 as_written.values().sum::<u64>() > numeric.values().sum()
             } else {
                 has_more(&as_written, &numeric)
+                    || query.prepared.findings.mixes_bytes && has_more(&numeric, &as_written)
             };
             mismatch =
                 (has_extra_row || has_unlike && self.depends_on_unlike(query, layout, inputs)?).then_some(difference);
@@ -74,7 +75,7 @@ impl Executor<'_> {
     /// or `CASE`.
     fn depends_on_unlike(&self, query: &mut Query<'_>, layout: Layout, inputs: &[Input<'_>]) -> Result<bool, SqlError> {
         // If the new values differ in each run, only the ids count.
-        for layout in [if layout == Layout::Keyed { Layout::Plain } else { layout }, layout] {
+        for layout in (layout == Layout::Keyed).then_some(Layout::Plain).into_iter().chain([layout]) {
             let (as_written, mut differs) = (self.count_rows(query, layout, inputs)?, false);
             for assumed in [false, true] {
                 differs |= self
@@ -101,13 +102,14 @@ impl Executor<'_> {
         let Some(text) = query.prepared.audited_text.as_ref().filter(|_| is_needed) else { return Ok(None) };
         // It records no reads, as nothing that it finds is written.
         let notes = Arc::new(Notes {
-            audit: Some(Audit::new(checks_order, assumed)),
+            audit: Some(Audit::new(checks_order, assumed, query.prepared.findings.mixes_bytes)),
             spelled: self.notes.spelled.clone(),
             now_ms: self.notes.now_ms,
             parameters: self.notes.parameters,
             budget: self.notes.budget.clone(),
             last: self.last.clone(),
             is_trigger: self.notes.is_trigger,
+            quoted_text: self.notes.quoted_text,
             ..Notes::default()
         });
         let key = PoolKey::new(text, Purpose::Audit, notes.parameters)

@@ -4,16 +4,49 @@ use super::upsert::holder;
 use crate::SqlError;
 use crate::parse::OnClash;
 use crate::transaction::Executor;
-use ddb_model::{Failure, IndexState, Operation, PutMode, Resolution, RowKey, ScriptStep, Table, Write};
+use ddb_model::{
+    Failure, IndexState, Operation, PutMode, Reason, Refusal, Resolution, RowKey, ScriptStep, Table, Write,
+};
 
 impl OnClash {
     /// That of a statement with this `OR …`.
     pub(crate) fn of(given: Option<OnClash>, table: &Table) -> OnClash {
-        given.unwrap_or(if table.has_resolutions() { OnClash::AsDeclared } else { OnClash::Refuse })
+        match given {
+            None if table.has_resolutions() => OnClash::AsDeclared,
+            None | Some(OnClash::Rollback) => OnClash::Refuse,
+            Some(given) => given,
+        }
     }
 }
 
 impl Executor<'_> {
+    /// Whether a refusal ends the transaction, by `OR ROLLBACK` or `ON CONFLICT ROLLBACK` in an exact table.
+    pub(crate) fn rolls_back(&self, refusal: &Refusal) -> bool {
+        let (Reason::RowExists { table, .. }
+        | Reason::NotUnique { table, .. }
+        | Reason::NullValue { table, .. }
+        | Reason::CheckFailed { table, .. }) = refusal.reason()
+        else {
+            return false;
+        };
+        let view = self.draft.view();
+        let Some((table, exact)) = view.schema_for_write(table).and_then(|table| Some((table, table.exact()?))) else {
+            return false;
+        };
+        let says_so = |index| table.resolution(index) == Some(Resolution::Rollback);
+        match (self.firing.on_clash, refusal.reason()) {
+            (Some(given), _) => given == OnClash::Rollback,
+            (None, Reason::RowExists { .. }) => says_so(None),
+            (None, Reason::NotUnique { index, .. }) => {
+                table.index(index).is_ok_and(|place| says_so(Some(&table.indexes[place])))
+            }
+            (None, Reason::NullValue { column, .. }) => {
+                exact.rollback_on_null.iter().any(|id| table.column_name(*id) == column)
+            }
+            _ => false,
+        }
+    }
+
     /// What happens to a write that has a conflict. As in SQLite, the row id and then the newest key decide, and rows are
     /// only replaced if all keys say so.
     pub(super) fn declared_resolution(&self, table: &Table, write: &Write) -> Result<OnClash, SqlError> {
@@ -44,7 +77,7 @@ impl Executor<'_> {
             let Some(other) = other.filter(|other| Some(other) != old_id) else { continue };
             self.note(table, &other, false);
             match table.resolution(index) {
-                None => return Ok(OnClash::Refuse),
+                None | Some(Resolution::Rollback) => return Ok(OnClash::Refuse),
                 Some(Resolution::Ignore) => return Ok(OnClash::Ignore),
                 Some(Resolution::Replace) => result = OnClash::Replace,
             }

@@ -10,7 +10,7 @@ use super::validate::Verdict;
 use crate::ddl::check_settable;
 use crate::errors::{SqlError, bad};
 use crate::parse::{Insert, OnClash};
-use crate::transaction::{Executor, id_of};
+use crate::transaction::Executor;
 use crate::values::convert_value;
 use ddb_model::{
     Cell, Column, ColumnDefault, ColumnType, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep,
@@ -75,8 +75,11 @@ impl Executor<'_> {
         if let Some(index) = table.auto_column().and_then(|place| targets.index_of(place)) {
             self.number_rows(table, rows.iter_mut().map(|row| &mut row[index]))?;
         }
-        let ids = self.with_ids(table, rows.iter().map(|row| given_id(table, targets, row)).collect())?;
-        if self.on_clash(table) == OnClash::Refuse && upserts.is_empty() {
+        let is_plain = self.on_clash(table) == OnClash::Refuse && upserts.is_empty();
+        // In an exact table, a row that is not inserted takes no number.
+        let numbered = if is_plain || !table.is_exact() { &rows[..] } else { &[] };
+        let ids = self.with_ids(table, numbered.iter().map(|row| given_id(table, targets, row)).collect())?;
+        if is_plain {
             self.write_each(table, ids.iter().zip(drain(rows, memory)), |run, (id, values)| {
                 Ok(put(table, id.clone(), run.cells(table, targets, values), PutMode::Insert))
             })?;
@@ -84,8 +87,13 @@ impl Executor<'_> {
             ids.iter().try_for_each(|id| returning.add(self, table, id))?;
             return self.fire_after();
         }
+        let mut ids = ids.into_iter();
         // A row that is written twice is returned twice, each time in its state at that point.
-        for (id, values) in ids.into_iter().zip(drain(rows, memory)) {
+        for values in drain(rows, memory) {
+            let id = match ids.next() {
+                Some(id) => id,
+                None => self.with_ids(table, vec![given_id(table, targets, &values)])?.remove(0),
+            };
             let cells = self.cells(table, targets, values);
             let written = if upserts.is_empty() {
                 let write = put(table, id.clone(), cells, PutMode::Insert);
@@ -110,12 +118,15 @@ impl Executor<'_> {
         let Some(text) = &own.rows else { return without_values(vec![Vec::new()]) };
         let mut query = self.prepare(&self.session, text)?;
         let given = query.columns.len();
-        if own.columns.is_none() && table.id_column().is_none() && given + 1 == places.len() {
+        if own.columns.is_none() && table.id_column().is_none() && !table.is_exact() && given + 1 == places.len() {
             // The values do not include the row id, which is not a declared column.
             places.retain(Option::is_some);
         }
         if given != places.len() {
             let said = format!("table \"{}\" takes {} values here, and {given} were given", table.name, places.len());
+            if table.is_exact() {
+                return Err(bad(&said).into());
+            }
             query.for_each(|_, _| Err(bad(&said).into()))?;
             // Programs written for release 0.2 may rely on it as long as there is no row.
             self.warn_about("INSERT will fail as soon as there is a row", &bad(&said));
@@ -145,9 +156,10 @@ impl Executor<'_> {
                 Reason::NullValue { table: own, column } if *own == table.name => table.column(column).ok(),
                 _ => None,
             };
-            let is_declared = on_clash == OnClash::AsDeclared && clash(table, &refusal).is_some();
+            let clash = self.clash(table, &refusal)?;
+            let is_declared = on_clash == OnClash::AsDeclared && clash.is_some();
             let on_clash = if is_declared { self.declared_resolution(table, &write)? } else { on_clash };
-            match (on_clash, clash(table, &refusal), null) {
+            match (on_clash, clash, null) {
                 (OnClash::Ignore, _, Some(_)) => return Ok(None),
                 (OnClash::Ignore, ..) if matches!(refusal.reason(), Reason::CheckFailed { table: own, .. } if *own == table.name) =>
                 {
@@ -181,8 +193,15 @@ impl Executor<'_> {
 
     /// Refuses to resolve a conflict between texts such as `'1.1'` and `'1.10'`, which only the index of an untyped column takes
     /// for the same.
-    pub(super) fn check_same_texts(&self, table: &Table, write: &Write, refusal: &Refusal) -> Result<(), SqlError> {
-        let (Write::Put { cells, .. }, Some((columns, other))) = (write, clash(table, refusal)) else { return Ok(()) };
+    pub(super) fn check_same_texts(
+        &self,
+        table: &Arc<Table>,
+        write: &Write,
+        refusal: &Refusal,
+    ) -> Result<(), SqlError> {
+        let (Write::Put { cells, .. }, Some((columns, other))) = (write, self.clash(table, refusal)?) else {
+            return Ok(());
+        };
         for (name, cell) in cells.iter().filter(|(name, _)| columns.contains(name)) {
             if let (Ok(place), Cell::Exact(new)) = (table.column(name), cell)
                 && table.columns[place].kind == ColumnType::Any
@@ -205,7 +224,9 @@ impl Executor<'_> {
             }
             None => table.ids().value(row_id),
         };
-        self.last.inserted(&id);
+        if table.clustered_key().is_none() {
+            self.last.inserted(&id);
+        }
         self.after_insert(table, row_id)
     }
 
@@ -224,6 +245,26 @@ impl Executor<'_> {
             None => None,
         };
         default.is_some_and(|default| replace_null(&table.columns[place], default, write))
+    }
+
+    /// The columns that must be unique and the existing row with the same values, if that is why a write was refused.
+    pub(super) fn clash(
+        &self,
+        table: &Arc<Table>,
+        refusal: &Refusal,
+    ) -> Result<Option<(Vec<String>, String)>, SqlError> {
+        Ok(match refusal.reason() {
+            Reason::RowExists { table: own, row_id } if *own == table.name => {
+                Some((vec![table.id_name().into()], row_id.clone()))
+            }
+            Reason::NotUnique { table: own, index, other, .. } if *own == table.name => {
+                let columns = table
+                    .index(index)
+                    .map(|place| table.index_columns(&table.indexes[place]).into_iter().map(String::from).collect());
+                columns.ok().zip(self.draft.view().locate(table, other)?.ok().flatten().map(|key| key.text(table)))
+            }
+            _ => None,
+        })
     }
 
     /// Applies one write; returns its refusal, if it is refused.
@@ -269,18 +310,4 @@ fn replace_null(column: &Column, default: Value, write: &mut Write) -> bool {
     };
     let null = cells.and_then(|cells| cells.iter_mut().find(is_null));
     null.map(|(_, cell)| *cell = Cell::Exact(default)).is_some()
-}
-
-/// The columns that must be unique and the existing row with the same values, if that is why a write was refused.
-pub(super) fn clash(table: &Table, refusal: &Refusal) -> Option<(Vec<String>, String)> {
-    match refusal.reason() {
-        Reason::RowExists { table: own, row_id } if *own == table.name => {
-            Some((vec![id_of(table).into()], row_id.clone()))
-        }
-        Reason::NotUnique { table: own, index, other, .. } if *own == table.name => {
-            let index = table.index(index).ok().map(|place| &table.indexes[place])?;
-            Some((table.index_columns(index).into_iter().map(String::from).collect(), other.clone()))
-        }
-        _ => None,
-    }
 }

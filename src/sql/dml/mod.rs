@@ -16,6 +16,7 @@ mod new_ids;
 mod new_values;
 mod returning;
 mod row_order;
+mod set_subqueries;
 mod take_next;
 mod update_delete;
 mod upsert;

@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::ClusterCatalog;
 use crate::errors::SqlError;
 use crate::files::quoted;
+use crate::parse::Delete;
 use crate::parse::{Insert, Update, refused};
 use crate::transaction::Executor;
-use ddb_model::{Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write};
+use ddb_model::{
+    Alteration, Constraint, Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write, sql_literal,
+};
 
 /// In `sqlite_sequence`, it follows the name of a table with a numbered column for the row of its ids.
 pub(crate) const ID_SEQUENCE: &str = ".id";
@@ -117,7 +121,7 @@ impl Executor<'_> {
         .map(|_| SqlResult { changed: Some(0), ..SqlResult::default() })
     }
 
-    /// `UPDATE sqlite_sequence`, which can only raise them as well.
+    /// `UPDATE sqlite_sequence`, which lowers only those of exact tables.
     pub(crate) fn update_sequence(&mut self, update: &Update) -> Result<SqlResult, SqlError> {
         let Update { dml, set, from, selection } = update;
         if from.is_some()
@@ -134,16 +138,50 @@ impl Executor<'_> {
             "{} SELECT name, CAST({} AS INTEGER) FROM sqlite_sequence AS {}{}",
             dml.with, set.values, dml.alias, selection.text
         );
-        Ok(SqlResult { changed: Some(self.raise_ids_to(&query)?), ..SqlResult::default() })
+        Ok(SqlResult { changed: Some(self.set_last_ids(&query, true)?), ..SqlResult::default() })
+    }
+
+    /// `DELETE FROM sqlite_sequence`. Dumps do that before they fill it.
+    pub(crate) fn clear_sequence(&mut self, Delete { dml, selection, .. }: &Delete) -> Result<SqlResult, SqlError> {
+        let view = self.draft.view();
+        let exact = view.shown().filter(|table| table.is_exact() && view.may_see(&table.name));
+        // It also reaches the tables without AUTOINCREMENT, whose numbers SQLite would use again anyway.
+        let row = |table: &Arc<Table>| {
+            Ok(format!(
+                "({}, {})",
+                sql_literal(&Value::Text(table.name.clone())),
+                ClusterCatalog::sequence(&view, table)?
+            ))
+        };
+        let rows = exact.map(row).collect::<Result<Vec<String>, SqlError>>()?.join(", ");
+        let query = format!(
+            "{} SELECT name, 0 FROM (SELECT column1 AS name, column2 AS seq FROM (VALUES {rows})) AS {}{}",
+            dml.with, dml.alias, selection.text
+        );
+        (!rows.is_empty()).then(|| self.set_last_ids(&query, true)).transpose()?;
+        Ok(SqlResult::default())
     }
 
     /// Raises the last ids to the rows of a query; returns how many it has.
     pub(crate) fn raise_ids_to(&mut self, query: &str) -> Result<u64, SqlError> {
+        self.set_last_ids(query, false)
+    }
+
+    fn set_last_ids(&mut self, query: &str, may_lower: bool) -> Result<u64, SqlError> {
         let session = self.session.clone();
         let rows = self.answer(&mut self.prepare(&session, query)?, &[])?;
         for row in &rows {
             let [Value::Text(name), Value::Int(last), ..] = &row[..] else { continue };
             let table = self.named(name.trim_end_matches(ID_SEQUENCE))?;
+            if may_lower && table.is_exact() && self.draft.view().last_deleted_id(&table)? > (*last).max(0) {
+                self.step(
+                    &table.name,
+                    Write::alter_table(table.name.clone(), vec![Alteration::Constrain(Constraint::ResetIds)]),
+                )?;
+                // Ids that follow are no longer above all earlier ones, so the commit checks the whole table instead.
+                self.notes.reads.iter().for_each(|reads| reads.add_whole(&table));
+                self.ids.unreserved.entry(table.name.clone()).or_insert(i64::MAX);
+            }
             let claim = Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last });
             if table.auto_column().is_some() && !name.ends_with(ID_SEQUENCE) {
                 if self.draft.view().last_number(&table)? < *last {

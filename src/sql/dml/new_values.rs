@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, HashMap};
 use rusqlite::types::ValueRef;
 
 use super::update_delete::{row_id, text_of};
-use crate::transaction::{Executor, Input, id_of, place};
+use crate::transaction::{Executor, Input, place};
 
 use crate::errors::SqlError;
 use crate::limits::Reservation;
 use crate::query::Query;
 use crate::values::{Marking, WHOLE_DECIMAL, convert_value, is_ambiguous, is_ambiguous_json, original, row_value};
-use ddb_model::{Cell, ColumnType, Failure, Table, Value};
+use ddb_model::{Cell, ColumnType, ExactType, Failure, Reason, Refusal, Table, Value};
 
 /// Where a statement's values go.
 pub(crate) struct Targets {
@@ -63,7 +63,7 @@ pub(super) fn places(table: &Table, names: &[String]) -> Result<Vec<Option<usize
     for (position, column) in table.columns.iter().enumerate() {
         known.entry(column.name.to_ascii_lowercase()).and_modify(|twice| *twice = None).or_insert(Some(position));
     }
-    known.remove(id_of(table));
+    known.remove(&table.id_name().to_ascii_lowercase());
     let find = |name: &String| match known.get(&name.to_ascii_lowercase()) {
         Some(Some(position)) => Ok(Some(*position)),
         _ => place(table, name),
@@ -104,13 +104,18 @@ impl Executor<'_> {
     ) -> Result<Rows, SqlError> {
         self.notes.probe.next_query();
         let (mut rows, memory) = self.collect(source, inputs)?;
-        if !rows.is_empty() {
+        if !rows.is_empty() || source.query.prepared.findings.mixes_bytes {
             self.check_comparisons(&mut source.query, source.layout, inputs)?;
+        }
+        if table.is_exact() {
+            return self.apply_affinities(table, &source.targets, &mut rows).map(|()| (rows, memory));
         }
         let id = source.targets.id.map(|index| ("id", ColumnType::Text, index));
         let columns = source.targets.columns.iter().map(|(place, index)| (&table.columns[*place], *index));
         for (name, kind, index) in columns.map(|(column, index)| (&*column.name, column.kind, index)).chain(id) {
-            rows.iter().try_for_each(|row| convert_value::check_blob(name, kind, &row[index]))?;
+            rows.iter().try_for_each(|row| convert_value::check_blob(name, kind, &row[index])).map_err(|failure| {
+                if table.has_sqlite_types() { failure.hint(crate::errors::EXACT_HINT) } else { failure }
+            })?;
             let is_whole = |row: &Vec<Value>| matches!(row[index], Value::Float(number) if number.fract() == 0.0);
             let source_kind = source.query.columns.get(index).map(|column| column.kind);
             if matches!((source_kind, kind), (Some(ColumnType::Decimal(_)), ColumnType::Text))
@@ -124,6 +129,29 @@ impl Executor<'_> {
             self.notes.probe.next_query();
         }
         Ok((rows, memory))
+    }
+
+    /// Makes the conversions for an exact table that the store does not make as SQLite does.
+    fn apply_affinities(&self, table: &Table, targets: &Targets, rows: &mut [Vec<Value>]) -> Result<(), SqlError> {
+        let (mut cast, is_text) =
+            (None, |place: &usize| table.columns[*place].kind == ColumnType::Exact(ExactType::Text));
+        for row in rows {
+            if let Some(id) = targets.id.map(|index| &mut row[index]) {
+                let number =
+                    ExactType::Integer.store(id.clone()).ok().filter(|id| matches!(id, Value::Int(_) | Value::Null));
+                *id = number.ok_or_else(|| not_a_rowid(table, id))?;
+            }
+            // The digits of a float depend on the version of SQLite, and have to be those that it compares with.
+            for (_, index) in targets.columns.iter().filter(|(place, _)| is_text(place)) {
+                if let Value::Float(number) = row[*index] {
+                    let query = cast.take().map_or_else(|| self.session.prepare("SELECT CAST(?1 AS TEXT)"), Ok)?;
+                    let query = cast.insert(query);
+                    query.bind(|_, _| Some(number.into()))?;
+                    row[*index] = super::generated_values::single_value(query)?;
+                }
+            }
+        }
+        Ok(())
     }
 
     fn collect(&self, source: &mut ValueQuery<'_>, inputs: &[Input<'_>]) -> Result<Rows, SqlError> {
@@ -217,6 +245,11 @@ impl Executor<'_> {
         };
         targets.columns.iter().map(convert).collect()
     }
+}
+
+pub(super) fn not_a_rowid(table: &Table, value: &Value) -> Failure {
+    let row_id = text_of(value).map_or("null".into(), |text| ddb_model::excerpt(&text, 80));
+    Refusal::from(Reason::RowIdNotInteger { table: table.name.clone(), row_id }).into()
 }
 
 /// The row id among the values of a row; `None` if it is left out or null.

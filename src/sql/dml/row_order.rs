@@ -28,12 +28,24 @@ pub(super) fn in_key_order<T>(
         return Ok(rows);
     }
     if key_column(table).is_some() {
-        let keyed = rows.into_iter().map(|row| Ok((integer_key(view, table, &row.0)?, row)));
-        let mut keyed = keyed.collect::<Result<Vec<_>, SqlError>>()?;
-        keyed.sort_by_key(|(key, _)| *key);
-        rows = keyed.into_iter().map(|(_, row)| row).collect();
+        rows = sorted_by(rows, |id| integer_key(view, table, id))?;
+    } else if table.clustered_key().is_some() {
+        let entry = |id: &str| -> Result<_, SqlError> {
+            let key = RowKey::new(table, id).map_err(Failure::from)?;
+            Ok(view.row(table, &key)?.and_then(|row| table.key_entry(&key, &row.values)).map(|entry| entry.key))
+        };
+        rows = sorted_by(rows, entry)?;
     } else if table.ids() == Ids::Int {
         rows.sort_by_cached_key(|(id, _)| id.parse::<i64>().ok());
     }
     Ok(rows)
+}
+
+fn sorted_by<T, K: Ord>(
+    rows: Vec<(String, T)>,
+    key: impl Fn(&str) -> Result<K, SqlError>,
+) -> Result<Vec<(String, T)>, SqlError> {
+    let mut keyed = rows.into_iter().map(|row| Ok((key(&row.0)?, row))).collect::<Result<Vec<_>, SqlError>>()?;
+    keyed.sort_by(|(left, _), (right, _)| left.cmp(right));
+    Ok(keyed.into_iter().map(|(_, row)| row).collect())
 }

@@ -76,7 +76,7 @@ impl Executor<'_> {
     ) -> Result<Vec<Offer>, SqlError> {
         let (session, mut offers) = (self.session.clone(), Vec::new());
         let mut returning = self.returning(&session, &own.dml, table, self.check_update(table, own)?)?;
-        let mut source = self.update_query(&session, table, own, selection)?;
+        let mut source = self.update_query(&session, table, (own, &own.set.values), selection)?;
         if source.targets.id.is_some() {
             return Ok(offers);
         }
@@ -122,7 +122,7 @@ impl Executor<'_> {
                 Constant::Value(value) => value,
                 Constant::Parameter(name) => self.statements.given.get(name)?,
             };
-            let text = match (column.kind, test.op, value) {
+            let text = match (column.kind.for_commands(), test.op, value) {
                 (_, Op::Null, Value::Bool(is_null)) => is_null.to_string(),
                 (ColumnType::Bool, Op::Eq | Op::Ne, Value::Int(truth @ (0 | 1))) => (*truth == 1).to_string(),
                 (ColumnType::Bool, Op::Eq | Op::Ne, Value::Bool(truth)) => truth.to_string(),

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES, TK_WITH};
+use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES};
 
 use super::new_values::{Layout, Targets, ValueQuery, drain, given_id, places};
 use super::returning::has_rows;
@@ -17,7 +17,7 @@ use crate::values::convert_value;
 use crate::errors::{SqlError, bad};
 use crate::files::quoted;
 use crate::query::{Query, Session};
-use crate::text::{Tokens, lex};
+use crate::text::lex;
 use ddb_model::{
     Action, Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, RowKey, ScriptStep, SqlColumn, SqlResult,
     Table, TableRight, Value, Write,
@@ -39,7 +39,7 @@ impl Executor<'_> {
     pub(crate) fn update(&mut self, own: &Update) -> Result<SqlResult, SqlError> {
         let (table, session) = (self.table(TableRight::Write, &own.dml.table)?, self.session.clone());
         let is_valid = self.check_update(&table, own)?;
-        let mut source = self.update_query(&session, &table, own, &own.selection.text)?;
+        let mut source = self.update_query(&session, &table, (own, &own.set.values), &own.selection.text)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
         let (rows, memory) = self.compute(&table, &mut source, &[])?;
         let has_several = rows.len() > 1;
@@ -50,9 +50,10 @@ impl Executor<'_> {
         let has_actions = table.foreign_keys().any(|key| acts(key.on_update) || replaces && acts(key.on_delete));
         let before = (has_actions && has_several && self.draft.is_referenced(&table)? || self.may_fire(&table)?)
             .then(|| self.draft.view());
-        let is_plain = self.on_clash(&table) == OnClash::Refuse && before.is_none();
+        let by_row = if has_several { self.row_by_row(&table, own)? } else { None };
+        let is_plain = self.on_clash(&table) == OnClash::Refuse && before.is_none() && by_row.is_none();
         // A plain one may follow an index: if it succeeds, the result is the same in any order.
-        if has_several && (!is_plain || key_column(&table).is_some()) {
+        if has_several && (!is_plain || table.is_exact() || key_column(&table).is_some()) {
             rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
         }
         if is_plain {
@@ -67,7 +68,6 @@ impl Executor<'_> {
         }
         let original = (replaces && has_several && key_column(&table).is_some()).then(|| self.draft.view());
         let (mut replaced, mut ids_by_key, mut one_row) = (HashSet::new(), HashMap::new(), None);
-        let sees_triggers = has_several && self.may_fire(&table)? && self.has_only_correlated_subqueries(own)?;
         for (mut id, mut values) in drain(rows, memory) {
             // An earlier row may have taken its place, and is then changed again.
             let is_replaced = replaced.contains(&id);
@@ -83,8 +83,14 @@ impl Executor<'_> {
                 Some(before) => row(before)? != row(&self.draft.view())?,
                 None => false,
             };
-            let values = if is_changed || is_replaced || sees_triggers {
-                self.again((&session, &mut one_row), &table, own, &id, values)?
+            let values = if is_changed || is_replaced || by_row.is_some() {
+                self.again(
+                    (&session, &mut one_row),
+                    &table,
+                    (own, by_row.as_ref().unwrap_or(&own.set.values)),
+                    &id,
+                    values,
+                )?
             } else {
                 Some(values)
             };
@@ -116,29 +122,13 @@ impl Executor<'_> {
         check_single_row(ids).map(|()| is_valid)
     }
 
-    /// Whether SQLite runs all subqueries of SET for each row, so that they see what the triggers of earlier rows did.
-    fn has_only_correlated_subqueries(&self, own: &Update) -> Result<bool, SqlError> {
-        let tokens = Tokens::new(&own.set.values, &self.notes.budget)?;
-        let (mut at, mut has_any) = (0, false);
-        while at < tokens.len() {
-            let query = tokens.inside(at).filter(|inner| matches!(tokens.kind(inner.start), TK_SELECT | TK_WITH));
-            if query.clone().is_some_and(|query| {
-                self.session.prepare(&format!("{} SELECT EXISTS ({})", own.dml.with, tokens.span(query))).is_ok()
-            }) {
-                return Ok(false);
-            }
-            (has_any, at) = (has_any || query.is_some(), query.map_or(at + 1, |query| query.end));
-        }
-        Ok(has_any)
-    }
-
     /// The new values of a row that the same statement has changed: as in SQLite, from its current ones. `None` if it
     /// is gone.
     fn again<'s>(
         &self,
         (session, query): (&'s Session, &mut Option<ValueQuery<'s>>),
         table: &Table,
-        own: &Update,
+        (own, set): (&Update, &str),
         id: &str,
         values: Vec<Value>,
     ) -> Result<Option<Vec<Value>>, SqlError> {
@@ -147,8 +137,9 @@ impl Executor<'_> {
         if !exists || own.from.is_some() {
             return Ok(exists.then_some(values));
         }
-        let source =
-            query.take().map_or_else(|| self.update_query(session, table, own, &by_id(table, &own.dml.alias)), Ok)?;
+        let source = query
+            .take()
+            .map_or_else(|| self.update_query(session, table, (own, set), &by_id(table, &own.dml.alias)), Ok)?;
         Ok(self.compute(table, query.insert(source), &[(ColumnType::Text, &values[0])])?.0.pop())
     }
 
@@ -157,12 +148,12 @@ impl Executor<'_> {
         &self,
         session: &'s Session,
         table: &Table,
-        own: &Update,
+        (own, values): (&Update, &str),
         selection: &str,
     ) -> Result<ValueQuery<'s>, SqlError> {
         let Update { dml, set, .. } = own;
         let targets = Targets::new((1..).zip(check_settable(table, "UPDATE", places(table, &set.columns)?)?));
-        let results = format!("{}.{}, {}", dml.alias, id_of(table), set.values);
+        let results = format!("{}.{}, {}", dml.alias, id_of(table), values);
         let query = self.joined_query(session, table, own, &results, selection)?;
         Ok(ValueQuery { query, layout: Layout::Keyed, widths: [&[1], &set.widths[..]].concat(), targets })
     }
@@ -210,7 +201,7 @@ impl Executor<'_> {
         targets: &Targets,
         values: Vec<Value>,
     ) -> Result<RowUpdate, SqlError> {
-        let new_id = targets.id.map(|_| given_id(table, targets, &values).ok_or_else(no_id)).transpose()?;
+        let new_id = targets.id.map(|_| given_id(table, targets, &values).ok_or_else(|| no_id(table))).transpose()?;
         Ok(RowUpdate { row_id, new_id, cells: self.cells(table, targets, values) })
     }
 
@@ -232,7 +223,7 @@ impl Executor<'_> {
         table.fill(&table.ids().value(&new_id), cells, &mut values).map_err(Failure::from)?;
         let named = table.columns.iter().zip(values).filter(|(column, _)| !table.is_id_column(&column.name));
         let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
-        if self.draft.view().has_keys(table)? {
+        if table.is_exact() || self.draft.view().has_keys(table)? {
             return Ok((
                 new_id.clone(),
                 Write::Step(ScriptStep::MoveRow { table: table.name.clone(), row_id, new_id, cells }),
@@ -315,7 +306,7 @@ impl Executor<'_> {
                     .or(Err(error))
             })?;
         let rows = self.answer_rows(&mut query, &[], true)?;
-        if !rows.is_empty() {
+        if !rows.is_empty() || query.prepared.findings.mixes_bytes {
             self.check_comparisons(&mut query, Layout::Keyed, &[])?;
         }
         let mut columns = query.columns;
@@ -331,8 +322,8 @@ fn check_single_row(mut rows: Query<'_>) -> Result<(), SqlError> {
     rows.for_each(|_, _| if std::mem::replace(&mut is_second, true) { Err(misused_aggregate()) } else { Ok(()) })
 }
 
-fn no_id() -> Failure {
-    bad("a row id cannot be null")
+fn no_id(table: &Table) -> Failure {
+    if table.is_exact() { super::new_values::not_a_rowid(table, &Value::Null) } else { bad("a row id cannot be null") }
 }
 
 pub(crate) fn put(table: &Table, row_id: String, cells: Vec<(String, Cell)>, mode: PutMode) -> Write {

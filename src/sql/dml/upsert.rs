@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::insert::clash;
 use super::new_values::{Layout, Targets, ValueQuery, places};
 use super::update_delete::{put, row_id};
 use super::validate::misused_aggregate;
@@ -14,7 +13,9 @@ use crate::parse::{Assignments, Insert, OnClash, UpsertClause, refused};
 use crate::query::{Notes, Query, Session};
 use crate::text::instants::COLLATE;
 use crate::text::words::spelled;
+use crate::transaction::place;
 use crate::transaction::{Executor, INPUT, Input, by_id, id_of, target};
+use crate::values::ROWID_NAMES;
 use crate::values::row_value::PACK;
 use crate::values::value;
 use ddb_model::{Cell, Code, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write};
@@ -66,7 +67,9 @@ impl<'s> Upserts<'s> {
             let Some((set, condition)) = &clause.update else { continue };
             match self.prepare_update(run, set, condition.as_deref()) {
                 Ok(query) => self.updates[slot] = Some(query),
-                Err(SqlError::Refused(failure)) if !matches!(failure.code, Code::Timeout | Code::Overloaded) => {
+                Err(SqlError::Refused(failure))
+                    if !self.table.is_exact() && !matches!(failure.code, Code::Timeout | Code::Overloaded) =>
+                {
                     has_mistake = true;
                     run.warn_about("DO UPDATE will fail as soon as a row conflicts", &failure);
                 }
@@ -94,7 +97,7 @@ impl<'s> Upserts<'s> {
             return Ok(Some(id));
         };
         run.check_same_texts(table, &write, &refusal)?;
-        if let (Some((columns, other)), Write::Put { cells, .. }) = (clash(table, &refusal), &write) {
+        if let (Some((columns, other)), Write::Put { cells, .. }) = (run.clash(table, &refusal)?, &write) {
             let (new_id, mut values) = (table.ids().value(&id), table.defaults());
             table.fill(&new_id, cells.clone(), &mut values).map_err(Failure::from)?;
             let values = RowKey::new(table, &id)
@@ -194,6 +197,11 @@ impl<'s> Upserts<'s> {
         // Of names that differ only in case, SQLite takes the first.
         columns.sort_by_key(|(_, column)| !exact.contains(&column.name));
         let mut excluded = format!(":{INPUT}{NEW_ID} AS {}", id_of(table));
+        for name in
+            ROWID_NAMES.iter().filter(|name| table.has_rowid() && words.contains(**name) && table.column(name).is_err())
+        {
+            excluded += &format!(", :{INPUT}{NEW_ID} AS {name}");
+        }
         for (input, column) in columns {
             let collation = if column.kind == ColumnType::Timestamp {
                 COLLATE
@@ -243,9 +251,12 @@ fn find_target(table: &Table, clause: &UpsertClause) -> Result<Target, Failure> 
     // One that could not be built, or is not yet, does not say which row has the same values.
     let unique =
         || table.indexes.iter().enumerate().filter(|(_, index)| index.unique && index.state == IndexState::Ready);
-    let names: Option<Vec<String>> = target.terms.iter().map(|(term, _)| term.as_name().map(String::from)).collect();
+    let own_name = |name: &str| {
+        if table.is_exact() && matches!(place(table, name), Ok(None)) { table.id_name() } else { name }.to_string()
+    };
+    let names: Option<Vec<String>> = target.terms.iter().map(|(term, _)| term.as_name().map(own_name)).collect();
     let is_plain = |names: &&Vec<String>| {
-        same(names, &[id_of(table).into()])
+        same(names, &[table.id_name().into()])
             || unique().any(|(_, index)| !index.columns.is_empty() && same(names, &table.index_terms(index)))
     };
     let plain = names.as_ref().filter(is_plain).cloned().map(Target::Columns);

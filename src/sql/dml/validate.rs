@@ -12,7 +12,7 @@ use crate::files::quoted;
 use crate::limits::authorizer;
 use crate::parse::Dml;
 use crate::text::{Tokens, distinct_names};
-use crate::transaction::{Executor, id_of};
+use crate::transaction::Executor;
 use ddb_model::{Failure, IndexState, Table};
 
 /// Creating tables takes longer than most statements, so this many databases are kept, with schemas up to this size.
@@ -137,7 +137,7 @@ impl Executor<'_> {
             .indexes
             .iter()
             .filter(|index| index.unique && index.state == IndexState::Ready && !index.columns.is_empty());
-        let id = (!table.hides_ids()).then(|| vec![id_of(table)]);
+        let id = (!table.hides_ids()).then(|| vec![table.id_name()]);
         for key in id.into_iter().chain(unique.map(|index| table.index_columns(index))) {
             parts.push(format!("UNIQUE ({})", key.into_iter().map(quoted).collect::<Vec<_>>().join(", ")));
         }

@@ -156,7 +156,7 @@ pub(crate) fn bad_sql(kind: SqlErrorKind, message: String) -> Failure {
 
 /// The hint for a missing column that is a name of SQLite's rowid.
 pub(crate) fn rowid_hint(column: &str) -> Option<String> {
-    let hint = "only a table with an integer primary key has a rowid; the row id is the column id, or else row_id";
+    let hint = "only exact tables (PRAGMA sqlite_types = EXACT) and those with an integer primary key have a rowid; the row id is the column id, or else row_id";
     ["rowid", "_rowid_", "oid"].iter().any(|own| own.eq_ignore_ascii_case(column)).then(|| hint.into())
 }
 
@@ -260,3 +260,7 @@ fn too_long() -> Failure {
                for a large JSON document, use fewer paths or a smaller patch in one call",
     )
 }
+
+/// The hint for a value that only a table with release 0.4's SQLite types refuses.
+pub(crate) const EXACT_HINT: &str =
+    "an exact table stores any value: --sqlite-types=exact, or PRAGMA default_sqlite_types = EXACT";

@@ -47,8 +47,14 @@ fn of_refusal(code: Code, reason: &Reason, view: Option<&View>) -> Option<(Code,
         }
         Reason::NoParent { .. } | Reason::StillReferenced { .. } => "FOREIGN KEY constraint failed".into(),
         Reason::RowExists { table, .. } => {
-            let is_hidden = schema(table).is_some_and(|table| table.id_column().is_none());
-            format!("UNIQUE constraint failed: {table}.{}", if is_hidden { "row_id" } else { "id" })
+            let schema = schema(table);
+            let name = schema
+                .as_deref()
+                .map_or("id", |table| if table.is_exact() && table.hides_ids() { "rowid" } else { table.id_name() });
+            format!("UNIQUE constraint failed: {table}.{name}")
+        }
+        Reason::RowIdNotInteger { table, .. } if schema(table).is_some_and(|table| table.is_exact()) => {
+            "datatype mismatch".into()
         }
         Reason::NotUnique { table, index, columns, .. } => {
             let schema = schema(table);

@@ -112,6 +112,7 @@ pub(crate) fn declared(kind: ColumnType) -> Cow<'static, str> {
         ColumnType::Date => "DATE",
         ColumnType::Bytes => "BLOB",
         ColumnType::Variant => "VARIANT",
+        ColumnType::Exact(exact) => exact.sql(),
         ColumnType::Decimal(_) => return kind.to_string().to_ascii_uppercase().into(),
     })
 }

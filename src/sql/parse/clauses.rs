@@ -4,6 +4,7 @@ use super::detect_queue::Next;
 use crate::ddl::UnboundIndex;
 use crate::ddl::translate_ddl::Declared;
 use crate::query::KeyCheck;
+use ddb_model::TableKind;
 
 /// A parsed statement.
 #[derive(Debug)]
@@ -37,8 +38,13 @@ impl Statement {
         }
     }
 
-    pub(crate) fn declaring(declared: Declared, text: &str, sqlite_types: bool) -> Statement {
-        Statement::Declare(Box::new(declared), Original { text: text.into(), sqlite_types })
+    /// Release 0.4 ignored `DELETE FROM sqlite_sequence`, so that does not count among the statements.
+    pub(crate) fn has_result(&self) -> bool {
+        !matches!(self, Statement::Delete(delete) if delete.dml.is_numbering())
+    }
+
+    pub(crate) fn declaring(declared: Declared, text: &str, kind: TableKind) -> Statement {
+        Statement::Declare(Box::new(declared), Original { text: text.into(), kind })
     }
 
     pub(crate) fn declared(&self) -> Option<&Declared> {
@@ -46,12 +52,12 @@ impl Statement {
     }
 }
 
-/// The text of a declaration. Whether it has `sqlite_types` is only known when it runs, so it may be parsed again.
+/// The text of a declaration. The kind of its table is only known when it runs, so it may be parsed again.
 #[derive(Debug)]
 pub(crate) struct Original {
     pub(crate) text: Box<str>,
     /// Whether it was parsed with them, as it is invalid without.
-    pub(crate) sqlite_types: bool,
+    pub(crate) kind: TableKind,
 }
 
 /// What INSERT, UPDATE and DELETE have in common.
@@ -83,6 +89,8 @@ impl Dml {
 /// What to do if a new row conflicts with an existing one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum OnClash {
+    /// As `Refuse`; in an exact table it also ends the transaction.
+    Rollback,
     #[default]
     Refuse,
     Ignore,

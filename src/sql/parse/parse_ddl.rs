@@ -12,7 +12,7 @@ use crate::ddl::translate_ddl;
 use crate::errors::{Location, invalid, located};
 use crate::text::{Tokens, unquote};
 use ddb_model::SqlErrorKind::Syntax;
-use ddb_model::{Failure, Naming, check_name, normalize_name};
+use ddb_model::{Failure, Naming, TableKind, check_name, normalize_name};
 
 /// The name of the constraint that replaces `GENERATED … AS IDENTITY`, which SQLite's grammar does not have.
 pub(crate) const IDENTITY: &str = "generated as identity";
@@ -39,7 +39,7 @@ pub(super) fn check_size(tokens: &Tokens<'_>, range: std::ops::Range<usize>) -> 
 }
 
 /// Parses the statement that begins on this line.
-pub(crate) fn parse(tokens: &Tokens<'_>, line: usize, sqlite_types: bool) -> Result<Statement, Failure> {
+pub(crate) fn parse(tokens: &Tokens<'_>, line: usize, kind: TableKind) -> Result<Statement, Failure> {
     check_size(tokens, tokens.indexes())?;
     let mut replaced_until = 0;
     let text = tokens.rewrite(tokens.len(), |at| {
@@ -52,13 +52,13 @@ pub(crate) fn parse(tokens: &Tokens<'_>, line: usize, sqlite_types: bool) -> Res
         Some(format!("CONSTRAINT \"{}\" NULL ", if counts_otherwise { OTHER_IDENTITY } else { IDENTITY }))
     });
     if let Some(declared) = parse_alter::declared(tokens, line)? {
-        return Ok(Statement::declaring(declared, tokens.source, sqlite_types));
+        return Ok(Statement::declaring(declared, tokens.source, kind));
     }
     with_tree(&text, line, |statement| match statement {
         Some(Stmt::Begin(..)) => Ok(Statement::Begin),
         Some(Stmt::Commit(_)) => Ok(Statement::Commit),
         Some(Stmt::Rollback { savepoint_name: None, .. }) => Ok(Statement::Rollback),
-        Some(statement) => translate_ddl::declared(statement, tokens, sqlite_types),
+        Some(statement) => translate_ddl::declared(statement, tokens, kind),
         None => Ok(Statement::Read(tokens.source.into())),
     })
 }
@@ -99,9 +99,9 @@ pub(crate) fn plain(name: &Name<'_>) -> String {
 }
 
 /// The name of something new; `what` is the noun for the message.
-pub(crate) fn new_name(what: &str, name: &Name<'_>, is_punctuated: bool) -> Result<String, Failure> {
+pub(crate) fn new_name(what: &str, name: &Name<'_>, kind: TableKind) -> Result<String, Failure> {
     let name = plain(name);
-    if is_punctuated { Naming::Punctuated.check(what, &name) } else { check_name(what, &name) }?;
+    if kind != TableKind::Ddb { Naming::Punctuated.check(what, &name) } else { check_name(what, &name) }?;
     Ok(name)
 }
 

@@ -21,7 +21,7 @@ use crate::query::KeyCheck;
 use crate::text::Tokens;
 use crate::transaction::Setting;
 use crate::values::row_value;
-use ddb_model::Failure;
+use ddb_model::{Failure, TableKind};
 
 /// The most columns or clauses in a list, as in SQLite.
 const MAX_ITEMS: usize = 2_000;
@@ -47,13 +47,13 @@ pub(crate) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
             Err(refused("ddb has no temporary triggers", "leave TEMP out, and drop it afterwards"))
         }
         [TK_CREATE, TK_TRIGGER, _] => {
-            Ok(Statement::declaring(crate::trigger::parse_create(tokens)?, tokens.source, false))
+            Ok(Statement::declaring(crate::trigger::parse_create(tokens)?, tokens.source, TableKind::Ddb))
         }
         [TK_CREATE, ..] if let Some(table) = crate::ddl::parse(tokens, line)? => {
-            Ok(Statement::declaring(translate_ddl::Declared::Table(table), tokens.source, false))
+            Ok(Statement::declaring(translate_ddl::Declared::Table(table), tokens.source, TableKind::Ddb))
         }
         [TK_CREATE, TK_VIEW, _] | [TK_CREATE, TK_TEMP, TK_VIEW] => {
-            Ok(Statement::declaring(parse_view::create_view(tokens, line)?, tokens.source, false))
+            Ok(Statement::declaring(parse_view::create_view(tokens, line)?, tokens.source, TableKind::Ddb))
         }
         [TK_PRAGMA, ..] if let Some(statement) = pragma(tokens.source)? => Ok(statement),
         [TK_PRAGMA, ..] if let Some(check) = KeyCheck::parse(tokens) => Ok(Statement::CheckKeys(check)),
@@ -66,7 +66,9 @@ pub(crate) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
             }
             statement
         }
-        _ => parse_ddl::parse(tokens, line, false).or_else(|_| parse_ddl::parse(tokens, line, true)),
+        _ => parse_ddl::parse(tokens, line, TableKind::Ddb)
+            .or_else(|_| parse_ddl::parse(tokens, line, TableKind::Legacy))
+            .or_else(|failure| parse_ddl::parse(tokens, line, TableKind::Exact).or(Err(failure))),
     }
 }
 
@@ -79,7 +81,19 @@ fn pragma(text: &str) -> Result<Option<Statement>, Failure> {
         (name, Some(word)) if let Some(setting) = Setting::named(name) => Statement::Set(setting, setting.parse(word)?),
         ("user_version", Some(word)) if pragma.is_of_main() => {
             let version = word.parse().map_err(|_| bad("user_version is an integer of 32 bits"))?;
-            Statement::declaring(translate_ddl::Declared::UserVersion(version), text, false)
+            Statement::declaring(translate_ddl::Declared::UserVersion(version), text, TableKind::Ddb)
+        }
+        ("default_sqlite_types", Some(word)) => {
+            let kind = Setting::SqliteTypes
+                .parse(word)
+                .ok()
+                .filter(|kind| *kind > 0)
+                .ok_or_else(|| bad("default_sqlite_types is EXACT or ON"))?;
+            Statement::declaring(
+                translate_ddl::Declared::ExactByDefault(kind == TableKind::Exact as u32),
+                text,
+                TableKind::Ddb,
+            )
         }
         // Dumps have it for SQLite. Checks hold nevertheless.
         ("ignore_check_constraints", Some(_)) => Statement::Statistics,
@@ -181,6 +195,7 @@ impl Cutter<'_> {
         let on_clash = match self.tokens.previous(self.at) {
             TK_IGNORE => Some(OnClash::Ignore),
             TK_REPLACE => Some(OnClash::Replace),
+            TK_ROLLBACK => Some(OnClash::Rollback),
             TK_INSERT | TK_UPDATE | TK_DELETE => None,
             // All statements are one transaction, so an error in one of them undoes all.
             _ => Some(OnClash::Refuse),

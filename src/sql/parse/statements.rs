@@ -73,6 +73,8 @@ pub struct Syntax {
     pub(crate) rolls_back: bool,
     /// Whether it has `PRAGMA enforce_keys`: keys are enforced even if they are declared while keys are off.
     pub(crate) enforces_keys: bool,
+    /// Whether it has `PRAGMA migration`: an unknown name in double quotes is a text.
+    pub(crate) is_migration: bool,
     /// The length of the longest statement.
     pub(crate) longest: usize,
     pub(crate) text: Box<str>,
@@ -160,7 +162,8 @@ impl Syntax {
                 return Err(ended(cancellation));
             }
             let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, budget)?);
-            if tokens.len() == 2 && tokens.is_any(0, &["pragma"]) && tokens.is_any(1, &["enforce_keys"]) {
+            if tokens.len() == 2 && tokens.is_any(0, &["pragma"]) && tokens.is_any(1, &["enforce_keys", "migration"]) {
+                self.is_migration |= tokens.is_any(1, &["migration"]);
                 (self.enforces_keys, self.is_query) = (true, false);
                 continue;
             }
@@ -186,8 +189,6 @@ impl Syntax {
                 }
                 Statement::Statistics => {}
                 _ if has_ended => return Err(one_transaction()),
-                // Dumps empty this table before they fill it. A new table has no last id.
-                Statement::Delete(delete) if delete.dml.is_numbering() => {}
                 statement => {
                     self.all.push(statement);
                     self.places.push(piece.place);
@@ -252,7 +253,7 @@ impl Syntax {
 
     /// The number of statements.
     pub fn count(&self) -> usize {
-        self.all.len()
+        self.all.iter().filter(|statement| statement.has_result()).count()
     }
 
     /// Whether no statement writes, or everything is rolled back at the end.
@@ -329,6 +330,9 @@ impl Syntax {
                     Declared::Table(table) => ("create_table", &table.name, false),
                     Declared::View { name, .. } => ("create_view", name, false),
                     Declared::DropView { name, .. } => ("drop_view", name, false),
+                    Declared::ExactByDefault(_) => {
+                        return SqlAction { action: "set_default_sqlite_types", name: None, all_rows: false };
+                    }
                     Declared::UserVersion(_) => {
                         return SqlAction { action: "set_user_version", name: None, all_rows: false };
                     }
@@ -345,7 +349,11 @@ impl Syntax {
             };
             SqlAction { action, name: Some(name.clone()), all_rows }
         };
-        if self.rolls_back { Vec::new() } else { self.all.iter().map(action).collect() }
+        if self.rolls_back {
+            Vec::new()
+        } else {
+            self.all.iter().filter(|statement| statement.has_result()).map(action).collect()
+        }
     }
 
     /// The first column that they drop: its table and its name.
@@ -360,14 +368,21 @@ impl Syntax {
 
     /// The line and column, from 1, at which the statement with this index begins. BEGIN and PRAGMA do not count.
     pub fn start_of(&self, index: usize) -> Option<(usize, usize)> {
-        self.places.get(index).copied()
+        self.all
+            .iter()
+            .zip(&self.places)
+            .filter(|(statement, _)| statement.has_result())
+            .nth(index)
+            .map(|(_, place)| *place)
     }
 
     /// An operation that is often a mistake: dropping a table, or changing all of its rows.
     pub fn careless(&self) -> Option<String> {
         self.all.iter().find_map(|statement| match statement {
             Statement::Update(own) if own.selection.is_whole => Some(format!("update all rows of {}", own.dml.table)),
-            Statement::Delete(own) if own.selection.is_whole => Some(format!("delete all rows of {}", own.dml.table)),
+            Statement::Delete(own) if own.selection.is_whole && statement.has_result() => {
+                Some(format!("delete all rows of {}", own.dml.table))
+            }
             other => match other.declared()? {
                 Declared::DropTable { name, .. } => Some(format!("drop table {name} with all its rows")),
                 _ => None,

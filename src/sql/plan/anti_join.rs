@@ -33,7 +33,9 @@ pub(super) fn find(tokens: &Tokens<'_>, tables: &[Arc<Table>]) -> Option<(u32, u
         .filter(|at| tokens.kind(at + 1) != TK_DOT && tokens.name(*at).eq_ignore_ascii_case(&table.name));
     let column =
         |at: usize| column_of(table, &tokens.name(at + 2)).ok().filter(|_| tokens.is_any(at, &[&tokens.name(on - 1)]));
-    let joined = column(on + 1).xor(column(on + 5)).filter(|place| table.columns[*place].kind == ColumnType::Int)?;
+    let joined = column(on + 1)
+        .xor(column(on + 5))
+        .filter(|place| table.columns[*place].kind.for_commands() == ColumnType::Int)?;
     let end = tokens
         .top_level(on..tokens.len())
         .find(|at| matches!(tokens.kind(*at), TK_GROUP | TK_HAVING | TK_ORDER | TK_LIMIT | TK_SEMI));

@@ -41,8 +41,7 @@ impl VtabColumn {
 
     pub(crate) fn name(self, table: &Table) -> &str {
         match self {
-            VtabColumn::RowId if table.id_column().is_some() => "id",
-            VtabColumn::RowId => "row_id",
+            VtabColumn::RowId => table.id_name(),
             VtabColumn::Column(column) => &table.columns[column].name,
             VtabColumn::Revision => "_revision",
         }
@@ -208,7 +207,10 @@ pub(crate) fn best(table: &Table, all: u64, asked: &[Asked], needs: Needs<'_>) -
     let total_cost = |plan: &ScanPlan| if order.is_empty() { plan.cost } else { plan.ordered_cost(asked, limit) };
     let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
     let indexes = ready.filter_map(|index| through(table, index, all, asked, needs));
-    let by_id = by_row_id(table, all, asked, order);
+    let mut by_id = by_row_id(table, all, asked, order);
+    if let Some(Ok(key)) = table.clustered_key().filter(|_| by_id.taken.is_empty()).map(|key| table.index(&key.name)) {
+        by_id = through(table, key, all, asked, needs).unwrap_or(by_id);
+    }
     let mut least_cost = by_id.cost;
     let is_useful =
         |plan: &ScanPlan| !plan.taken.is_empty() || plan.walk.is_some() && (limit.is_some() || plan.is_covering);
@@ -273,8 +275,9 @@ pub(crate) fn through(table: &Table, position: usize, all: f64, asked: &[Asked],
     // The columns of an index often depend on each other. Lookups that cannot multiply rows should come first in a join.
     let is_underestimated = !is_unique && fixed > 1 && taken.iter().all(|own| own.is_join && own.selectivity.is_some());
     let rows = if is_underestimated { rows.max(taken[0].narrow(all).sqrt()) } else { rows };
-    let is_number =
-        |column: &VtabColumn| matches!(column.kind(table), ColumnType::Int | ColumnType::Float | ColumnType::Bool);
+    let is_number = |column: &VtabColumn| {
+        matches!(column.kind(table).for_commands(), ColumnType::Int | ColumnType::Float | ColumnType::Bool)
+    };
     // A sample may be outdated, and a parameter may have a rare value. So an index that narrows anything beats a scan.
     let looked_up = if taken.iter().any(|own| own.selectivity.is_some() && own.sign != Sign::NotNull) {
         rows / (1.0 + LOOKUP_COST * rows / all)
@@ -307,6 +310,7 @@ pub(crate) fn serves(kind: ColumnType, sign: Sign) -> bool {
         | ColumnType::Date
         | ColumnType::Bytes
         | ColumnType::Variant
+        | ColumnType::Exact(_)
         | ColumnType::Decimal(_) => true,
         ColumnType::Bool => sign.is_equal() || sign == Sign::NotNull,
         // In SQL numbers come before all texts; in an index, texts that are numbers are sorted among them.

@@ -42,7 +42,10 @@ pub(super) fn index_walk(table: &Table, columns: &[VtabColumn], fixed: usize, or
 pub(crate) fn keeps_order(view: &View, table: &Table, index: usize, order: &[SortTerm]) -> Result<bool, StoreError> {
     let may_be_long = |(column, _): &SortTerm| {
         *column != VtabColumn::RowId
-            && matches!(column.kind(table), ColumnType::Text | ColumnType::Variant | ColumnType::Bytes)
+            && matches!(
+                column.kind(table),
+                ColumnType::Text | ColumnType::Variant | ColumnType::Exact(_) | ColumnType::Bytes
+            )
     };
     Ok(!(order.iter().any(may_be_long) && view.has_long_values(table, &table.indexes[index])?))
 }
@@ -56,6 +59,9 @@ pub(crate) fn ordered_ranges(
     values: &[Sought],
     now_ms: u64,
 ) -> Option<Vec<KeyRange>> {
+    if table.is_exact() {
+        return super::exact_ranges::ordered(table, index, plan, values);
+    }
     let (mut conditions, mut fixed) = (Vec::<Condition>::new(), 0);
     for ((column, sign), sought) in plan.bounds.iter().zip(values) {
         let filter = match sought {

@@ -6,6 +6,7 @@
 
 mod anti_join;
 mod choose_index;
+mod exact_ranges;
 mod hints;
 mod index_order;
 mod partial_index;

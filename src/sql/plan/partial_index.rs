@@ -36,7 +36,8 @@ fn is_implied(mut nodes: &[Node], table: &Table, asked: &[Asked]) -> bool {
             ] => {
                 let column = table.place_of(*id).map(VtabColumn::Column);
                 let mut on_column = asked.iter().filter(|asked| Some(asked.place) == column);
-                if !on_column.any(|asked| implies(asked, *comparison, constant, asked.place.kind(table))) {
+                if !on_column.any(|asked| implies(asked, *comparison, constant, asked.place.kind(table).for_commands()))
+                {
                     return false;
                 }
                 rest

@@ -13,7 +13,7 @@ use ddb_model::{
 use ddb_store::{RowCursor, StoreError, View};
 
 /// The most combinations of values from several lists that are looked up one by one.
-const MOST_CHOICES: usize = 100_000;
+pub(super) const MOST_CHOICES: usize = 100_000;
 
 /// The part of a table that has to be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +54,7 @@ pub(crate) enum Sought {
 
 impl Sought {
     /// The values that can match; nothing equals null.
-    fn values(&self) -> impl Iterator<Item = Option<&Value>> {
+    pub(super) fn values(&self) -> impl Iterator<Item = Option<&Value>> {
         let all = match self {
             Sought::One(value) => std::slice::from_ref(value),
             Sought::AnyOf(values) => values,
@@ -93,17 +93,21 @@ pub(crate) fn reach(table: &Table, plan: &ReadPlan, values: &[Sought], now_ms: u
 /// The ranges of the index at `place`.
 fn by_index(table: &Table, place: usize, own: &[Comparison], values: &[Sought], now_ms: u64) -> RowsToRead {
     // The usual lookup of a join needs no conversion.
-    let stored = own.iter().zip(values).map(|((column, sign), sought)| match (column.kind(table), sought) {
-        (ColumnType::Int, Sought::One(Some(value @ Value::Int(_))))
-        | (ColumnType::Text, Sought::One(Some(value @ Value::Text(_))))
-            if matches!(sign, Sign::Equal | Sign::Literal) =>
-        {
-            Some((column.position()?, value))
-        }
-        _ => None,
-    });
+    let stored =
+        own.iter().zip(values).map(|((column, sign), sought)| match (column.kind(table).for_commands(), sought) {
+            (ColumnType::Int, Sought::One(Some(value @ Value::Int(_))))
+            | (ColumnType::Text, Sought::One(Some(value @ Value::Text(_))))
+                if matches!(sign, Sign::Equal | Sign::Literal) =>
+            {
+                Some((column.position()?, value))
+            }
+            _ => None,
+        });
     if stored.clone().all(|value| value.is_some()) {
         return RowsToRead::Index(place, vec![equality_range(table, stored.flatten())]);
+    }
+    if table.is_exact() {
+        return RowsToRead::Index(place, super::exact_ranges::unordered(table, own, values));
     }
     // A choice has one value from each list.
     let mut choices: Vec<Vec<Condition>> = vec![Vec::new()];
@@ -150,7 +154,7 @@ pub(crate) fn apart(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
 
 /// A filter that passes at least all rows that pass the comparison in SQL; `None` if there is none.
 pub(crate) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now_ms: u64) -> Option<Filter> {
-    let kind = table.columns.iter().find(|own| own.name == column)?.kind;
+    let kind = table.columns.iter().find(|own| own.name == column)?.kind.for_commands();
     let filter = |op, text| Some(Filter { column: column.into(), op, text });
     let text = match (kind, value) {
         (ColumnType::Text | ColumnType::Variant | ColumnType::Any, Value::Text(text)) => text.clone(),
@@ -183,9 +187,12 @@ pub(crate) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now
         | ColumnType::Bytes => true,
         // A bound that is not a float may be rounded; an instant may be bounded by the beginning of a day, a date by
         // the first day of a year, or by the day of an instant.
-        ColumnType::Float | ColumnType::Timestamp | ColumnType::Date | ColumnType::Variant | ColumnType::Decimal(_) => {
-            false
-        }
+        ColumnType::Float
+        | ColumnType::Timestamp
+        | ColumnType::Date
+        | ColumnType::Variant
+        | ColumnType::Exact(_)
+        | ColumnType::Decimal(_) => false,
     };
     let op = match sign {
         Sign::Equal | Sign::Literal | Sign::AnyOf | Sign::Null => Op::Eq,

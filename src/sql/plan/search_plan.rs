@@ -27,7 +27,7 @@ pub fn search_index(
     let may_be_long = |position: usize| {
         matches!(
             table.columns[position].kind,
-            ColumnType::Text | ColumnType::Any | ColumnType::Variant | ColumnType::Bytes
+            ColumnType::Text | ColumnType::Any | ColumnType::Variant | ColumnType::Exact(_) | ColumnType::Bytes
         )
     };
     let may_order = |index: usize| {

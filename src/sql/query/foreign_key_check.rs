@@ -114,6 +114,7 @@ impl KeyCheck {
 fn rowid(view: &View, table: &ddb_model::Table, key: &ddb_model::RowKey) -> Result<Value, SqlError> {
     Ok(match crate::catalog::generate::integer_key(table).filter(|_| table.has_sqlite_types()) {
         Some(place) => view.row(table, key)?.map_or(Value::Null, |mut row| row.values.swap_remove(place)),
+        None if table.clustered_key().is_some() => Value::Null,
         None => key.id(table),
     })
 }

@@ -7,6 +7,7 @@
 mod connection;
 mod describe;
 mod foreign_key_check;
+mod integrity_check;
 mod notes;
 mod pool;
 pub(crate) mod run;
@@ -26,7 +27,9 @@ pub use scans::Scan;
 
 pub(crate) use connection::{Request, Shared, SqlConnection, estimate};
 pub(crate) use foreign_key_check::KeyCheck;
+pub(crate) use integrity_check::check_integrity;
 pub(crate) use notes::Notes;
+pub(crate) use notes::QuotedText;
 pub(crate) use pool::{PoolKey, Purpose};
 pub(crate) use run::run_with;
 pub(crate) use scans::Scans;

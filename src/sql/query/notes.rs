@@ -11,8 +11,9 @@ use crate::remote::Remote;
 use crate::text::ParameterFlags;
 use crate::transaction::ReadSet;
 use crate::values::{Audit, TypeProbe};
-use ddb_model::Failure;
+use ddb_model::{Failure, SqlContext, TableKind};
 use ddb_store::StoreError;
+use ddb_store::View;
 
 /// The most warnings for a request.
 const MAX_WARNINGS: usize = 100;
@@ -49,6 +50,7 @@ pub(crate) struct Notes {
     pub(crate) mismatch: Mutex<Option<Failure>>,
     /// Whether the client gets no warnings, so that a time that is compared with a number of unknown unit is an error.
     pub(crate) is_strict: bool,
+    pub(crate) quoted_text: QuotedText,
     /// Whether the statements are those of a trigger.
     pub(crate) is_trigger: bool,
     /// What the statements of a script have written so far.
@@ -97,5 +99,33 @@ impl Notes {
             )
         });
         loose.chain(std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))).collect()
+    }
+}
+
+/// Whether an unknown name in double quotes is a text, as in SQLite.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum QuotedText {
+    #[default]
+    Refused,
+    Allowed,
+    IfExactByDefault,
+}
+
+impl QuotedText {
+    /// Drivers have it under `EXACT`.
+    pub(crate) fn of(context: &SqlContext) -> QuotedText {
+        match context.table_kind() {
+            None if context.is_driver => QuotedText::IfExactByDefault,
+            Some(TableKind::Exact) if context.is_driver => QuotedText::Allowed,
+            _ => QuotedText::Refused,
+        }
+    }
+
+    pub(super) fn is_allowed(self, view: &View) -> bool {
+        match self {
+            QuotedText::Refused => false,
+            QuotedText::Allowed => true,
+            QuotedText::IfExactByDefault => view.default_table_kind() == TableKind::Exact,
+        }
     }
 }

@@ -186,7 +186,23 @@ impl Session {
         {
             return Ok(Handle::Kept(kept));
         }
-        sqlite.prepare(text).map(Handle::Once).map_err(|error| in_whole_text(error, text))
+        let statement = sqlite.prepare(text).or_else(|error| self.compile_with_quoted_text(text, error));
+        statement.map(Handle::Once).map_err(|error| in_whole_text(error, text))
+    }
+
+    /// Prepares a text again, if its error is for an unknown name in double quotes, and those are texts in this request.
+    fn compile_with_quoted_text(&self, text: &str, error: Error) -> Result<Statement<'_>, Error> {
+        let SqlConnection { sqlite, shared, .. } = &self.connection;
+        let message = error.to_string();
+        let name = message
+            .strip_prefix("no such column: ")
+            .and_then(|rest| rest.split_once(" - should this be a string literal"));
+        let is_allowed = || self.notes.quoted_text.is_allowed(&self.view());
+        let Some((name, _)) = name.filter(|_| is_allowed()) else { return Err(error) };
+        self.notes.warn(format!("there is no column {name}, so it is a text, as in SQLite"));
+        shared.is_single_use.store(true, Ordering::Relaxed);
+        sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, true)?;
+        sqlite.prepare(text)
     }
 
     /// Runs `work` on a stack for this many bytes of text, if views have added any to those of the request.
@@ -306,7 +322,8 @@ impl Session {
     /// Runs a statement of ddb's own that changes the connection's schema.
     pub(crate) fn declare(&self, text: &str) -> Result<(), SqlError> {
         self.connection.shared.is_declaring.store(true, Ordering::Relaxed);
-        let result = self.connection.sqlite.execute(&self.with_catalog(text), []);
+        let result =
+            self.connection.sqlite.prepare(&self.with_catalog(text)).and_then(|mut statement| statement.raw_execute());
         self.connection.shared.is_declaring.store(false, Ordering::Relaxed);
         result.map(drop).map_err(|error| self.map_error(&error))
     }

@@ -83,7 +83,7 @@ fn read(words: &[String]) -> Option<(Vec<Asked>, String)> {
 /// The minimum or maximum of a column, if it is at an end of the row ids or of an index.
 fn end(view: &View, table: &Arc<Table>, name: &str, greatest: bool) -> Result<Option<Value>, StoreError> {
     let sign = if greatest { "-" } else { "" };
-    if name.eq_ignore_ascii_case(if table.id_column().is_some() { "id" } else { "row_id" }) {
+    if matches!(crate::transaction::place(table, name), Ok(None)) {
         // Without a type they may be numeric texts, for which a scan gives a warning.
         if table.id_type() == Some(ColumnType::Any) {
             return Ok(None);
@@ -98,7 +98,7 @@ fn end(view: &View, table: &Arc<Table>, name: &str, greatest: bool) -> Result<Op
     // Other types have a different order in SQL, or are shown differently from how they are stored.
     if table.is_nocase(place)
         || !matches!(
-            column.kind,
+            column.kind.for_commands(),
             ColumnType::Int | ColumnType::Float | ColumnType::Text | ColumnType::Date | ColumnType::Timestamp
         )
     {
@@ -107,7 +107,8 @@ fn end(view: &View, table: &Arc<Table>, name: &str, greatest: bool) -> Result<Op
     let by = |index: usize| {
         let columns = table.index_columns(&table.indexes[index]);
         let order = columns.iter().map(|column| format!("{sign}{column},")).collect::<String>() + sign + "row_id";
-        let order = Order::parse(table, &order).ok()??;
+        let order = if table.has_named_rows() { order.rsplit_once(',')?.0 } else { &order };
+        let order = Order::parse(table, order).ok()??;
         IndexPlan::of(table, index, &[], Some(&order)).filter(|by| by.ordered)
     };
     let begins = |index: &usize| table.indexes[*index].columns.first() == Some(&column.id);

@@ -23,7 +23,7 @@ impl Candidates {
     fn add(mut self, kind: ColumnType) -> Candidates {
         self.timestamp |= kind == ColumnType::Timestamp;
         self.date |= kind == ColumnType::Date;
-        self.text |= matches!(kind, ColumnType::Text | ColumnType::Variant | ColumnType::Any);
+        self.text |= matches!(kind.for_commands(), ColumnType::Text | ColumnType::Variant | ColumnType::Any);
         self
     }
 }

@@ -12,7 +12,7 @@ use super::text_cache::TextCache;
 use crate::catalog::{Kind, Pragma, Relation};
 use crate::limits::Budget;
 use crate::remote::{FirstId, IdHint};
-use ddb_model::{Failure, Filter, SqlParams, USER_VERSION, placement_key};
+use ddb_model::{EXACT_BY_DEFAULT, Failure, Filter, SqlParams, USER_VERSION, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
 const MAX_DEPTH: usize = 2_000;
@@ -27,7 +27,7 @@ static CACHE: TextCache<TableReferences> = TextCache::new();
 pub struct TableReferences {
     /// The tables and views that they read or write, without the new names of renamed tables.
     pub tables: BTreeSet<String>,
-    /// The views that they create or drop, and `USER_VERSION` if they use it.
+    /// The views that they create or drop, and the stored settings that they use.
     pub defined_views: BTreeSet<String>,
     /// The indexes that they drop.
     pub dropped_indexes: BTreeSet<String>,
@@ -123,6 +123,7 @@ impl TableReferences {
         for name in found.tables.extract_if(.., |name| Relation::named(name).is_some()).collect::<Vec<_>>() {
             match Relation::named(&name).map(|relation| relation.kind) {
                 Some(Kind::UserVersion) => _ = found.defined_views.insert(USER_VERSION.into()),
+                Some(Kind::DefaultTypes) => _ = found.defined_views.insert(EXACT_BY_DEFAULT.into()),
                 // Its rows are written in shard 0.
                 Some(Kind::Sequence) if found.writes => (found.reads_catalog, _) = (true, found.tables.insert(name)),
                 _ => found.reads_catalog = true,
@@ -173,7 +174,8 @@ impl TableReferences {
             (TK_DROP, TK_INDEX) => _ = self.dropped_indexes.insert(object(start + 2)),
             (TK_PRAGMA, _)
                 if let Some(pragma) = Pragma::parse(tokens.span(start..end))
-                    && (pragma.is_query() || pragma.name == "user_version") =>
+                    && (pragma.is_query()
+                        || ["user_version", "default_sqlite_types"].contains(&pragma.name.as_str())) =>
             {
                 self.tables.extend(pragma.relation().map(|relation| relation.name.into()));
                 self.defines |= !pragma.is_query();

@@ -15,11 +15,12 @@ use crate::errors::{SqlError, at_statement, mistake};
 use crate::files::quoted;
 use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::parse::{Statement, Statements};
+use crate::query::QuotedText;
 use crate::query::{KeyCheck, Notes, PoolKey, Query, Session, SqlConnection};
 use crate::values::{ROWID_NAMES, row_value, value};
 use ddb_model::{
-    ColumnType, Effect, Failure, Part, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, THIRD_EDITION, Table,
-    TableRight, Value, Write,
+    ColumnType, Effect, Failure, Part, Reason, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, THIRD_EDITION,
+    Table, TableKind, TableRight, Value, Write,
 };
 use ddb_store::{Draft, StoreError, View};
 
@@ -112,6 +113,11 @@ impl<'a> Executor<'a> {
             last: workspace.last.clone(),
             cluster_catalog: statements.cluster_catalog.clone(),
             is_strict: statements.context.is_driver,
+            quoted_text: if statements.is_migration {
+                QuotedText::Allowed
+            } else {
+                QuotedText::of(&statements.context)
+            },
             ..Notes::default()
         });
         Ok(Executor {
@@ -150,14 +156,15 @@ impl<'a> Executor<'a> {
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
             self.session.position.set(Some(*place));
             self.warn_of_conversion(index);
-            let mut settings = statements.settings(index);
-            settings.sqlite_types |= self.inherits_sqlite_types(index);
-            results.push(self.statement(statement, settings).map_err(|error| match error {
-                SqlError::Refused(failure) if statements.all.len() > 1 => {
-                    Part::Statement(index).says(at_statement(failure, *place)).into()
-                }
-                error => error,
-            })?);
+            let settings = self.check_copy(index).and_then(|()| self.settings_for(index)).map_err(SqlError::from);
+            let result =
+                settings.and_then(|settings| self.statement(statement, settings)).map_err(|error| match error {
+                    SqlError::Refused(failure) if statements.count() > 1 => {
+                        Part::Statement(results.len()).says(at_statement(failure, *place)).into()
+                    }
+                    error => error,
+                })?;
+            results.extend(statement.has_result().then_some(result));
         }
         if statements.context.is_driver && matches!(statements.all[..], [Statement::Insert(_)]) {
             results.push(self.last.to_result());
@@ -187,6 +194,7 @@ impl<'a> Executor<'a> {
             Statement::Insert(own) => self.insert(own)?,
             Statement::Update(own) if own.dml.is_numbering() => self.update_sequence(own)?,
             Statement::Update(own) => self.update(own)?,
+            Statement::Delete(own) if own.dml.is_numbering() => self.clear_sequence(own)?,
             Statement::Delete(own) => self.delete(own)?,
             Statement::Declare(own, original) => self.declare_with_source(own, original)?,
             Statement::CheckKeys(check) => self.list_orphans(check)?,
@@ -338,7 +346,17 @@ impl<'a> Executor<'a> {
 
     /// The error for a refused write, as the sender may see it.
     pub(crate) fn refused(&self, refusal: &Refusal) -> SqlError {
-        refusal.redacted(|table| self.draft.view().may_see(table)).into()
+        let view = self.draft.view();
+        let mut failure: Failure = refusal.redacted(|table| view.may_see(table));
+        if let Reason::ValueMisfit { table, .. } = refusal.reason()
+            && view.schema_for_write(table).is_some_and(|table| table.kind() == TableKind::Legacy)
+        {
+            failure = failure.hint(crate::errors::EXACT_HINT);
+        } else if self.is_interactive && self.rolls_back(refusal) {
+            failure = if self.settings.is_driver { crate::in_sqlite_words(failure, Some(&view)) } else { failure };
+            failure.detail = Failure::from(Refusal::from(Reason::RolledBack {})).detail;
+        }
+        failure.into()
     }
 
     /// As `write_all`, for any number of rows, whose writes are made as they are needed.
@@ -410,9 +428,9 @@ pub(crate) fn by_id(table: &Table, alias: &str) -> String {
     format!(" WHERE {alias}.{} = :{INPUT}0", id_of(table))
 }
 
-/// The name of the row id in SQL.
-pub(crate) fn id_of(table: &Table) -> &'static str {
-    if table.id_column().is_some() { "id" } else { "row_id" }
+/// The row id in a statement.
+pub(crate) fn id_of(table: &Table) -> String {
+    if table.is_exact() { quoted(table.id_name()) } else { table.id_name().into() }
 }
 
 /// The position of a column, whose name is case-insensitive.
@@ -430,10 +448,17 @@ pub(crate) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
 
 /// The position of a column to write; `None` for the row id.
 pub(crate) fn place(table: &Table, name: &str) -> Result<Option<usize>, Failure> {
-    if name.eq_ignore_ascii_case(id_of(table)) {
+    if name.eq_ignore_ascii_case(table.id_name()) {
         return Ok(None);
     }
-    let rowid = || integer_key(table).filter(|_| ROWID_NAMES.iter().any(|rowid| rowid.eq_ignore_ascii_case(name)));
-    let place = column_of(table, name).or_else(|failure| rowid().ok_or(failure))?;
+    let place = match column_of(table, name) {
+        Err(failure) if ROWID_NAMES.iter().any(|rowid| rowid.eq_ignore_ascii_case(name)) => {
+            if table.has_rowid() {
+                return Ok(None);
+            }
+            integer_key(table).ok_or(failure)?
+        }
+        place => place?,
+    };
     Ok(Some(place).filter(|place| Some(*place) != table.id_column()))
 }

@@ -1,6 +1,6 @@
 //! The settings of a connection, which PRAGMAs read and change.
 
-use ddb_model::{Failure, SqlContext};
+use ddb_model::{Failure, SqlContext, TableKind};
 
 use crate::errors::bad;
 use crate::parse::refused;
@@ -52,8 +52,12 @@ impl Setting {
             _ if self == Setting::BusyTimeout => {
                 Ok(word.parse::<f64>().map_err(|_| bad("busy_timeout is a number of milliseconds"))? as u32)
             }
+            "exact" | "2" if self == Setting::SqliteTypes => Ok(TableKind::Exact as u32),
             "off" | "0" | "no" | "false" => Ok(0),
             "on" | "1" | "yes" | "true" => Ok(1),
+            _ if self == Setting::SqliteTypes => {
+                Err(refused("sqlite_types is exact, on or off", "write: PRAGMA sqlite_types = EXACT"))
+            }
             _ => Err(refused(format!("{} is on or off", self.name()), &format!("write: PRAGMA {} = OFF", self.name()))),
         }
     }
@@ -64,7 +68,7 @@ impl Setting {
             Setting::BusyTimeout => context.busy_timeout_ms,
             Setting::ForeignKeys => (!context.key_mode.is_off).into(),
             Setting::DeferForeignKeys => context.key_mode.is_deferred.into(),
-            Setting::SqliteTypes => context.sqlite_types.into(),
+            Setting::SqliteTypes => context.table_kind().unwrap_or(TableKind::Legacy) as u32,
             Setting::LegacyAlterTable => context.legacy_alter_table.into(),
             Setting::ReadUncommitted => context.read_uncommitted.into(),
         }
@@ -76,7 +80,7 @@ impl Setting {
             Setting::BusyTimeout => context.busy_timeout_ms = value,
             Setting::ForeignKeys => context.key_mode.is_off = value == 0,
             Setting::DeferForeignKeys => context.key_mode.is_deferred = value != 0,
-            Setting::SqliteTypes => context.sqlite_types = value != 0,
+            Setting::SqliteTypes => context.set_table_kind(TableKind::of(value)),
             Setting::LegacyAlterTable => context.legacy_alter_table = value != 0,
             Setting::ReadUncommitted => context.read_uncommitted = value != 0,
         }

@@ -9,8 +9,8 @@ use crate::transaction::Executor;
 use crate::{NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
     Cell, Change, Code, Counts, Effect, Failure, Ids, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation,
-    OperationEffect, Part, PutMode, PutRow, Reason, Refusal, Script, ScriptHeader, ScriptStep, SqlParams, SqlQuery,
-    Table, TableRight, Value, Write,
+    OperationEffect, Part, PutMode, PutRow, Reason, Refusal, RowKey, RowLocator, Script, ScriptHeader, ScriptStep,
+    SqlParams, SqlQuery, Table, TableRight, Value, Write,
 };
 use ddb_store::{IntendedRow, KeyedExecutor, View};
 
@@ -128,6 +128,16 @@ fn set_columns(write: &Write) -> Columns<'_> {
     Some(names(cells.iter().map(|(name, cell)| (name, cell))))
 }
 
+/// Whether the store has chosen the id of a row.
+fn gets_next_id(write: &Write, IntendedRow { table, exists, .. }: &IntendedRow) -> bool {
+    match write {
+        _ if table.has_named_rows() => !exists,
+        Write::InsertNew { cells, .. } if table.is_exact() => table.given_id(cells).is_none(),
+        Write::InsertNew { .. } => table.computed_defaults().all(|(place, _)| Some(place) != table.id_column()),
+        _ => false,
+    }
+}
+
 impl<'e> Runner<'_, 'e> {
     fn with<T>(&mut self, work: impl FnOnce(&mut Executor<'e>) -> Result<T, SqlError>) -> Result<T, Stop> {
         work(self.executor).map_err(|error| Stop::new(error, std::mem::take(&mut self.executor.firing.has_failed)))
@@ -220,7 +230,11 @@ impl<'e> Runner<'_, 'e> {
         for mut row in rows.iter().cloned() {
             let (part, text_id) =
                 (Part::Line(row.line), text_ids.as_mut().filter(|_| row.row_id.is_empty()).and_then(Iterator::next));
-            if text_id.is_some() && table.ids() == Ids::Int && table.computed_id(row.named_cells(columns))?.is_none() {
+            if text_id.is_some()
+                && table.ids() == Ids::Int
+                && !table.has_named_rows()
+                && table.computed_id(row.named_cells(columns))?.is_none()
+            {
                 let id = self
                     .with(|executor| Ok(executor.draft.next_id(&table)?))?
                     .map_err(|refusal| refusal.of(part))?
@@ -307,7 +321,7 @@ impl<'e> Runner<'_, 'e> {
     fn intent(&mut self, write: &Write) -> Result<(Effect, Option<IntendedRow>), Stop> {
         let (view, command) = (self.executor.draft.view(), self.command);
         write.each_row(&mut |name, id| {
-            view.schema_for_write(name).into_iter().for_each(|table| self.executor.note(table, id, false))
+            view.schema_for_write(name).into_iter().for_each(|table| self.executor.note_name(table, id))
         });
         Ok(self.with(|executor| Ok(executor.draft.intent(write, command, executor.notes.now_ms)?))??)
     }
@@ -316,10 +330,10 @@ impl<'e> Runner<'_, 'e> {
         let result = self.intent(write).and_then(|(mut effect, row)| {
             let Some(row) = row else { return Ok(effect) };
             self.executor.draft.set_part(part);
-            if let (Effect::InsertedNew(Value::Int(id)), true) =
-                (&effect, row.table.computed_defaults().all(|(place, _)| Some(place) != row.table.id_column()))
+            if let Value::Int(id) = row.key.id(&row.table)
+                && gets_next_id(write, &row)
             {
-                self.executor.ids.unreserved.entry(row.table.name.clone()).or_insert(*id);
+                self.executor.ids.unreserved.entry(row.table.name.clone()).or_insert(id);
                 self.has_generated_id = true;
             }
             let has_generated_id = std::mem::take(&mut self.has_generated_id);
@@ -369,6 +383,24 @@ impl Executor<'_> {
         })
     }
 
+    /// Records that a command has looked a row up, by its name or by the id that a search has found.
+    fn note_name(&self, table: &Arc<Table>, row_id: &str) {
+        self.note(table, row_id, false);
+        let Some((reads, index)) =
+            self.notes.reads.as_ref().zip(table.primary_key()).filter(|_| table.has_named_rows())
+        else {
+            return;
+        };
+        match table.parse_row_name(row_id) {
+            Ok(RowLocator::Rowid(key)) => reads.row(table, key),
+            Ok(RowLocator::Key(values)) => table
+                .key_entry(&RowKey::int(0), &values)
+                .into_iter()
+                .for_each(|entry| reads.index_prefix(table, index.id, entry.key)),
+            Err(_) => {}
+        }
+    }
+
     /// Writes the row of a command with its triggers; false if they ignore it.
     fn write_intended(
         &mut self,
@@ -400,7 +432,9 @@ impl Executor<'_> {
                 // The triggers may have taken it.
                 let id = self.draft.next_id(&table)?.map_err(Failure::from)?.max(row_id.parse().unwrap_or(0));
                 row_id = id.to_string();
-                if let Effect::InsertedNew(answered) = effect {
+                if let Effect::InsertedNew(answered) = effect
+                    && !table.has_named_rows()
+                {
                     *answered = Value::Int(id);
                 }
             }
@@ -412,6 +446,7 @@ impl Executor<'_> {
         if let Effect::Taken(taken) = effect
             && let (Some(taken), Some(row)) = (taken.first_mut(), self.read_row(&table, &row_id)?)
         {
+            taken.id = table.public_id(&row).into_owned();
             taken.data.iter_mut().zip(row.values).for_each(|((_, old), new)| *old = new);
             taken.revision = row.revision;
         }

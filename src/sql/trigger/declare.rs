@@ -20,7 +20,7 @@ const MAX_TRIGGERS: usize = 200;
 const MAX_BYTES: usize = 512 << 10;
 
 /// The tables and views that a text names, also through views.
-fn used_tables(view: &View, sql: &str) -> Result<BTreeSet<String>, Failure> {
+pub(crate) fn used_tables(view: &View, sql: &str) -> Result<BTreeSet<String>, Failure> {
     let (mut found, mut pending) = (BTreeSet::new(), Vec::from_iter(TableReferences::of(sql)?.tables.iter().cloned()));
     while let Some(name) = pending.pop() {
         let table = view.named_ignoring_case(&name).into_iter().min_by_key(|table| table.name != name);
@@ -42,7 +42,7 @@ fn alterations(write: &Write) -> &[Alteration] {
 
 /// The warning if a write renames a table or column that views use. They keep their texts.
 pub fn stale_views(view: &View, write: &Write) -> Option<String> {
-    let table = write.changed_names()?;
+    let table = write.changed_names().filter(|table| !view.views_follow(table))?;
     let is_renamed = |word: &str| {
         alterations(write).iter().any(|change| matches!(change, Alteration::Rename { from, .. } if alike(from, word)))
     };
@@ -72,15 +72,20 @@ fn alter_statements(table: &Table, write: &Write) -> Vec<String> {
 }
 
 /// The declaration of a view, or of a table with nothing but its names.
-fn outline(table: &Table) -> String {
-    let names =
-        table.columns.iter().map(|column| column.name.as_str()).chain(table.id_column().is_none().then_some("row_id"));
+pub(crate) fn outline(table: &Table) -> String {
+    let names = table
+        .columns
+        .iter()
+        .map(|column| column.name.as_str())
+        .chain((table.id_column().is_none() && !table.is_exact()).then_some("row_id"));
     match table.view() {
         Some(_) => table_sql(table),
         None => format!(
-            "CREATE TABLE {} ({}, _revision)",
+            "CREATE TABLE {} ({}{})",
             quoted(&table.name),
-            names.map(quoted).collect::<Vec<_>>().join(", ")
+            names.map(quoted).collect::<Vec<_>>().join(", "),
+            // A view may count the columns of `*`.
+            if table.is_exact() { "" } else { ", _revision" }
         ),
     }
 }
@@ -189,6 +194,9 @@ impl Executor<'_> {
         if let Some(to) = &new_name {
             self.steps.rename(&table.name, to);
             self.notes.reads.iter().for_each(|reads| reads.renamed(table));
+        }
+        if view.views_follow(&table.name) {
+            self.rename_in_views(&view, table, &changes)?;
         }
         for owner in owners {
             let mut triggers: Vec<_> = owner.triggers().cloned().collect();

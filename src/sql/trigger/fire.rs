@@ -204,7 +204,9 @@ impl Executor<'_> {
         let dml = step.statement.dml();
         // The sender's `OR …` replaces and skips rows only where they could do that themselves.
         let inherited = event.on_clash.filter(|on_clash| {
-            is_clash_trusted || *on_clash == OnClash::Refuse || dml.is_some_and(|dml| self.sender_may_write(&dml.table))
+            is_clash_trusted
+                || matches!(on_clash, OnClash::Refuse | OnClash::Rollback)
+                || dml.is_some_and(|dml| self.sender_may_write(&dml.table))
         });
         self.firing.on_clash = inherited.or(dml.and_then(|dml| dml.on_clash));
         self.firing.is_clash_trusted = is_clash_trusted || inherited.is_none();

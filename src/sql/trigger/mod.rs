@@ -18,6 +18,7 @@ mod tests;
 pub use commands::{CommandOutput, run_with_triggers};
 pub use declare::stale_views;
 
+pub(crate) use declare::{outline, used_tables};
 pub(crate) use fire::Firing;
 pub(crate) use parse::{TriggerParts, parse_create};
 pub(crate) use program::{RowParameter, register_raise};

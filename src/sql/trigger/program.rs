@@ -15,6 +15,7 @@ use super::parse::{Timing, TriggerParts};
 use crate::dml::text_of;
 use crate::errors::rowid_hint;
 use crate::parse::{Statement, cut};
+use crate::query::QuotedText;
 use crate::query::{Notes, Session, Shared};
 use crate::text::{ParameterFlags, TextCache, Tokens, instants, words};
 use crate::transaction::{INPUT, place};
@@ -48,7 +49,7 @@ impl RowParameter {
         let place = place(table, column).ok()?;
         let kind = match place.map(|place| table.columns[place].kind) {
             None if table.ids() == Ids::Int => ColumnType::Int,
-            None | Some(ColumnType::Decimal(_)) => ColumnType::Variant,
+            None | Some(ColumnType::Decimal(_) | ColumnType::Exact(_)) => ColumnType::Variant,
             Some(kind) => kind,
         };
         Some(RowParameter { is_new, place, kind, is_nocase: place.is_some_and(|place| table.is_nocase(place)) })
@@ -115,21 +116,52 @@ impl Program {
             budget: outer.budget.clone(),
             last: outer.last.clone(),
             is_trigger: true,
+            quoted_text: if table.is_exact() { QuotedText::Allowed } else { outer.quoted_text },
             ..Notes::default()
         });
         Ok(Program { trigger: trigger.clone(), timing, columns, notes, steps })
     }
 }
 
+/// Where a FROM gives a table the name `old` or `new`: that name, and the tokens of its SELECT.
+fn row_aliases(tokens: &Tokens<'_>) -> Vec<(&'static str, Range<usize>)> {
+    let mut found = Vec::new();
+    for level in tokens.indexes().filter_map(|at| tokens.inside(at)).chain([tokens.indexes()]) {
+        let (mut start, mut in_from, mut names) = (level.start, false, Vec::new());
+        for at in tokens.top_level(level.clone()) {
+            match tokens.kind(at) {
+                TK_FROM => in_from |= tokens.previous(at) != TK_DISTINCT,
+                TK_WHERE | TK_GROUP | TK_ORDER | TK_LIMIT | TK_HAVING => in_from = false,
+                TK_UNION | TK_EXCEPT | TK_INTERSECT | TK_CONFLICT => {
+                    found.extend(names.drain(..).map(|name| (name, start..at)));
+                    (start, in_from) = (at, false);
+                }
+                TK_ID
+                    if in_from
+                        && matches!(tokens.previous(at), TK_AS | TK_ID | TK_RP)
+                        && tokens.kind(at + 1) != TK_DOT =>
+                {
+                    names.extend(["old", "new"].into_iter().filter(|name| tokens.is_any(at, &[name])))
+                }
+                _ => {}
+            }
+        }
+        found.extend(names.into_iter().map(|name| (name, start..level.end)));
+    }
+    found
+}
+
 fn substitute(tokens: &Tokens<'_>, table: &Table, event: TriggerEvent) -> Result<String, Failure> {
     let (mut replaced_until, mut unknown) = (0, None);
+    let aliases = row_aliases(tokens);
+    let is_hidden = |at: usize| aliases.iter().any(|(alias, scope)| scope.contains(&at) && tokens.is_any(at, &[alias]));
     let is_raise = |at: usize| tokens.kind(at) == TK_RAISE && tokens.kind(at + 1) == TK_LP;
     let text = tokens.rewrite(tokens.len(), |at| {
         let is_new = event != TriggerEvent::Delete && tokens.is_any(at, &["new"]);
         let is_row = is_new || event != TriggerEvent::Insert && tokens.is_any(at, &["old"]);
         if at < replaced_until {
             Some(String::new())
-        } else if is_row && tokens.kind(at + 1) == TK_DOT && tokens.previous(at) != TK_DOT {
+        } else if is_row && tokens.kind(at + 1) == TK_DOT && tokens.previous(at) != TK_DOT && !is_hidden(at) {
             replaced_until = at + 3;
             let parameter = RowParameter::of(table, is_new, &tokens.name(at + 2));
             unknown = unknown.or(parameter.is_none().then_some(at));

@@ -14,7 +14,7 @@ use crate::dml::{RowUpdate, delete, integer_key, text_of};
 use crate::errors::bad;
 use crate::limits::supervise;
 use crate::parse::OnClash;
-use crate::transaction::{Executor, id_of};
+use crate::transaction::Executor;
 use ddb_model::{Action, Cell, Failure, Ids, MAX_SCRIPT_ROWS, Reason, Row, RowKey, Table, Value, Write};
 use ddb_store::ParentChange;
 
@@ -83,8 +83,11 @@ impl Executor<'_> {
             let RowUpdate { row_id, new_id, cells } = &update;
             let Some(old) = self.read_row(table, row_id)? else { return Ok(None) };
             let new = preview(table, new_id.as_ref().unwrap_or(row_id), old.values.clone(), cells.clone())?;
-            let columns =
-                cells.iter().map(|(name, _)| name.clone()).chain(new_id.iter().map(|_| id_of(table).into())).collect();
+            let columns = cells
+                .iter()
+                .map(|(name, _)| name.clone())
+                .chain(new_id.iter().map(|_| table.id_name().into()))
+                .collect();
             let event = event.insert(Rc::new(RowEvent {
                 table: table.clone(),
                 old: Some(old),

@@ -28,7 +28,7 @@ pub(crate) fn own(value: ValueRef<'_>) -> Result<Value, Failure> {
 
 /// Refuses a blob for a column of another type than `bytes`.
 pub(crate) fn check_blob(column: &str, kind: ColumnType, value: &Value) -> Result<(), Failure> {
-    if matches!(kind, ColumnType::Bytes | ColumnType::Variant) || !matches!(value, Value::Bytes(_)) {
+    if kind == ColumnType::Bytes || kind.is_dynamic() || !matches!(value, Value::Bytes(_)) {
         return Ok(());
     }
     let message = format!("column \"{column}\" is of type {kind}, and keeps no bytes");
@@ -39,6 +39,7 @@ pub(crate) fn check_blob(column: &str, kind: ColumnType, value: &Value) -> Resul
 pub(crate) fn constant(kind: ColumnType, value: Value) -> Cell {
     let exact = Cell::Exact;
     match (kind, value) {
+        (ColumnType::Exact(_), value) => exact(value),
         (ColumnType::Bool, Value::Int(number @ (0 | 1))) => exact(Value::Bool(number == 1)),
         (ColumnType::Bool, Value::Float(number @ (0.0 | 1.0))) => exact(Value::Bool(number != 0.0)),
         (ColumnType::Int, Value::Float(number)) if number.trunc() == number && number.abs() < 2f64.powi(63) => {

@@ -36,6 +36,7 @@ pub(crate) fn shown<'v>(kind: ColumnType, value: impl Into<model::ValueRef<'v>>)
             | ColumnType::Timestamp
             | ColumnType::Date
             | ColumnType::Variant
+            | ColumnType::Exact(_)
             | ColumnType::Bytes
             | ColumnType::Decimal(_),
             _,
@@ -118,7 +119,7 @@ pub(crate) fn answer_bytes(value: ValueRef<'_>) -> usize {
 
 /// Converts a value in an answer from a column of type `kind`: a JSON string is returned without its quotes.
 pub(crate) fn told(kind: ColumnType, value: ValueRef<'_>) -> Value {
-    if let (ColumnType::Variant | ColumnType::Bytes, ValueRef::Blob(bytes)) = (kind, value) {
+    if let (ColumnType::Variant | ColumnType::Exact(_) | ColumnType::Bytes, ValueRef::Blob(bytes)) = (kind, value) {
         return Value::Bytes(bytes.into());
     }
     match (kind, answered(value)) {

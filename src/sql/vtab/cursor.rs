@@ -353,7 +353,7 @@ unsafe impl VTabCursor for Cursor {
             let exact = plan.exact.iter().map(|at| ExactBound::new(table, plan.bounds[*at], &mut values[*at]));
             let unsearchable = || Error::ModuleError("a random value is infinite, too large or not valid UTF-8".into());
             self.exact_bounds = exact.collect::<Option<_>>().ok_or_else(unsearchable)?;
-            self.tests = Test::bind(&plan.tests, &values[plan.bounds.len()..]);
+            self.tests = Test::bind(table, &plan.tests, &values[plan.bounds.len()..]);
             let grouped = plan.grouping.clone().map(|grouping| Grouped::new(grouping, notes.budget.empty()));
             self.seek(&plan, &values)?;
             // An index finds exactly the rows with an integer, so the first one is a match.
@@ -389,6 +389,10 @@ unsafe impl VTabCursor for Cursor {
     }
 
     fn rowid(&self) -> Result<i64> {
-        catch_panic(|| Err(Error::ModuleError("the tables have no rowid".into())))
+        let id = self.grouped.as_ref().map_or_else(|| self.rows.id(), |grouped| Ok(grouped.value(VtabColumn::RowId)));
+        match id.map_err(|error| self.noted(error))? {
+            ddb_model::ValueRef::Int(rowid) => Ok(rowid),
+            _ => catch_panic(|| Err(Error::ModuleError("the table has no rowid".into()))),
+        }
     }
 }

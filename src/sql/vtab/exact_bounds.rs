@@ -64,7 +64,7 @@ pub(crate) fn compare(
 
 fn with_affinity(kind: ColumnType, value: Value) -> Value {
     use ColumnType::{Bool, Date, Decimal, Float, Int, Text, Timestamp};
-    match (kind, &value) {
+    match (kind.for_commands(), &value) {
         (Int | Float | Bool | ColumnType::Variant | Decimal(_), Value::Text(text)) => {
             parse_number(text).unwrap_or(value)
         }

@@ -18,7 +18,7 @@ static TAKEN: AtomicUsize = AtomicUsize::new(0);
 
 /// Whether rows can be grouped by this column: equal values must have equal bytes.
 pub(super) fn groups(table: &Table, place: Option<VtabColumn>) -> bool {
-    let kind = |column: usize| table.columns[column].kind;
+    let kind = |column: usize| table.columns[column].kind.for_commands();
     matches!(place, Some(VtabColumn::Column(column))
         if !table.is_nocase(column) && matches!(kind(column), ColumnType::Int | ColumnType::Text | ColumnType::Bool | ColumnType::Date))
 }
@@ -120,6 +120,11 @@ fn compare(one: &[u8], other: &[u8]) -> Ordering {
             (Some(ValueRef::Int(one)), Some(ValueRef::Int(other))) => one.cmp(&other),
             (Some(ValueRef::Bool(one)), Some(ValueRef::Bool(other))) => one.cmp(&other),
             (Some(ValueRef::Text(one)), Some(ValueRef::Text(other))) => one.cmp(other),
+            // An exact column has values of any class.
+            (Some(one), Some(other)) if one != ValueRef::Null && other != ValueRef::Null => {
+                let [one, other] = [one, other].map(|value| value::as_read(ColumnType::Variant, value));
+                super::exact_bounds::compare((ColumnType::Variant, false), &one, &other, 0).unwrap_or(Ordering::Equal)
+            }
             (one, other) => (one != Some(ValueRef::Null)).cmp(&(other != Some(ValueRef::Null))),
         };
         if order.is_ne() {

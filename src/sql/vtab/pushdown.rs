@@ -13,13 +13,14 @@ pub(super) fn tested(table: &Table, asked: &[Asked], taken: &[Asked]) -> Vec<Ask
         let VtabColumn::Column(column) = own.place else { return false };
         !matches!(own.sign, Sign::AnyOf | Sign::Null | Sign::NotNull)
             && taken.iter().all(|taken| taken.at != own.at)
-            && match table.columns[column].kind {
+            && match table.columns[column].kind.for_commands() {
                 ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Decimal(_) => true,
                 ColumnType::Text | ColumnType::Date => own.sign == Sign::Equal && !table.is_nocase(column),
                 ColumnType::Any
                 | ColumnType::Json
                 | ColumnType::Timestamp
                 | ColumnType::Variant
+                | ColumnType::Exact(_)
                 | ColumnType::Bytes => false,
             }
     };
@@ -46,8 +47,14 @@ impl Test {
     }
 
     /// The comparisons of a plan, with their values.
-    pub(crate) fn bind(comparisons: &[Comparison], values: &[Sought]) -> Vec<Test> {
+    pub(crate) fn bind(table: &Table, comparisons: &[Comparison], values: &[Sought]) -> Vec<Test> {
         let bind = |pair: (&Comparison, &Sought)| match pair {
+            // A numeric exact column may have texts, and this one may count as a number.
+            ((column, _), Sought::One(Some(Value::Text(_))))
+                if table.is_exact() && column.kind(table).has_numeric_affinity() =>
+            {
+                None
+            }
             (&(VtabColumn::Column(column), sign), Sought::One(Some(value))) => {
                 Some(Test { column, sign, value: value.clone() })
             }

@@ -19,7 +19,7 @@ use crate::limits::QueryCancellation;
 use crate::plan::{ReadPlan, VtabColumn};
 use crate::query::{Notes, Request, Shared};
 use crate::text::distinct_names;
-use ddb_model::{ColumnType, Table};
+use ddb_model::{ColumnType, ExactType, Table};
 
 /// A table in a connection.
 pub(crate) struct Registration {
@@ -68,22 +68,37 @@ fn places(table: &Table) -> Arc<[VtabColumn]> {
 /// our values. The user's name for the type precedes it in hexadecimal, which has no effect on the affinity.
 fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
     let declared = |name: &str, kind: ColumnType| {
-        Cow::from(match (if name == "id" && !table.is_id_column(name) { "" } else { name }, kind) {
-            ("row_id", _) if table.hides_ids() => "any text hidden primary key",
-            ("id", ColumnType::Any) | ("row_id", _) => "any text primary key",
-            ("id", ColumnType::Int) => "int primary key",
-            ("id", _) => "text primary key",
-            (_, ColumnType::Any) => "any blob",
-            (_, ColumnType::Json) => "json blob",
-            (_, ColumnType::Timestamp) => "timestamp text collate INSTANT",
-            // A type name without "text" would convert texts to numbers.
-            (_, ColumnType::Date) => "date text",
-            (_, ColumnType::Bytes) => "bytes blob",
-            (_, ColumnType::Decimal(_)) => return Cow::from(kind.to_string()),
-            (_, ColumnType::Text | ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Variant) => {
-                kind.as_str()
-            }
-        })
+        Cow::from(
+            match (
+                if table.is_id_column(name) {
+                    "id"
+                } else if name == "id" {
+                    ""
+                } else {
+                    name
+                },
+                kind,
+            ) {
+                ("row_id", _) if table.is_exact() => "int hidden primary key",
+                (_, ColumnType::Exact(ExactType::Untyped)) => "exact untyped blob",
+                (_, ColumnType::Exact(exact)) => return Cow::from(format!("exact {}", exact.sql())),
+                ("row_id", _) if table.hides_ids() => "any text hidden primary key",
+                ("id", ColumnType::Any) | ("row_id", _) => "any text primary key",
+                ("id", ColumnType::Int) => "int primary key",
+                ("id", _) => "text primary key",
+                (_, ColumnType::Any) => "any blob",
+                (_, ColumnType::Json) => "json blob",
+                (_, ColumnType::Timestamp) => "timestamp text collate INSTANT",
+                // A type name without "text" would convert texts to numbers.
+                (_, ColumnType::Date) => "date text",
+                (_, ColumnType::Bytes) => "bytes blob",
+                (_, ColumnType::Decimal(_)) => return Cow::from(kind.to_string()),
+                (
+                    _,
+                    ColumnType::Text | ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Variant,
+                ) => kind.as_str(),
+            },
+        )
     };
     let own = table.id_column().is_none().then_some(("row_id", ColumnType::Text));
     let columns = own.into_iter().chain(table.columns.iter().map(|column| (column.name.as_str(), column.kind)));
@@ -109,7 +124,11 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
         Error::ModuleError(said)
     })?;
     let columns: Vec<String> = names.iter().zip(kinds).map(|(name, kind)| format!("{} {kind}", quoted(name))).collect();
-    let text = format!("CREATE TABLE x({}, \"_revision\" int hidden) WITHOUT ROWID", columns.join(", "));
+    let text = format!(
+        "CREATE TABLE x({}, \"_revision\" int hidden){}",
+        columns.join(", "),
+        if table.has_rowid() { "" } else { " WITHOUT ROWID" }
+    );
     CString::new(text).map_err(|error| Error::ModuleError(error.to_string()))
 }
 
@@ -121,7 +140,17 @@ pub(crate) fn parse_type(declared: &str) -> (ColumnType, Option<String>) {
         String::from_utf8(bytes.collect::<Option<_>>()?).ok()
     };
     let source = words.next_if(|word| word.starts_with('_')).and_then(decode);
-    (words.next().and_then(|word| ColumnType::parse(&word.to_ascii_lowercase())).unwrap_or(ColumnType::Any), source)
+    if words.next_if_eq(&"exact").is_some() {
+        let name = words.next().filter(|word| *word != "untyped").unwrap_or_default();
+        return (ColumnType::Exact(crate::ddl::exact_type(name)), source);
+    }
+    (
+        words
+            .next()
+            .and_then(|word| ColumnType::parse(&word.to_ascii_lowercase().replace("integer", "int")))
+            .unwrap_or(ColumnType::Any),
+        source,
+    )
 }
 
 #[expect(unsafe_code, reason = "SQLite accesses the struct through a pointer to its first field")]

@@ -62,6 +62,12 @@ impl Draft {
         Ok(draft)
     }
 
+    /// The tables without its changes.
+    #[doc(hidden)]
+    pub fn before(&self) -> &View {
+        &self.before
+    }
+
     #[doc(hidden)]
     pub fn mark(&self) -> DraftMark {
         DraftMark {

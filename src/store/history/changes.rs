@@ -258,6 +258,7 @@ impl Changes {
         }
         changes.retain(|change| !matches!(change, Changed::Row(row) if replaced.contains_key(&row.table.id)));
         changes.extend(replaced.into_values().map(|table| Changed::Schema(table, SchemaChange::Replaced)));
+        let changes = if *has_values { super::by_name::with_names(changes) } else { changes };
         Ok(Some(RevisionChanges { revision, at_ms, command, by: by.into(), changes }))
     }
 }

@@ -1,6 +1,7 @@
 //! Reads the change log: the changes of revisions, the versions of a row, the tables of the past, and the plan of an
 //! undo. `tables/change_log` writes it.
 
+mod by_name;
 mod changes;
 mod past;
 mod past_schemas;

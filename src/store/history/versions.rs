@@ -79,6 +79,13 @@ impl View {
         Ok(Ok(last))
     }
 
+    pub(super) fn versions_from(&self, table: &Table, key: &RowKey, revision: Option<u64>, deleted: u64) -> Versions {
+        let mut versions =
+            Versions { view: self.clone(), table: table.id, key: key.clone(), next: None, deleted, is_cut: false };
+        versions.go_to(revision);
+        versions
+    }
+
     /// The versions of a row, newest first; with a cursor, those before its revision.
     ///
     /// # Errors
@@ -88,12 +95,7 @@ impl View {
         let file = snapshot.file();
         let now = snapshot.look(&keys::row(table.id, key), |record| row_revision(file, record))?;
         let tombstone = snapshot.look(&keys::tombstone(table.id, &key.0), |record| decode::<u64>(file, record))?;
-        let start = |revision, deleted| {
-            let mut versions =
-                Versions { view: self.clone(), table: table.id, key: key.clone(), next: None, deleted, is_cut: false };
-            versions.go_to(revision);
-            versions
-        };
+        let start = |revision, deleted| self.versions_from(table, key, revision, deleted);
         if let Some(VersionCursor { revision, deleted }) = cursor
             && let Some(deleted) = deleted.or(Some(tombstone.unwrap_or(0))).filter(|deleted| *deleted < revision)
         {

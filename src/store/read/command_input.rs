@@ -7,8 +7,8 @@ use std::sync::Arc;
 use super::view::View;
 use crate::StoreError;
 use ddb_model::{
-    Cell, Change, Check, Condition, Failure, KeyRange, LooseBound, Operation, PutMode, RowKey, Table, TimeBounds,
-    TimeFormat, Write,
+    Cell, Change, Check, Condition, Failure, KeyRange, LooseBound, Operation, PutMode, Table, TimeBounds, TimeFormat,
+    Write,
 };
 
 /// How many rows at each end of a table are searched for the format of a time.
@@ -189,7 +189,9 @@ impl View {
         }
         let row_id =
             if is_keyed { self.resolve_key(&table, &check.row_id)?.ok().flatten() } else { Some(check.row_id.clone()) };
-        let Some(Ok(key)) = row_id.map(|row_id| RowKey::new(&table, &row_id)) else { return Ok(None) };
+        let Some(Ok(Some(key))) = row_id.map(|row_id| self.locate(&table, &row_id)).transpose()? else {
+            return Ok(None);
+        };
         let Some(row) = self.row(&table, &key)? else { return Ok(None) };
         let passes =
             Condition::bind_all_at(&check.filters, &table, now_ms).is_ok_and(|all| Condition::all_pass(&all, &row));

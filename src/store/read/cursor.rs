@@ -267,12 +267,14 @@ impl RowCursor {
 
     /// The current row if it passes all conditions; otherwise only the tested columns are decoded.
     pub(super) fn passing(&self, conditions: &[Condition]) -> Result<Option<(RowKey, Row)>, StoreError> {
-        for condition in conditions {
+        for condition in conditions.iter().filter(|condition| !condition.needs_whole_row()) {
             if !condition.holds(condition.column().map_or_else(|| self.id(), |column| self.value(column))?) {
                 return Ok(None);
             }
         }
-        self.row().map(Some)
+        let passes =
+            |row: &Row| conditions.iter().all(|condition| !condition.needs_whole_row() || condition.passes(row));
+        Ok(Some(self.row()?).filter(|(_, row)| passes(row)))
     }
 
     #[cold]

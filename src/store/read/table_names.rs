@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::engine::Schemas;
 use crate::{StoreError, View};
-use ddb_model::{Failure, Need, Table, TableRight, USER_VERSION, is_hidden};
+use ddb_model::{EXACT_BY_DEFAULT, Failure, Need, Table, TableKind, TableRight, USER_VERSION, is_hidden};
 
 /// Tables with their numbers of rows.
 type CountedTables = Vec<(Arc<Table>, u64)>;
@@ -64,7 +64,7 @@ impl View {
 
     /// The views that the reader may see, by name.
     pub fn views(&self) -> impl Iterator<Item = &Arc<Table>> {
-        self.all_views().filter(|table| table.name != USER_VERSION && self.may_see(&table.name))
+        self.all_views().filter(|table| table.stored_setting().is_none() && self.may_see(&table.name))
     }
 
     /// `PRAGMA user_version`.
@@ -73,7 +73,13 @@ impl View {
         self.view_named(USER_VERSION).and_then(|view| view.user_version()).unwrap_or(0)
     }
 
-    /// The visible tables with their numbers of rows, and then the views, among them `USER_VERSION`.
+    /// `PRAGMA default_sqlite_types`.
+    #[doc(hidden)]
+    pub fn default_table_kind(&self) -> TableKind {
+        if self.view_named(EXACT_BY_DEFAULT).is_some() { TableKind::Exact } else { TableKind::Legacy }
+    }
+
+    /// The visible tables with their numbers of rows, and then the views, among them the stored settings.
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged.

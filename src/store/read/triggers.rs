@@ -29,10 +29,18 @@ impl View {
         Ok(names.iter().any(|name| triggered.contains(name)))
     }
 
-    /// Whether a command changes rows of a table that has triggers.
+    /// Whether there are views that would follow a rename of a table or of its columns. They all lie in shard 0.
+    pub fn views_follow(&self, table: &str) -> bool {
+        self.schema_for_write(table).is_some_and(|table| table.is_exact() && !table.is_temporary())
+            && self.shard_id() == ddb_model::MAIN
+            && self.all_views().any(|view| view.stored_setting().is_none())
+    }
+
+    /// Whether a command changes rows of a table that has triggers, or names that views have to follow.
     pub fn fires_triggers(&self, write: &Write) -> bool {
         let (triggered, mut fires) = (&self.snapshot().summary.triggered, false);
         match write {
+            _ if write.changed_names().is_some_and(|table| self.views_follow(table)) => return true,
             _ if triggered.is_empty() || write.script().is_some() => {}
             Write::Continue { write, .. } => return self.fires_triggers(write),
             Write::Revert { .. } => {}

@@ -1,6 +1,6 @@
 //! The limits of the store, and refusals that need some computation.
 
-use ddb_model::{Filter, Precondition, Reason, Refusal, USER_VERSION, Value, excerpt, is_hidden, nearest};
+use ddb_model::{Filter, Precondition, Reason, Refusal, STORED_SETTINGS, Value, excerpt, is_hidden, nearest};
 
 /// The most bytes of a row's record.
 pub(crate) const MAX_ROW_BYTES: usize = 1 << 20;
@@ -11,7 +11,7 @@ pub(crate) const MAX_TABLES: usize = 10_000;
 /// `known` are the names of the existing tables.
 pub(crate) fn table_not_found<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Refusal {
     let table = excerpt(name, 80);
-    match nearest(name, known.into_iter().filter(|known| !is_hidden(known) && *known != USER_VERSION)) {
+    match nearest(name, known.into_iter().filter(|known| !is_hidden(known) && !STORED_SETTINGS.contains(known))) {
         Some(near) => Reason::TableNotFoundNear { table, near: near.into() },
         None => Reason::TableNotFound { table },
     }

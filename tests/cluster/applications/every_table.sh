@@ -6,12 +6,12 @@ strict() {
     PAST="'2020-03-17T18:00:00Z'" FUTURE="'2090-03-17T18:00:00Z'"
 }
 django() {
-    KIND=ON COLUMNS='"name" varchar(40) NULL, "at" datetime NULL, "price" decimal NULL, "done" bool NULL,
+    KIND=${SQLITE_TYPES:-ON} COLUMNS='"name" varchar(40) NULL, "at" datetime NULL, "price" decimal NULL, "done" bool NULL,
         "meta" text NULL CHECK ((JSON_VALID("meta") OR "meta" IS NULL))'
     PAST="'2020-03-17 18:00:00'" FUTURE="'2090-03-17 18:00:00'"
 }
 prisma() {
-    KIND=ON COLUMNS='"name" TEXT, "at" DATETIME, "price" DECIMAL, "done" BOOLEAN, "meta" JSONB'
+    KIND=${SQLITE_TYPES:-ON} COLUMNS='"name" TEXT, "at" DATETIME, "price" DECIMAL, "done" BOOLEAN, "meta" JSONB'
     PAST="'2020-03-17T18:00:00.000+00:00'" FUTURE="'2090-03-17T18:00:00.000+00:00'"
 }
 prisma_millis() { prisma && PAST=1584468000000 FUTURE=3793456800000; }
@@ -36,7 +36,7 @@ check_keys() {
     exits 5 already ddb insert "$T" "${PREFIX}3" --key name=again
     ok ddb insert "$T" "${PREFIX}3" --key name=C --upsert
     ok ddb insert "$T" $(assignments 4) name=d
-    exits 8 column ddb insert "$T" "${PREFIX}8" --key "${KEY%,*}=9"
+    exits 8 'column|key' ddb insert "$T" "${PREFIX}8" --key "${KEY%,*}=9"
     exits 2 . ddb insert "$T" name=unset
     ok ddb update "$T" "${PREFIX}4" --key name=D
     exits 4 . ddb update "$T" "${PREFIX}9" --key name=none
@@ -97,8 +97,8 @@ check_undo_after_rebuild() {
 
 # check_table APPLICATION KEY [PREPARATION]
 check_table() {
-    $1 && $2 && T=$1_$2 CASE="$*:" QUOTED='"x.y, z"'
-    [ $KIND = ON ] || QUOTED='"xyz"'
+    $1 && $2 && T=$1_$2_$KIND CASE="$* $KIND:" QUOTED='"x.y, z"'
+    [ $KIND != OFF ] || QUOTED='"xyz"'
     ddb sql --write -q "PRAGMA sqlite_types = $KIND; CREATE TABLE $T ($DECLARATION, $COLUMNS, $QUOTED INT $CONSTRAINT);
         CREATE INDEX ${T}_at ON $T (at);
         INSERT INTO $T ($KEY, name, at, price) VALUES ($(literal 1), 'a', $PAST, 20), ($(literal 2), 'b', $FUTURE, 20)"
@@ -131,6 +131,10 @@ commands_on_every_table_and_key() {
     for application in strict django prisma prisma_millis drizzle; do
         for kind_of_key in serial uuid named slug composite; do check_table $application $kind_of_key; done
     done
+    SQLITE_TYPES=EXACT
+    for application in django prisma_millis drizzle; do
+        for kind_of_key in serial uuid named slug composite; do check_table $application $kind_of_key; done
+    done
 }
 
 commands_with_logins_and_triggers() {
@@ -140,9 +144,14 @@ commands_with_logins_and_triggers() {
     check_table django uuid add_trigger
     check_table prisma_millis composite add_trigger
     check_table strict named add_trigger
+    SQLITE_TYPES=EXACT
+    check_table prisma composite add_trigger
+    check_table django named add_trigger
 }
 
 commands_in_another_shard() {
     check_table django slug move_table
     check_table prisma_millis serial move_table
+    SQLITE_TYPES=EXACT
+    check_table django slug move_table
 }

@@ -35,6 +35,19 @@ shell_tests!("values":
     tab_offers_files_values_tables_and_sql,
     commands_roll_back_with_their_transaction
 );
+shell_tests!("exact":
+    rows_are_named_by_their_key,
+    feed_and_history_follow_the_name,
+    misfits_and_rowids_survive,
+    kind_is_chosen_and_kept,
+    legacy_table_is_converted_by_a_rebuild,
+    numbers_are_reused_only_on_request,
+    conflict_can_roll_back_its_transaction,
+    views_follow_a_rename_by_command,
+    finished_migrations_run,
+    bytes_beside_text_are_refused_in_other_tables,
+    new_cluster_can_start_exact
+);
 shell_tests!("untidy":
     null_keys_get_generated_ones,
     key_with_orphans_stays_unenforced,

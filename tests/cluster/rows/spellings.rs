@@ -19,7 +19,9 @@ fn spellings(kind: ColumnType) -> &'static [&'static str] {
         ColumnType::Decimal(_) => &["12345", "12.50", " 0.1", "-3.0", "99"],
         ColumnType::Bool => &["true", "TRUE", "t", "Yes", "y", "1", "no"],
         ColumnType::Json => &[r#"{"a": 1}"#, "[1, 2.50]", r#""\u00e9""#, "true", "5", "1.50", "99"],
-        ColumnType::Variant => &["7", "007", " 1.50", "1e20", "true", "2024-06-01 10:00", "", "other"],
+        ColumnType::Variant | ColumnType::Exact(_) => {
+            &["7", "007", " 1.50", "1e20", "true", "2024-06-01 10:00", "", "other"]
+        }
         ColumnType::Bytes => &["YWJj", "/w==", "b3RoZXI="],
         ColumnType::Date => &["2024-06-01", "2024-06-01 00:00:00", "2024-06-01T00:00:00.000Z", "1999-01-01"],
         ColumnType::Timestamp => &[

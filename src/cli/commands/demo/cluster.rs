@@ -54,7 +54,7 @@ struct Node {
 
 impl Cluster {
     /// Starts `size` nodes for each shard on free ports of the loopback address; node 1 is the master.
-    pub(super) async fn start(size: usize, shards: usize) -> Result<Cluster> {
+    pub(super) async fn start(size: usize, shards: usize, is_exact: bool) -> Result<Cluster> {
         let name = format!("{DIRECTORY_PREFIX}{}", uuid::Uuid::new_v4().simple());
         let dir = std::path::absolute(std::env::temp_dir().join(name))?;
         fs::DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot make {}", dir.display()))?;
@@ -66,7 +66,7 @@ impl Cluster {
             cluster.nodes.push(Node { address: format!("http://{}", port.local_addr()?), process: None });
         }
         drop(ports);
-        cluster.configure()?;
+        cluster.configure(is_exact)?;
         for id in 1..=size * shards {
             cluster.spawn(id)?;
         }
@@ -76,7 +76,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    fn configure(&self) -> Result<()> {
+    fn configure(&self, is_exact: bool) -> Result<()> {
         for (shard, nodes) in self.nodes.chunks(self.size).enumerate() {
             let (first, path) = self.identity(shard * self.size + 1);
             let role = |id: u64| if id == first { "master" } else { "slave" };
@@ -85,6 +85,8 @@ impl Cluster {
             let mut config = json!({ "cluster": "demo", "data_dir": "data", "nodes": nodes });
             if shard > 0 {
                 config["shard"] = shard.into();
+            } else if is_exact {
+                config["default_sqlite_types"] = "exact".into();
             }
             fs::write(path, format!("{config:#}\n")).context("cannot write the configuration")?;
         }

@@ -38,7 +38,7 @@ pub(super) struct LoadOptions {
     #[arg(long, requires = "load")]
     skip_unsupported: bool,
     #[command(flatten)]
-    types: SqliteTypes,
+    pub(super) types: SqliteTypes,
 }
 
 /// The position of the next to load: the first, but among data files in a row, parents before their children.
@@ -201,7 +201,7 @@ impl Loader<'_> {
         let is_json = self.context.format.is_json();
         let mut command = command_for(std::env::current_exe().map_err(failed)?, self.endpoints);
         command.args(words).env_remove("DDB_VERBOSE").env_remove("DDB_LEVEL");
-        command.envs(self.options.types.sqlite_types.then_some((SQLITE_TYPES_VARIABLE, "1")));
+        command.envs(self.options.types.sqlite_types.map(|_| (SQLITE_TYPES_VARIABLE, "1")));
         command.envs((self.context.quiet || is_json).then_some(("DDB_QUIET", "1")));
         command.env("DDB_OUTPUT", if is_json { "json" } else { "table" }).stdout(Stdio::null()).stderr(Stdio::piped());
         Ok(command)

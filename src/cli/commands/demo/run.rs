@@ -134,7 +134,9 @@ fn run_cluster(args: &Args, context: &Context) -> Result<(), CliError> {
 
 /// Starts a cluster, waits until it is healthy, and fills it.
 async fn start(args: &Args, fixtures: &[Fixture], context: &Context) -> Result<(Cluster, Client), CliError> {
-    let cluster = Cluster::start(args.nodes.into(), args.shards.into()).await.map_err(failed)?;
+    let cluster = Cluster::start(args.nodes.into(), args.shards.into(), args.files.types.is_exact(context))
+        .await
+        .map_err(failed)?;
     let client = client(&cluster.endpoints())?;
     until(&client, "the cluster is up", |status| status.healthy).await?;
     for shard in cluster.shards() {

@@ -28,6 +28,18 @@ pub(super) struct Asked {
     took: Duration,
 }
 
+/// Names the setting for exact tables, if an application has tables with the SQLite types of release 0.4.
+pub(super) async fn legacy_tables(asked: &[Asked]) -> Option<Finding> {
+    let client = source(asked)?;
+    let table =
+        client.until(client.timeout()).tables().await.ok()?.tables.into_iter().find(crate::sql_settings::is_legacy)?;
+    let facts = format!(
+        "tables such as \"{}\" have the SQLite types of release 0.4; PRAGMA default_sqlite_types = EXACT makes new ones exact",
+        table.name
+    );
+    Some(Finding::pass("tables", facts))
+}
+
 /// Asks every endpoint separately. If `source` has named them, they have to belong to its cluster.
 pub(super) async fn ask(
     endpoints: Vec<Endpoint>,

@@ -103,5 +103,6 @@ async fn run_checks(global: &Global, context: &Context) -> Vec<Finding> {
     }
     findings.extend(check_certificates::findings(config.as_ref(), check_cluster::alarms(&asked)));
     findings.extend(check_cluster::findings(&asked));
+    findings.extend(check_cluster::legacy_tables(&asked).await);
     findings
 }

@@ -15,17 +15,18 @@ use crate::offline_backup::temporary_file;
 use crate::print::{Layout, View, number, plural, text};
 use crate::progress::Progress;
 use crate::signals::Unfinished;
-use crate::sql_settings::sqlite_types_hint;
+use crate::sql_settings::{offer_exact_default, sqlite_types_hint, table_kind};
 use ddb_backup::{About, Backup};
 use ddb_client::Restore;
-use ddb_model::{Code, Failure, SqlParams, SqlQuery, TableRows, Value, excerpt};
+use ddb_model::{Code, Failure, SqlParams, SqlQuery, TableKind, TableRows, Value, excerpt};
 use ddb_sql::{SqlError, StagedDump};
 use ddb_store::{Store, StoreError};
 
 /// Imports all tables of `raw`, or none.
 pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) -> Result<(), CliError> {
     let existing = context.client()?.tables().await?;
-    let mut staged = stage(file, raw, args, context)?;
+    let kind = table_kind(&args.sqlite.settings(context.sql_settings), &context.client()?).await?;
+    let mut staged = stage(file, raw, (args.skip_unsupported, kind), context)?;
     let names = staged.names()?;
     if names.is_empty() {
         return Err(Failure::new(Code::BadLine, format!("\"{file}\" has no tables; nothing was imported")).into());
@@ -66,6 +67,9 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
     drop(view);
     let restored =
         restore::send(&Restore { beside: true, ..Restore::default() }, &path.to_string_lossy(), context).await?;
+    if args.sqlite.is_exact(context) {
+        offer_exact_default(&context.client()?).await.iter().for_each(|note| context.note(note));
+    }
     finish(Some(restored.revision))
 }
 
@@ -85,15 +89,19 @@ async fn warn_of_other_version(version: i32, context: &Context) -> Result<(), Cl
     Ok(())
 }
 
-fn stage(file: &str, raw: Raw, args: &Args, context: &Context) -> Result<StagedDump, CliError> {
-    let (skips_unsupported, sqlite_types) = (args.skip_unsupported, args.sqlite.is_on(context));
+fn stage(
+    file: &str,
+    raw: Raw,
+    (skips_unsupported, kind): (bool, TableKind),
+    context: &Context,
+) -> Result<StagedDump, CliError> {
     if raw.is_sqlite() {
         raw.check_is_plain_file()?;
-        return Ok(StagedDump::open_with(Path::new(file), skips_unsupported, sqlite_types)?);
+        return Ok(StagedDump::open_with(Path::new(file), skips_unsupported, kind)?);
     }
     let source::Raw { mut bytes, size, read, .. } = raw;
     let (mut progress, mut shown) = (Progress::new(context, size), 0);
-    let staged = StagedDump::run_with(&mut bytes, skips_unsupported, sqlite_types, &mut || {
+    let staged = StagedDump::run_with(&mut bytes, skips_unsupported, kind, &mut || {
         if std::mem::replace(&mut shown, read.get()) != read.get() {
             progress.show("reading the statements".into(), shown);
         }

@@ -19,7 +19,7 @@ use ddb_sql::SqliteFile;
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
     let (table, files) = (args.table.take().unwrap_or_default(), std::mem::take(&mut args.files));
     if !args.reading.all {
-        if args.sqlite.sqlite_types {
+        if args.sqlite.sqlite_types.is_some() {
             return Err(usage("--sqlite-types goes with --all", "write: ddb import --all FILE --sqlite-types"));
         }
         return import(&args, &table, &files, context).await;
@@ -95,8 +95,9 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
             if !args.replace_table {
                 id_column::check_merge(&client, &sender.import, &info.columns).await?;
             }
-            let has_key = args.id.is_none() && !args.replace_table && info.has_separate_key();
-            ordinary_id = info.ordinary_id;
+            let has_key = args.id.is_none()
+                && (!args.replace_table && info.has_separate_key() || info.exact && info.has_name_columns());
+            ordinary_id = info.ordinary_id || info.exact && has_key;
             let mut columns = info.input_columns();
             if has_key && (sender.import.on_conflict != OnConflict::Error || !args.numbers_rows()) {
                 sender.key = info.primary_key;

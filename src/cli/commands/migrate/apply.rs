@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tokio::time::{Instant, timeout_at};
 
 use super::files::Migration;
+use super::transactions::as_one_transaction;
 use super::unsupported;
 use crate::commands::own_tables::create_if_missing;
 use crate::commands::watch::wait_for_change;
@@ -16,7 +17,7 @@ use crate::sql_settings::Preamble;
 use ddb_client::{Client, Search};
 use ddb_model::{
     Cell, Code, Failure, Filter, IndexSpec, Op, Part, Precondition, PutMode, SqlContext, SqlParams, SqlQuery,
-    WriteOutcome,
+    TableKind, WriteOutcome,
 };
 use ddb_sql::Statements;
 
@@ -29,9 +30,13 @@ const SQL_COLUMNS: &str =
 /// The index that marks a history as ordered by version; those that release 0.3 began lack it. Unlike a column, it
 /// leaves the rows as scripts know them.
 pub(super) const ORDER_INDEX: &str = "version_order";
+/// The index that marks a history which has changed to exact tables after it began.
+pub(super) const EXACT_INDEX: &str = "exact_tables";
 
 /// Makes a script enforce the keys that it declares after `PRAGMA foreign_keys = OFF`, as `sqlite_types` does.
 const ENFORCE_KEYS: &str = "PRAGMA enforce_keys; ";
+/// Makes an unknown name in double quotes a text. Nodes of release 0.4 refuse it.
+const QUOTED_TEXT: &str = "PRAGMA migration; ";
 
 /// The state of a file that a job has claimed, and may have sent.
 const STARTED: &str = "started";
@@ -82,7 +87,7 @@ impl Record {
 pub(super) struct Migrator<'a> {
     pub(super) client: Client,
     pub(super) context: &'a Context,
-    pub(super) sqlite_types: bool,
+    pub(super) kind: TableKind,
     pub(super) enforce_keys: bool,
     pub(super) skip_unsupported: bool,
 }
@@ -94,7 +99,7 @@ impl Migrator<'_> {
     }
 
     pub(super) fn enforces_keys(&self) -> bool {
-        self.enforce_keys || self.sqlite_types
+        self.enforce_keys || self.kind != TableKind::Ddb
     }
 
     /// The rows that pass the filters, by name; `None` if there is no table yet.
@@ -119,20 +124,32 @@ impl Migrator<'_> {
     }
 
     pub(super) async fn create_table(&self) -> Result<(), CliError> {
-        if self.sqlite_types {
-            return self.send(format!("CREATE TABLE IF NOT EXISTS {TABLE} ({SQL_COLUMNS})")).await.map(drop);
+        if self.kind != TableKind::Ddb {
+            let columns = SQL_COLUMNS
+                .replace("TIMESTAMPTZ", if self.kind == TableKind::Exact { "TIMESTAMP" } else { "TIMESTAMPTZ" });
+            return self.send(format!("CREATE TABLE IF NOT EXISTS {TABLE} ({columns})")).await.map(drop);
         }
         create_if_missing(&self.client(), TABLE, &COLUMNS, None).await
     }
 
-    /// Whether the table was created with `--sqlite-types`.
-    pub(super) async fn remembers_sqlite_types(&self) -> Result<bool, CliError> {
-        Ok(self.client().linearizable().schema(TABLE).await?.sqlite_types)
+    /// Adopts the kind of tables that earlier runs have chosen, and returns it.
+    pub(super) async fn recall_kind(&mut self) -> Result<TableKind, CliError> {
+        let table = self.client().linearizable().schema(TABLE).await?;
+        let is_exact = table.exact || table.indexes.iter().any(|index| index.name == EXACT_INDEX);
+        let kind = if is_exact {
+            TableKind::Exact
+        } else if table.sqlite_types {
+            crate::sql_settings::default_kind(&self.client()).await?
+        } else {
+            TableKind::Ddb
+        };
+        self.kind = self.kind.max(kind);
+        Ok(kind)
     }
 
-    /// Marks a history without records as ordered by version.
-    pub(super) async fn set_version_order(&self) -> Result<(), CliError> {
-        let index = IndexSpec { name: Some(ORDER_INDEX.into()), columns: vec!["applied_at".into()], unique: false };
+    /// Marks the history by an index.
+    pub(super) async fn mark(&self, index: &str) -> Result<(), CliError> {
+        let index = IndexSpec { name: Some(index.into()), columns: vec!["applied_at".into()], unique: false };
         match self.client().create_index(TABLE, &index).await.map_err(CliError::from) {
             Err(error) if error.is_outage() || error.exit() == exit::UNKNOWN => Err(error),
             // Another job was faster, or this user may only write rows. Without the index, later runs warn where it
@@ -180,6 +197,10 @@ impl Migrator<'_> {
         if !self.skip_unsupported {
             unsupported::check(file)?;
         }
+        let joined = as_one_transaction(&file.text)
+            .filter(|_| self.kind != TableKind::Ddb)
+            .map(|text| Migration { text, ..file.clone() });
+        let file = joined.as_ref().unwrap_or(file);
         let statements = Statements::parse(&query(file.text.clone()))
             .map_err(|failure| in_file(failure.clone().into(), file, failure.position().line))?;
         if statements.roll_back() {
@@ -246,7 +267,9 @@ impl Migrator<'_> {
     }
 
     fn settings(&self) -> SqlContext {
-        SqlContext { sqlite_types: self.sqlite_types, ..SqlContext::default() }
+        let mut settings = SqlContext::default();
+        settings.set_table_kind(self.kind);
+        settings
     }
 
     fn settings_for(&self, file: &Migration) -> SqlContext {
@@ -257,9 +280,23 @@ impl Migrator<'_> {
         self.send_with(text, self.settings()).await
     }
 
-    async fn send_with(&self, mut text: String, settings: SqlContext) -> Result<u64, CliError> {
+    async fn send_with(&self, text: String, settings: SqlContext) -> Result<u64, CliError> {
+        match self.send_after(if self.enforce_keys { ENFORCE_KEYS } else { "" }, text.clone(), settings).await {
+            Err(error) if settings.sqlite_types && error.has_code(Code::UnknownColumn) && text.contains('"') => {
+                let is_unknown = |again: &CliError| {
+                    failure_of(again).is_some_and(|failure| failure.message.contains("no such PRAGMA"))
+                };
+                self.send_after(QUOTED_TEXT, text, settings)
+                    .await
+                    .map_err(|again| if is_unknown(&again) { error } else { again })
+            }
+            result => result,
+        }
+    }
+
+    async fn send_after(&self, prefix: &str, mut text: String, settings: SqlContext) -> Result<u64, CliError> {
         let preamble = Preamble::insert(&mut text, settings);
-        let prefix = if self.enforce_keys { ENFORCE_KEYS } else { "" };
+
         text.insert_str(0, prefix);
         let relocate =
             |error| preamble.relocate(error).map_failure(|failure| failure.shift_column_left(1, prefix.len()));
@@ -281,7 +318,9 @@ fn failure_of(error: &CliError) -> Option<&Failure> {
 /// The statement that writes the row of a file.
 fn record_statement(verb: &str, file: &Migration) -> String {
     let (name, sha256) = (file.name.replace('\'', "''"), &file.sha256);
-    format!("{verb} INTO {TABLE} (id, sha256, applied_at) VALUES ('{name}', '{sha256}', 'now');")
+    format!(
+        "{verb} INTO {TABLE} (id, sha256, applied_at) VALUES ('{name}', '{sha256}', strftime('%Y-%m-%dT%H:%M:%fZ'));"
+    )
 }
 
 /// The text of a file with the insert of its row before the first statement: after BEGIN, and on the same line, so that

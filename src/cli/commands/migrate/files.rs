@@ -22,6 +22,7 @@ const PROGRAMS: [&str; 7] = [".go", ".java", ".js", ".py", ".rb", ".rs", ".ts"];
 pub(super) const EMPTY: &str = "-- empty";
 
 /// One file.
+#[derive(Clone)]
 pub(super) struct Migration {
     /// Its path within the directory, which is the id of its row.
     pub(super) name: String,
@@ -38,7 +39,7 @@ pub(super) struct Migration {
     pub(super) omissions: Vec<(usize, String)>,
     /// Whether an earlier file has left `PRAGMA legacy_alter_table` on.
     pub(super) legacy_alter_table: bool,
-    callback: Option<Callback>,
+    pub(super) callback: Option<Callback>,
 }
 
 impl Migration {

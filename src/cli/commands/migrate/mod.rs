@@ -14,6 +14,7 @@ mod remarks;
 mod rollback;
 mod run;
 mod sections;
+mod transactions;
 mod unsupported;
 mod version;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ddb_sql::Dump;
 
+use super::apply::{EXACT_INDEX, ORDER_INDEX};
 use super::apply::{Migrator, TABLE};
 use super::files::{Migration, read_all};
 use super::plan::Plan;
@@ -13,7 +14,8 @@ use super::unsupported;
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable};
 use crate::print::{Format, Layout, View, escape, plural, text};
-use crate::sql_settings::{SqliteTypes, sqlite_types_hint};
+use crate::sql_settings::{SqliteTypes, offer_exact_default, sqlite_types_hint, table_kind};
+use ddb_model::TableKind;
 
 /// The timeout of each request, and of the wait for another job, unless one is given.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -78,11 +80,19 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut migrator = Migrator {
         client: context.client_for(DEFAULT_TIMEOUT)?,
         context,
-        sqlite_types: args.types.is_on(context),
+        kind: table_kind(&args.types.settings(context.sql_settings), &context.client_for(DEFAULT_TIMEOUT)?).await?,
         enforce_keys: args.enforce_keys,
         skip_unsupported: args.skip_unsupported,
     };
     let result = migrate(&args, &mut migrator, &mut remarks).await;
+    if result.is_ok() && migrator.kind == TableKind::Exact && !(args.dry_run || args.check) {
+        if args.types.is_exact(context) {
+            remarks.notes.extend(offer_exact_default(&migrator.client()).await);
+        }
+        if migrator.recall_kind().await.is_ok_and(|kind| kind != TableKind::Exact) {
+            migrator.mark(EXACT_INDEX).await?;
+        }
+    }
     let has_pending = matches!(result, Err(CliError::Result { exit: exit::CONFLICT, .. }));
     if result.is_ok() || has_pending && !context.format.is_json() {
         remarks.warnings.extend(migrator.key_warning().await);
@@ -137,10 +147,10 @@ async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks
     if !has_table {
         migrator.create_table().await?;
         // Another job may have created it.
-        migrator.sqlite_types |= migrator.remembers_sqlite_types().await?;
+        migrator.recall_kind().await?;
     }
     if !plan.has_history() {
-        migrator.set_version_order().await?;
+        migrator.mark(ORDER_INDEX).await?;
     }
     if args.baseline.is_none() {
         return apply_all(pending, migrator, context).await;
@@ -155,11 +165,10 @@ async fn choose_types(
     has_table: bool,
     pending: &[&Migration],
 ) -> Result<Option<String>, CliError> {
-    if has_table && migrator.remembers_sqlite_types().await? {
-        migrator.sqlite_types = true;
+    if has_table && migrator.recall_kind().await? != TableKind::Ddb || migrator.kind == TableKind::Exact {
         return Ok(None);
     }
-    if migrator.sqlite_types {
+    if migrator.kind == TableKind::Legacy {
         return Ok(
             has_table.then(|| format!("{TABLE} was created without --sqlite-types, so each run needs the option"))
         );

@@ -1,6 +1,5 @@
 //! Shows rows that were read or changed by id: all columns, some, or one as a plain value.
 
-use super::primary_key::PrimaryKey;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, View, escape, value_text};
@@ -32,13 +31,29 @@ pub(crate) async fn column_list(table: &str, words: &[String], context: &Context
 /// All columns of some rows. People at a terminal see the primary key first, in place of a row id that is no column.
 pub(crate) async fn default_shape(client: &Client, table: &str, rows: &[RowObject], context: &Context) -> Shape {
     let shape = Shape::of_all(rows);
-    let is_wanted = context.style.terminal
-        && context.format == Format::Table
-        && shape.columns().first().is_some_and(|name| name == ROW_ID);
-    match PrimaryKey::of(client, table, is_wanted).await {
-        Ok(Some(key)) if key.columns.iter().all(|name| shape.columns().contains(name)) => {
-            let others = shape.columns()[1..].iter().filter(|name| !key.columns.contains(name));
-            Shape::only(&Vec::from_iter(key.columns.iter().chain(others).cloned()))
+    let is_for_people = context.style.terminal && context.format == Format::Table;
+    // Only an exact table has names that are made of its values. Others need no further request.
+    let may_be_exact = rows.first().is_some_and(|row| {
+        let name = value_text(&row.id);
+        name.starts_with("rowid:")
+            || row.data.iter().any(|(_, value)| {
+                name.strip_prefix(&value_text(value)).is_some_and(|rest| rest.is_empty() || rest.starts_with(','))
+            })
+    });
+    let Some((_, columns)) =
+        shape.columns().split_first().filter(|(first, _)| *first == ROW_ID && (is_for_people || may_be_exact))
+    else {
+        return shape;
+    };
+    match client.schema(table).await {
+        Ok(schema) if schema.exact && schema.has_name_columns() => Shape::only(columns),
+        Ok(schema)
+            if is_for_people
+                && schema.has_separate_key()
+                && schema.primary_key.iter().all(|name| columns.contains(name)) =>
+        {
+            let others = columns.iter().filter(|name| !schema.primary_key.contains(name));
+            Shape::only(&Vec::from_iter(schema.primary_key.iter().chain(others).cloned()))
         }
         _ => shape,
     }

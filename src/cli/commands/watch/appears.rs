@@ -9,7 +9,6 @@ use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::filter_hints::filters;
 use crate::print::View;
-use crate::rows::Shape;
 use ddb_client::{Client, Watch};
 use ddb_model::{Code, Filter};
 use ddb_protocol::{ChangeLine, FeedLine, RowObject};
@@ -35,7 +34,9 @@ pub(crate) async fn wait_for_row(
         let message = format!("table \"{table}\" was dropped");
         return Err(CliError::Result { exit: exit::NOT_FOUND, message });
     };
-    let shape = Shape::of(&row);
+    let shape =
+        crate::commands::rows::show::default_shape(&context.client()?, table, std::slice::from_ref(&row), context)
+            .await;
     context.show(&View {
         columns: shape.columns().to_vec(),
         rows: vec![shape.flat(row)],

@@ -99,6 +99,21 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     KeyAmbiguous { table: String, key: String } BadRequest
         "table \"{table}\" has several rows with {key}"
         hint "name one by its row id, or use ddb sql";
+
+    // Exact tables, from edition 5 on.
+    /// A change that only other tables allow.
+    NotForExact { table: String, what: String } BadRequest
+        "table \"{table}\" is an exact table, and cannot {what}" nothing changed
+        hint "create a new table with SQL, and copy the rows into it";
+    /// A value of another class than its column's, in a `STRICT` table.
+    StrictMisfit { table: String, column: String, class: String, declared: String } TypeMismatch
+        "cannot store {class} value in {declared} column {table}.{column}";
+    /// The cells of a new row have another key than its name.
+    OtherKey { table: String, row_id: String } TypeMismatch
+        "row \"{row_id}\" of table \"{table}\" is given another primary key than its name" nothing written
+        hint "leave the key out of the row; ddb update can change it";
+    /// Marks the error of a conflict that ends its transaction. It is never stored.
+    RolledBack {} TransactionLost "a conflict has rolled the transaction back";
 } } }
 
 pub(super) use with_shard_reasons;

@@ -16,6 +16,7 @@ use crate::{Column, ColumnType, Ids, Naming, Reason, Refusal, RowKey, Table, Val
 
 /// The most columns of an index.
 pub const MAX_INDEX_COLUMNS: usize = 8;
+const RAISED_INDEX_COLUMNS: usize = 32;
 /// The most indexes of a table.
 pub const MAX_INDEXES: usize = 256;
 /// The limit before edition 4, which holds for tables without flags.
@@ -28,7 +29,7 @@ const INSTANT: u8 = 0x20;
 pub(crate) const NUMBER: u8 = 0x30;
 pub(crate) const TEXT: u8 = 0x40;
 /// Precedes a blob where it has to differ from the text with the same bytes.
-pub(super) const BLOB: u8 = 0x50;
+pub(crate) const BLOB: u8 = 0x50;
 pub(crate) const NULL: u8 = 0xfe;
 
 /// An index as declared in a request.
@@ -158,9 +159,15 @@ impl Table {
         self.push_index(name, columns, spec.unique, empty, naming)
     }
 
+    /// The most columns of one of its indexes.
+    #[doc(hidden)]
+    pub fn max_index_columns(&self) -> usize {
+        if self.has_raised_limits() { RAISED_INDEX_COLUMNS } else { MAX_INDEX_COLUMNS }
+    }
+
     pub(super) fn check_index_room(&self, name: Option<&str>, columns: usize) -> Result<(), Refusal> {
-        if columns == 0 || columns > MAX_INDEX_COLUMNS {
-            let (columns, most) = (columns as u64, MAX_INDEX_COLUMNS as u64);
+        if columns == 0 || columns > self.max_index_columns() {
+            let (columns, most) = (columns as u64, self.max_index_columns() as u64);
             return Err(Reason::IndexColumnCount { columns, most }.into());
         }
         // With flags, the indexes that ddb adds for foreign keys have a limit of their own.
@@ -182,7 +189,7 @@ impl Table {
         let mut columns = Vec::with_capacity(spec.columns.len());
         for name in &spec.columns {
             let Column { id, kind, .. } = &self.columns[self.column(name)?];
-            if self.is_id_column(name) && naming == Naming::Ascii {
+            if self.is_id_column(name) && naming == Naming::Ascii && !self.is_exact() {
                 return Err(Reason::IndexOfId {}.into());
             }
             if !kind.may_be_indexed() {

@@ -7,13 +7,13 @@ use crate::{ColumnType, Index, Table, Value};
 pub fn covered_columns<'a>(table: &'a Table, index: &'a Index) -> impl Iterator<Item = usize> + 'a {
     let is_plain = table.is_as_declared();
     index.columns.iter().map_while(|id| table.place_of(*id)).take_while(move |position| {
-        let kind = table.columns[*position].kind;
+        let kind = table.columns[*position].kind.for_commands();
         let is_lossless = matches!(kind, ColumnType::Int | ColumnType::Bool | ColumnType::Text | ColumnType::Date);
         is_plain && is_lossless && !table.is_nocase(*position)
     })
 }
 
-/// The first value of an entry in a covered column, and the bytes after it. `None` for a long text or one with a NUL.
+/// The first value of an entry in a covered column, and the bytes after it. `None` if the entry does not tell it.
 pub fn decode_indexed(bytes: &[u8]) -> Option<(Value, &[u8])> {
     match bytes {
         [NULL, rest @ ..] => Some((Value::Null, rest)),
@@ -24,7 +24,9 @@ pub fn decode_indexed(bytes: &[u8]) -> Option<(Value, &[u8])> {
             let sortable = u64::from_be_bytes(*float);
             let float = f64::from_bits(if sortable >> 63 == 1 { sortable ^ (1 << 63) } else { !sortable });
             let difference = (u16::from_be_bytes(*difference) ^ (1 << 15)).cast_signed();
-            Some((Value::Int((float as i128 + i128::from(difference)).try_into().ok()?), rest))
+            let number: i64 = (float as i128 + i128::from(difference)).try_into().ok()?;
+            // An exact table keeps fractions, and the least integer may be a float there.
+            (float.fract() == 0.0 && number != i64::MIN).then_some((Value::Int(number), rest))
         }
         [TEXT, rest @ ..] => {
             let (text, rest) = rest.split_at(rest.iter().position(|byte| *byte == 0)?);

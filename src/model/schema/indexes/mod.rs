@@ -8,4 +8,5 @@ pub use index::{Entry, Index, IndexSpec, IndexState, MAX_INDEX_COLUMNS, MAX_INDE
 pub use index_decode::{covered_columns, decode_indexed};
 pub use index_expression::{IndexExpression, IndexTerm};
 
+pub(crate) use index::BLOB;
 pub(crate) use index::{NULL, NUMBER, TEXT, begin_text, encode_value};

@@ -140,7 +140,7 @@ impl Session {
                 Failure::from(Refusal::from(reason))
                     .hint("name one shard with --shards, and first move a table that it replaces there")
             })?;
-            if !options.replace && !table.is_user_version() && found.iter().any(|own| own.name == *name) {
+            if !options.replace && table.stored_setting().is_none() && found.iter().any(|own| own.name == *name) {
                 return Err(Refusal::from(Reason::RestoredExists { table: name.to_string() }).into());
             } else if let Err(failure) = check_active(map, shard) {
                 return Err(failure.hint(format!("choose another one for table \"{name}\" with --shards")));

@@ -152,12 +152,13 @@ impl Session {
 impl Import<'_> {
     /// Whether rows without ids are matched with existing rows by the primary key.
     fn matches_by_key(&self, table: &Table) -> bool {
-        self.on_conflict != OnConflict::Error && self.takes_keys(table)
+        self.on_conflict != OnConflict::Error && self.takes_keys(table) && !table.is_exact()
     }
 
     /// Whether a row needs no id if it has the primary key.
     fn takes_keys(&self, table: &Table) -> bool {
-        self.id_column.or(self.generate_ids).or(self.replacement).is_none() && !table.key_columns().is_empty()
+        table.has_named_rows() && self.generate_ids.is_none()
+            || self.id_column.or(self.generate_ids).or(self.replacement).is_none() && !table.key_columns().is_empty()
     }
 
     fn batches<'l>(&self, table: &Table, lines: Lines<'l>) -> Result<Batches<'l>, Failure> {
@@ -169,7 +170,7 @@ impl Import<'_> {
         }
         let mut batches = Batches::new(lines, reader, self.on_conflict, self.max_errors);
         if !self.append && self.takes_keys(table) {
-            batches.required_key = table.key_columns();
+            batches.required_key = table.name_columns().chain(table.key_columns()).collect();
         }
         Ok(batches)
     }
@@ -190,8 +191,13 @@ impl Import<'_> {
             (self.generate_ids.is_some() || self.append || self.takes_keys(table), self.limits.row_bytes);
         let options = Options { numbered, longest, ..reading.clone() };
         Reader::new(
-            Target::of_table(&table.name, &columns, self.id_column, !table.is_id_column("id"))
-                .with_time_formats(time_formats),
+            Target::of_table(
+                &table.name,
+                &columns,
+                self.id_column.or(table.is_exact().then(|| table.id_name())),
+                !table.is_id_column("id"),
+            )
+            .with_time_formats(time_formats),
             options,
         )
     }

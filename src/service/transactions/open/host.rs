@@ -87,6 +87,9 @@ impl Session {
             Err(failure) if matches!(failure.reason(), Some(Reason::TriggerRolledBack { .. })) => {
                 transactions.abort(id.secret, lost("a trigger has rolled it back"))
             }
+            Err(failure) if matches!(failure.reason(), Some(Reason::RolledBack {})) => {
+                transactions.abort(id.secret, lost("a conflict has rolled it back"))
+            }
             Ok(Reply::Missing | Reply::Committed(_)) => drop(transactions.remove(id.secret)),
             _ if transactions.get(id.secret).is_none() => {}
             _ => {

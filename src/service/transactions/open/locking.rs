@@ -14,7 +14,7 @@ use crate::request::{Route, read_error};
 use crate::routing::expand_views;
 use crate::session::Session;
 use crate::transactions::fenced_commit::with_leader;
-use ddb_model::{AuthMode, Code, Failure, Need, Principal, TableRight, TransactionMode, check_name};
+use ddb_model::{AuthMode, Code, Failure, Need, Principal, TableRight, TransactionMode, check_table_name};
 use ddb_replication::{ReadWant, WriteLock};
 use ddb_sql::{SqlError, Statements, TableReferences};
 use ddb_store::{LocalShard, View, VisibleSchemas};
@@ -56,7 +56,7 @@ impl Session {
         // Nobody can block the writers of a table on which they have no right.
         let is_permitted = |name: &String, right| {
             !view.permitted_ignoring_case(right, name).is_empty()
-                || check_name("table", name).is_ok()
+                || check_table_name(name).is_ok()
                     && (requester.trial.is_some() || view.check(Need::Table(right, name)).is_ok())
         };
         let mut tables: BTreeSet<String> =
@@ -81,7 +81,8 @@ impl Session {
         tables
             .extend(dropped.map(|(table, _)| table.name.clone()).filter(|name| is_permitted(name, TableRight::Schema)));
         view.add_ancestors(&mut tables);
-        tables.extend(references.defined_views.get(ddb_model::USER_VERSION).cloned());
+        tables
+            .extend(ddb_model::STORED_SETTINGS.iter().filter_map(|name| references.defined_views.get(*name)).cloned());
         tables.retain(|name| !view.is_temporary(name));
         Ok(tables)
     }

@@ -1,6 +1,6 @@
 //! The type names in the declarations of a dump, which SQLite and ddb understand differently.
 
-use ddb_model::Failure;
+use ddb_model::{Failure, TableKind};
 use sqlite3_parser::dialect::TokenType::*;
 
 use crate::limits::Budget;
@@ -31,10 +31,12 @@ fn type_positions(tokens: &Tokens<'_>) -> Vec<usize> {
 }
 
 /// Such a statement, with types under which SQLite keeps the values that ddb would.
-pub(super) fn for_staging(text: &str, sqlite_types: bool) -> Result<String, Failure> {
+pub(super) fn for_staging(text: &str, kind: TableKind) -> Result<String, Failure> {
     let tokens = Tokens::new(text, &Budget::default())?;
     let types = type_positions(&tokens);
-    if !sqlite_types {
+    if kind == TableKind::Exact {
+        return Ok(text.into());
+    } else if kind == TableKind::Ddb {
         return Ok(tokens.rewrite(tokens.len(), |at| match types.contains(&at) {
             true if tokens.is_any(at, &JSON_TYPES) => Some("JSON TEXT"),
             true if tokens.is_any(at, &TEXT_TYPES) => Some("TEXT"),

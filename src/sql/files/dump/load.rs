@@ -9,7 +9,7 @@ use super::column_types::NO_AFFINITY;
 use super::conversions::Conversions;
 use super::repairs::Repairs;
 use super::stage::{StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
-use crate::dml::{ID_SEQUENCE, row_id};
+use crate::dml::ID_SEQUENCE;
 use crate::files::read_sqlite_file::quoted;
 use crate::text::lex;
 use crate::transaction::column_of;
@@ -17,7 +17,8 @@ use crate::values::convert_value;
 use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
     Alteration, Code, ColumnType, Constraint, Definition, Failure, ForeignKey, HistoryLimits, NEWEST_EDITION,
-    OnConflict, Proposal, PutRow, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
+    OnConflict, Proposal, PutRow, Script, SqlParams, SqlQuery, Table, TableKind, Value, Write, excerpt, normalize_name,
+    sql_literal,
 };
 use ddb_store::{Build, RaftMetadata, Store};
 
@@ -109,10 +110,12 @@ impl StagedDump {
             },
         );
         for table in objects.iter_mut().filter(|object| object.kind == "table") {
-            if self.has_sqlite_types(&table.name) {
-                table.sql = format!("PRAGMA sqlite_types = ON; {}", table.sql.replace(NO_AFFINITY, ""));
-            } else {
-                self.declare_integer_ids(&table.name, &mut table.sql)?;
+            match self.kind_of(&table.name) {
+                TableKind::Ddb => self.declare_integer_ids(&table.name, &mut table.sql)?,
+                kind => {
+                    table.sql =
+                        format!("PRAGMA sqlite_types = {}; {}", kind.as_str(), table.sql.replace(NO_AFFINITY, ""))
+                }
             }
         }
         loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
@@ -128,6 +131,9 @@ impl StagedDump {
         let mut warnings = loader.conversions.warnings();
         warnings.append(&mut loader.warnings);
         warnings.extend(self.create_triggers(&objects, &loader)?);
+        if self.is_exact_by_default {
+            loader.execute("PRAGMA default_sqlite_types = EXACT")?;
+        }
         match self
             .connection
             .query_row("PRAGMA user_version", [], |row| row.get::<_, i32>(0))
@@ -206,8 +212,9 @@ impl StagedDump {
         loader: &mut Loader<'_>,
         total: &mut u64,
     ) -> Result<(), SqlError> {
+        let rowid = super::write::hidden_rowid(table).map_or(String::new(), |name| format!(", {name} AS row_id"));
         let mut query =
-            self.connection.prepare(&format!("SELECT * FROM {}", quoted(name))).map_err(|error| bad(&error))?;
+            self.connection.prepare(&format!("SELECT *{rowid} FROM {}", quoted(name))).map_err(|error| bad(&error))?;
         let place =
             |name: &str| column_of(table, &normalize_name(name)).ok().filter(|place| Some(*place) != table.id_column());
         let mut places: Vec<(usize, Option<usize>)> = query.column_names().map(place).enumerate().collect();
@@ -219,7 +226,8 @@ impl StagedDump {
             let row = source.next().map_err(|error| bad(&error))?;
             if let Some(row) = row {
                 // The ids of a table that declares none keep the order of its rows.
-                let mut put = PutRow { line, row_id: format!("{line:010}"), cells: Vec::with_capacity(places.len()) };
+                let row_id = if table.is_exact() { line.to_string() } else { format!("{line:010}") };
+                let mut put = PutRow { line, row_id, cells: Vec::with_capacity(places.len()) };
                 for (at, place) in &places {
                     let (name, kind) =
                         place.map_or(("id", ColumnType::Text), |place| (&columns[place], table.columns[place].kind));
@@ -231,7 +239,7 @@ impl StagedDump {
                     loader.conversions.record(table, *place, &value);
                     match place {
                         Some(place) => put.cells.push((*place as u32, convert_value::constant(kind, value))),
-                        None => put.row_id = row_id(table, value).unwrap_or_default(),
+                        None => put.row_id = crate::dml::row_id(table, value).unwrap_or_default(),
                     }
                 }
                 rows.push(put);
@@ -239,12 +247,15 @@ impl StagedDump {
             if !rows.is_empty() && (row.is_none() || rows.len() >= BATCH_ROWS || bytes >= BATCH_BYTES) {
                 (*total, bytes) = (*total + rows.len() as u64, 0);
                 let rows = std::mem::take(&mut rows);
-                loader.apply(Write::PutRows {
-                    table: table.name.clone(),
-                    columns: columns.clone(),
-                    rows,
-                    on_conflict: OnConflict::Error,
-                })?;
+                loader.put_rows(
+                    table,
+                    Write::PutRows {
+                        table: table.name.clone(),
+                        columns: columns.clone(),
+                        rows,
+                        on_conflict: OnConflict::Error,
+                    },
+                )?;
                 (loader.progress)(format!("checking table {}, {total} rows so far", table.name));
             }
             if row.is_none() {
@@ -264,6 +275,24 @@ impl Loader<'_> {
             self.store.checkpoint()?;
         }
         Ok(answers.pop().transpose().map(drop)?)
+    }
+
+    /// Applies a batch of rows. Those of an exact table keep their rowids and values, as the step of a script.
+    fn put_rows(&self, table: &Table, batch: Write) -> Result<(), SqlError> {
+        if !table.is_exact() {
+            return self.apply(batch);
+        }
+        let steps = vec![batch];
+        self.apply(Script::of_steps(self.store.view().revision(), steps.clone()).into_write(Vec::new())).or_else(
+            |error| {
+                // A script does not tell why a step has failed.
+                let refusal = ddb_store::Draft::new(&self.store.view())?
+                    .apply_to(&table.name, &steps)?
+                    .pop()
+                    .and_then(Result::err);
+                Err(refusal.map_or(error, |refusal| Failure::from(refusal).into()))
+            },
+        )
     }
 
     fn execute(&self, text: &str) -> Result<(), SqlError> {
@@ -314,24 +343,8 @@ impl Loader<'_> {
 
     /// Declares a key again, enforced unless it has an orphan.
     fn enforce_if_held(&mut self, child: &Table, key: &ForeignKey) -> Result<(), SqlError> {
-        let add = |is_enforced| {
-            let ForeignKey {
-                name, columns, table, references, on_delete, on_update, is_deferred, ignores_case, ..
-            } = key.clone();
-            let columns =
-                columns.iter().filter_map(|id| Some(child.columns[child.place_of(*id)?].name.clone())).collect();
-            Constraint::AddForeignKey(ForeignKey {
-                name,
-                columns,
-                table,
-                references,
-                on_delete,
-                on_update,
-                is_deferred,
-                is_enforced,
-                ignores_case,
-            })
-        };
+        let key = key.with_columns(key.columns.iter().map(|id| child.column_name(*id).to_string()).collect());
+        let add = |is_enforced| Constraint::AddForeignKey(ForeignKey { is_enforced, ..key.clone() });
         self.constrain(&child.name, Constraint::Drop(key.name.clone()))?;
         match self.constrain(&child.name, add(true)) {
             Err(SqlError::Refused(failure)) => {
@@ -394,7 +407,7 @@ fn refused(error: SqlError, kind: &str, name: &str) -> SqlError {
             "a column called id is the row id, which is unique; give it another name, or add --sqlite-types".into(),
         ),
         Code::TypeMismatch if failure.hint.is_none() && !place.is_empty() => {
-            Some("if it is a text that means null, name it with --null, as in --null ''".into())
+            Some("if it is a text that means null, name it with --null, as in --null ''; --sqlite-types=exact stores any value".into())
         }
         _ => failure.hint.clone(),
     };

@@ -33,7 +33,7 @@ impl References {
 
     /// Whether a table is written with a column `row_id`.
     pub(super) fn shows_row_id(&self, table: &Table) -> bool {
-        table.id_column().is_none() && (!table.hides_ids() || self.by_row_id.contains(&table.name))
+        table.id_column().is_none() && !table.is_exact() && (!table.hides_ids() || self.by_row_id.contains(&table.name))
     }
 
     /// Whether an import can enforce a key.

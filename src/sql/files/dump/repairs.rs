@@ -11,13 +11,14 @@ pub(super) struct Repairs<'a> {
     /// Its name in the dump.
     name: &'a str,
     table: &'a Table,
+    key: Vec<usize>,
     last_number: Option<i64>,
     generated: u64,
 }
 
 impl<'a> Repairs<'a> {
     pub(super) fn new(dump: &'a StagedDump, name: &'a str, table: &'a Table) -> Repairs<'a> {
-        Repairs { dump, name, table, last_number: None, generated: 0 }
+        Repairs { dump, name, table, key: table.key_columns(), last_number: None, generated: 0 }
     }
 
     /// The value to store for the column at `place`, or else for the row id.
@@ -27,10 +28,12 @@ impl<'a> Repairs<'a> {
             (Some(column), Value::Text(text)) if self.dump.null_words.contains(text) && is_refused(column.kind) => {
                 Value::Null
             }
-            (Some(column), Value::Null)
-                if column.kind == ColumnType::Int && self.table.key_columns() == place.as_slice() =>
-            {
+            (Some(column), Value::Null) if column.kind == ColumnType::Int && self.key == place.as_slice() => {
                 self.next_number(&column.name)?
+            }
+            (Some(column), Value::Null) if column.kind == ColumnType::Text && self.key == place.as_slice() => {
+                self.generated += 1;
+                Value::Text(ddb_model::uuid_for(self.table.declared_type(self.key[0]), (self.dump.new_id)()))
             }
             (None, Value::Null) if self.table.ids() == Ids::Int => self.next_number("id")?,
             (None, Value::Null) => {

@@ -18,7 +18,7 @@ use crate::limits::Budget;
 use crate::parse::parse_ddl::is_statistics;
 use crate::text::{Tokens, lex, unquote};
 use crate::{Control, Dump, SqliteFile};
-use ddb_model::{Code, Failure, excerpt};
+use ddb_model::{Code, Failure, TableKind, excerpt};
 
 /// A dump that is ready to be loaded.
 pub struct StagedDump {
@@ -28,15 +28,17 @@ pub struct StagedDump {
     skips_triggers: bool,
     skipped: Vec<Skipped>,
     /// `PRAGMA sqlite_types`; `None` until the caller or the dump sets it.
-    sqlite_types: Option<bool>,
+    sqlite_types: Option<TableKind>,
     /// That setting when each table was created, by its name in lower case.
-    table_types: HashMap<String, bool>,
+    table_types: HashMap<String, TableKind>,
     /// The first column to which that setting would have given another type.
     #[doc(hidden)]
     pub variant_column: Option<String>,
     /// Whether to leave out the texts of declarations and `user_version`, which need edition 4.
     #[doc(hidden)]
     pub is_for_edition_3: bool,
+    /// Whether the dump sets `PRAGMA default_sqlite_types = EXACT`.
+    pub(super) is_exact_by_default: bool,
     /// Texts that mean null in a column that would refuse them.
     #[doc(hidden)]
     pub null_words: Vec<String>,
@@ -67,14 +69,15 @@ pub(super) fn bad(error: &rusqlite::Error) -> Failure {
 }
 
 impl StagedDump {
-    fn new(connection: Connection, skips_unsupported: bool, sqlite_types: bool) -> StagedDump {
+    fn new(connection: Connection, skips_unsupported: bool, kind: TableKind) -> StagedDump {
         let (skipped, table_types, variant_column, is_for_edition_3) = Default::default();
         StagedDump {
             connection,
             skips_unsupported,
-            skips_triggers: skips_unsupported && !sqlite_types,
+            skips_triggers: skips_unsupported && kind == TableKind::Ddb,
             skipped,
-            sqlite_types: sqlite_types.then_some(true),
+            sqlite_types: Some(kind).filter(|kind| *kind != TableKind::Ddb),
+            is_exact_by_default: false,
             table_types,
             variant_column,
             is_for_edition_3,
@@ -88,15 +91,15 @@ impl StagedDump {
     /// # Errors
     /// `bad_line`: it is not one.
     pub fn open(path: &Path, skips_unsupported: bool) -> Result<StagedDump, Failure> {
-        StagedDump::open_with(path, skips_unsupported, false)
+        StagedDump::open_with(path, skips_unsupported, TableKind::Ddb)
     }
 
     /// As `open`, perhaps for tables with `sqlite_types`.
     #[doc(hidden)]
-    pub fn open_with(path: &Path, skips_unsupported: bool, sqlite_types: bool) -> Result<StagedDump, Failure> {
+    pub fn open_with(path: &Path, skips_unsupported: bool, kind: TableKind) -> Result<StagedDump, Failure> {
         let file = SqliteFile::open(path)?;
-        let variant_column = file.first_variant_column().filter(|_| !sqlite_types);
-        Ok(StagedDump { variant_column, ..StagedDump::new(file.into_connection(), skips_unsupported, sqlite_types) })
+        let variant_column = file.first_variant_column().filter(|_| kind == TableKind::Ddb);
+        Ok(StagedDump { variant_column, ..StagedDump::new(file.into_connection(), skips_unsupported, kind) })
     }
 
     /// Runs SQL in a temporary database, which is removed with this. `progress` is called after each statement.
@@ -108,7 +111,7 @@ impl StagedDump {
         skips_unsupported: bool,
         progress: &mut dyn FnMut(),
     ) -> Result<StagedDump, Failure> {
-        StagedDump::run_with(source, skips_unsupported, false, progress)
+        StagedDump::run_with(source, skips_unsupported, TableKind::Ddb, progress)
     }
 
     /// As `run`, perhaps with `sqlite_types` on at the start.
@@ -116,13 +119,13 @@ impl StagedDump {
     pub fn run_with(
         source: &mut dyn Read,
         skips_unsupported: bool,
-        sqlite_types: bool,
+        kind: TableKind,
         progress: &mut dyn FnMut(),
     ) -> Result<StagedDump, Failure> {
         let (connection, mut statements) = (open_temporary().map_err(|error| bad(&error))?, Splitter::new(source));
-        let mut staged = StagedDump::new(connection, skips_unsupported, sqlite_types);
+        let mut staged = StagedDump::new(connection, skips_unsupported, kind);
         if statements.starts_with(Dump::START)? {
-            staged.sqlite_types = Some(false);
+            staged.sqlite_types = Some(TableKind::Ddb);
         }
         while let Some((line, text)) = statements.next()? {
             staged
@@ -178,7 +181,7 @@ impl StagedDump {
             [TK_CREATE, TK_TABLE, ..] if is_internal(name(2)) => Ok(()),
             [TK_ALTER, TK_TABLE, ..] if let Some(at) = kinds.windows(2).position(|pair| pair == [TK_RENAME, TK_TO]) => {
                 let sqlite_types = self.table_types.remove(&name(2).to_ascii_lowercase());
-                self.table_types.extend(sqlite_types.map(|is_on| (name(at + 2).to_ascii_lowercase(), is_on)));
+                self.table_types.extend(sqlite_types.map(|kind| (name(at + 2).to_ascii_lowercase(), kind)));
                 self.run_statement(text)
             }
             [TK_DROP, TK_TABLE, ..] => {
@@ -216,7 +219,7 @@ impl StagedDump {
 
     /// Runs a `CREATE TABLE` or `ALTER TABLE`.
     fn declare(&mut self, table: &str, text: &str) -> Result<(), Failure> {
-        let sqlite_types = self.has_sqlite_types(table);
+        let sqlite_types = self.kind_of(table);
         self.table_types.insert(table.to_ascii_lowercase(), sqlite_types);
         if self.sqlite_types.is_none() && self.variant_column.is_none() {
             self.variant_column = Dump::first_variant_column(text);
@@ -233,16 +236,21 @@ impl StagedDump {
                     .and_then(|mut pragma| pragma.raw_query().next().map(drop))
                     .map_err(|error| bad(&error))?;
             }
+            "default_sqlite_types"
+                if let Some(word) = crate::catalog::Pragma::parse(text).and_then(|pragma| pragma.value) =>
+            {
+                self.is_exact_by_default = TableKind::of(crate::Setting::SqliteTypes.parse(&word)?) == TableKind::Exact
+            }
             "sqlite_types" if let Some(Control::Pragma(_, Some(value))) = Control::parse(text)? => {
-                self.sqlite_types = Some(value != 0)
+                self.sqlite_types = Some(TableKind::of(value))
             }
             _ => {}
         }
         Ok(())
     }
 
-    pub(super) fn has_sqlite_types(&self, table: &str) -> bool {
-        self.table_types.get(&table.to_ascii_lowercase()).copied().or(self.sqlite_types).unwrap_or(false)
+    pub(super) fn kind_of(&self, table: &str) -> TableKind {
+        self.table_types.get(&table.to_ascii_lowercase()).copied().or(self.sqlite_types).unwrap_or_default()
     }
 
     /// Leaves out an object that ddb cannot have, if that is allowed. Returns whether it is left out.

@@ -85,7 +85,7 @@ impl Dump {
                 add(name.clone(), view.last_number(table)?);
                 name += ID_SEQUENCE;
             }
-            if table.ids() == Ids::Int {
+            if table.ids() == Ids::Int && table.clustered_key().is_none() {
                 let deleted = view.last_deleted_id(table)?;
                 match view.range_back(table, &KeyRange::default()).next().transpose()? {
                     Some((_, Row { id: Value::Int(id), .. })) => add(name, deleted.max(id)),
@@ -118,6 +118,9 @@ impl Dump {
         for table in &views {
             if let Some(version) = table.user_version() {
                 tail += &format!("PRAGMA user_version = {version};\n");
+                continue;
+            } else if table.stored_setting().is_some() {
+                tail += "PRAGMA default_sqlite_types = EXACT;\n";
                 continue;
             }
             tail.extend(table.view().map(|view| escape(&create_view(&table.name, view, &view.select)) + ";\n"));
@@ -229,7 +232,7 @@ fn create_table(table: &Table, references: &References) -> String {
     }
     let source = table.source_sql().filter(|sql| others.is_empty() && !shows_row_id && can_escape(sql));
     let statement = escape(&source.map_or_else(generated, String::from));
-    format!("PRAGMA sqlite_types = ON;\n{statement};\nPRAGMA sqlite_types = OFF;\n{others}")
+    format!("PRAGMA sqlite_types = {};\n{statement};\nPRAGMA sqlite_types = OFF;\n{others}", table.kind().as_str())
 }
 
 /// The statements for the other indexes of a table; `taken` has the names so far, in lower case.
@@ -243,15 +246,30 @@ fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
     separate_indexes(table).map(create).collect()
 }
 
+/// A name for the rowid of an exact table, if that is no column.
+pub(super) fn hidden_rowid(table: &Table) -> Option<&'static str> {
+    let is_free = |name: &&str| table.columns.iter().all(|column| !column.name.eq_ignore_ascii_case(name));
+    crate::values::ROWID_NAMES.into_iter().filter(|_| table.has_rowid() && table.hides_ids()).find(is_free)
+}
+
 /// The statement for a row of `table`, with the columns of `settled`.
 fn insert(table: &Table, settled: &Table, shows_row_id: bool, row: &Row) -> String {
     let is_written = |id| settled.place_of(id).is_some_and(|place| settled.generated(place).is_none());
     let cells = table.columns.iter().zip(&row.values).filter(|(column, _)| is_written(column.id));
-    let values = shows_row_id
+    let rowid = hidden_rowid(settled);
+    let names = rowid.map(|rowid| {
+        cells.clone().fold(format!("({rowid}"), |list, (column, _)| list + "," + &quote_if_needed(&column.name)) + ")"
+    });
+    let values = (shows_row_id || rowid.is_some())
         .then(|| sql_literal(&row.id))
         .into_iter()
         .chain(cells.map(|(column, value)| literal(column.kind, value)));
-    format!("INSERT INTO {} VALUES({});\n", quote_if_needed(&table.name), values.collect::<Vec<_>>().join(","))
+    format!(
+        "INSERT INTO {}{} VALUES({});\n",
+        quote_if_needed(&table.name),
+        names.unwrap_or_default(),
+        values.collect::<Vec<_>>().join(",")
+    )
 }
 
 /// The statements that replace the rows of `sqlite_sequence` by these; `taken` has the names in use, in lower case.

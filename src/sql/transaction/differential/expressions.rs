@@ -76,7 +76,9 @@ impl Generator {
             Float => return self.pick(&["0.5", "(-2.25)", "1e3", "7.0", ".5"]).into(),
             Bool => return self.pick(&["0", "1", "TRUE", "false"]).into(),
             Json => return self.pick(&["'[1,2]'", "'{\"a\":7}'", "7", "'\"x\"'"]).into(),
-            ColumnType::Variant | Any => return self.pick(&["7", "'7'", "'07'", "'x'", "0.5", "5", "0x1"]).into(),
+            ColumnType::Variant | ColumnType::Exact(_) | Any => {
+                return self.pick(&["7", "'7'", "'07'", "'x'", "0.5", "5", "0x1"]).into();
+            }
         };
         match value {
             Value::Text(text) if self.percent(90) => format!("'{}'", text.replace('\'', "''")),

@@ -6,6 +6,7 @@
 //! and `savepoints` for open transactions.
 
 mod checks;
+mod exact;
 mod expressions;
 mod foreign_keys;
 mod harness;

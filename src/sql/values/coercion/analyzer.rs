@@ -42,6 +42,8 @@ pub(crate) struct ComparedColumns {
     pub(crate) with_both_forms: BTreeSet<ColumnRef>,
     /// Columns that are compared with a value that depends on other columns, as in a join.
     pub(crate) with_columns: BTreeSet<ColumnRef>,
+    /// Those that are compared with a numeric column, and so count as numbers where they spell one.
+    pub(crate) with_numeric_columns: BTreeSet<ColumnRef>,
     /// Columns that are compared with a volatile value, each with whether that is for equality.
     pub(crate) with_volatile: BTreeSet<(ColumnRef, bool)>,
 }
@@ -58,6 +60,8 @@ pub(crate) struct Findings {
     pub(crate) needs_audit: bool,
     /// Whether it may order unlike values.
     pub(crate) may_misorder: bool,
+    /// Whether it compares a `bytes` column with a `text` column, whose values are never equal.
+    pub(crate) mixes_bytes: bool,
 }
 
 /// Why the analysis of a text ends early.
@@ -90,6 +94,8 @@ pub(crate) struct Context<'a> {
     pub(crate) findings: Findings,
     /// Whether any text has edits other than collations.
     pub(crate) has_edits: bool,
+    /// Whether it reads only exact tables, so that no comparison is converted.
+    pub(super) is_exact: bool,
     depth: usize,
     steps: usize,
     memory: Reservation,
@@ -112,6 +118,7 @@ impl<'a> Context<'a> {
             compared: ComparedColumns::default(),
             findings: Findings::default(),
             has_edits: false,
+            is_exact: !tables.is_empty() && tables.iter().all(|table| table.is_exact()),
             depth: 0,
             steps: 0,
             memory: notes.budget.empty(),

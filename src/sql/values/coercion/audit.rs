@@ -40,6 +40,8 @@ pub(crate) struct Audit {
     pub(crate) difference: OnceLock<Failure>,
     /// Whether comparisons of unlike values count too.
     pub(super) checks_order: bool,
+    /// Whether bytes are compared as text, which may also find further rows.
+    mixes_bytes: bool,
     /// The result that they get, and whether there was one.
     pub(super) assumed: Option<bool>,
     pub(crate) has_unlike: OnceLock<()>,
@@ -79,7 +81,7 @@ impl Analyzer<'_, '_> {
     /// The condition of a WHERE. With `keeps_plan` an audit also requires it as it was written: it then uses the same
     /// indexes, and under a LIMIT finds the same rows unless one of them is wrong.
     pub(super) fn condition(&mut self, keeps_plan: bool) -> Step {
-        if !(self.is_audit && keeps_plan) {
+        if !(self.is_audit && keeps_plan) || self.context.notes.audit.as_ref().is_some_and(|audit| audit.mixes_bytes) {
             return self.expression().map(drop);
         }
         self.is_audit = false;
@@ -89,6 +91,16 @@ impl Analyzer<'_, '_> {
         (self.at, self.is_audit) = (range.start, true);
         self.expression()?;
         Ok(self.edits.wrap(&range, &format!("({as_written}) AND ("), ")")?)
+    }
+
+    /// Notes a `bytes` column beside a `text` column; an audit compares both as text.
+    pub(super) fn audit_bytes(&mut self, operand: &Operand, other: Type) -> Step {
+        let is_column = |ty: Type, kind| ty.kind == Kind::Stored(kind) && ty.origin.is_some();
+        if is_column(operand.ty, ColumnType::Bytes) && is_column(other, ColumnType::Text) && !operand.range.is_empty() {
+            (self.context.findings.needs_audit, self.context.findings.mixes_bytes) = (true, true);
+            self.is_audit.then(|| self.edits.wrap(&operand.range, "CAST(", " AS TEXT)")).transpose()?;
+        }
+        Ok(())
     }
 
     /// Notes a value by which rows are sorted and chosen. The order of row ids is never a mistake.
@@ -161,8 +173,19 @@ impl Analyzer<'_, '_> {
 }
 
 impl Audit {
-    pub(crate) fn new(checks_order: bool, assumed: Option<bool>) -> Audit {
-        Audit { checks_order, assumed, ..Audit::default() }
+    pub(crate) fn new(checks_order: bool, assumed: Option<bool>, mixes_bytes: bool) -> Audit {
+        let audit = Audit { checks_order, assumed, mixes_bytes, ..Audit::default() };
+        if mixes_bytes {
+            let failure = Failure::new(
+                Code::TypeMismatch,
+                "a bytes column is compared with a text column, and as texts they would change other rows",
+            );
+            audit.difference.get_or_init(|| {
+                failure
+                    .hint("write CAST(… AS TEXT) around the bytes column; an exact table keeps a text in a BLOB column")
+            });
+        }
+        audit
     }
 
     fn record(&self, operand: &str, is_id: bool) {

@@ -45,11 +45,12 @@ impl Analyzer<'_, '_> {
             [] => Group::new(left, right.iter().collect()).into_iter().collect(),
             row => row.iter().zip(0..).filter_map(|(left, position)| Group::new(left, elements(position))).collect(),
         };
+        let converts = !self.context.is_exact || self.context.notes.is_trigger;
         for (operand, other) in groups.iter().flat_map(Group::sides) {
             // The items of `IN (…)` and the arguments of functions lose their affinity.
             let gets_affinity =
                 other.has_affinity && !matches!(operator, Operator::Implicit) && operand.range != left.range;
-            match self.target_type(operand, other, gets_affinity) {
+            match self.target_type(operand, other, gets_affinity).filter(|_| converts) {
                 // A column of `*` has no tokens to edit.
                 Some(_) if operand.range.is_empty() && !matches!(operator, Operator::Implicit) => {
                     self.warn(NOT_CONVERTED)
@@ -57,19 +58,21 @@ impl Analyzer<'_, '_> {
                 Some(kind) => self.convert(operand, kind)?,
                 None => {}
             }
+            self.audit_bytes(operand, other)?;
             self.check_time_arithmetic(operand, &groups);
-            if matches!(operator, Operator::Order(_)) && other.kind.is_number() {
+            if converts && matches!(operator, Operator::Order(_)) && other.kind.is_number() {
                 self.check_text_beside_number(operand, other);
             }
             self.context.compared.with_columns.extend(operand.ty.origin.filter(|_| other.varies_by_row));
+            self.context.compared.with_numeric_columns.extend(operand.ty.origin.filter(|_| other.is_numeric_column));
             if let Some(column) = operand.ty.origin.filter(|_| other.is_volatile) {
                 self.context.compared.with_volatile.insert((column, matches!(operator, Operator::Equality { .. })));
             }
         }
         groups.iter().try_for_each(|group| self.collate_row_parameters(group.left, &group.right))?;
         let checks = self.order_checks(&operator, &groups)?;
-        let numeric = self.numeric_comparison(&operator, &groups)?;
-        if self.context.notes.parameters.has_ambiguous_number {
+        let numeric = if converts { self.numeric_comparison(&operator, &groups)? } else { None };
+        if converts && self.context.notes.parameters.has_ambiguous_number {
             groups.iter().try_for_each(|group| self.convert_by_row(&operator, group, groups.len() == 1))?;
         }
         numeric.map_or(Ok(()), |numeric| self.audit_comparison(&numeric))?;

@@ -33,6 +33,7 @@ pub(crate) fn is_converted(kind: ColumnType) -> bool {
         | ColumnType::Int
         | ColumnType::Float
         | ColumnType::Variant
+        | ColumnType::Exact(_)
         | ColumnType::Decimal(_) => false,
     }
 }

@@ -78,7 +78,7 @@ impl Analyzer<'_, '_> {
         })
     }
 
-    /// As `resolve`, for the `rowid` at this token, which is replaced by its table's key. The virtual tables have no rowid, so
+    /// As `resolve`, for the `rowid` at this token, which is replaced by its table's key. Only exact tables have a rowid, so
     /// SQLite refuses one that stays. In release 0.3 it meant a column of an outer query, so that only yields to `sqlite_types`.
     pub(super) fn resolve_rowid(&mut self, qualifier: Option<&str>, token: usize) -> Step<Option<Type>> {
         let (word, column) = (self.tokens.name(token), self.resolve(qualifier, &self.tokens.name(token)));
@@ -93,6 +93,9 @@ impl Analyzer<'_, '_> {
             return Ok(column);
         }
         let Some(place) = integer_key(table) else {
+            if table.has_rowid() {
+                return Ok(Some(Type::of_column(table, VtabColumn::RowId)));
+            }
             let ambiguous =
                 || bad(&format!("ambiguous column name: {word}")).hint("put the name of its table in front");
             return column.map_or(Ok(None), |_| Err(ambiguous().into()));

@@ -84,6 +84,8 @@ pub(super) struct Type {
     /// Whether SQLite gives it an affinity, as it does for a column or a `CAST`.
     pub(super) has_affinity: bool,
     pub(super) is_nocase: bool,
+    /// Whether it is a column with an affinity for numbers.
+    pub(super) is_numeric_column: bool,
     /// Whether some values are not of its kind, as the 0 in `coalesce(deleted_at, 0)`.
     pub(super) is_mixed: bool,
     /// Whether the value may be that of a parameter.
@@ -104,6 +106,7 @@ impl Type {
     pub(super) fn of_column(table: &Table, column: VtabColumn) -> Type {
         let column = if table.id_column().map(VtabColumn::Column) == Some(column) { VtabColumn::RowId } else { column };
         let kind = match column {
+            _ if table.is_exact() => Kind::Opaque,
             VtabColumn::Column(position) if table.columns[position].kind == ColumnType::Variant => Kind::Opaque,
             VtabColumn::Column(position) => Kind::Stored(table.columns[position].kind),
             VtabColumn::RowId if table.has_untyped_ids() => Kind::UntypedId,
@@ -111,7 +114,14 @@ impl Type {
             VtabColumn::Revision => Kind::Stored(ColumnType::Int),
         };
         let is_nocase = column.is_nocase(table);
-        Type { kind, origin: Some((table.id, column)), has_affinity: true, is_nocase, ..Type::default() }
+        Type {
+            kind,
+            origin: Some((table.id, column)),
+            has_affinity: true,
+            is_nocase,
+            is_numeric_column: column.kind(table).has_numeric_affinity(),
+            ..Type::default()
+        }
     }
 
     /// The type of a value that is of either type.
@@ -124,6 +134,7 @@ impl Type {
             origin: if self.kind == kind { self.origin } else { other.origin },
             has_affinity: self.has_affinity && other.has_affinity,
             is_nocase: self.is_nocase,
+            is_numeric_column: self.is_numeric_column || other.is_numeric_column,
             is_mixed: is_mixed(self) || is_mixed(other),
             may_be_parameter: self.may_be_parameter || other.may_be_parameter,
             may_be_literal: self.may_be_literal || other.may_be_literal,

@@ -34,11 +34,12 @@ impl Analyzer<'_, '_> {
             |column: Type, bound: Type| column.kind == Kind::Stored(ColumnType::Text) && !bound.varies_by_row;
         let mut checks = Vec::new();
         for (left, right) in groups.iter().flat_map(|group| group.right.iter().map(|right| (group.left, *right))) {
-            let is_text = !may_be_unlike(left.ty, right.ty) && !may_be_unlike(right.ty, left.ty);
+            let (left_type, right_type) = (self.as_declared(left.ty), self.as_declared(right.ty));
+            let is_text = !may_be_unlike(left_type, right_type) && !may_be_unlike(right_type, left_type);
             let is_unsuitable = |side: &Operand| side.range.is_empty() || side.ty.is_volatile || side.ty.kind.is_time();
             if is_unsuitable(left)
                 || is_unsuitable(right)
-                || is_text && !is_text_bound(left.ty, right.ty) && !is_text_bound(right.ty, left.ty)
+                || is_text && !is_text_bound(left_type, right_type) && !is_text_bound(right_type, left_type)
             {
                 continue;
             }
@@ -49,6 +50,21 @@ impl Analyzer<'_, '_> {
             }
         }
         Ok(checks)
+    }
+
+    /// The type of an exact column that can only hold one kind of value besides blobs.
+    fn as_declared(&self, ty: Type) -> Type {
+        let kind = ty.origin.and_then(|(id, column)| {
+            Some(column.kind(self.context.tables.iter().find(|table| table.id == id && table.is_exact())?))
+        });
+        match kind {
+            Some(kind @ (ColumnType::Int | ColumnType::Exact(ddb_model::ExactType::Text)))
+                if ty.kind == Kind::Opaque =>
+            {
+                Type { kind: Kind::Stored(kind.for_commands()), ..ty }
+            }
+            _ => ty,
+        }
     }
 
     pub(super) fn add_order_checks(&mut self, checks: &[(Range<usize>, String)]) -> Step {

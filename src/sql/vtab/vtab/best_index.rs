@@ -41,18 +41,7 @@ impl Tab {
                 continue;
             }
             if sign == Sign::Equal {
-                let kind =
-                    if let VtabColumn::Column(at) = place { Some(table.columns[at].kind) } else { table.id_type() };
-                let is_number = matches!(
-                    kind,
-                    Some(
-                        ColumnType::Int
-                            | ColumnType::Float
-                            | ColumnType::Variant
-                            | ColumnType::Bool
-                            | ColumnType::Decimal(_)
-                    )
-                );
+                let is_number = place.kind(table).has_numeric_affinity();
                 match info.rhs_value(at).ok().flatten() {
                     _ if info.is_in_constraint(at)? => sign = Sign::AnyOf,
                     Some(ValueRef::Integer(_) | ValueRef::Real(_)) if is_number || !hints.casts_constants => {
@@ -77,7 +66,11 @@ impl Tab {
                 literal.is_none() && sign != Sign::AnyOf && hints.compared.with_columns.contains(&(table.id, place));
             // Row ids are never null.
             if !sign.is_null_test() || matches!(place, VtabColumn::Column(_)) {
-                let is_indexable = serves(place.kind(table), sign);
+                // Beside a numeric column, a text that spells a number is less than any other.
+                let is_converted = table.is_exact()
+                    && !place.kind(table).has_numeric_affinity()
+                    && hints.compared.with_numeric_columns.contains(&(table.id, place));
+                let is_indexable = serves(place.kind(table), sign) && !(is_converted && literal.is_none());
                 asked.push(Asked { at, place, sign, literal, is_indexable, is_join, selectivity: None });
             }
         }
@@ -88,7 +81,8 @@ impl Tab {
     fn choose(&self, request: &Request, asked: &mut [Asked], needs: Needs<'_>) -> (ScanPlan, Option<Table>) {
         let (table, rows, order) = (&*self.source.table, self.source.rows, needs.order);
         if let Some(remote) = &request.notes.remote {
-            let plan = remote_plan(table, rows, asked, needs, remote.tables.supports_ordered_search());
+            let plan =
+                remote_plan(table, rows, asked, needs, remote.tables.supports_ordered_search() && !table.is_exact());
             let selectivity = |column| remote.selectivity(table, column, &request.notes.budget);
             return (most_selective(table, rows, asked, plan, selectivity), None);
         }
@@ -155,7 +149,9 @@ impl Tab {
         let may_group = way.walk.is_none() && request.notes.groups && !way.one;
         let grouping = (may_group && self.groups(&order, &info.distinct(), &hints)).then(|| {
             let by: Vec<VtabColumn> = order.iter().map(|(column, _)| *column).collect();
-            let kept = self.used(info.col_used()).filter(|place| !by.contains(place)).collect();
+            // The mask does not tell whether the rowid is used.
+            let rowid = table.has_rowid().then_some(VtabColumn::RowId);
+            let kept = self.used(info.col_used()).chain(rowid).filter(|place| !by.contains(place)).collect();
             (by, kept)
         });
         let comparisons = |all: &[Asked]| all.iter().map(|own| (own.place, own.sign)).collect();
@@ -228,7 +224,7 @@ impl Tab {
     /// The column with SQLite's number.
     fn place(&self, column: c_int) -> Option<VtabColumn> {
         let place = usize::try_from(column).ok().and_then(|column| self.places.get(column)).copied();
-        if column == self.id { Some(VtabColumn::RowId) } else { place }
+        if column == self.id || column < 0 { Some(VtabColumn::RowId) } else { place }
     }
 
     /// The collation with the same order as our keys.

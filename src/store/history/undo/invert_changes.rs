@@ -9,6 +9,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::rebuilds::locate;
+use super::rebuilds::{NewRowids, primary_key};
 use super::select_changes::{RowHash, Survey, row_hash};
 use crate::history::changes::{Records, row_change};
 use crate::tables::{Logged, decode, encode, keys};
@@ -41,7 +42,7 @@ impl Revert {
     pub(super) fn key_text(&self) -> String {
         let values = self.current.as_ref().map(|row| &row.values).or(self.target.as_ref());
         let pair = |place: usize| Some(format!("{}={}", self.table.columns[place].name, brief(&values?[place])));
-        let pairs = self.table.key_columns().into_iter().filter_map(pair);
+        let pairs = primary_key(&self.table).into_iter().filter_map(pair);
         pairs.reduce(|list, pair| format!("{list} {pair}")).unwrap_or_else(|| self.key.text(&self.table))
     }
 
@@ -49,7 +50,7 @@ impl Revert {
     pub(super) fn describe(&self) -> String {
         const MAX_COLUMNS: usize = 6;
         let (table, current) = (&self.table, self.current.as_ref().map(|row| &row.values));
-        let key = [table.key_columns(), Vec::from_iter(table.id_column())].concat();
+        let key = [primary_key(table), Vec::from_iter(table.id_column())].concat();
         let column = |(place, column): (usize, &Column)| match (
             current.map(|row| &row[place]),
             self.target.as_ref().map(|row| &row[place]),
@@ -189,12 +190,20 @@ pub(super) struct Judge {
     migrations: BTreeMap<u32, (Arc<Table>, Arc<RowMigration>)>,
     /// The last revision that was looked up, and whether an undo wrote it.
     last_writer: Option<(u64, bool)>,
+    new_rowids: NewRowids,
 }
 
 impl Judge {
     pub(super) fn new(view: View, mut survey: Survey) -> Result<Judge, StoreError> {
         let (rewritten, has_rebuilds) = (std::mem::take(&mut survey.rewritten), !survey.rebuilds.is_empty());
-        let mut judge = Judge { view, survey, spans: BTreeMap::new(), migrations: BTreeMap::new(), last_writer: None };
+        let mut judge = Judge {
+            view,
+            survey,
+            spans: BTreeMap::new(),
+            migrations: BTreeMap::new(),
+            last_writer: None,
+            new_rowids: NewRowids::default(),
+        };
         let mut oldest_first = judge.walk();
         oldest_first.segments.reverse();
         while (has_rebuilds || !rewritten.is_empty())
@@ -308,7 +317,10 @@ impl Judge {
     ) -> Result<(), StoreError> {
         let Change { table, before, after, .. } = change;
         let Some(image) = after.iter().chain(&*before).flatten().next() else { return Ok(()) };
-        let Some(key) = locate(&self.view, table, image)? else {
+        let existing = locate(&self.view, table, image)?;
+        let Some(key) =
+            existing.map_or_else(|| self.new_rowids.assign(&self.view, table, image), |key| Ok(Some(key)))?
+        else {
             change.is_unmatched = true;
             return Ok(());
         };

@@ -159,9 +159,45 @@ fn infer_migration(old: &Table, new: &Table, fillings: Vec<Filling>, warnings: &
     RowMigration::by_name(&renamed, new, |place| added[place].clone())
 }
 
+/// The columns of a primary key that is not the stored row id.
+pub(super) fn primary_key(table: &Table) -> Vec<usize> {
+    table.name_columns().chain(table.key_columns()).collect()
+}
+
+/// The rowids for deleted rows that return to a rebuilt exact table, where their old ones may be taken.
+#[derive(Default)]
+pub(super) struct NewRowids {
+    /// The next one, by table.
+    next: BTreeMap<u32, i64>,
+    /// By table, and the hash of a key.
+    assigned: BTreeMap<(u32, u128), i64>,
+}
+
+impl NewRowids {
+    /// The same unused rowid for each version of a row; `None` if it has no valid key.
+    pub(super) fn assign(
+        &mut self,
+        view: &View,
+        table: &Arc<Table>,
+        values: &[Value],
+    ) -> Result<Option<RowKey>, StoreError> {
+        let Some(entry) = table.key_entry(&RowKey::int(0), values).filter(|_| table.has_named_rows()) else {
+            return Ok(None);
+        };
+        let next = match self.next.get(&table.id) {
+            Some(next) => Some(*next),
+            None => crate::Draft::new(view)?.next_id(table)?.ok(),
+        };
+        let Some(next) = next.filter(|next| *next < i64::MAX) else { return Ok(None) };
+        let rowid = *self.assigned.entry((table.id, xxh3_128(&entry.key))).or_insert(next);
+        self.next.insert(table.id, next.max(rowid + 1));
+        Ok(Some(RowKey::int(rowid)))
+    }
+}
+
 /// The columns that name a row in every version of its table.
 fn identity(table: &Table) -> Vec<usize> {
-    Some(table.key_columns()).filter(|key| !key.is_empty()).unwrap_or_else(|| Vec::from_iter(table.id_column()))
+    Some(primary_key(table)).filter(|key| !key.is_empty()).unwrap_or_else(|| Vec::from_iter(table.id_column()))
 }
 
 impl Rebuilds {
@@ -216,7 +252,7 @@ pub(super) fn locate(view: &View, table: &Table, values: &[Value]) -> Result<Opt
         Value::Text(id) => RowKey::new(table, id).ok(),
         _ => None,
     });
-    let Some(index) = table.primary_key().filter(|_| !table.key_columns().is_empty()) else { return Ok(id) };
+    let Some(index) = table.primary_key().filter(|_| !primary_key(table).is_empty()) else { return Ok(id) };
     let Some(entry) = table.key_entry(id.as_ref().unwrap_or(&RowKey::int(0)), values) else { return Ok(None) };
     // An interrupted undo has to choose the same id again.
     let derived = || (table.ids() == Ids::Text).then(|| RowKey(format!("{:032x}", xxh3_128(&entry.key)).into_bytes()));

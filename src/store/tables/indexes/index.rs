@@ -31,7 +31,9 @@ impl WriteExecutor<'_, '_> {
         after: Option<&[Value]>,
     ) -> Result<Vec<Change>, ApplyError> {
         let mut changes = self.awaited_changes(table, key, before, after)?;
-        for index in table.indexes.iter().filter(|index| !index.is_failed()) {
+        let mut indexes = table.indexes.iter().filter(|index| !index.is_failed());
+        // SQLite finds the conflict in the newest index first.
+        while let Some(index) = if table.is_exact() { indexes.next_back() } else { indexes.next() } {
             self.index_change(table, index, key, before, after, &mut changes)?;
         }
         Ok(changes)
@@ -62,13 +64,19 @@ impl WriteExecutor<'_, '_> {
         }
         if let Some(entry) = new {
             changes.extend(self.long_mark(table, index, &entry).map(|mark| (mark, Some(Vec::new()))));
-            let (place, value) = self.enter(table, index, key, entry)?.map_err(|other| Reason::NotUnique {
-                table: table.name.clone(),
-                index: index.name.clone(),
-                columns: table.index_terms(index).iter().map(String::as_str).collect(),
-                row_id: key.text(table),
-                other: other.text(table),
-            })?;
+            let (place, value) = match self.enter(table, index, key, entry)? {
+                Ok(pair) => pair,
+                Err(other) => {
+                    return Err(Reason::NotUnique {
+                        table: table.name.clone(),
+                        index: index.name.clone(),
+                        columns: table.index_terms(index).iter().map(String::as_str).collect(),
+                        row_id: table.row_name(key, after.unwrap_or_default()),
+                        other: self.name_of(table, &other)?,
+                    }
+                    .into());
+                }
+            };
             changes.push((place, Some(value)));
         }
         Ok(())
@@ -157,6 +165,7 @@ impl WriteExecutor<'_, '_> {
         if table.is_key_index(&table.indexes[place]) {
             return Err(Reason::IndexOfKey { index: index.into() }.into());
         }
+        table.check_droppable(place)?;
         table.remove_index(place);
         table.update_key_indexes(self.row_count(name) == 0)?;
         table.revision = self.revision;
@@ -220,10 +229,13 @@ impl WriteExecutor<'_, '_> {
             let entered = match self.entry(&table, index, &key, &values) {
                 Ok(Some(entry)) => {
                     self.long_mark(&table, index, &entry).into_iter().for_each(|mark| self.batch.put(mark, Vec::new()));
-                    self.enter(&table, index, &key, entry)?.map(Some).map_err(|other| {
-                        let (row_id, other) = (key.text(&table), other.text(&table));
-                        Reason::SameValues { table: table.name.clone(), row_id, other }.into()
-                    })
+                    match self.enter(&table, index, &key, entry)? {
+                        Ok(pair) => Ok(Some(pair)),
+                        Err(other) => {
+                            let (row_id, other) = (table.row_name(&key, &values), self.name_of(&table, &other)?);
+                            Err(Reason::SameValues { table: table.name.clone(), row_id, other }.into())
+                        }
+                    }
                 }
                 Ok(None) => Ok(None),
                 Err(refusal) => Err(refusal),

@@ -74,7 +74,7 @@ pub trait KeyedExecutor {
                 None if matches!(operation, Operation::Get { .. }) => OperationEffect::Read(None),
                 None => OperationEffect::Absent,
             };
-            results.push(OperationResult { done, ids: table.ids() });
+            results.push(OperationResult { done, ids: table.name_type() });
             row_ids.push(row_id.unwrap_or_default());
         }
         Ok(Effect::TransactedByKey(results, row_ids))
@@ -126,12 +126,7 @@ fn by_row_id(
         }
     }
     let mode = if row_id.is_some() { mode } else { PutMode::Insert };
-    let given_id = cells.iter().filter(|(name, _)| schema.is_id_column(name)).find_map(|(_, cell)| match cell {
-        Cell::Text(id) => Some(id.clone()),
-        Cell::Exact(id) => id_text(id),
-        Cell::Increment(_) | Cell::Default(_) => None,
-    });
-    *row_id = row_id.take().or(given_id);
+    *row_id = row_id.take().or(schema.given_id(&cells));
     Ok(Some(match row_id.clone() {
         Some(row_id) => Write::Put { table, row_id, cells, mode, when: Precondition::Always },
         None => Write::InsertNew { table, row_id: text_id.into(), cells },

@@ -129,7 +129,7 @@ impl WriteExecutor<'_, '_> {
         self.batch.consume_budget(1)?;
         let place = keys::row(table.id, key);
         // As in SQLite, these come before unique values. Edition 2 has them in the other order, and no checks.
-        if let Some(values) = after.filter(|_| table.checks().next().is_some()) {
+        if let Some(values) = after.filter(|_| table.is_exact() || table.checks().next().is_some()) {
             table.check_nulls(values)?;
             table.check_row(key, values)?;
         }
@@ -147,7 +147,7 @@ impl WriteExecutor<'_, '_> {
                 let record = encode_row(self.batch.file(), table, self.revision, values)?;
                 if record.len() > max_bytes {
                     let (bytes, most) = (record.len() as u64, max_bytes as u64);
-                    let (table, row_id) = (table.name.clone(), key.text(table));
+                    let (table, row_id) = (table.name.clone(), table.row_name(key, values));
                     return Err(Reason::RowTooLarge { table, row_id, bytes, most }.into());
                 }
                 self.catalog.meter.charge(cost(Some(record.len())))?;

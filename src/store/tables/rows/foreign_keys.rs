@@ -30,6 +30,8 @@ pub(crate) struct KeyWork {
     pub(crate) mode: KeyMode,
     /// Whether the writes are those of a draft, which asks for the checks itself.
     pub(crate) is_draft: bool,
+    /// Whether the write is a script or an undo, whose rows have their stored ids and values.
+    pub(crate) has_stored_rows: bool,
     /// The part of the write that is being applied.
     pub(crate) part: Option<Part>,
     pub(crate) checks: Vec<KeyCheck>,
@@ -154,7 +156,7 @@ impl KeyWork {
         if !self.is_draft {
             (self.mode, self.rows, self.bytes) = (KeyMode::default(), 0, 0);
             (self.max_bytes, self.handles_triggers, self.checks) = (None, false, Vec::new());
-            self.part = None;
+            (self.part, self.has_stored_rows) = (None, false);
         }
     }
 
@@ -320,6 +322,7 @@ impl WriteExecutor<'_, '_> {
         self.check_triggers(table, ddb_model::TriggerEvent::Update)?;
         let values = &*self.with_generated(table, new_key, values)?;
         if self.batch.has(&keys::row(table.id, new_key))? {
+            self.check_before_conflict(table, new_key, values)?;
             return Err(Reason::RowExists { table: table.name.clone(), row_id: new_key.text(table) }.into());
         }
         self.write_row(table, key, Some(before), None)?;
@@ -335,7 +338,12 @@ impl WriteExecutor<'_, '_> {
 
     /// The refusal for this child, which names it only to those who may read it.
     pub(crate) fn violation(&self, link: &Link, child: &RowKey, is_parent_removed: bool) -> ApplyError {
-        link.violation(Some(child).filter(|_| self.catalog.may_see(&link.child.name)), is_parent_removed).into()
+        match self.name_of(&link.child, child) {
+            Ok(name) => link
+                .violation_by(Some(name).filter(|_| self.catalog.may_see(&link.child.name)), is_parent_removed)
+                .into(),
+            Err(error) => error.into(),
+        }
     }
 
     /// Makes the checks that are due: all of them at the end of a transaction.

@@ -8,6 +8,7 @@ use ddb_model::{
 };
 
 use super::change_row::{Found, Wanted};
+use super::named_rows::{KeySource, Target};
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::keys;
 
@@ -28,7 +29,7 @@ impl WriteExecutor<'_, '_> {
         let needs_values = matches!(way, OnConflict::Same | OnConflict::Update);
         let wanted = if !needs_values && !self.needs_values(&table)? { Wanted::Revision } else { Wanted::Values };
         let (file, logs) = (self.batch.file(), self.logs(&table));
-        let numbers_rows = text_ids.is_some() && table.ids() == Ids::Int;
+        let numbers_rows = text_ids.is_some() && table.ids() == Ids::Int && !self.uses_names(&table);
         let unread = !numbers_rows && wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
         let is_cut = way.overwrites() && self.catalog.edition >= THIRD_EDITION;
         let mut text_ids = text_ids.unwrap_or_default().iter();
@@ -43,16 +44,10 @@ impl WriteExecutor<'_, '_> {
             self.catalog.key_work.part = Some(Part::Line(row.line));
             (if way.overwrites() { self.begin_row() } else { self.advance_trial() })?;
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
-            let row_id = match row.row_id.is_empty().then(|| text_ids.next()).flatten() {
-                Some(_) if let Some(computed) = table.computed_id(row.named_cells(names))? => computed,
-                Some(_) if table.ids() == Ids::Int => {
-                    &self.next_id_from(&table, least_id).map_err(|stop| stop.of(Part::Line(row.line)))?.to_string()
-                }
-                text_id => text_id.unwrap_or(&row.row_id),
-            };
-            let there = || (name.to_string(), row_id.clone());
-            let key = RowKey::new(&table, row_id).map_err(at_line)?;
-            let place = keys::row(table.id, &key);
+            let text_id = row.row_id.is_empty().then(|| text_ids.next()).flatten();
+            let target = self.import_target(&table, (row, names), text_id, least_id)?;
+            let (there, key) = (|| (name.to_string(), target.name.clone()), &target.key);
+            let place = keys::row(table.id, key);
             let before = if unread {
                 self.batch.has_new(&place)?.then(Found::default)
             } else {
@@ -72,7 +67,7 @@ impl WriteExecutor<'_, '_> {
                     continue;
                 }
                 (Some(before), OnConflict::Same) => {
-                    let values = self.values(&table, &columns, &key, row, Some(generated_as(&table, before)));
+                    let values = self.values(&table, &columns, &target, row, Some(generated_as(&table, before)));
                     if before.values != values.map_err(at_line)? {
                         let (table, row_id) = there();
                         return Err(at_line(Reason::ImportedDiffers { table, row_id }.into()).into());
@@ -87,12 +82,35 @@ impl WriteExecutor<'_, '_> {
             }
             let merged = before.as_ref().filter(|_| way == OnConflict::Update).map(|row| row.values.clone());
             merged.is_none().then(|| table.check_defaults(row.named_cells(names), false)).transpose()?;
-            let mut values = self.values(&table, &columns, &key, row, merged).map_err(at_line)?;
+            let mut values = self.values(&table, &columns, &target, row, merged).map_err(at_line)?;
             self.fill_number(&table, before.as_ref().map(|row| row.values.as_slice()), &mut values)
-                .and_then(|()| self.change_row(&table, &key, before.as_ref(), Some(&values)))
+                .and_then(|()| self.change_row(&table, key, before.as_ref(), Some(&values)))
                 .map_err(|stop| stop.of(Part::Line(row.line)))?;
         }
         Ok(Effect::Imported(counts))
+    }
+
+    /// The row that a line is written to. With a `text_id` it gets a generated id; an integer is at least `least_id`.
+    fn import_target(
+        &mut self,
+        table: &Arc<Table>,
+        (row, names): (&PutRow, &[String]),
+        text_id: Option<&String>,
+        least_id: i64,
+    ) -> Result<Target, ApplyError> {
+        let line = Part::Line(row.line);
+        if self.uses_names(table) {
+            let source = text_id.map_or(KeySource::Name(&row.row_id), |uuid| KeySource::Generated(uuid));
+            return self.target_of(table, row.named_cells(names), source).map_err(|stop| stop.of(line));
+        }
+        let row_id = match text_id {
+            Some(_) if let Some(computed) = table.computed_id(row.named_cells(names))? => computed,
+            Some(_) if table.ids() == Ids::Int => {
+                &self.next_id_from(table, least_id).map_err(|stop| stop.of(line))?.to_string()
+            }
+            text_id => text_id.unwrap_or(&row.row_id),
+        };
+        Ok(Target::by_row_id(table, row_id).map_err(|refusal| refusal.of(line))?)
     }
 
     /// The hidden table that an import fills.
@@ -107,21 +125,21 @@ impl WriteExecutor<'_, '_> {
         &self,
         table: &Table,
         columns: &[Result<usize, Refusal>],
-        key: &RowKey,
+        target: &Target,
         row: &PutRow,
         existing: Option<Vec<Value>>,
     ) -> Result<Vec<Value>, Refusal> {
-        let (id, now_ms, takes_defaults) = (key.id(table), self.now_ms(), existing.is_none());
+        let (id, now_ms, takes_defaults) = (target.key.id(table), self.now_ms(), existing.is_none());
         let mut values = existing.unwrap_or_else(|| table.defaults_at(self.catalog.counters.now_ms));
         for (column, cell) in row.cells.iter().filter(|(_, cell)| takes_defaults || !cell.is_default()) {
             let place = columns.get(*column as usize).ok_or(Reason::CellWithoutColumn {})?.clone()?;
-            let mut cell = cell.clone();
+            let mut cell = if self.is_command() { table.read_input(place, cell.clone())? } else { cell.clone() };
             if let Some(now_ms) = now_ms {
                 cell.set_time(now_ms, || Some(table.columns[place].kind));
             }
             table.fill_one(&id, place, cell, &mut values)?;
         }
-        Ok(values)
+        Ok(target.complete(values))
     }
 }
 

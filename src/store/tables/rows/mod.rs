@@ -9,6 +9,7 @@ mod delete_expired;
 mod foreign_keys;
 mod import_rows;
 mod links;
+mod named_rows;
 mod new_ids;
 mod put_delete_row;
 mod transaction;

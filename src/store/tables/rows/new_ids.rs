@@ -19,7 +19,15 @@ impl WriteExecutor<'_, '_> {
         cells: &[(String, Cell)],
     ) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
+        if self.uses_names(&table) {
+            return self.insert_named(&table, row_id, cells);
+        }
         let row_id = match (table.computed_id(cells.iter().map(|(name, cell)| (name, cell)))?, table.ids()) {
+            _ if table.is_exact()
+                && let Some(given) = table.given_id(cells) =>
+            {
+                given
+            }
             (Some(computed), _) => computed.clone(),
             (None, Ids::Int) => self.next_id(&table)?.to_string(),
             (None, Ids::Text) => row_id.to_string(),

@@ -1,8 +1,11 @@
 //! Applies the insert, update or delete of one row: checks its precondition, and fills in the defaults of a new row.
 
-use ddb_model::{Cell, Effect, Precondition, PutMode, Reason, RowKey};
+use std::sync::Arc;
+
+use ddb_model::{Cell, Change, Effect, Precondition, PutMode, Reason, RowKey, Table, Value};
 
 use super::change_row::{Found, Wanted};
+use super::named_rows::Target;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::{keys, limits};
 
@@ -16,30 +19,48 @@ impl WriteExecutor<'_, '_> {
         when: Precondition,
     ) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
-        let key = RowKey::new(&table, row_id)?;
-        let place = keys::row(table.id, &key);
+        let target = if mode != PutMode::Update && self.uses_names(&table) {
+            self.target_by_name(&table, row_id, cells)?
+        } else if let Some(key) = self.locate(&table, row_id)? {
+            Target { key, name: row_id.into(), implied: Vec::new() }
+        } else {
+            limits::check_when(when, name, row_id, None)?;
+            return Err(Reason::UpdatedNotFound { table: name.into(), row_id: row_id.into() }.into());
+        };
+        self.put_row(&table, &target, cells, mode, when)
+    }
+
+    pub(super) fn put_row(
+        &mut self,
+        table: &Arc<Table>,
+        target: &Target,
+        cells: &[(String, Cell)],
+        mode: PutMode,
+        when: Precondition,
+    ) -> Result<Effect, ApplyError> {
+        let (name, Target { key, name: row_id, .. }) = (&table.name, target);
+        let place = keys::row(table.id, key);
         // A row that is replaced completely and is in no index need not be decoded. Without a condition or a change
         // log, it need not even be read.
         let wanted =
-            if mode != PutMode::Update && !self.needs_values(&table)? { Wanted::Revision } else { Wanted::Values };
-        let (file, logs) = (self.batch.file(), self.logs(&table));
+            if mode != PutMode::Update && !self.needs_values(table)? { Wanted::Revision } else { Wanted::Values };
+        let (file, logs) = (self.batch.file(), self.logs(table));
         let before =
             if wanted == Wanted::Revision && when == Precondition::Always && !logs && !self.catalog.key_work.is_draft {
                 self.batch.has(&place)?.then(Found::default)
             } else {
-                let before = self.batch.look(&place, |record| Found::read(file, &table, wanted, logs, record))?;
+                let before = self.batch.look(&place, |record| Found::read(file, table, wanted, logs, record))?;
                 limits::check_when(when, name, row_id, before.as_ref().map(|before| before.revision))?;
                 before
             };
+        let exists = || Reason::RowExists { table: name.into(), row_id: row_id.into() }.into();
         let mut values = match (mode, &before) {
-            (PutMode::Insert, Some(_)) => {
-                return Err(Reason::RowExists { table: name.into(), row_id: row_id.into() }.into());
-            }
+            (PutMode::Insert, Some(_)) if !table.is_exact() || self.is_command() => return Err(exists()),
             (PutMode::Update, None) => {
                 return Err(Reason::UpdatedNotFound { table: name.into(), row_id: row_id.into() }.into());
             }
             (PutMode::Update, Some(before)) => before.values.clone(),
-            (PutMode::Insert, None) | (PutMode::Replace, _) => table.defaults_at(self.catalog.counters.now_ms),
+            (PutMode::Insert | PutMode::Replace, _) => table.defaults_at(self.catalog.counters.now_ms),
         };
         let mut cells = cells.to_vec();
         if mode == PutMode::Update {
@@ -51,26 +72,71 @@ impl WriteExecutor<'_, '_> {
             let kind = |name: &str| table.columns.iter().find(|column| column.name == name).map(|column| column.kind);
             cells.iter_mut().for_each(|(name, cell)| cell.set_time(now_ms, || kind(name)));
         }
-        table.fill(&key.id(&table), cells, &mut values)?;
-        if mode != PutMode::Update {
-            self.fill_number(&table, before.as_ref().map(|before| before.values.as_slice()), &mut values)?;
+        for (name, cell) in cells.iter_mut().filter(|_| table.is_exact() && self.is_command()) {
+            *cell = table.read_input(table.column(name)?, std::mem::replace(cell, Cell::Exact(Value::Null)))?;
         }
-        self.change_row(&table, &key, before.as_ref(), Some(&values))?;
-        let ids = table.ids();
+        table.fill(&key.id(table), cells, &mut values)?;
+        values = target.complete(values);
+        if mode == PutMode::Insert && before.is_some() {
+            return self.check_before_conflict(table, key, &values).and(Err(exists()));
+        }
+        if mode != PutMode::Update {
+            self.fill_number(table, before.as_ref().map(|before| before.values.as_slice()), &mut values)?;
+        }
+        self.change_row(table, key, before.as_ref(), Some(&values))?;
+        let ids = table.name_type();
         Ok(if before.is_some() { Effect::Updated(ids) } else { Effect::Inserted(ids) })
+    }
+
+    /// As in SQLite, the row of an exact table has to be valid before its rowid can conflict.
+    pub(super) fn check_before_conflict(
+        &mut self,
+        table: &Arc<Table>,
+        key: &RowKey,
+        values: &[Value],
+    ) -> Result<(), ApplyError> {
+        if table.is_exact() {
+            let values = self.with_generated(table, key, values)?;
+            table.check_nulls(&values).and_then(|()| table.check_row(key, &values))?;
+        }
+        Ok(())
+    }
+
+    /// Changes a row that a search has found.
+    pub(crate) fn change_by_stored_id(
+        &mut self,
+        table: &Arc<Table>,
+        row_id: &str,
+        change: &Change,
+    ) -> Result<Effect, ApplyError> {
+        let target = Target::by_row_id(table, row_id)?;
+        match change {
+            Change::Update(cells) => self.put_row(table, &target, cells, PutMode::Update, Precondition::Always),
+            Change::Delete => self.delete_row(table, Some(target.key), row_id, Precondition::Always),
+        }
     }
 
     pub(crate) fn delete(&mut self, name: &str, row_id: &str, when: Precondition) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
-        let key = RowKey::new(&table, row_id)?;
-        let (file, logs) = (self.batch.file(), self.logs(&table));
-        let find = |record: &[u8]| Found::read(file, &table, Wanted::Values, logs, record);
-        let old = self.batch.look(&keys::row(table.id, &key), find)?;
+        self.delete_row(&table, self.locate(&table, row_id)?, row_id, when)
+    }
+
+    fn delete_row(
+        &mut self,
+        table: &Arc<Table>,
+        key: Option<RowKey>,
+        row_id: &str,
+        when: Precondition,
+    ) -> Result<Effect, ApplyError> {
+        let name = &table.name;
+        let (file, logs) = (self.batch.file(), self.logs(table));
+        let find = |record: &[u8]| Found::read(file, table, Wanted::Values, logs, record);
+        let old = key.as_ref().map_or(Ok(None), |key| self.batch.look(&keys::row(table.id, key), find))?;
         limits::check_when(when, name, row_id, old.as_ref().map(|old| old.revision))?;
-        let Some(old) = old else {
+        let Some((key, old)) = key.zip(old) else {
             return Err(Reason::DeletedNotFound { table: name.into(), row_id: row_id.into() }.into());
         };
-        self.change_row(&table, &key, Some(&old), None)?;
-        Ok(Effect::Deleted(table.ids()))
+        self.change_row(table, &key, Some(&old), None)?;
+        Ok(Effect::Deleted(table.name_type()))
     }
 }

@@ -29,7 +29,7 @@ impl WriteExecutor<'_, '_> {
                 step.catalog.key_work.part = Some(Part::Operation(index));
                 let did = step.operate(operation, &mut read);
                 let did = did.map_err(|stop| stop.of(Part::Operation(index)))?;
-                done.push(OperationResult { done: did, ids: step.table(operation.place().0)?.ids() });
+                done.push(OperationResult { done: did, ids: step.table(operation.place().0)?.name_type() });
                 if step.batch.written() + read > max_bytes {
                     let refusal = Refusal::from(Reason::TransactionTooLarge { most: max_bytes as u64 });
                     return Err(refusal.of(Part::Operation(index)).into());
@@ -55,6 +55,7 @@ impl WriteExecutor<'_, '_> {
             return Err(Reason::ReadChanged {}.into());
         }
         self.catalog.log.mark_as_undo();
+        self.catalog.key_work.has_stored_rows = true;
         (self.catalog.key_work.mode.is_off, self.catalog.key_work.handles_triggers) = (true, true);
         // The plan has divided the rows as far as foreign keys allow.
         self.transaction(checks, operations, usize::MAX)?;
@@ -82,12 +83,7 @@ impl WriteExecutor<'_, '_> {
                 step.begin_row()?;
                 let row = step.whole_row(&table, row_id)?;
                 if row.is_some_and(|(row, _)| Condition::all_pass(&conditions, &row)) {
-                    match change {
-                        Change::Update(cells) => {
-                            step.put(name, row_id, cells, PutMode::Update, Precondition::Always)?
-                        }
-                        Change::Delete => step.delete(name, row_id, Precondition::Always)?,
-                    };
+                    step.change_by_stored_id(&table, row_id, change)?;
                     rows += 1;
                 }
                 through = Some(row_id.clone());
@@ -100,7 +96,7 @@ impl WriteExecutor<'_, '_> {
         let Check { table: name, row_id, exists, revision, filters } = check;
         let table = self.table(name)?;
         let conditions = self.conditions(filters, &table)?;
-        let row = self.whole_row(&table, row_id)?.map(|(row, _)| row);
+        let row = self.located_row(&table, row_id)?.map(|(row, _)| row);
         let absent = || Reason::ConditionAbsent { table: name.clone(), row_id: row_id.clone() };
         match (exists, &row) {
             (Some(true), None) => return Err(absent().into()),
@@ -137,7 +133,11 @@ impl WriteExecutor<'_, '_> {
             }
             Operation::Delete { table: name, row_id, if_exists } => {
                 let table = self.table(name)?;
-                if *if_exists && !self.batch.has(&keys::row(table.id, &RowKey::new(&table, row_id)?))? {
+                if *if_exists
+                    && !self
+                        .locate(&table, row_id)?
+                        .map_or(Ok(false), |key| self.batch.has(&keys::row(table.id, &key)))?
+                {
                     return Ok(OperationEffect::Absent);
                 }
                 self.delete(name, row_id, Precondition::Always)?;
@@ -145,16 +145,20 @@ impl WriteExecutor<'_, '_> {
             }
             Operation::Get { table: name, row_id } => {
                 let table = self.table(name)?;
-                let Some((row, bytes)) = self.whole_row(&table, row_id)? else {
+                let Some((row, bytes)) = self.located_row(&table, row_id)? else {
                     return Ok(OperationEffect::Read(None));
                 };
                 *read += bytes;
                 self.catalog.meter.charge(answer_cost(&row.values))?;
                 let names = table.columns.iter().map(|column| column.name.clone());
-                let data = names.zip(row.values).collect();
-                OperationEffect::Read(Some(ReadRow { id: row.id, data, revision: row.revision }))
+                let (id, data) = (table.public_id(&row).into_owned(), names.zip(row.values).collect());
+                OperationEffect::Read(Some(ReadRow { id, data, revision: row.revision }))
             }
         })
+    }
+
+    fn located_row(&self, table: &Table, row_id: &str) -> Result<Option<(Row, usize)>, ApplyError> {
+        Ok(self.locate(table, row_id)?.map_or(Ok(None), |key| self.row(table, &key))?)
     }
 
     /// A row with its id, and the size of its record.

@@ -17,7 +17,11 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn define(&mut self, definition: &Definition) -> Result<Effect, ApplyError> {
         match definition {
             Definition::CreateTable { name, columns, hides_ids, changes } => {
-                let table = self.declare_table(name, columns, Naming::Wide, ddb_model::TableFlags::among(changes))?;
+                let is_raised = |change: &Alteration| {
+                    matches!(change, Alteration::Constrain(Constraint::SetExact(_) | Constraint::RaiseLimits))
+                };
+                let naming = if changes.iter().any(is_raised) { Naming::Long } else { Naming::Wide };
+                let table = self.declare_table(name, columns, naming, ddb_model::TableFlags::among(changes))?;
                 let table = if *hides_ids { table.hiding_ids() } else { table };
                 let table = if changes.is_empty() {
                     table
@@ -40,7 +44,8 @@ impl WriteExecutor<'_, '_> {
             }
             Definition::SetTriggers { name, triggers } => self.set_triggers(name, triggers),
             Definition::CreateView { name, view } | Definition::CreateTemporaryView { name, view } => {
-                let naming = if name == ddb_model::USER_VERSION { Naming::Internal } else { Naming::Wide };
+                let naming =
+                    if ddb_model::STORED_SETTINGS.contains(&name.as_str()) { Naming::Internal } else { Naming::Wide };
                 let table = self.declare_table(name, &[ColumnSpec::plain("id", ColumnType::Any)], naming, None)?;
                 let temporary =
                     matches!(definition, Definition::CreateTemporaryView { .. }).then_some(TableOption::Temporary);
@@ -184,7 +189,7 @@ impl WriteExecutor<'_, '_> {
     }
 
     fn rename_table(&mut self, name: &str, to: &str, keys_follow: bool) -> Result<Effect, ApplyError> {
-        Naming::Wide.check("table", to)?;
+        self.load(name)?.map_or(Naming::Wide, |table| table.table_naming()).check("table", to)?;
         let before = self.settled(name)?;
         if self.load(to)?.is_some() {
             return Err(Reason::TableExists { table: to.into() }.into());

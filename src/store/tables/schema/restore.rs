@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ddb_model::{
-    Applied, Effect, Ids, IndexState, Naming, Reason, RestoreStep, RowKey, THIRD_EDITION, Table, USER_VERSION, Value,
+    Applied, Effect, Ids, IndexState, Reason, RestoreStep, RowKey, STORED_SETTINGS, THIRD_EDITION, Table, Value,
     hidden_name, hidden_parts,
 };
 
@@ -76,8 +76,8 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
 impl WriteExecutor<'_, '_> {
     pub(crate) fn add_hidden(&mut self, table: &Table) -> Result<(), ApplyError> {
         let (_, name) = hidden_parts(&table.name).ok_or(Reason::RestoreEnded {})?;
-        if !table.is_user_version() {
-            Naming::Wide.check("table", name)?;
+        if table.stored_setting().is_none() {
+            table.table_naming().check("table", name)?;
         }
         if self.catalog.tables.contains_key(&table.name) {
             return Err(Reason::TableExists { table: name.into() }.into());
@@ -240,15 +240,18 @@ impl WriteExecutor<'_, '_> {
         if hidden.len() as u64 != tables {
             return Err(Reason::RestoreEnded {}.into());
         }
-        let user_version = self.load(USER_VERSION)?;
-        let shown = self.catalog.shown() - usize::from(user_version.is_some());
+        let settings =
+            STORED_SETTINGS.iter().filter_map(|name| self.load(name).transpose()).collect::<Result<Vec<_>, _>>()?;
+        let shown = self.catalog.shown() - settings.len();
         if whole && !replace && shown > 0 {
             return Err(Reason::ClusterNotEmpty { tables: shown as u64 }.into());
         }
         let called = |table: &Table| hidden_parts(&table.name).map_or_else(String::new, |(_, name)| name.into());
         let hidden: Vec<(Arc<Table>, String)> =
             hidden.into_iter().map(|table| (table.clone(), called(&table))).collect();
-        let there = hidden.iter().filter(|(_, name)| name != USER_VERSION && self.catalog.tables.contains_key(name));
+        let there = hidden
+            .iter()
+            .filter(|(table, name)| table.stored_setting().is_none() && self.catalog.tables.contains_key(name));
         let there: Vec<&String> = there.map(|(_, name)| name).collect();
         if let Some(table) = there.first().filter(|_| !replace && !on(Mutant::ReplacedUnasked)) {
             return Err(Reason::RestoredExists { table: table.to_string() }.into());
@@ -257,9 +260,9 @@ impl WriteExecutor<'_, '_> {
             return Err(Reason::TooManyTables { most: MAX_TABLES as u64 }.into());
         }
         self.name_all(&hidden, true)?;
-        // A backup without this view has the version 0.
-        if whole && hidden.iter().all(|(_, name)| name != USER_VERSION) {
-            user_version.iter().try_for_each(|view| self.remove_table(view))?;
+        // A backup without such a view has that setting's default.
+        for view in settings.iter().filter(|view| whole && hidden.iter().all(|(_, name)| *name != view.name)) {
+            self.remove_table(view)?;
         }
         if whole && !on(Mutant::KeysKept) {
             idempotency::forget_all(self.catalog, self.batch)?;

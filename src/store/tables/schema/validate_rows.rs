@@ -81,7 +81,7 @@ impl WriteExecutor<'_, '_> {
             if let Err(refusal) = table.check_nulls(&values)
                 && let Reason::NullValue { table: name, column } = refusal.reason().clone()
             {
-                return Err(Reason::RowHasNull { table: name, column, row_id: key.text(table) }.into());
+                return Err(Reason::RowHasNull { table: name, column, row_id: self.name_of(table, &key)? }.into());
             }
             table.check_row(&key, &values)?;
             for link in &links {

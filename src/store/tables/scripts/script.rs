@@ -2,8 +2,8 @@
 //! rows of a queue.
 
 use ddb_model::{
-    Change, Choice, Condition, Effect, Filter, OperationEffect, Precondition, PutMode, RangeRead, ReadRow, Reason,
-    Script, ScriptStep,
+    Change, Choice, Condition, Effect, Filter, OperationEffect, Precondition, RangeRead, ReadRow, Reason, Script,
+    ScriptStep,
 };
 
 use crate::tables::apply::{ApplyError, WriteExecutor};
@@ -42,6 +42,7 @@ impl WriteExecutor<'_, '_> {
     }
 
     fn write_steps(&mut self, script: &Script, filters: Option<&[Filter]>) -> Result<Effect, ApplyError> {
+        self.catalog.key_work.has_stored_rows = true;
         let choice = self.choose(script, filters)?;
         let steps = choice.map_or(&script.steps, |(_, choice)| &choice.steps);
         match self.all_or_nothing(|step| {
@@ -153,18 +154,22 @@ impl WriteExecutor<'_, '_> {
                 let before = step.whole_row(&table, row_id)?.map(|(row, _)| row);
                 let Some(before) = before.filter(|row| Condition::all_pass(&conditions, row)) else { continue };
                 let row = match change {
-                    Change::Update(cells) => {
-                        step.put(name, row_id, cells, PutMode::Update, Precondition::Always)?;
+                    Change::Update(_) => {
+                        step.change_by_stored_id(&table, row_id, change)?;
                         step.whole_row(&table, row_id)?.map(|(row, _)| row).unwrap_or(before)
                     }
                     Change::Delete => {
-                        step.delete(name, row_id, Precondition::Always)?;
+                        step.change_by_stored_id(&table, row_id, change)?;
                         before
                     }
                 };
                 step.catalog.meter.charge(answer_cost(&row.values))?;
                 let names = table.columns.iter().map(|column| column.name.clone());
-                taken.push(ReadRow { id: row.id, data: names.zip(row.values).collect(), revision: row.revision });
+                taken.push(ReadRow {
+                    id: table.public_id(&row).into_owned(),
+                    data: names.zip(row.values).collect(),
+                    revision: row.revision,
+                });
             }
             Ok(taken)
         })?;

@@ -16,7 +16,7 @@ use crate::tables::records::encode;
 use crate::tables::{idempotency, keys, users};
 use ddb_model::{
     AccessControl, Applied, CatalogUpdate, Definition, Effect, MAIN, MapChange, MoveStep, Reason, RestoreStep,
-    ShardStep, Table, USER_VERSION, Write, hidden_parts, is_hidden, move_job, next_revision,
+    STORED_SETTINGS, ShardStep, Table, Write, hidden_parts, is_hidden, move_job, next_revision,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -178,8 +178,10 @@ impl WriteExecutor<'_, '_> {
             }
             let is_restoring = before.map.moves.values().any(|job| job.kind.is_restore());
             if local.id == MAIN && is_restoring && before.map.restored < local.map.restored {
-                // A backup without this view has the version 0.
-                self.define_if_possible(&Definition::DropView { name: USER_VERSION.into() })?;
+                // A backup without such a view has that setting's default.
+                for name in STORED_SETTINGS {
+                    self.define_if_possible(&Definition::DropView { name: name.into() })?;
+                }
             }
             tables.iter().try_for_each(|table| self.settle_copy(&local, table))?;
         }

@@ -1,0 +1,376 @@
+//! Exact tables beside SQLite's: values of every class in every column, under every kind of key. Rows, classes, rowids
+//! and the messages of constraints have to be equal. `SEED=1 SEEDS=1000` runs more.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng as _, SeedableRng as _};
+
+use crate::values::value;
+use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
+use ddb_model::{NEWEST_EDITION, Proposal, SqlContext, SqlParams, SqlQuery, Value, Write};
+use ddb_store::{RaftMetadata, Store};
+
+const TYPES: &[&str] = &[
+    "INTEGER",
+    "BIGINT",
+    "REAL",
+    "TEXT",
+    "TEXT COLLATE NOCASE",
+    "VARCHAR(9)",
+    "BLOB",
+    "",
+    "BOOLEAN",
+    "DATETIME",
+    "UUID",
+    "ANY",
+];
+const STRICT_TYPES: &[&str] = &["INTEGER", "INT", "REAL", "TEXT", "BLOB", "ANY"];
+const VALUES: &[&str] = &[
+    "NULL",
+    "0",
+    "1",
+    "1",
+    "2",
+    "3",
+    "7",
+    "-1",
+    "1.0",
+    "1.5",
+    "7.0",
+    "1e20",
+    "9007199254740993",
+    "'1'",
+    "'7'",
+    "'07'",
+    "' 2 '",
+    "'1.5'",
+    "'1e1'",
+    "'1a'",
+    "''",
+    "'a'",
+    "'A'",
+    "'b'",
+    "'a,b'",
+    "'true'",
+    "'rowid:1'",
+    "'2024-01-01'",
+    "x''",
+    "x'37'",
+    "x'00ff'",
+];
+const COLUMNS: &[&str] = &["id", "a", "b", "c"];
+
+type Outcome = Result<Vec<Vec<Value>>, String>;
+
+/// A store and an SQLite database that get the same statements, as from a driver.
+struct Pair {
+    store: Store,
+    sqlite: rusqlite::Connection,
+    log: String,
+}
+
+/// Collects the rows of a query that runs outside of a transaction, where plans differ.
+struct Collector(Vec<Vec<Value>>);
+
+impl crate::Sink for Collector {
+    fn is_verbatim(&self) -> bool {
+        true
+    }
+
+    fn columns(&mut self, _: Vec<ddb_model::SqlColumn>) -> bool {
+        true
+    }
+
+    fn row(&mut self, row: &[Value]) -> bool {
+        self.0.push(row.to_vec());
+        true
+    }
+}
+
+impl Pair {
+    fn new() -> Pair {
+        crate::limits::install();
+        let (store, sqlite) =
+            (Store::temporary(tempfile::tempfile().unwrap()).unwrap(), rusqlite::Connection::open_in_memory().unwrap());
+        sqlite.execute_batch("PRAGMA foreign_keys = ON").unwrap();
+        let pair = Pair { store, sqlite, log: String::new() };
+        pair.apply(Write::RaiseEdition { to: NEWEST_EDITION });
+        pair
+    }
+
+    fn apply(&self, write: Write) {
+        let answer =
+            self.store.apply(&[Proposal { write, key: None, at_ms: 0 }], RaftMetadata::default()).unwrap().remove(0);
+        assert!(answer.is_ok(), "{}{answer:?}", self.log);
+    }
+
+    fn in_ddb(&self, text: &str) -> Outcome {
+        let (query, view) = (SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }, self.store.view());
+        let cancellation = &Arc::new(QueryCancellation::new(Duration::from_secs(600)));
+        let run = || -> Result<_, SqlError> {
+            let mut statements = Statements::parse(&query)?;
+            if statements.is_query() {
+                let mut rows = Collector(Vec::new());
+                return crate::run(&view, &query, cancellation, 0, &mut rows).map(|_| rows.0);
+            }
+            statements.context = SqlContext {
+                is_driver: true,
+                sqlite_types: true,
+                is_exact: Some(true),
+                last_insert_rowid: Some(0),
+                ..SqlContext::default()
+            };
+            let transaction = Transaction::begin(view.clone(), NewIds::new(String::new), 0)?;
+            let (output, _) = transaction.execute_all(&statements, ExecutionContext { cancellation, choices: 0 })?;
+            self.apply(output.script.into_checked_write(Vec::new(), output.reads, output.guards));
+            Ok(output.results.into_iter().next().unwrap_or_default().rows)
+        };
+        run().map_err(|error| match error {
+            SqlError::Refused(failure) => crate::in_sqlite_words(failure, Some(&view)).message,
+            error => panic!("{error:?}"),
+        })
+    }
+
+    fn in_sqlite(&self, text: &str) -> Outcome {
+        let run = || -> rusqlite::Result<_> {
+            let mut statement = self.sqlite.prepare(text)?;
+            let width = statement.column_count();
+            statement
+                .query_map([], |row| (0..width).map(|at| row.get_ref(at).map(value::verbatim)).collect())?
+                .collect()
+        };
+        run().map_err(|error| crate::errors::said(&error).0.to_string())
+    }
+
+    /// Runs a statement in both, and returns whether it has succeeded.
+    #[track_caller]
+    fn check(&mut self, text: &str, is_ordered: bool) -> bool {
+        let [mut actual, mut expected] = [self.in_ddb(text), self.in_sqlite(text)];
+        for outcome in [&mut actual, &mut expected] {
+            match outcome {
+                Ok(rows) if !is_ordered => rows.sort_by_key(|row| format!("{row:?}")),
+                Err(message) if text.starts_with("ALTER") || text.starts_with("CREATE") => message.clear(),
+                _ => {}
+            }
+        }
+        assert!(actual == expected, "{}{text};\n   ddb: {actual:?}\nSQLite: {expected:?}", self.log);
+        if expected.is_ok() && !text.starts_with("SELECT") {
+            self.log += &format!("{text};\n");
+        }
+        expected.is_ok()
+    }
+}
+
+struct Generator {
+    random: StdRng,
+    /// For `p` and `t`: the columns that identify a row, in the order of a scan.
+    identities: [String; 2],
+}
+
+impl Generator {
+    fn pick(&mut self, choices: &[&'static str]) -> &'static str {
+        choices.choose(&mut self.random).unwrap()
+    }
+
+    /// Replaces `$c` by columns, `$v` by values, `$o` by operators, `$w` by conditions, and `$r` by conflict clauses.
+    fn fill(&mut self, templates: &[&'static str]) -> String {
+        let mut parts = self.pick(templates).split('$');
+        let mut text = parts.next().unwrap().to_string();
+        for part in parts {
+            text += &match &part[..1] {
+                "c" => self.fill(COLUMNS),
+                "v" => self.fill(VALUES),
+                "o" => self.fill(&["=", "=", "<", "<=", ">", ">=", "<>", "IS"]),
+                "r" => self.fill(&["", "", "OR IGNORE", "OR IGNORE", "OR REPLACE"]),
+                _ => self.fill(&[
+                    "x.$c $o $v",
+                    "x.$c $o $v",
+                    "x.a = $v AND x.b $o $v",
+                    "x.$c $o $v OR x.$c = $v",
+                    "x.$c IN ($v, $v, $v)",
+                    "x.$c BETWEEN $v AND $v",
+                    "x.$c $o x.$c",
+                    "x.$c IN (SELECT $c FROM p)",
+                    "x.$c $o CAST($v AS NUMERIC)",
+                    "x.$c $o CAST($v AS TEXT)",
+                    "x.$c IS NOT NULL",
+                    "x.$c + 0 $o $v",
+                    "x.$c $o $v || ''",
+                    "x.$c LIKE 'a%'",
+                ]),
+            };
+            text += &part[1..];
+        }
+        text
+    }
+
+    fn create_table(&mut self, table: usize, reference: &str) -> String {
+        let (is_strict, key) = (self.random.random_ratio(1, 8), self.pick(&["", "id", "id", "a", "a, id"]));
+        let is_clustered = !key.is_empty() && self.random.random_ratio(1, 4);
+        let mut parts = Vec::new();
+        for column in COLUMNS {
+            let kind = if *column == key && self.random.random_ratio(1, 3) {
+                "INTEGER"
+            } else {
+                self.pick(if is_strict { STRICT_TYPES } else { TYPES })
+            };
+            parts.push(format!(
+                "{column} {kind} {}",
+                self.fill(&["", "", "", "", "DEFAULT $v", "NOT NULL DEFAULT 3", "CHECK ($c IS NOT $v)"])
+            ));
+        }
+        let generated = self.pick(if is_strict { &["ANY"] } else { TYPES });
+        parts.push(format!(
+            "g {generated} AS ({}) STORED",
+            self.fill(&["$c", "$c $o $v", "$c $o $c", "coalesce($c, $v)", "typeof($c)"])
+        ));
+        parts.extend((!key.is_empty()).then(|| format!("PRIMARY KEY ({key})")));
+        parts.extend((table == 0 || self.random.random_ratio(1, 4)).then(|| "UNIQUE (b)".into()));
+        parts.extend((!reference.is_empty()).then(|| reference.into()));
+        self.identities[table] = if is_clustered { key } else { "rowid" }.into();
+        let options = [is_strict.then_some("STRICT"), is_clustered.then_some("WITHOUT ROWID")];
+        format!(
+            "CREATE TABLE {} ({}) {}",
+            ["p", "t"][table],
+            parts.join(", "),
+            Vec::from_iter(options.into_iter().flatten()).join(", ")
+        )
+    }
+
+    /// A statement for the table `T`, whose rows `KEY` identifies. Updates use no index, as their order decides conflicts.
+    fn write(&mut self) -> String {
+        self.fill(&[
+            "INSERT $r INTO T VALUES ($v, $v, $v, $v) RETURNING KEY, typeof(a), typeof(b)",
+            "INSERT $r INTO T VALUES ($v, $v, $v, $v)",
+            "INSERT $r INTO T (a, b) VALUES ($v, $v)",
+            "INSERT OR IGNORE INTO T (id, b, c) VALUES (NULL, $v, $v), (3, $v, $v), (NULL, $v, $v)",
+            "INSERT OR IGNORE INTO T (id, a, b) VALUES (5, 1, $v), (2, 2, $v), (4, 7, $v)",
+            "INSERT INTO T VALUES ($v, $v, $v, $v) ON CONFLICT DO UPDATE SET c = excluded.$c WHERE excluded.$c $o $v OR $c $o $v",
+            "INSERT INTO T VALUES ($v, $v, $v, $v) ON CONFLICT (KEY) DO UPDATE SET $c = $v",
+            "UPDATE $r T AS x NOT INDEXED SET $c = $v WHERE +($w)",
+            "UPDATE $r T AS x NOT INDEXED SET b = $c, c = 1.0 / 3 WHERE +($w)",
+            "UPDATE T AS x SET c = (SELECT count(*) FROM T y WHERE y.c $o x.$c) + (SELECT count(*) FROM T WHERE c $o $v)",
+            "DELETE FROM T AS x WHERE $w",
+        ])
+    }
+
+    fn query(&mut self) -> String {
+        self.fill(&[
+            "SELECT KEY, * FROM T x WHERE $w",
+            "SELECT $c FROM T x WHERE $w",
+            "SELECT count(*) FROM T x WHERE $w",
+            "SELECT * FROM T x WHERE $w ORDER BY $c, KEY LIMIT 4",
+            "SELECT a, b FROM T x WHERE $w ORDER BY $c DESC, KEY LIMIT 4",
+            "SELECT KEY FROM T ORDER BY a, b, KEY LIMIT 5",
+            "SELECT x.$c, y.$c FROM T x JOIN p y ON x.$c $o y.$c",
+            "SELECT x.id, y.id FROM p x LEFT JOIN T y ON y.$c = x.$c WHERE $w",
+            "SELECT x.id FROM T x JOIN p y USING ($c)",
+            "SELECT count(*), count($c) FROM T GROUP BY $c",
+            "SELECT count(*) FROM (SELECT DISTINCT $c FROM T)",
+            "SELECT KEY FROM T WHERE a = (SELECT max(a) FROM T) OR b = (SELECT min(b) FROM T)",
+        ])
+    }
+}
+
+fn run_seed(seed: u64) {
+    let (mut pair, mut generator) =
+        (Pair::new(), Generator { random: StdRng::seed_from_u64(seed), identities: Default::default() });
+    pair.log = format!("-- seed {seed}\n");
+    let reference = generator.pick(&["", "", "FOREIGN KEY (c) REFERENCES p (b)"]);
+    for (table, reference) in ["", reference].into_iter().enumerate() {
+        assert!(pair.check(&generator.create_table(table, reference), true));
+    }
+    for step in 0..60 {
+        // Parents only change while they have no children: SQLite looks for those with other affinities than for parents.
+        let table = if reference.is_empty() { generator.random.random_range(0..2) } else { usize::from(step > 20) };
+        let key = generator.identities[table].clone();
+        let bind = |text: String| {
+            (text + " ").replace(" T)", " T )").replace(" T ", [" p ", " t "][table]).replace("KEY", &key)
+        };
+        if step % 15 == 7 {
+            pair.check(&bind(format!("CREATE INDEX i{step} ON T ({})", generator.fill(&["$c", "a, b", "b, c"]))), true);
+        }
+        pair.check(&bind(generator.write()), true);
+        // SQLite uses the numbers of deleted rows again, and here they never go below 1.
+        pair.check(&bind(format!("DELETE FROM T WHERE {}", if key == "rowid" { "rowid < 1" } else { "0" })), true);
+        pair.in_ddb("DELETE FROM sqlite_sequence").unwrap();
+        pair.check(&bind("SELECT KEY, * FROM T".into()), true);
+        for query in [generator.query(), generator.query()] {
+            pair.check(&bind(query.clone()), query.contains("ORDER BY"));
+        }
+    }
+    pair.check("CREATE TABLE w AS SELECT *, CAST(a AS INTEGER) AS n, b + 1 AS m FROM t", true);
+    pair.check("SELECT rowid, *, n = '7', a = 1 FROM w", true);
+    pair.check("SELECT name, type FROM pragma_table_info('w')", true);
+    assert_eq!(pair.in_ddb("PRAGMA integrity_check"), Ok(vec![vec![Value::Text("ok".into())]]));
+}
+
+#[test]
+fn exact_tables_behave_as_in_sqlite() {
+    (0..8).for_each(run_seed);
+}
+
+#[test]
+#[ignore = "slow"]
+fn exact_tables_behave_as_in_sqlite_for_many_seeds() {
+    let number = |name, default| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default);
+    let seeds = number("SEED", 8)..number("SEED", 8) + number("SEEDS", 60);
+    let failed: Vec<u64> = seeds.filter(|seed| std::panic::catch_unwind(|| run_seed(*seed)).is_err()).collect();
+    assert!(failed.is_empty(), "seeds {failed:?}");
+}
+
+/// Runs each line in both.
+fn check_script(script: &str) {
+    let mut pair = Pair::new();
+    script.lines().for_each(|line| _ = pair.check(line.trim(), true));
+}
+
+#[test]
+fn views_follow_renames() {
+    check_script(
+        "CREATE TABLE t (nr INTEGER PRIMARY KEY, a, b)
+        INSERT INTO t VALUES (4, 'a', 'b')
+        CREATE VIEW v AS SELECT nr, a AS a FROM t
+        CREATE VIEW w (x, y, z) AS SELECT * FROM t WHERE nr IN (SELECT t.nr FROM v, t WHERE t.a = v.a)
+        ALTER TABLE t RENAME a TO c
+        ALTER TABLE t RENAME b TO a
+        ALTER TABLE t RENAME nr TO id
+        ALTER TABLE t RENAME TO u
+        ALTER TABLE u DROP c
+        SELECT *, (SELECT rowid FROM u) FROM v, w
+        SELECT name, sql FROM sqlite_master ORDER BY name",
+    );
+}
+
+#[test]
+fn triggers_see_rowids_and_aliases_hide_old() {
+    check_script(
+        "CREATE TABLE a (id TEXT PRIMARY KEY, n)
+        CREATE TABLE log (x, y)
+        CREATE TRIGGER i AFTER INSERT ON a BEGIN INSERT INTO log VALUES (NEW.rowid, NEW.n = '1'); END
+        CREATE TRIGGER d BEFORE DELETE ON a BEGIN INSERT INTO log VALUES (OLD.n, (SELECT sum(old.n) FROM a AS old)); END
+        INSERT INTO a VALUES ('z', 1), (NULL, 20), ('', 300)
+        DELETE FROM a WHERE id = 'z'
+        SELECT rowid, * FROM log",
+    );
+}
+
+#[test]
+fn foreign_keys_convert_to_the_parents_type() {
+    for child in ["TEXT", "INT", "", "REAL"] {
+        check_script(&format!(
+            "CREATE TABLE p (nr INTEGER PRIMARY KEY, code TEXT UNIQUE)
+            CREATE TABLE c (p {child} REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE, code TEXT REFERENCES p (code) ON DELETE SET NULL)
+            INSERT INTO p VALUES (1, 7), (2, x'37'), (3, 'c')
+            INSERT INTO c VALUES (1, x'37'), ('01', 7), ('2', 7), (2.0, 'c')
+            INSERT INTO c VALUES (x'31', NULL)
+            INSERT INTO c VALUES (1.5, NULL)
+            UPDATE p SET nr = 9 WHERE nr = 2
+            DELETE FROM p WHERE nr = 1
+            SELECT rowid, * FROM c"
+        ));
+    }
+}

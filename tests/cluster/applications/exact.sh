@@ -1,0 +1,186 @@
+# Exact tables from the shell: the names of rows, misfits, and how the kind is chosen.
+
+exact_sql() { ddb sql --write --yes --sqlite-types=exact -q "$1"; }
+is_exact() { exits 0 '"exact": *true' ddb table show "$1" -o json; }
+is_not_exact() { ok ddb table show "$1" -o json && lacks '"exact"'; }
+# changes TABLE REVISION: the operation and the name of each row that the feed has since then.
+changes() { ddb watch "$1" --since "$2" --no-follow -o jsonl | sed -n 's/.*"op":"\([a-z]*\)".*"row_id":"*\([^"]*\)"*,".*/\1:\2/p'; }
+
+rows_are_named_by_their_key() {
+    exact_sql "CREATE TABLE users (login TEXT PRIMARY KEY, n INT, mail TEXT UNIQUE);
+        INSERT INTO users VALUES ('zoe', 1, 'z'), ('ada', 2, NULL), (NULL, 3, NULL), ('rowid:1', 4, NULL), ('', 5, NULL), ('1', 6, NULL);
+        CREATE TABLE members (team INT, who TEXT, PRIMARY KEY (who, team)) WITHOUT ROWID; INSERT INTO members VALUES (7, 'x'), (8, 'a,b');
+        CREATE TABLE loose (k PRIMARY KEY, n); INSERT INTO loose VALUES (7, 'number'), ('7', 'text');
+        CREATE TABLE blobs (k BLOB PRIMARY KEY); INSERT INTO blobs VALUES (x'fbff');
+        CREATE TABLE plain (id TEXT); INSERT INTO plain VALUES ('x'), ('x');
+        CREATE TABLE numbered (id TEXT, nr INTEGER PRIMARY KEY)"
+    prints 'zoe ada rowid:3 rowid:4 rowid:5 1' ddb search users --keys-only -o raw
+    prints 'login,n,mail ada,2,' ddb get users ada -o csv
+    prints 1,6, csv get users 1
+    prints rowid:1,4, csv get users rowid:4
+    prints ,3, csv search users row_id=rowid:3
+    exits 4 . ddb get users rowid:1
+    exits 4 . ddb insert users rowid:9 n=1
+    exits 5 '"zoe"' ddb update users ada mail=z
+    ok ddb insert users zoe n=10 --upsert
+    ok ddb update users rowid:3 login=bob
+    prints eve,30, csv update users bob login=eve n=30 --returning login,n,mail
+    ok ddb delete users rowid:5 1
+    rows '1,zoe,10 2,ada,2 3,eve,30 4,rowid:1,4' 'SELECT rowid, login, n FROM users'
+    prints 'x,7 rowid:2' ddb search members --keys-only -o raw
+    prints 7,x csv get members x,7
+    prints 7,number csv get loose 7
+    prints 7,text csv get loose rowid:2
+    prints +/8= csv get blobs +/8=
+    prints 'row_id,id 1,x 2,x' ddb export plain -o csv
+    ok ddb insert numbered 5 id=five
+    ok ddb insert numbered --generate-id id=six
+    prints 'id,nr five,5 six,6' ddb search numbered -o csv
+    printf 'login,n\nada,20\n,7\n,8\n' >users.csv
+    ok ddb import users users.csv --on-conflict update
+    rows '2,20 7,7 8,8' 'SELECT rowid, n FROM users WHERE n IN (7, 8, 20)'
+    for change in 'type n:text' 'ttl mail' 'drop login --yes'; do exits 2 'exact table' ddb table alter users $change; done
+    exits 2 'exact table' ddb index drop users login
+}
+
+feed_and_history_follow_the_name() {
+    exact_sql "CREATE TABLE t (k TEXT PRIMARY KEY, n INT); INSERT INTO t VALUES ('a', 1), ('b', 2)"
+    start=$(revision)
+    exact_sql "UPDATE t SET k = 'x' WHERE k = 'a'; UPDATE t SET k = 'a' WHERE k = 'b'; UPDATE t SET k = 'b' WHERE k = 'x'"
+    prints 'delete:a delete:b insert:b insert:a' changes t "$start"
+    exact_sql "REPLACE INTO t VALUES ('a', 3)"
+    ok ddb delete t a
+    prints 'delete update update insert' sh -c "ddb history t a -o jsonl | sed 's/.*\"op\":\"\([a-z]*\)\".*/\1/'"
+    prints a,1 csv get t a --at "$start"
+    ok ddb undo --since "$start" --table t --yes
+    rows '1,a,1 2,b,2' 'SELECT rowid, * FROM t'
+}
+
+misfits_and_rowids_survive() {
+    exact_sql "CREATE TABLE t (k TEXT PRIMARY KEY, n INTEGER, b BLOB, f BOOLEAN);
+        INSERT INTO t (rowid, k, n, b, f) VALUES (9, 'z', 1.5, 'text', 'true'), (20, 'a', '', 7, 2), (30, x'00', 3, x'00', 1)"
+    all='SELECT rowid, quote(k), quote(n), quote(b), quote(f) FROM t'
+    stored="9,'z',1.5,'text','true' 20,'a','',7,2 30,X'00',3,X'00',1"
+    prints 'z,1.5,text,true' csv get t z
+    exits 8 '"n"' ddb update t z n=1.5
+    exits 8 '"n"' ddb delete t --where n.gt=5 --yes
+    exits 8 orders ddb sql --write 'DELETE FROM t WHERE n > 5'
+    exits 0 'warning.*ddb dump' ddb export t -o csv
+    ok ddb delete t --where n.null=false --yes
+    ok ddb undo "$(revision)" --yes
+    rows "$stored" "$all"
+    ddb backup t.ddb && ddb dump >t.sql
+    for load in 'restore t.ddb' 'import --all t.sql' 'sql --write --yes -f t.sql'; do
+        ddb table drop t --yes
+        ok ddb $load
+        is_exact t
+        rows "$stored" "$all"
+    done
+    ok ddb table alter t add at:timestamp
+    ok ddb update t z at=now
+    rows 1 "SELECT count(*) FROM t WHERE at > datetime('now', '-1 day')"
+}
+
+kind_is_chosen_and_kept() {
+    app_sql 'CREATE TABLE old (id TEXT PRIMARY KEY, n INT)'
+    exits 8 exact app_sql "INSERT INTO old VALUES ('a', 1.5)"
+    ddb doctor >out 2>err || true
+    has default_sqlite_types
+    mkdir m
+    echo 'CREATE TABLE a (id TEXT PRIMARY KEY, n INT)' >m/1.sql
+    exits 0 'not set to EXACT.*"old"' ddb migrate m --sqlite-types=exact
+    echo 'CREATE TABLE b (n)' >m/2.sql
+    ok ddb migrate m
+    is_exact b
+    rebuild='CREATE TABLE a2 (id TEXT PRIMARY KEY, n INT); INSERT INTO a2 SELECT * FROM a; DROP TABLE a; ALTER TABLE a2 RENAME TO a'
+    exits 2 'exact table' app_sql "$rebuild"
+    ddb sql --write --yes "$rebuild"
+    is_exact a
+    ddb sql --write --yes "PRAGMA sqlite_types = OFF; $rebuild"
+    is_not_exact a
+    exits 0 'warning.*"old"' ddb sql --write 'PRAGMA default_sqlite_types = EXACT'
+    app_sql 'CREATE TABLE c (n); PRAGMA sqlite_types = ON; CREATE TABLE d (n)'
+    is_exact c && is_not_exact d
+    exits 0 --sqlite-types ddb sql --write 'CREATE TABLE e (n)'
+    is_not_exact e
+    ddb backup all.ddb
+    ok ddb sql --write 'PRAGMA default_sqlite_types = ON'
+    ddb restore all.ddb --replace --yes
+    rows 2 'PRAGMA default_sqlite_types'
+    require_logins
+    token app schema:c
+    exits 7 . env DDB_TOKEN_FILE=app ddb sql --write 'PRAGMA default_sqlite_types = ON'
+}
+
+legacy_table_is_converted_by_a_rebuild() {
+    app_sql "CREATE TABLE t (id TEXT PRIMARY KEY, done BOOLEAN); CREATE TABLE child (t TEXT REFERENCES t ON DELETE CASCADE);
+        INSERT INTO t VALUES ('a', 1), ('b', 0); INSERT INTO child VALUES ('a'), ('b')"
+    exact_sql "PRAGMA foreign_keys = OFF; CREATE TABLE new_t (id TEXT PRIMARY KEY, done BOOLEAN);
+        INSERT INTO new_t SELECT * FROM t; DROP TABLE t; ALTER TABLE new_t RENAME TO t"
+    is_exact t
+    ok ddb delete t b
+    rows a,1 'SELECT t, done FROM child LEFT JOIN t ON id = t'
+    exits 5 . ddb insert child x t=b
+}
+
+numbers_are_reused_only_on_request() {
+    exact_sql 'CREATE TABLE t (nr INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (NULL), (NULL); DELETE FROM t; INSERT INTO t VALUES (NULL)'
+    rows 3 'SELECT * FROM t'
+    exact_sql "DELETE FROM t; DELETE FROM sqlite_sequence WHERE name = 't'; INSERT INTO t VALUES (NULL), (50)"
+    exact_sql 'DELETE FROM t WHERE nr = 50; UPDATE sqlite_sequence SET seq = 6; INSERT INTO t VALUES (NULL), (60)'
+    rows '1 7 60' 'SELECT * FROM t'
+    ddb delete t 60
+    require_logins
+    token app write
+    exits 7 schema env DDB_TOKEN_FILE=app ddb sql --write 'DELETE FROM sqlite_sequence'
+}
+
+conflict_can_roll_back_its_transaction() {
+    exact_sql 'CREATE TABLE t (a UNIQUE, b UNIQUE ON CONFLICT ROLLBACK, c NOT NULL ON CONFLICT ROLLBACK)'
+    for conflict in 'OR ROLLBACK INTO t VALUES (1, 2, 2)' 'INTO t VALUES (2, 1, 2)' 'INTO t VALUES (2, 2, NULL)'; do
+        ddb txn -- sh -c "ddb sql --write 'INSERT INTO t VALUES (1, 1, 1)'; ddb sql --write 'INSERT $conflict'; true" >out 2>err && fail "$conflict"
+        rows 0 'SELECT count(*) FROM t'
+    done
+}
+
+views_follow_a_rename_by_command() {
+    exact_sql 'CREATE TABLE t (a, b); INSERT INTO t VALUES (1, 2); CREATE VIEW v AS SELECT a FROM t'
+    ok ddb table alter t rename a c
+    ok ddb table rename t u
+    rows 1 'SELECT * FROM v'
+}
+
+finished_migrations_run() {
+    long=t$(printf '%0200d' 0) columns=a,b,c,d,e,f,g,h,i,j,k
+    for option in --sqlite-types --sqlite-types=exact; do
+        rm -rf m && mkdir m
+        echo "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE $long ($columns REFERENCES p ON DELETE CASCADE);
+            INSERT INTO p VALUES (1); INSERT INTO $long (k) VALUES (1); CREATE TABLE w ($columns); CREATE INDEX wide ON w ($columns);" >m/1.sql
+        echo 'COMMIT; PRAGMA foreign_keys = OFF; BEGIN; CREATE TABLE new_p (id INTEGER PRIMARY KEY, added TEXT);
+            INSERT INTO new_p SELECT "id", "added" FROM p; DELETE FROM p; DROP TABLE p; ALTER TABLE new_p RENAME TO p;
+            COMMIT; PRAGMA foreign_keys = ON; BEGIN' >m/2.sql
+        exits 0 'warning.*"added"' ddb migrate m $option
+        rows 1,added "SELECT k, added FROM $long, p"
+        prints 1 csv search "$long" --columns k
+        echo 'COMMIT; BEGIN; DELETE FROM p' >m/3.sql
+        exits 2 . ddb migrate m
+        exits 8 nothing ddb sql --write $option 'UPDATE p SET added = "nothing" WHERE id = 1'
+        rows ok 'PRAGMA integrity_check'
+        rm -f all.ddb && ddb backup all.ddb && ok ddb restore all.ddb --replace --yes
+        for table in "$long" p w ddb_migrations; do ddb table drop "$table" --yes; done
+    done
+}
+
+bytes_beside_text_are_refused_in_other_tables() {
+    app_sql "CREATE TABLE files (name BLOB); CREATE TABLE used (name TEXT); INSERT INTO files VALUES ('a.png'); INSERT INTO used VALUES ('a.png')"
+    for condition in 'name NOT IN (SELECT name FROM used)' 'name IN (SELECT name FROM used)' 'NOT EXISTS (SELECT 1 FROM used u WHERE u.name = files.name)'; do
+        exits 8 'bytes column' app_sql "DELETE FROM files WHERE $condition"
+    done
+    ok app_sql "UPDATE used SET name = 'b.png'; DELETE FROM files WHERE name NOT IN (SELECT name FROM used)"
+}
+
+new_cluster_can_start_exact() {
+    prints 2 ddb demo --nodes 1 --sqlite-types=exact -q -- ddb sql 'PRAGMA default_sqlite_types' -o raw
+    ok ddb init --sqlite-types=exact --config new.json 127.0.0.1:1
+    exits 0 '"default_sqlite_types": "exact"' cat new.json
+}
