@@ -1,5 +1,6 @@
 // Three real nodes on loopback, with an optional load balancer in front of them.
 
+import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -54,14 +55,16 @@ export class Cluster {
   urls = [];
   /** @type {import('node:child_process').ChildProcess[]} The nodes in the order of `urls`, then the load balancer. */
   processes = [];
+  #onExit = () => this.stop();
 
-  /** @param {'http' | 'https'} scheme */
-  static async start(scheme = 'http') {
+  /** @param {{ scheme?: 'http' | 'https', exact?: boolean }} options Unless `exact`, drivers create the tables of release 0.4. */
+  static async start({ scheme = 'http', exact = true } = {}) {
     const cluster = new Cluster();
-    process.on('exit', () => cluster.stop());
+    process.on('exit', cluster.#onExit);
     cluster.urls = (await freeAddresses(3)).map((address) => `${scheme}://${address}`);
     const nodes = cluster.urls.map((address, index) => ({ id: index + 1, address }));
-    writeFileSync(cluster.env.DDB_CONFIG, JSON.stringify({ data_dir: join(cluster.directory, 'data'), nodes }));
+    const config = { data_dir: join(cluster.directory, 'data'), nodes, ...(exact && { default_sqlite_types: 'exact' }) };
+    writeFileSync(cluster.env.DDB_CONFIG, JSON.stringify(config));
     if (scheme === 'https') await cluster.run(BINARY, ['cert', 'create']);
     for (const { id } of nodes) cluster.spawn(BINARY, ['serve', '--id', String(id), '--until-stdin-closes']);
     await cluster.ddb('wait', '--for', 'leader', '--for', 'nodes=3');
@@ -103,6 +106,15 @@ export class Cluster {
     return this.run(BINARY, ['--local', '--timeout', '60s', ...args]);
   }
 
+  /**
+   * Imports an application's SQLite file as exact tables.
+   * @param {string} path
+   */
+  async importFile(path) {
+    await this.ddb('import', '--all', path, '--sqlite-types=exact');
+    assert.equal(await this.ddb('sql', 'PRAGMA default_sqlite_types', '-o', 'raw'), '2', 'the default is not EXACT');
+  }
+
   /** Starts haproxy with the configuration from the manual, and returns its URL. */
   async startLoadBalancer() {
     const [address] = await freeAddresses(1);
@@ -129,7 +141,23 @@ export class Cluster {
   }
 
   stop() {
+    process.off('exit', this.#onExit);
     for (const child of this.processes) child.kill('SIGKILL');
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 10 });
   }
+}
+
+/**
+ * Lets an application begin on an SQLite file, and imports that into a new cluster, whose default the import must set.
+ * @param {import('node:test').TestContext} t
+ * @param {(url: string) => Promise<unknown>} begin
+ * @returns {Promise<string[]>} The URLs of ddb and of the file.
+ */
+export async function beginOnFile(t, begin) {
+  const cluster = await Cluster.start({ exact: false });
+  t.after(() => cluster.stop());
+  const path = join(cluster.directory, 'app.db');
+  await begin(`file:${path}`);
+  await cluster.importFile(path);
+  return [cluster.urls[1], `file:${path}`];
 }

@@ -10,6 +10,7 @@ import { librarySchema } from './drizzle-schema.mjs';
 import { Project } from './project.mjs';
 
 const BOOK = { title: 'Émile', price: '12.5', rating: 4.25, details: { tags: ['a', 'b'] }, cover: Buffer.from([0, 255]), published: new Date('1762-05-01') };
+const MIGRATE = 'drizzle-kit generate; cat drizzle/*.sql; drizzle-kit migrate';
 const STATEMENTS = [/CREATE TABLE `books`/, /ADD `active`/, /ALTER COLUMN "country" TO/, /DROP TABLE `books`/];
 
 /** @param {RegExp} pattern */
@@ -60,19 +61,23 @@ async function checkQueries(url) {
  * Applies each version of the schema to a new cluster, and checks the result.
  * @param {import('node:test').TestContext} t
  * @param {string} script Applies the schema, and prints the SQL.
+ * @param {{ fromFile?: boolean }} options With `fromFile`, the first version and its rows go to an SQLite file, which is imported.
  */
-async function applyVersions(t, script) {
-  const cluster = await Cluster.start();
+async function applyVersions(t, script, { fromFile = false } = {}) {
+  const cluster = await Cluster.start({ exact: !fromFile });
   t.after(() => cluster.stop());
   const project = new Project(cluster);
   project.write('library.js', readFileSync('drizzle-schema.mjs', 'utf8'));
   project.write('drizzle.config.js', "export default { dialect: 'turso', schema: 'schema.js', dbCredentials: { url: process.env.DATABASE_URL } };");
   for (const [index, statement] of STATEMENTS.entries()) {
     project.write('schema.js', `import { librarySchema } from './library.js'; export const { authors, books, loans } = librarySchema(${index + 1});`);
+    const file = fromFile && index === 0 && project.path('app.db');
+    project.env.DATABASE_URL = file ? `file:${file}` : cluster.urls[1];
     const output = await project.sh(script);
     assert.match(output, statement);
     assert.match(output, /migrations applied successfully|Changes applied/);
-    if (index === 0) await insertRows(cluster.urls[0]);
+    if (index === 0) await insertRows(file ? `file:${file}` : cluster.urls[0]);
+    if (file) await cluster.importFile(file);
   }
   assert.match(await project.sh('drizzle-kit push --verbose'), /No changes detected/);
   await checkQueries(cluster.urls[2]);
@@ -80,7 +85,7 @@ async function applyVersions(t, script) {
 }
 
 test('drizzle-kit migrates, and pulls the same schema as from SQLite', async (t) => {
-  const project = await applyVersions(t, 'drizzle-kit generate; cat drizzle/*.sql; drizzle-kit migrate');
+  const project = await applyVersions(t, MIGRATE);
   await project.sh(`
     drizzle-kit migrate
     drizzle-kit pull --dialect turso --url "$DATABASE_URL" --out actual
@@ -97,11 +102,17 @@ test('drizzle-kit pushes under a lock, and Drizzle reads what commands wrote', a
     ddb update authors 2 active=false -q
     ddb update books 2 'details:={"tags":["c"]}' -q
     ddb insert loans book_id=2 reader=noor -q
-    ddb delete loans --key 2,kim -q
+    ddb delete loans 2,kim -q
     echo "$DATABASE_URL"`);
   const book = await drizzle(url.trim(), { schema: librarySchema(4) }).query.books.findFirst({
     columns: { details: true },
     with: { author: { columns: { active: true } }, loans: { columns: { reader: true } } },
   });
   assert.deepEqual(book, { details: { tags: ['c'] }, author: { active: false }, loans: [{ reader: 'noor' }] });
+});
+
+test('Drizzle goes on after the import of its file, and the ids of its history stay null', async (t) => {
+  const project = await applyVersions(t, MIGRATE, { fromFile: true });
+  const history = await drizzle(project.env.DATABASE_URL).all(sql`SELECT id FROM __drizzle_migrations`);
+  assert.deepEqual(history, STATEMENTS.map(() => ({ id: null })));
 });

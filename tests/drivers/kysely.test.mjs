@@ -5,12 +5,13 @@ import { after, test } from 'node:test';
 import { LibsqlDialect } from '@libsql/kysely-libsql';
 import { Kysely, Migrator, NO_MIGRATIONS, sql } from 'kysely';
 import { jsonArrayFrom } from 'kysely/helpers/sqlite';
-import { Cluster } from './cluster.mjs';
+import { beginOnFile, Cluster } from './cluster.mjs';
 
 const cluster = await Cluster.start();
 after(() => cluster.stop());
-/** @type {Kysely<any>[]} */
-const [ddb, sqlite] = [cluster.urls[1], `file:${cluster.directory}/expected.db`].map((url) => new Kysely({ dialect: new LibsqlDialect({ url }) }));
+/** @type {(url: string) => Kysely<any>} */
+const connect = (url) => new Kysely({ dialect: new LibsqlDialect({ url }) });
+const [ddb, sqlite] = [cluster.urls[1], `file:${cluster.directory}/expected.db`].map(connect);
 
 /** @type {Record<string, import('kysely').Migration>} */
 const migrations = {
@@ -56,32 +57,39 @@ const migrations = {
  * @template T
  * @param {(db: Kysely<any>) => Promise<T>} call
  */
-async function compare(call) {
-  const actual = await call(ddb);
-  assert.deepEqual(actual, await call(sqlite));
+async function compare(call, targets = [ddb, sqlite]) {
+  const actual = await call(targets[0]);
+  assert.deepEqual(actual, await call(targets[1]));
   return actual;
 }
 
-/** @param {Parameters<Migrator['migrateTo']>[0]} target */
-function migrateAndIntrospect(target) {
-  return compare(async (db) => {
-    const { error } = await new Migrator({ db, provider: { getMigrations: async () => migrations } }).migrateTo(target);
-    assert.ifError(error);
-    return db.introspection.getTables();
-  });
+/**
+ * @param {Kysely<any>} db
+ * @param {Parameters<Migrator['migrateTo']>[0]} target
+ */
+async function migrateAndIntrospect(db, target) {
+  const { error } = await new Migrator({ db, provider: { getMigrations: async () => migrations } }).migrateTo(target);
+  assert.ifError(error);
+  return db.introspection.getTables();
 }
 
-test('migrations change tables with rows', async () => {
-  await migrateAndIntrospect('1_create');
-  await compare((db) => db.transaction().execute(async (tx) => {
+/** @param {Kysely<any>} db */
+async function createAndFill(db) {
+  const tables = await migrateAndIntrospect(db, '1_create');
+  const rows = await db.transaction().execute(async (tx) => {
     const { insertId } = await tx.insertInto('station').values([{ name: 'Bergen' }, { name: 'Lima' }]).executeTakeFirstOrThrow();
     return tx.insertInto('reading').values([
       { station_id: 1, at: '2025-03-01T06:00:00+01:00', rain: '12.25', raw: '{"wind": 7, "gust": 1.50}' },
       { station_id: 1, at: new Date('1970-01-02'), rain: 3, raw: 'null' },
       { station_id: insertId, at: '2025-03-01 05:00', rain: 0, raw: null },
     ]).returningAll().execute();
-  }));
-  assert.deepEqual((await migrateAndIntrospect('2_change')).map(({ name }) => name), ['reading', 'site', 'wet']);
+  });
+  return { tables, rows };
+}
+
+test('migrations change tables with rows', async () => {
+  await compare(createAndFill);
+  assert.deepEqual((await compare((db) => migrateAndIntrospect(db, '2_change'))).map(({ name }) => name), ['reading', 'site', 'wet']);
   await compare((db) => db.selectFrom('sqlite_master').select(['type', 'name', 'tbl_name', 'sql']).orderBy('name').execute());
 });
 
@@ -103,5 +111,15 @@ test('constraints follow renames', async () => {
 });
 
 test('migrations are reverted', async () => {
-  assert.deepEqual(await migrateAndIntrospect(NO_MIGRATIONS), []);
+  assert.deepEqual(await compare((db) => migrateAndIntrospect(db, NO_MIGRATIONS)), []);
+});
+
+test('Kysely goes on after the import of its file', async (t) => {
+  const urls = await beginOnFile(t, (url) => createAndFill(connect(url)));
+  await compare(async (db) => [
+    await db.insertInto('station').values({ name: 'Perth' }).returningAll().execute(),
+    await migrateAndIntrospect(db, '2_change'),
+    await db.selectFrom('site').selectAll().execute(),
+    await db.selectFrom('reading').selectAll().execute(),
+  ], urls.map(connect));
 });

@@ -122,7 +122,7 @@ test('a script stops at its first error, and its open transaction is rolled back
   await runOnBoth("CREATE TABLE lines (t TEXT); -- a; comment\nBEGIN; INSERT INTO lines VALUES ('a;b'); COMMIT; /* end */");
   await compare((client) => client.executeMultiple("INSERT INTO lines VALUES ('kept'); DELETE FROM missing; DELETE FROM lines"));
   await runOnBoth('BEGIN; DELETE FROM lines');
-  await compareEach(['SELECT * FROM lines ORDER BY t']);
+  await compareEach(['SELECT * FROM lines']);
 });
 
 test('savepoints and failed statements undo only their part', async () => {
@@ -212,6 +212,39 @@ test('RAISE(ABORT) undoes its statement, and RAISE(ROLLBACK) loses the transacti
   await assert.rejects(transaction.execute(increment), { code: 'TRANSACTION_LOST' });
   await assert.rejects(transaction.commit(), { code: 'TRANSACTION_LOST' });
   assert.equal(await read(ddb), 0);
+});
+
+test('exact tables', async (t) => {
+  await runOnBoth('CREATE TABLE words (id TEXT PRIMARY KEY, n INTEGER)');
+  const values = async (/** @type {string} */ sql) => (await otherNode.execute(sql)).rows.flatMap((row) => Array.from(row));
+
+  await t.test('a row with a text key has a rowid', async () => {
+    for (const client of [ddb, sqlite]) {
+      assert.equal((await client.execute("INSERT INTO words VALUES ('z', 1), ('a', 1.5)")).lastInsertRowid, 2n);
+    }
+    await compareEach(['SELECT rowid, * FROM words']);
+  });
+
+  await t.test('an unknown name in double quotes is a text', async () => {
+    assert.deepEqual(await values('SELECT "id", "unknown" FROM words'), ['z', 'unknown', 'a', 'unknown']);
+    await ddb.execute('INSERT INTO words SELECT "copy", "n" FROM words WHERE id = "a"');
+    assert.deepEqual(await values('SELECT * FROM words WHERE rowid = 3'), ['copy', 1.5]);
+  });
+
+  await t.test('a conflict under OR ROLLBACK ends the transaction', async () => {
+    const transaction = await ddb.transaction('write');
+    await transaction.execute("INSERT INTO words VALUES ('undone', 0)");
+    await assert.rejects(transaction.execute("INSERT OR ROLLBACK INTO words VALUES ('z', 0)"), /UNIQUE constraint failed: words.id/);
+    await assert.rejects(transaction.commit(), { code: 'TRANSACTION_LOST' });
+    assert.deepEqual(await values('SELECT id FROM words WHERE n = 0'), []);
+  });
+
+  await t.test('PRAGMA sqlite_types = ON makes a table of release 0.4', async () => {
+    await ddb.executeMultiple('PRAGMA sqlite_types = ON; CREATE TABLE old_words (id TEXT PRIMARY KEY, n INTEGER)');
+    await ddb.execute("INSERT INTO old_words VALUES ('z', 1), ('a', 2)");
+    assert.deepEqual(await values('SELECT * FROM old_words'), ['a', 2, 'z', 1]);
+    await assert.rejects(ddb.execute('UPDATE old_words SET n = 1.5'), { code: 'SQLITE_CONSTRAINT' });
+  });
 });
 
 test('a large transaction has savepoints, and commits at one revision', async () => {

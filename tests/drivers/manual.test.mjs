@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Cluster, HAPROXY, manualBlocks, PYTHON } from './cluster.mjs';
 
-const cluster = await Cluster.start('https');
+const cluster = await Cluster.start({ scheme: 'https' });
 after(() => cluster.stop());
 await cluster.ddb('user', 'create', 'shop', 'write:accounts', '--no-password');
 const writer = await cluster.ddb('token', 'create', 'web', 'write:accounts', '--user', 'shop');

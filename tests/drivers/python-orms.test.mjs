@@ -15,18 +15,43 @@ for (const script of ['alembic_shop.py', 'pandas_sales.py']) {
   for (const driver of ['ddb', 'libsql']) {
     test(`${script} prints the same through sqlite+${driver} as on SQLite`, options, async (t) => {
       const { cluster, run } = await startProject(t, python, 'orms');
-      const expected = await run([script, 'sqlite:///expected.db']);
-      assert.equal(await run([script, dialectUrl(cluster.urls[1], driver)]), expected);
+      const expected = await run([script, 'sqlite:///expected.db', 'begin', 'resume']);
+      assert.equal(await run([script, dialectUrl(cluster.urls[1], driver), 'begin', 'resume']), expected);
     });
   }
+
+  test(`${script} goes on after the import of its file`, options, async (t) => {
+    const { cluster, run } = await startProject(t, python, 'orms');
+    const file = join(cluster.directory, 'app.db');
+    await run([script, `sqlite:///${file}`, 'begin']);
+    await cluster.importFile(file);
+    assert.equal(await run([script, dialectUrl(cluster.urls[1]), 'resume']), await run([script, `sqlite:///${file}`, 'resume']));
+  });
 }
 
 test('Django migrates and queries as on SQLite', options, async (t) => {
   const { cluster, run } = await startProject(t, python, 'django_project');
   const env = { DJANGO_SETTINGS_MODULE: 'settings' };
   await run(['-m', 'django', 'makemigrations', 'library'], env);
-  const expected = await run(['scenario.py'], env);
-  assert.equal(await run(['scenario.py'], { ...env, DATABASE_URL: cluster.urls[1] }), expected);
+  const expected = await run(['scenario.py', 'begin', 'resume'], env);
+  assert.equal(await run(['scenario.py', 'begin', 'resume'], { ...env, DATABASE_URL: cluster.urls[1] }), expected);
+});
+
+test('Django goes on after the import of its file', options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'django_project');
+  const env = { DJANGO_SETTINGS_MODULE: 'settings', SQLITE_FILE: join(cluster.directory, 'app.db') };
+  await run(['-m', 'django', 'makemigrations', 'library'], env);
+  await run(['scenario.py', 'begin'], env);
+  await cluster.importFile(env.SQLITE_FILE);
+  const expected = await run(['scenario.py', 'resume'], env);
+  assert.equal(await run(['scenario.py', 'resume'], { ...env, DATABASE_URL: cluster.urls[1] }), expected);
+});
+
+test('Django stores a fraction in an IntegerField as on SQLite', options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'django_project');
+  for (const url of ['', cluster.urls[1]]) {
+    assert.equal(await run(['raise_by_a_tenth.py'], { DJANGO_SETTINGS_MODULE: 'settings', DATABASE_URL: url }), '[5.5, 11]\n');
+  }
 });
 
 test('Django reads what commands wrote, and what an undo brought back after a migration', options, async (t) => {
@@ -53,7 +78,7 @@ test('URLs, errors and lost connections of ddb-backends', options, async (t) => 
 });
 
 test('the examples of docs/python.md, with TLS and a token', options, async (t) => {
-  const cluster = await Cluster.start('https');
+  const cluster = await Cluster.start({ scheme: 'https' });
   t.after(() => cluster.stop());
   await cluster.ddb('user', 'create', 'shop', 'schema', '--no-password');
   const token = await cluster.ddb('token', 'create', 'web', 'schema', '--user', 'shop');

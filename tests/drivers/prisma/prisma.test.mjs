@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { createClient } from '@libsql/client';
 import { PrismaLibSql } from '@prisma/adapter-libsql';
-import { Cluster } from '../cluster.mjs';
+import { beginOnFile, Cluster } from '../cluster.mjs';
 import { Project } from '../project.mjs';
 
 const cluster = await Cluster.start();
@@ -15,29 +15,34 @@ project.write('schema.prisma', readFileSync('prisma/schema.prisma', 'utf8'));
 await project.sh('prisma generate');
 const { PrismaClient } = await import(project.path('generated/index.js'));
 const urls = [cluster.urls[1], `file:${project.path('expected.db')}`];
-const [ddb, sqlite] = urls.map((url) => new PrismaClient({ adapter: new PrismaLibSql({ url }) }));
+const connect = (url) => new PrismaClient({ adapter: new PrismaLibSql({ url }) });
+const [ddb, sqlite] = urls.map(connect);
 
-async function migrate(name) {
-  for (const url of urls) await createClient({ url }).executeMultiple(readFileSync(`prisma/migrations/${name}/migration.sql`, 'utf8'));
+async function migrate(name, targets = urls) {
+  for (const url of targets) await createClient({ url }).executeMultiple(readFileSync(`prisma/migrations/${name}/migration.sql`, 'utf8'));
 }
 
 /** Asserts that ddb answers like SQLite, and returns the answer. */
-async function compare(call) {
-  const actual = await call(ddb);
-  assert.deepEqual(actual, await call(sqlite));
+async function compare(call, targets = [ddb, sqlite]) {
+  const actual = await call(targets[0]);
+  assert.deepEqual(actual, await call(targets[1]));
   return actual;
 }
 
 const allTickets = (db) => db.ticket.findMany({ include: { team: true, labels: { orderBy: { name: 'asc' } } }, orderBy: { id: 'asc' } });
 
-test('a migration rebuilds related tables with rows', async () => {
-  await migrate('1_init');
+function createTeam(db) {
   const create = [1, 2, 3, 4].map((n) => ({
     id: `t${n}`, title: `Ticket ${n}`, done: n === 2, createdAt: new Date(Date.UTC(1950 + 15 * n, 0, 1, 2, 3, 4, 500)), cost: `${n * 4}.25`,
     serial: 2n ** 50n + BigInt(n), fields: { size: n, owner: { name: `dev${n % 2}` } }, image: new Uint8Array([0, n, 255]),
     labels: { connectOrCreate: ['bug', `area${n % 2}`].map((name) => ({ where: { name }, create: { name } })) },
   }));
-  await compare((db) => db.team.create({ data: { name: 'core', tickets: { create } } }));
+  return db.team.create({ data: { name: 'core', tickets: { create } } });
+}
+
+test('a migration rebuilds related tables with rows', async () => {
+  await migrate('1_init');
+  await compare(createTeam);
   await compare((db) => db.$executeRaw`INSERT INTO "Team" ("name") VALUES (${'web'})`);
   await assert.rejects(ddb.team.delete({ where: { name: 'core' } }), { code: 'P2039', message: /FOREIGN KEY constraint failed/ });
   const before = await compare(allTickets);
@@ -84,6 +89,19 @@ test('Prisma reads what commands wrote', async () => {
   assert.deepEqual([typed.done, typed.fields, file.createdAt, String(file.cost)], [true, { size: 1 }, new Date('2090-01-31'), '1200.5']);
   assert.equal(await ddb.ticket.count({ where: { createdAt: { in: [typed.createdAt, file.createdAt] } } }), 2);
   assert.equal(await ddb.ticket.count(), 2);
+});
+
+test('Prisma goes on after the import of its file', async (t) => {
+  const targets = await beginOnFile(t, async (url) => {
+    await migrate('1_init', [url]);
+    await createTeam(connect(url));
+  });
+  const clients = targets.map(connect);
+  const data = { id: 'later', title: 'Later', createdAt: new Date(0), team: { create: { name: 'web' } }, labels: { connect: { name: 'bug' } } };
+  await compare((db) => db.ticket.create({ data }), clients);
+  await migrate('2_redefine', targets);
+  await compare(allTickets, clients);
+  assert.deepEqual((await compare((db) => db.ticket.findMany(), clients)).map(({ id }) => id), ['t1', 't2', 't3', 't4', 'later']);
 });
 
 test('the example in the manual', () => new Project(cluster, 'prisma').runManualSection('Prisma'));

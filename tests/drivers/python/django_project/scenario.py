@@ -1,5 +1,9 @@
-"""Migrates a library forwards and backwards with rows present, and prints what its queries find."""
+"""Migrates a library forwards and backwards with rows present, and prints what its queries find.
 
+Usage: python scenario.py [begin] [resume]
+"""
+
+import sys
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from uuid import UUID
@@ -79,19 +83,27 @@ def query():
     print(connection.queries[-1]["sql"])
 
 
-call_command("migrate", "library", "0001")
-fill()
-call_command("migrate")
-call_command("makemigrations", check=True)
-call_command("inspectdb")
-write()
-query()
-call_command("dumpdata", "library", output="library.json", verbosity=0)
-print(sorted(connection.ops.sql_flush(no_style(), ["library_author"], allow_cascade=True)))
-call_command("flush", interactive=False)
-call_command("loaddata", "library.json")
-query()
-call_command("migrate", "library", "0001")
-print(list(initial_model("Book").order_by("id").values()))
-call_command("migrate", "library", "zero")
-print(connection.introspection.table_names())
+def begin():
+    call_command("migrate", "library", "0001")
+    fill()
+
+
+def resume():
+    call_command("migrate")
+    call_command("makemigrations", check=True)
+    call_command("inspectdb")
+    write()
+    query()
+    call_command("dumpdata", "library", output="library.json", verbosity=0)
+    print(sorted(connection.ops.sql_flush(no_style(), ["library_author"], allow_cascade=True)))
+    call_command("flush", interactive=False)
+    call_command("loaddata", "library.json")
+    query()
+    call_command("migrate", "library", "0001")
+    print(list(initial_model("Book").order_by("id").values()))
+    call_command("migrate", "library", "zero")
+    print(connection.introspection.table_names())
+
+
+for stage in sys.argv[1:]:
+    {"begin": begin, "resume": resume}[stage]()

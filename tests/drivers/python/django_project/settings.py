@@ -2,7 +2,7 @@
 
 import os
 
-DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}}
+DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": os.getenv("SQLITE_FILE", ":memory:")}}
 if url := os.getenv("DATABASE_URL"):
     DATABASES["default"] = {"ENGINE": "ddb_backends.django", "NAME": url, "TEST": {"NAME": os.getenv("TEST_URL")}}
 

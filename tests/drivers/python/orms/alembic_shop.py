@@ -1,7 +1,10 @@
-"""Migrates a shop with Alembic's autogenerate, up and down with rows present, and prints what it finds."""
+"""Migrates a shop with Alembic's autogenerate, up and down with rows present, and prints what it finds.
 
+Usage: python alembic_shop.py URL [begin] [resume]
+"""
+
+import shutil
 import sys
-import tempfile
 from argparse import Namespace
 from datetime import date, datetime
 from decimal import Decimal
@@ -37,6 +40,9 @@ def downgrade():
 NAMING = {kind: kind + "_%(table_name)s_%(column_0_name)s" for kind in ("ix", "uq", "fk")}
 
 engine = sa.create_engine(sys.argv[1], poolclass=sa.NullPool)
+directory = Path("migrations")
+config = Config(attributes={"engine": engine}, cmd_opts=Namespace(quiet=True))
+config.set_main_option("script_location", str(directory))
 
 
 def schema(*, changed):
@@ -73,7 +79,7 @@ def schema(*, changed):
     return metadata
 
 
-def migrate(config, metadata, revision):
+def migrate(metadata, revision):
     config.attributes["metadata"] = metadata
     command.revision(config, autogenerate=True, rev_id=revision)
     command.upgrade(config, "head")
@@ -133,15 +139,20 @@ def query():
         session.execute(sa.delete(Customer).where(Customer.name == "Ada"))
 
 
-with tempfile.TemporaryDirectory() as directory:
-    Path(directory, "env.py").write_text(ENV)
-    Path(directory, "script.py.mako").write_text(TEMPLATE)
-    config = Config(attributes={"engine": engine}, cmd_opts=Namespace(quiet=True))
-    config.set_main_option("script_location", directory)
+def begin():
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir()
+    (directory / "env.py").write_text(ENV)
+    (directory / "script.py.mako").write_text(TEMPLATE)
     first = schema(changed=False)
-    migrate(config, first, "first")
+    migrate(first, "first")
     fill(first.tables)
-    migrate(config, schema(changed=True), "second")
+
+
+def resume():
+    # Each database generates this revision from its own catalog.
+    (directory / "versions/second_.py").unlink(missing_ok=True)
+    migrate(schema(changed=True), "second")
     show()
     query()
     show()
@@ -149,3 +160,7 @@ with tempfile.TemporaryDirectory() as directory:
     show()
     command.downgrade(config, "base")
     assert sa.inspect(engine).get_table_names() == ["alembic_version"]
+
+
+for stage in sys.argv[2:]:
+    {"begin": begin, "resume": resume}[stage]()
