@@ -84,3 +84,35 @@ test('generated columns are read-only, triggers are shown, and Undo reverts thei
   assert.deepEqual(page.faults, []);
   await page.context().close();
 });
+
+for (const [table, type, literal, name, added] of [
+  ['logins', 'TEXT', "'ada'", 'ada', 'bob'], ['numbers', 'INTEGER', '7', '7', '20'], ['digests', 'BLOB', "X'0102'", 'AQI=', 'AQM='], ['nulls', 'INT', 'NULL', 'rowid:1', '1'],
+]) {
+  test(`the row ${name} of an exact table is edited by its name, and keeps its misfits`, async () => {
+    await write(`PRAGMA sqlite_types = EXACT; CREATE TABLE ${table} (k ${type} PRIMARY KEY, n INT, t TEXT, b BLOB);
+      INSERT INTO ${table} VALUES (${literal}, 1.5, X'00FF', 'text')`);
+    const rows = async () => String((await cluster.get(`/v1/sql?query=${encodeURIComponent(`SELECT n, quote(t), quote(b) FROM ${table}`)}`)).rows);
+    const page = await open(browser, `${cluster.address(1)}/#/tables/${table}/${encodeURIComponent(name)}`);
+    assert.equal(await page.locator('#field-k').isEditable(), false);
+    for (const [column, message] of [['t', 'would become text'], ['b', 'would become a blob']]) {
+      await page.locator(`#field-${column}`).fill('AAAA');
+      await page.getByRole('button', { name: 'Save' }).click();
+      await page.getByText(message).waitFor();
+      await page.getByRole('button', { name: 'Discard' }).click();
+    }
+    await page.locator('#field-n').fill('2');
+    await page.getByRole('button', { name: 'Save' }).click();
+    await until('the row is changed', async () => await rows() === "2,X'00FF','text'");
+    await page.getByRole('button', { name: 'Undo' }).click();
+    await until('the misfit is back', async () => await rows() === "1.5,X'00FF','text'");
+    await page.goto(`${cluster.address(1)}/#/tables/${table}`);
+    await page.getByRole('button', { name: 'New row' }).click();
+    await page.locator('#field-k').fill(added);
+    assert.equal(await page.getByText('row_id').count(), 0);
+    await page.getByRole('button', { name: 'Add row' }).click();
+    await page.getByText('1–2 of 2 rows').waitFor();
+    assert.equal(String((await cluster.get(`/v1/tables/${table}/rows/${encodeURIComponent(added)}`)).data.k), added);
+    assert.deepEqual(page.faults, []);
+    await page.context().close();
+  });
+}

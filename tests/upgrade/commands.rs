@@ -125,3 +125,35 @@ async fn earlier_client_works_with_the_newest_edition() {
         assert_eq!(schema(), before);
     }
 }
+
+#[tokio::test]
+#[ignore = "needs the program of an earlier release: make upgrade"]
+async fn earlier_client_reaches_the_rows_of_exact_tables_by_key() {
+    let (old, new, cluster) = (before(), ddb(), Cluster::start(1).await);
+    let run = |program: &Path, words: &str| said(program, &cluster, 1, words, 0);
+    // Each key but the last is the rowid of another row.
+    for (table, key, [first, second, third]) in [
+        ("by_rowid", "k INTEGER PRIMARY KEY)", ["2", "1", "7"]),
+        ("by_number", "k INT PRIMARY KEY)", ["2", "1", "7"]),
+        ("by_text", "k TEXT PRIMARY KEY)", ["2", "1", "ada"]),
+        ("by_pair", "k INT, m INT DEFAULT 3, PRIMARY KEY (k, m)) WITHOUT ROWID", ["2,3", "1,3", "7,3"]),
+    ] {
+        let fill = format!("CREATE TABLE {table} (v TEXT, {key}; INSERT INTO {table} (k, v) VALUES (2, 'a'), (1, 'b')");
+        run(&new, &format!("sql|--write|--sqlite-types=exact|{fill}"));
+        for words in [
+            format!("update|{table}|{first}|v=c"),
+            format!("delete|{table}|{second}"),
+            format!("insert|{table}|{third}|v=d"),
+        ] {
+            run(&old, &words);
+        }
+        let rows = format!("SELECT 2 AS k, 'c' AS v UNION ALL SELECT '{}', 'd'", third.trim_end_matches(",3"));
+        assert_eq!(
+            run(&new, &format!("sql|SELECT k, v FROM {table}|-o|csv")),
+            run(&new, &format!("sql|{rows}|-o|csv"))
+        );
+        for words in [format!("get|{table}|{third}|-o|json"), format!("search|{table}|v=c|-o|json")] {
+            assert!(holds(&run(&new, &words), &run(&old, &words)), "{words}");
+        }
+    }
+}

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::constraints::hashed_table;
 use super::driver::Options;
 use super::generator::{Operation, Release, operation, sql};
-use super::sqlite_types::sqlite_table;
+use super::sqlite_types::{exact_table, sqlite_table};
 use super::transport::Request;
 
 /// Creates and fills a table: with integer ids, with text ids and expiry, or with a primary key that is not the id.
@@ -16,6 +16,9 @@ pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operat
     let create = |body| operation(Request::new("POST", "/v1/tables").json(body), String::new());
     let (mut operation, id) = match (shape, options.release) {
         _ if options.is_hashed => (create(hashed_table(name, shape)), ["id", "id", "row_id"][shape]),
+        (0 | 1, Release::Current) if options.seed % 4 == 3 => {
+            (exact_table(name, ["INTEGER", "TEXT NOT NULL"][shape]), "id")
+        }
         (0, _) => (create(json!({"name": name, "columns": columns("id:int")})), "id"),
         (_, Release::V0_1) => (create(json!({"name": name, "columns": columns("id:text")})), "id"),
         (1, _) => (create(json!({"name": name, "columns": columns("id:text"), "ttl": "until"})), "id"),

@@ -11,19 +11,26 @@ const FUTURE: &str = "2100-01-01T00:00:00Z";
 const SPELLINGS: [&str; 3] = ["4102444800000", "2100-01-01", "2100-01-01 0:00 UTC"];
 
 impl Generator<'_> {
+    /// The time of an exact table is a text, which has one spelling.
+    fn time_spelling(&mut self) -> &'static str {
+        if self.table.is_exact() { FUTURE } else { self.one_of(SPELLINGS) }
+    }
+
     pub(super) fn sql_with_shell_arguments(&mut self) -> Operation {
-        let (least, time) = (self.below(4).to_string(), self.one_of(SPELLINGS));
+        let (least, time) = (self.below(4).to_string(), self.time_spelling());
+        // An exact table compares a text with a number as SQLite does.
+        let argument = if self.table.is_exact() { least.parse().unwrap() } else { json!(least) };
         let query = format!(
             "UPDATE {} SET s = :least, until = :time WHERE until = :time OR until IS NULL AND g + 1 > :least",
             self.table.name
         );
-        let body = json!({"query": query, "params": {"least": least, "time": time}, "write": true});
+        let body = json!({"query": query, "params": {"least": argument, "time": time}, "write": true});
         let meant = sql(query.replace(":least", &least).replace(":time", &format!("'{FUTURE}'")));
         Operation { requests: vec![Request::new("POST", "/v1/sql").json(body)], ..meant }
     }
 
     pub(super) fn change_by_spelled_filter(&mut self) -> Operation {
-        let (table, group, time) = (&self.table.name, self.below(3), self.one_of(SPELLINGS).replace(' ', "%20"));
+        let (table, group, time) = (&self.table.name, self.below(3), self.time_spelling().replace(' ', "%20"));
         let request = Request::new("PATCH", format!("/v1/tables/{table}/rows?filter=until={time}"));
         let meant = sql(format!("UPDATE {table} SET g = {group} WHERE until = '{FUTURE}'"));
         Operation { requests: vec![request.json(json!({"data": {"g": group}}))], ..meant }

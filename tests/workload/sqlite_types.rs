@@ -19,6 +19,14 @@ pub(super) fn sqlite_table(name: &str) -> Operation {
     operation
 }
 
+/// Creates an exact table whose key is its rowid, or a text by which its rows are named.
+pub(super) fn exact_table(name: &str, id: &str) -> Operation {
+    let columns = "k INT UNIQUE, g INT, n INT NOT NULL DEFAULT 0, s TEXT, until TEXT, x0 INT";
+    sql(format!(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE {name} (id {id} PRIMARY KEY, {columns}); CREATE INDEX by_g_{name} ON {name} (g)"
+    ))
+}
+
 impl Generator<'_> {
     /// Names rows by their primary key, which may be the row id. An update may change the key that a later operation names.
     pub(super) fn transaction_by_key(&mut self) -> Operation {

@@ -61,6 +61,10 @@ pub(super) fn require_equal(law: &str, expected: &Rows, actual: &Rows) -> Checke
 }
 
 impl TableState {
+    pub fn is_exact(&self) -> bool {
+        self.schema["exact"] == true
+    }
+
     /// Reads a table once no change of types is under way; `None` if it does not exist.
     pub(super) async fn read(transport: &impl Transport, node: u64, name: &str) -> Checked<Option<TableState>> {
         let began = Instant::now();
@@ -130,8 +134,8 @@ impl TableState {
             all.iter().map(|one| keys.iter().map(|key| one[key].clone()).collect()).collect()
         };
         let columns = pick(self.columns(), &["name", "type", "not_null", "default", "default_sql"]);
-        let rules =
-            ["ttl", "checks", "foreign_keys", "sqlite_types", "triggers", "generated"].map(|rule| &self.schema[rule]);
+        let rules = ["ttl", "checks", "foreign_keys", "sqlite_types", "exact", "triggers", "generated"]
+            .map(|rule| &self.schema[rule]);
         // The index of a key goes once another one that suits it is ready.
         let indexes: Vec<Value> =
             self.indexes().iter().filter(|index| !text(&index["name"]).ends_with("_auto")).cloned().collect();
@@ -171,6 +175,7 @@ impl TableState {
                 let fits = match (cells.get(&text(&column["name"])), column["type"].as_str().unwrap()) {
                     (None, _) => false,
                     (Some(Value::Null), _) => column["not_null"] != true,
+                    _ if self.is_exact() => true,
                     (Some(value), "int") => value.is_i64(),
                     (Some(value), "float") => value.is_f64(),
                     (Some(value), "decimal(6,2)") => value.is_number(),

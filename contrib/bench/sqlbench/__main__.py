@@ -45,6 +45,7 @@ def parse_args() -> argparse.Namespace:
     add("ddb", type=Path, help="the program to measure")
     add("parts", nargs="*", default=PARTS, metavar="part", help="app, pages or tpch (default: all)")
     add("--only", default="", metavar="REGEX", help="run the queries whose names match")
+    add("--exact", action="store_true", help="load exact tables instead of ddb's")
     add("--rows", type=int, default=100_000, help="rows of the main table (default: 100000)")
     add("--scale", type=float, action="append", help="scale of TPC-H; may be repeated (default: 0.01 and 0.1)")
     add("--rounds", type=int, default=5, help="samples per query; slow queries get fewer (default: 5)")
@@ -92,7 +93,7 @@ def run_suite(suite: Suite, queries: list[Query], args: argparse.Namespace) -> R
     with ExitStack() as stack:
         data_dir = args.data_dir or Path(stack.enter_context(tempfile.TemporaryDirectory()))
         pairs = [
-            stack.enter_context(open_engines(dataset, args.ddb.resolve(), data_dir, args.timeout))
+            stack.enter_context(open_engines(dataset, args.ddb.resolve(), data_dir, args.timeout, args.exact))
             for dataset in suite.datasets
         ]
         for query in queries:

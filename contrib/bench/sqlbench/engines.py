@@ -100,9 +100,11 @@ class Node:
 
 
 @contextmanager
-def open_engines(dataset: Dataset, binary: Path, data_dir: Path, timeout: int) -> Iterator[tuple[Node, Sqlite]]:
+def open_engines(
+    dataset: Dataset, binary: Path, data_dir: Path, timeout: int, is_exact: bool
+) -> Iterator[tuple[Node, Sqlite]]:
     """Starts both engines, and loads the data set unless an earlier run has done so."""
-    directory = data_dir / f"sqlbench-{dataset.name}"
+    directory = data_dir / f"sqlbench-{dataset.name}{'-exact' if is_exact else ''}"
     loaded = directory / "loaded"
     if directory.exists() and not loaded.exists():
         shutil.rmtree(directory)
@@ -112,7 +114,8 @@ def open_engines(dataset: Dataset, binary: Path, data_dir: Path, timeout: int) -
         if not loaded.exists():
             dataset.populate(sqlite.connection)
             sqlite.connection.commit()
-            node.run_command("import", "--all", "sqlite.db", "--keep-schema", "--timeout", "30m")
+            kind = "--sqlite-types=exact" if is_exact else "--keep-schema"
+            node.run_command("import", "--all", "sqlite.db", kind, "--timeout", "30m")
             sqlite.connection.executescript("ANALYZE")
             loaded.touch()
         node.wait_until_idle()

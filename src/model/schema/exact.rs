@@ -36,6 +36,8 @@ pub struct ExactOptions {
     pub rowid_alias: Option<String>,
     /// The ids of the columns of any other primary key. Views of the past have no index that would tell them.
     pub key: Vec<u32>,
+    /// The ids of the key columns with `DESC`, in a table `WITHOUT ROWID`.
+    pub descending: Vec<u32>,
     /// `STRICT`.
     pub is_strict: bool,
     /// `WITHOUT ROWID`.
@@ -77,6 +79,11 @@ impl Table {
     /// The primary key of a table `WITHOUT ROWID`, in whose order SQL reads its rows.
     pub fn clustered_key(&self) -> Option<&Index> {
         self.exact().filter(|exact| exact.is_without_rowid).and_then(|_| self.primary_key())
+    }
+
+    /// Whether SQL reads the rows of a table `WITHOUT ROWID` by descending values of this key column.
+    pub fn is_descending(&self, place: usize) -> bool {
+        self.exact().is_some_and(|exact| exact.descending.contains(&self.columns[place].id))
     }
 
     /// Whether it may have a name of 255 bytes, and indexes of 32 columns.
@@ -133,13 +140,7 @@ impl Table {
             return Ok(());
         }
         for (place, (column, value)) in self.columns.iter().zip(values).enumerate() {
-            let class = match value {
-                Value::Null => continue,
-                Value::Int(_) | Value::Bool(_) => ExactType::Integer,
-                Value::Float(_) | Value::Decimal(_) => ExactType::Real,
-                Value::Text(_) | Value::Json(_) => ExactType::Text,
-                Value::Bytes(_) => ExactType::Blob,
-            };
+            let Some(class) = ExactType::of_value(value) else { continue };
             let exact = ExactType::like(column.kind);
             if exact != class && exact != ExactType::Untyped {
                 let declared = self.declared_type(place).unwrap_or(exact.sql()).to_ascii_uppercase();

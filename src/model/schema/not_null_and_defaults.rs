@@ -128,6 +128,10 @@ impl Table {
     /// # Errors
     /// `not_null_violation`; in a `STRICT` exact table also `type_mismatch`.
     pub fn check_nulls(&self, values: &[Value]) -> Result<(), Refusal> {
+        // SQLite checks the types before it computes generated columns.
+        if self.is_exact() && self.generated_columns().next().is_some() {
+            self.check_strict(values)?;
+        }
         let missing = |(column, value): &(&Column, &Value)| column.not_null && **value == Value::Null;
         // The id is in the row's key, so it is never null.
         match self.columns.iter().zip(values).filter(|(column, _)| !self.is_id_column(&column.name)).find(missing) {

@@ -46,6 +46,17 @@ impl ExactType {
         }
     }
 
+    /// The storage class of a value; `None` for null.
+    pub fn of_value(value: &Value) -> Option<ExactType> {
+        match value {
+            Value::Null => None,
+            Value::Int(_) | Value::Bool(_) => Some(ExactType::Integer),
+            Value::Float(_) | Value::Decimal(_) => Some(ExactType::Real),
+            Value::Text(_) | Value::Json(_) => Some(ExactType::Text),
+            Value::Bytes(_) => Some(ExactType::Blob),
+        }
+    }
+
     /// A type name that declares it.
     pub fn sql(self) -> &'static str {
         match self {
@@ -76,9 +87,27 @@ impl ExactType {
             (ExactType::Real, Value::Int(number)) => Value::Float(number as f64),
             (ExactType::Boolean, Value::Int(number @ (0 | 1))) => Value::Bool(number == 1),
             (ExactType::Text, Value::Int(number)) => Value::Text(number.to_string()),
-            (ExactType::Text, Value::Float(number)) => Value::Text(real_text(number)),
+            (ExactType::Text, Value::Float(number)) => Value::Text(stored_text(number)),
             (_, value) => value,
         })
+    }
+}
+
+/// The text of a float in a TEXT column. As in SQLite, a number that needs more than 14 digits gets 17.
+fn stored_text(number: f64) -> String {
+    let scientific = format!("{number:e}");
+    let (digits, exponent) = scientific.split_once('e').unwrap_or_default();
+    let trim = |text: &str| {
+        let text = text.trim_end_matches('0');
+        format!("{text}{}", if text.ends_with('.') { "0" } else { "" })
+    };
+    match exponent.parse::<i32>() {
+        _ if digits.bytes().filter(u8::is_ascii_digit).count() <= 14 => real_text(number),
+        Ok(exponent @ -4..=16) => trim(&format!("{number:.*}", (16 - exponent).max(1) as usize)),
+        Ok(exponent) => {
+            format!("{}e{exponent:+03}", trim(format!("{number:.16e}").split('e').next().unwrap_or(digits)))
+        }
+        Err(_) => real_text(number),
     }
 }
 

@@ -1,6 +1,8 @@
-//! Commands on an application's table, for the log of a release: rows by key, filters on times, and `reset-ids`.
+//! Commands on an application's table, for the log of a release: rows by key, filters on times, `reset-ids`, exact tables.
 
-use ddb_model::{Alteration, Cell, Change, Check, Constraint, Filter, Op, Operation, Proposal, PutMode, TimeOp, Write};
+use ddb_model::{
+    Alteration, Cell, Change, Check, Constraint, Filter, Op, Operation, Precondition, Proposal, PutMode, TimeOp, Write,
+};
 
 use super::triggers::Recorder;
 
@@ -36,5 +38,32 @@ pub(super) fn keyed_writes() -> Vec<Vec<Proposal>> {
     recorder.apply(Write::alter_table(table(), vec![Alteration::Constrain(Constraint::ResetIds)])).unwrap();
     recorder.apply(keyed(vec![put("", PutMode::Insert)], "g")).unwrap();
     recorder.assert_rows("SELECT k FROM visits ORDER BY k", &[1, 3, 7, 8]);
+    recorder.batches
+}
+
+pub(super) fn exact_writes() -> Vec<Vec<Proposal>> {
+    let (mut recorder, table) = (Recorder::new(), || "seats".to_string());
+    recorder.apply_sql(
+        "PRAGMA default_sqlite_types = EXACT; PRAGMA sqlite_types = ON; CREATE TABLE wide (a, b, c, d, e, f, g, h, i, UNIQUE (a, b, c, d, e, f, g, h, i));
+         PRAGMA sqlite_types = EXACT; CREATE TABLE halls (nr INTEGER PRIMARY KEY ON CONFLICT ROLLBACK, a ANY) STRICT;
+         CREATE TABLE seats (hall REFERENCES halls ON DELETE CASCADE, place TEXT, n INT, r REAL, b BLOB, f BOOLEAN, d DATE,
+            g TEXT AS (r / 3), PRIMARY KEY (hall, place));
+         CREATE INDEX by_value ON seats (f, b, n); INSERT INTO halls VALUES (1, '1'), (2, 2);
+         INSERT INTO seats VALUES (1, 7, 1.5, '2', 'b', 1, '1e1'), ('2', x'00', '', 1, 7, 2, x''), (1, NULL, 3, 0, x'01', 0, 'd')",
+    );
+    let put = |name: &str, n: &str, mode| Write::Put {
+        table: table(),
+        row_id: name.into(),
+        cells: vec![("n".into(), Cell::Text(n.into()))],
+        mode,
+        when: Precondition::Always,
+    };
+    recorder.apply(put("1,7", "10", PutMode::Replace)).unwrap();
+    recorder.apply(put("rowid:3", "30", PutMode::Update)).unwrap();
+    recorder.apply(put("1,a,b", "40", PutMode::Insert)).unwrap();
+    assert_eq!(recorder.apply(put("rowid:1", "0", PutMode::Update)), Err("row_not_found"));
+    assert_eq!(recorder.apply(put("1,7", "1.5", PutMode::Update)), Err("type_mismatch"));
+    recorder.apply_sql("DELETE FROM halls WHERE nr = 2");
+    recorder.assert_rows("SELECT rowid + n FROM seats", &[11, 33, 44]);
     recorder.batches
 }

@@ -7,7 +7,7 @@ import { both, cellWords, idWord, rowPath, tablePath } from './copy.js';
 import { members } from './exact.js';
 import { undoOf } from './history.js';
 import { count, counted, tell } from './parts.js';
-import { bodyOf, idName, keyText, rowOf } from './values.js';
+import { bodyOf, idName, isBase64, isNamedByKey, keyNames, keyText, rowOf } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -193,26 +193,45 @@ export async function describeWrite(op, subject, { table, rows, revision }) {
   return clauses.join('; ').replace(/^./, (first) => first.toUpperCase());
 }
 
-/** @param {import('./values.js').Table} table */
-export const variants = (table) => table.columns.filter((column) => column.type === 'variant').map((column) => column.name);
+/** The columns that can hold both texts and blobs. @param {Table} table */
+export const variants = (table) => table.columns.filter((column) => table.exact || column.type === 'variant').map((column) => column.name);
 
 /** @param {string} name */
 const quoted = (name) => `"${name.replaceAll('"', '""')}"`;
 
+/** @param {Table} table @param {string} name */
+const holdsBytes = (table, name) => table.columns.some((column) => column.name === name && column.type === 'bytes');
+
+/** The SQL condition for a row, and its parameters. @param {Table} table @param {Omit<Row, 'revision'>} row @returns {[string, Raw[]]} */
+function rowCondition(table, row) {
+  const rowid = table.exact && /^"rowid:(-?\d+)"$/.exec(row.id)?.[1];
+  if (rowid || !isNamedByKey(table)) return [`${idName(table)} = ?`, [rowid || row.id]];
+  const hex = (/** @type {Raw} */ raw) => `"${[...window.atob(JSON.parse(raw))].map((byte) => byte.charCodeAt(0).toString(16).padStart(2, '0')).join('')}"`;
+  const terms = keyNames(table).map((name) => {
+    const raw = row.data.get(name) ?? 'null';
+    return holdsBytes(table, name) ? [`${quoted(name)} = unhex(?)`, hex(raw)] : [`${quoted(name)} = ?`, raw];
+  });
+  return [terms.map(([term]) => term).join(' AND '), terms.map(([, value]) => value)];
+}
+
 /**
- * Fails if one of these columns of a row is a blob in a variant. JSON shows it as base64, which would be written back as text.
+ * Fails if one of these columns of a row is a blob that would be written back as text, or the reverse. JSON shows both alike.
  * @param {import('./values.js').Table} table
  * @param {Omit<import('./values.js').Row, 'revision'>} row
  * @param {string[]} names
  * @param {string} [at] the revision of an older version
  */
 export async function refuseBlobs(table, row, names, at) {
-  const suspects = variants(table).filter((name) => names.includes(name) && /^"[A-Za-z0-9+/]*=*"$/.test(row.data.get(name) ?? ''));
+  const suspects = variants(table).filter((name) => names.includes(name) && isBase64(row.data.get(name) ?? ''));
   if (!suspects.length) return;
-  const query = `SELECT ${suspects.map((name) => `typeof(${quoted(name)})`).join()} FROM ${quoted(table.name)} WHERE ${idName(table)} = ?`;
-  const { text } = await read('/v1/sql', { query: [['query', query], ['params', `[${row.id}]`], ['at', at]] });
-  const blob = suspects[JSON.parse(text).rows[0]?.indexOf('blob')];
-  if (blob) throw new Failure({ code: 'type_mismatch', message: `${blob} is a blob, which would become text`, hint: at ? 'use ddb undo, or SQL' : 'change it with SQL' });
+  const [condition, params] = rowCondition(table, row);
+  const query = `SELECT ${suspects.map((name) => `typeof(${quoted(name)})`).join()} FROM ${quoted(table.name)} WHERE ${condition}`;
+  const { text } = await read('/v1/sql', { query: [['query', query], ['params', `[${params}]`], ['at', at]] });
+  const [types] = JSON.parse(text).rows;
+  const misfit = suspects.find((name, index) => types?.[index] === (holdsBytes(table, name) ? 'text' : 'blob'));
+  if (!misfit) return;
+  const message = holdsBytes(table, misfit) ? `${misfit} is text, which would become a blob` : `${misfit} is a blob, which would become text`;
+  throw new Failure({ code: 'type_mismatch', message, hint: at ? 'use ddb undo, or SQL' : 'change it with SQL' });
 }
 
 /** The columns whose values were typed in. @param {Map<string, import('./values.js').Cell>} cells */

@@ -9,7 +9,7 @@ import { tablePath } from './copy.js';
 import { attempt, changes, complain, count, counted, Failed, useLoad } from './parts.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Conflict, isConflict } from './row.js';
-import { idName, inField, isNumber, keyNames, keyText, orderedColumns, pageOf, parentLinks, plain, quoteName, splitNames, typed, typeText, Value, withEnds } from './values.js';
+import { idName, inField, isNumber, isReadOnly, keyNames, keyText, orderedColumns, pageOf, parentLinks, plain, quoteName, splitNames, typed, typeText, Value, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -243,7 +243,7 @@ function Line({ table, columns, row, edited, begin, replace }) {
   };
   /** @param {Column} column */
   const open = (column) => {
-    if (!edited && !column.generated && column.name !== idName(table)) begin({ row, column });
+    if (!edited && !isReadOnly(table, column)) begin({ row, column });
   };
   const name = keyText(table, row.id, row.data);
   const keys = keyNames(table);

@@ -10,7 +10,7 @@ import { members } from './exact.js';
 import { History, versionsOf } from './history.js';
 import { attempt, changes, complain, Confirm, Copy, Dialog, Failed, Stale, useLoad, Warnings } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
-import { hasOwnKey, idName, inField, keyText, Local, parentLinks, plain, typed, typeText, Value, valueColumns, withEnds } from './values.js';
+import { hasOwnKey, idName, inField, isNamedByKey, isReadOnly, keyText, Local, orderedColumns, parentLinks, plain, typed, typeText, Value, valueColumns, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
@@ -28,9 +28,9 @@ const LIKE = {
 
 /**
  * An input for the value of a column, which can also be null.
- * @param {{column: Column, word: Word, was?: string | null, set: (word: Word) => void, children?: unknown}} props `was`: the value that is stored
+ * @param {{column: Column, word: Word, was?: string | null, readOnly?: boolean, set: (word: Word) => void, children?: unknown}} props `was`: the value that is stored
  */
-function Field({ column, word, was, set, children }) {
+function Field({ column, word, was, readOnly, set, children }) {
   const none = word === null || word === undefined;
   const preset = column.default_sql ?? (column.default && plain(column.default, column.type));
   const fallback = column.auto ? 'the next number' : preset !== undefined ? `default: ${preset}` : column.not_null ? 'needs a value' : 'null';
@@ -40,9 +40,9 @@ function Field({ column, word, was, set, children }) {
   const id = `field-${encodeURIComponent(column.name)}`;
   return html`<div class=${`field ${was !== undefined && was !== word ? 'changed' : ''}`}>
     <label for=${id}>${column.name} <small>${about}</small></label>
-    <textarea id=${id} rows=${lines} class=${{ json: 'code', bytes: 'code bytes' }[column.type]} placeholder=${shown} spellcheck=${false} readOnly=${Boolean(column.generated)}
+    <textarea id=${id} rows=${lines} class=${{ json: 'code', bytes: 'code bytes' }[column.type]} placeholder=${shown} spellcheck=${false} readOnly=${readOnly}
       value=${inField(word)} onInput=${(/** @type {any} */ e) => set(withEnds(e.target.value, was))}></textarea>
-    ${!column.not_null && !column.generated && html`<button type="button" class="plain" aria-pressed=${word === null} aria-label=${`${column.name} is null`}
+    ${!column.not_null && !readOnly && html`<button type="button" class="plain" aria-pressed=${word === null} aria-label=${`${column.name} is null`}
       onClick=${() => set(word === null ? '' : null)}>null</button>`}
     ${column.type === 'timestamp' && !none && html`<small><${Local} time=${word} /></small>`}
     ${children}
@@ -98,7 +98,7 @@ export function isConflict(error) {
  * @param {{table: Table, close: () => void, done: () => void}} props
  */
 export function NewRow({ table, close, done }) {
-  const kind = table.columns.find((column) => column.name === idName(table))?.type ?? 'text';
+  const kind = orderedColumns(table).find((column) => column.name === idName(table))?.type ?? 'text';
   const [id, setId] = useState('');
   const rawId = id === '' ? null : JSON.stringify(id);
   const [words, set] = useState(/** @type {Map<string, Word>} */ (new Map()));
@@ -136,8 +136,8 @@ export function NewRow({ table, close, done }) {
       <div class="fields">
         ${!hasOwnKey(table) && idField}
         ${columns.map((column) => html`<${Field} key=${column.name} column=${column} word=${words.get(column.name)}
-          set=${(/** @type {Word} */ word) => set(new Map(words).set(column.name, word === '' && (column.auto || column.default_sql) ? undefined : word))} />`)}
-        ${hasOwnKey(table) && idField}
+          set=${(/** @type {Word} */ word) => set(new Map(words).set(column.name, word === '' && (column.auto || column.default_sql || isReadOnly(table, column)) ? undefined : word))} />`)}
+        ${hasOwnKey(table) && !isNamedByKey(table) && idField}
       </div>
       <${Failed} of=${failure} />
       <footer>${commands && html`<${Copy} ...${commands} />`}
@@ -249,9 +249,9 @@ function RowForm({ table, raw, name, loaded }) {
   const parents = (column) => parentLinks(table, seen, column).map(({ href, label }) => html`<small class="parent"> → <a href=${href}>${label}</a></small>`);
   const newer = row !== undefined && row?.revision !== seen.revision && dirty;
   return html`<section class="row"><${Stale} />
-    <p class="soft">revision ${seen.revision}${hasOwnKey(table) && ` · ${idName(table)} ${plain(raw)}`}${parents(idName(table))}${newer && html` · <b>changed meanwhile</b>; both versions are shown before anything is written`}</p>
+    <p class="soft">revision ${seen.revision}${hasOwnKey(table) && !isNamedByKey(table) && ` · ${idName(table)} ${plain(raw)}`}${parents(idName(table))}${newer && html` · <b>changed meanwhile</b>; both versions are shown before anything is written`}</p>
     <form class="fields" onSubmit=${(/** @type {Event} */ event) => { event.preventDefault(); void attempt(() => save(seen, cells())); }}>
-      ${columns.map((column) => html`<${Field} key=${column.name} column=${column} was=${before(column)}
+      ${columns.map((column) => html`<${Field} key=${column.name} column=${column} was=${before(column)} readOnly=${isReadOnly(table, column)}
         word=${words.has(column.name) ? words.get(column.name) : before(column)} set=${(/** @type {Word} */ word) => edit(column, word ?? null)}>${parents(column.name)}</${Field}>`)}
       <footer>
         <button class="primary" disabled=${!dirty}>Save</button>

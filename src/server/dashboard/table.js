@@ -63,7 +63,7 @@ function Rows({ table, query }) {
     event.preventDefault();
   });
   useDrop(false, () => show('import'));
-  const about = [counted(table.rows, 'row'), table.bytes !== undefined && size(table.bytes), table.shards && `shard ${table.shards}`, table.sqlite_types && 'SQLite types'].filter(Boolean).join(' · ');
+  const about = [counted(table.rows, 'row'), table.bytes !== undefined && size(table.bytes), table.shards && `shard ${table.shards}`, table.exact ? 'exact table' : table.sqlite_types && 'SQLite types'].filter(Boolean).join(' · ');
   return html`
     <${Crumbs} />
     <header class="head">
@@ -124,7 +124,7 @@ function Export({ table, hasVariants, filters }) {
   const item = (label = '', format = '', ending = format) => html`<button type="button" class="plain" onClick=${() => attempt(() => download(path, query(format), `${table}.${ending}`))}>${label}</button>`;
   return html`<${Menu} label="Export">
     ${item('CSV', 'csv')}${item('CSV for Excel', 'excel', 'csv')}${item('JSON Lines, every value exact', 'jsonl')}
-    ${hasVariants && html`<small>Blobs in variant columns become text.</small>`}
+    ${hasVariants && html`<small>Blobs in other columns than bytes become text.</small>`}
     <hr />
     <${Copy} ddb=${`${ddb('export', table, ...filters, '-o', 'csv')} > ${quote(`${table}.csv`)}`} curl=${`${curl('GET', path, { query: query('csv') })} > ${quote(`${table}.csv`)}`} />
   </${Menu}>`;

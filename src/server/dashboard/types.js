@@ -83,6 +83,7 @@
  * @property {Index[]} [indexes]
  * @property {string[]} [primary_key]
  * @property {boolean} [sqlite_types]
+ * @property {boolean} [exact] its rows are named by their primary key
  * @property {boolean} [ordinary_id] its column id is not the row id
  * @property {{name: string, sql: string}[]} [checks]
  * @property {{name: string, sql: string}[]} [generated]

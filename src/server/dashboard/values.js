@@ -63,9 +63,12 @@ export function plain(raw, type) {
   return raw[0] === '"' && type !== 'json' ? JSON.parse(raw) : raw;
 }
 
+/** Whether a value may be a blob. @param {Raw} raw */
+export const isBase64 = (raw) => raw.length % 4 === 2 && /^"[A-Za-z0-9+/]*=*"$/.test(raw);
+
 /** The name of a table's row id. @param {Table} table */
 export function idName(table) {
-  return !table.ordinary_id && table.columns.some((column) => column.name === 'id') ? 'id' : 'row_id';
+  return !table.exact && !table.ordinary_id && table.columns.some((column) => column.name === 'id') ? 'id' : 'row_id';
 }
 
 /** The names of the columns that identify a row for people: its primary key, or else its row id. @param {Table} table */
@@ -77,6 +80,14 @@ export function keyNames(table) {
 /** Whether the primary key is something other than the row id. @param {Table} table */
 export const hasOwnKey = (table) => keyNames(table).some((name) => name !== idName(table));
 
+/** Whether the primary key takes the place of the row id, as in an exact table. @param {Table} table */
+export const isNamedByKey = (table) => Boolean(table.exact) && hasOwnKey(table);
+
+/** Whether a column of an existing row is generated, or names the row. @param {Table} table @param {Column} column */
+export function isReadOnly(table, { name, generated }) {
+  return Boolean(generated) || (isNamedByKey(table) ? keyNames(table) : [idName(table)]).includes(name);
+}
+
 /** A row's key as text, or its row id if the key is unknown. @param {Table | undefined} table @param {Raw} id @param {Map<string, Raw> | null} [data] */
 export function keyText(table, id, data) {
   const key = table ? keyNames(table).map((name) => (name === idName(table) ? id : data?.get(name) ?? 'null')) : [id];
@@ -85,7 +96,7 @@ export function keyText(table, id, data) {
 
 /** All columns with the row id, the key first. @param {Table} table @returns {Column[]} */
 export function orderedColumns(table) {
-  const all = idName(table) === 'id' ? table.columns : [...table.columns, { name: 'row_id', type: 'text' }];
+  const all = idName(table) === 'id' || isNamedByKey(table) ? table.columns : [...table.columns, { name: 'row_id', type: table.exact ? 'int' : 'text' }];
   return [...new Set([...keyNames(table).flatMap((name) => all.filter((column) => column.name === name)), ...all])];
 }
 
@@ -186,7 +197,7 @@ export function Value({ raw = 'null', type }) {
   if (raw === 'null') return html`<i class="none">null</i>`;
   if (raw === '""' && type !== 'json') return html`<i class="none" title="an empty text">""</i>`;
   const text = plain(raw, type);
-  if (type === 'bytes') {
+  if (type === 'bytes' && isBase64(raw)) {
     const length = Math.floor(text.replace(/=+$/, '').length * 3 / 4);
     return html`<span class="code">${text.slice(0, 12)}${text.length > 12 && '…'}</span> <small>${length === 1 ? '1 byte' : size(length)}</small>`;
   }

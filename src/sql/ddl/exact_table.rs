@@ -1,6 +1,8 @@
 //! What is particular to the declaration of an exact table: its rowid, its keys, and the checks that SQLite makes.
 
-use sqlite3_parser::ast::{ColumnConstraint, ColumnDefinition, SortOrder, TabFlags};
+use sqlite3_parser::ast::{
+    ColumnConstraint, ColumnDefinition, NamedTableConstraint, SortOrder, TabFlags, TableConstraint,
+};
 
 use super::execute_ddl::alike;
 use super::translate_ddl::{Declared, NewTable};
@@ -9,6 +11,7 @@ use crate::SqlError;
 use crate::catalog::Scratch;
 use crate::catalog::generate::table_sql;
 use crate::errors::{bad, said};
+use crate::files::quoted;
 use crate::parse::ColumnText;
 use crate::text::Tokens;
 use crate::transaction::Executor;
@@ -18,6 +21,7 @@ use ddb_model::{Alteration, ColumnSpec, ColumnType, Constraint, ExactOptions, Ex
 pub(super) fn translate(
     mut table: NewTable,
     definitions: &[ColumnDefinition<'_>],
+    declared: &[NamedTableConstraint<'_>],
     flags: TabFlags,
 ) -> Result<NewTable, Failure> {
     let NewTable { columns, constraints, .. } = &mut table;
@@ -40,6 +44,17 @@ pub(super) fn translate(
             .collect(),
         ..ExactOptions::default()
     };
+    if exact.is_without_rowid {
+        let sorted = declared.iter().find_map(|named| match &named.constraint {
+            TableConstraint::PrimaryKey { columns, .. } => Some(columns),
+            _ => None,
+        });
+        let is_descending = |(term, place): &(usize, &usize)| match sorted {
+            Some(columns) => columns[*term].order == Some(SortOrder::Desc),
+            None => is_descending_key(&definitions[**place]),
+        };
+        exact.descending = key.iter().enumerate().filter(is_descending).map(|(_, place)| *place as u32).collect();
+    }
     // The keys make their indexes, in SQLite's order.
     columns.iter_mut().for_each(|column| (column.unique, column.options.auto) = (false, false));
     match key[..] {
@@ -52,23 +67,30 @@ pub(super) fn translate(
         }
         _ => key.iter().for_each(|place| columns[*place].not_null |= exact.is_strict || exact.is_without_rowid),
     }
+    // SQLite only makes the index of an integer key once it has read WITHOUT ROWID.
+    constraints
+        .keys
+        .sort_by_key(|own| own.is_primary && matches!(key[..], [place] if is_rowid_alias(&definitions[place])));
     let flags = Some(TableFlags { sqlite_types: true, ordinary_id: true });
     Ok(NewTable { hides_ids: exact.rowid_alias.is_none(), flags, exact: Some(exact), ..table })
 }
 
-/// Whether SQLite makes the only column of a primary key the rowid.
-fn is_rowid_alias(column: &ColumnDefinition<'_>) -> bool {
-    let is_descending = column
+fn is_descending_key(column: &ColumnDefinition<'_>) -> bool {
+    column
         .constraints
         .iter()
-        .any(|named| matches!(named.constraint, ColumnConstraint::PrimaryKey { order: Some(SortOrder::Desc), .. }));
+        .any(|named| matches!(named.constraint, ColumnConstraint::PrimaryKey { order: Some(SortOrder::Desc), .. }))
+}
+
+/// Whether SQLite makes the only column of a primary key the rowid.
+fn is_rowid_alias(column: &ColumnDefinition<'_>) -> bool {
     type_name(column.col_type.as_ref()) == "INTEGER"
         && column.col_type.iter().all(|own| own.size.is_none())
-        && !is_descending
+        && !is_descending_key(column)
 }
 
 impl Executor<'_> {
-    /// Refuses a new exact table, or a new column of a `STRICT` one, if SQLite does.
+    /// Refuses a new exact table, or a change of one, if SQLite does.
     pub(super) fn check_exact(
         &self,
         declared: &mut Declared,
@@ -96,7 +118,22 @@ impl Executor<'_> {
                         *spec = same;
                     }
                 }
+                let (kind, class) = (ExactType::like(spec.kind), spec.default.as_ref().and_then(ExactType::of_value));
+                if kind != ExactType::Untyped && class.is_some_and(|class| class != kind) {
+                    self.notes.reads.iter().for_each(|reads| reads.add_whole(table));
+                    if self.draft.view().rows(table)? > 0 {
+                        return Err(bad("type mismatch on DEFAULT").into());
+                    }
+                }
                 vec![table_sql(table), text.into()]
+            }
+            (Declared::Alter { change: Some(Alteration::Drop { .. }), .. }, Some(table))
+                if table.is_exact() && !super::temporary::names_temp_schema(text) =>
+            {
+                vec![table_sql(table), text.into()]
+            }
+            (Declared::Rename { to, .. }, Some(table)) if table.is_exact() => {
+                vec![format!("CREATE TABLE {} (a)", quoted(to))]
             }
             _ => return Ok(()),
         };

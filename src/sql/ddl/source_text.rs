@@ -13,6 +13,7 @@ use super::translate_ddl::Declared;
 use crate::catalog::Scratch;
 use crate::catalog::generate::{has_autoincrement, is_constraint, table_sql};
 use crate::errors::{SqlError, bad};
+use crate::parse::cut;
 use crate::parse::{ColumnText, Original, Statement, parse_ddl};
 use crate::text::Tokens;
 use crate::transaction::{Executor, column_of};
@@ -45,7 +46,8 @@ pub(super) fn add_types(source: &mut TableSource, table: &Table, tokens: &Tokens
 impl Executor<'_> {
     pub(super) fn parse_declaration(&self, text: &str, kind: TableKind) -> Result<Box<Declared>, SqlError> {
         let line = self.session.position.get().map_or(1, |(line, _)| line);
-        match parse_ddl::parse(&Tokens::new(text, &self.notes.budget)?, line, kind)? {
+        let tokens = Tokens::new(text, &self.notes.budget)?;
+        match if tokens.is_any(1, &["view"]) { cut(&tokens, line) } else { parse_ddl::parse(&tokens, line, kind) }? {
             Statement::Declare(declared, _) => Ok(declared),
             _ => Err(bad("incomplete input").into()),
         }

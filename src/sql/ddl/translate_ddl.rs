@@ -173,7 +173,7 @@ fn create_table(
         .try_fold(false, |counts, own| constraints.add(own).map(|own| counts | own))?;
     let table = NewTable { name, if_not_exists, columns, constraints, ..NewTable::default() };
     if kind == TableKind::Exact {
-        super::exact_table::translate(table, definitions, *flags)
+        super::exact_table::translate(table, definitions, declared.unwrap_or_default(), *flags)
     } else {
         with_row_id(table, (definitions, &positions), *flags, counts)
     }
@@ -329,6 +329,8 @@ fn alter_table(
     };
     if !constraints.rollback_on_null.is_empty() || constraints.keys.iter().any(|key| key.resolution.is_some()) {
         return Err(refused("an added key has no ON CONFLICT", "declare it in CREATE TABLE"));
+    } else if change.is_some() && kind == TableKind::Exact && constraints.keys.iter().any(|key| key.is_primary) {
+        return Err(crate::errors::bad("Cannot add a PRIMARY KEY column"));
     } else if change.is_some() {
         // The declaration of the column has these.
         constraints.keys.clear();

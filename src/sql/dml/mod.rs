@@ -31,7 +31,7 @@ pub use command_defaults::add_defaults;
 pub use new_ids::{NewIds, ReservedIds};
 
 pub(crate) use last_write::LastWrite;
-pub(crate) use new_ids::ID_SEQUENCE;
+pub(crate) use new_ids::{ID_SEQUENCE, UNGUARDED_ID};
 pub(crate) use new_values::Layout;
 pub(crate) use row_order::integer_key;
 pub(crate) use take_next::Taken;

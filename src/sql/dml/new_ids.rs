@@ -17,6 +17,9 @@ use ddb_model::{
 /// In `sqlite_sequence`, it follows the name of a table with a numbered column for the row of its ids.
 pub(crate) const ID_SEQUENCE: &str = ".id";
 
+/// In `NewIds::unreserved`, it marks a table whose ids the commit does not check.
+pub(crate) const UNGUARDED_ID: i64 = i64::MIN;
+
 /// Integer row ids that are reserved for this request, by table.
 pub type ReservedIds = BTreeMap<String, Range<i64>>;
 
@@ -180,7 +183,7 @@ impl Executor<'_> {
                 )?;
                 // Ids that follow are no longer above all earlier ones, so the commit checks the whole table instead.
                 self.notes.reads.iter().for_each(|reads| reads.add_whole(&table));
-                self.ids.unreserved.entry(table.name.clone()).or_insert(i64::MAX);
+                self.ids.unreserved.entry(table.name.clone()).or_insert(UNGUARDED_ID);
             }
             let claim = Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last });
             if table.auto_column().is_some() && !name.ends_with(ID_SEQUENCE) {

@@ -35,6 +35,9 @@ pub(super) fn in_key_order<T>(
             Ok(view.row(table, &key)?.and_then(|row| table.key_entry(&key, &row.values)).map(|entry| entry.key))
         };
         rows = sorted_by(rows, entry)?;
+        if table.name_columns().next().is_some_and(|place| table.is_descending(place)) {
+            rows.reverse();
+        }
     } else if table.ids() == Ids::Int {
         rows.sort_by_cached_key(|(id, _)| id.parse::<i64>().ok());
     }

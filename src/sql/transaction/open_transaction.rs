@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::executor::{Executor, Workspace, check_keys};
+use crate::dml::UNGUARDED_ID;
 use crate::dml::{NewIds, Taken};
 use crate::errors::SqlError;
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
@@ -227,7 +228,9 @@ impl Transaction {
         let (Transaction { view, workspace, ids, .. }, mut guards) = (self, Vec::new());
         // A table that the script has created or replaced has no earlier ids.
         let table_id = |view: &View, name: &str| view.schema_for_write(name).map(|table| table.id);
-        for (table, id) in ids.unreserved.iter().filter(|_| view.edition() >= THIRD_EDITION) {
+        for (table, id) in
+            ids.unreserved.iter().filter(|(_, id)| **id != UNGUARDED_ID && view.edition() >= THIRD_EDITION)
+        {
             if table_id(view, table).is_some_and(|own| Some(own) == table_id(&workspace.draft.view(), table)) {
                 guards.push(Guard::UnusedId { table: table.clone(), id: *id });
             }

@@ -4,7 +4,7 @@ exact_sql() { ddb sql --write --yes --sqlite-types=exact -q "$1"; }
 is_exact() { exits 0 '"exact": *true' ddb table show "$1" -o json; }
 is_not_exact() { ok ddb table show "$1" -o json && lacks '"exact"'; }
 # changes TABLE REVISION: the operation and the name of each row that the feed has since then.
-changes() { ddb watch "$1" --since "$2" --no-follow -o jsonl | sed -n 's/.*"op":"\([a-z]*\)".*"row_id":"*\([^"]*\)"*,".*/\1:\2/p'; }
+changes() { ddb watch "$1" --since "$2" --no-follow -o jsonl | grep -oE '"(op|row_id)":"[a-z]*' | cut -d '"' -f 4 | paste -d : - -; }
 
 rows_are_named_by_their_key() {
     exact_sql "CREATE TABLE users (login TEXT PRIMARY KEY, n INT, mail TEXT UNIQUE);
@@ -39,8 +39,8 @@ rows_are_named_by_their_key() {
     printf 'login,n\nada,20\n,7\n,8\n' >users.csv
     ok ddb import users users.csv --on-conflict update
     rows '2,20 7,7 8,8' 'SELECT rowid, n FROM users WHERE n IN (7, 8, 20)'
-    for change in 'type n:text' 'ttl mail' 'drop login --yes'; do exits 2 'exact table' ddb table alter users $change; done
-    exits 2 'exact table' ddb index drop users login
+    for change in 'type n text' 'ttl mail' 'drop login --yes'; do exits 2 'exact table' ddb table alter users $change; done
+    exits 2 'exact table' ddb table index users drop login
 }
 
 feed_and_history_follow_the_name() {
@@ -52,7 +52,7 @@ feed_and_history_follow_the_name() {
     ok ddb delete t a
     prints 'delete update update insert' sh -c "ddb history t a -o jsonl | sed 's/.*\"op\":\"\([a-z]*\)\".*/\1/'"
     prints a,1 csv get t a --at "$start"
-    ok ddb undo --since "$start" --table t --yes
+    ok ddb undo "$((start + 1))..$(revision)" --yes
     rows '1,a,1 2,b,2' 'SELECT rowid, * FROM t'
 }
 
@@ -109,7 +109,7 @@ kind_is_chosen_and_kept() {
     rows 2 'PRAGMA default_sqlite_types'
     require_logins
     token app schema:c
-    exits 7 . env DDB_TOKEN_FILE=app ddb sql --write 'PRAGMA default_sqlite_types = ON'
+    exits 9 . env DDB_TOKEN_FILE=app ddb sql --write 'PRAGMA default_sqlite_types = ON'
 }
 
 legacy_table_is_converted_by_a_rebuild() {
@@ -129,10 +129,12 @@ numbers_are_reused_only_on_request() {
     exact_sql "DELETE FROM t; DELETE FROM sqlite_sequence WHERE name = 't'; INSERT INTO t VALUES (NULL), (50)"
     exact_sql 'DELETE FROM t WHERE nr = 50; UPDATE sqlite_sequence SET seq = 6; INSERT INTO t VALUES (NULL), (60)'
     rows '1 7 60' 'SELECT * FROM t'
-    ddb delete t 60
+    exact_sql 'INSERT INTO t VALUES (9223372036854775807); DELETE FROM t WHERE nr > 60'
+    exact_sql 'DELETE FROM sqlite_sequence; INSERT INTO t VALUES (NULL)'
+    ddb delete t 61
     require_logins
     token app write
-    exits 7 schema env DDB_TOKEN_FILE=app ddb sql --write 'DELETE FROM sqlite_sequence'
+    exits 9 schema env DDB_TOKEN_FILE=app ddb sql --write 'DELETE FROM sqlite_sequence'
 }
 
 conflict_can_roll_back_its_transaction() {
@@ -145,7 +147,7 @@ conflict_can_roll_back_its_transaction() {
 
 views_follow_a_rename_by_command() {
     exact_sql 'CREATE TABLE t (a, b); INSERT INTO t VALUES (1, 2); CREATE VIEW v AS SELECT a FROM t'
-    ok ddb table alter t rename a c
+    ok ddb table alter t rename a to c
     ok ddb table rename t u
     rows 1 'SELECT * FROM v'
 }

@@ -1,5 +1,6 @@
 //! `--if` and `--if-revision` of update and delete: conditions on the row.
 
+use super::primary_key::renamed_to;
 use super::primary_key::{PrimaryKey, suggest_key};
 use super::show::{check_returning, show_rows};
 use super::written;
@@ -78,10 +79,17 @@ impl If {
         };
         let done = done.map_err(|error| unmet(error, context))?;
         if !returning.is_empty() {
-            let rows: Vec<_> = done.results.into_iter().filter_map(|outcome| outcome.row).collect();
+            let mut rows: Vec<_> = done.results.into_iter().filter_map(|outcome| outcome.row).collect();
+            if rows.is_empty()
+                && let Some(row_id) = renamed_to(client, &operation).await
+            {
+                let read = send(client, None, &[], &[Operation::Get { table: table.clone(), row_id }], context).await;
+                let found = read.into_iter().flat_map(|read| read.results).filter_map(|outcome| outcome.row);
+                rows.extend(found.filter(|row| row.revision == done.revision || context.transaction.is_some()));
+            }
             if rows.is_empty() && !is_delete {
                 context
-                    .warn("the row was updated, but cannot be returned: a trigger has removed it, or it has expired");
+                    .warn("the row was updated, but cannot be returned: a trigger has removed it, or it has expired or changed again");
             }
             return show_rows(&context.client()?, &table, rows, returning, true, context).await;
         }

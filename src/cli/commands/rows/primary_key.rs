@@ -6,7 +6,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::print::value_text;
 use ddb_client::{Client, ClientError, Search};
-use ddb_model::{Check, Code, Failure, Filter, Op, Operation, Part, PutMode, Value, excerpt, split_key};
+use ddb_model::{Cell, Check, Code, Failure, Filter, Op, Operation, Part, PutMode, Value, excerpt, split_key};
 use ddb_protocol::{RowObject, TableInfo, Transacted};
 
 const CONCURRENT_LOOKUPS: usize = 16;
@@ -146,6 +146,20 @@ impl PrimaryKey {
             }
         }
     }
+}
+
+/// The name that a row of an exact table has after an update, as far as the update tells it.
+pub(super) async fn renamed_to(client: &Client, update: &Operation) -> Option<String> {
+    let Operation::Put { table, row_id, cells, .. } = update else { return None };
+    let key = client.schema(table).await.ok().filter(|schema| schema.exact)?.primary_key;
+    let word = |(column, old): (&String, &str)| match cells.iter().find(|(name, _)| name == column) {
+        None => Some(old.to_string()),
+        Some((_, Cell::Text(text))) => Some(text.clone()),
+        Some((_, Cell::Exact(value))) => Some(value_text(value)),
+        Some(_) => None,
+    };
+    let words: Vec<String> = key.iter().zip(split_key(table, &key, row_id).ok()?).map(word).collect::<Option<_>>()?;
+    (!words.is_empty()).then(|| words.join(","))
 }
 
 /// The hint for missing row ids, if one of the first is the primary key of a row.

@@ -250,9 +250,9 @@ impl Generator {
             "INSERT OR IGNORE INTO T (id, a, b) VALUES (5, 1, $v), (2, 2, $v), (4, 7, $v)",
             "INSERT INTO T VALUES ($v, $v, $v, $v) ON CONFLICT DO UPDATE SET c = excluded.$c WHERE excluded.$c $o $v OR $c $o $v",
             "INSERT INTO T VALUES ($v, $v, $v, $v) ON CONFLICT (KEY) DO UPDATE SET $c = $v",
-            "UPDATE $r T AS x NOT INDEXED SET $c = $v WHERE +($w)",
-            "UPDATE $r T AS x NOT INDEXED SET b = $c, c = 1.0 / 3 WHERE +($w)",
-            "UPDATE T AS x SET c = (SELECT count(*) FROM T y WHERE y.c $o x.$c) + (SELECT count(*) FROM T WHERE c $o $v)",
+            "UPDATE $r T AS x NOT INDEXED SET $c = $v WHERE +($w) AND typeof(g) <> 0",
+            "UPDATE $r T AS x NOT INDEXED SET b = $c, c = 1.0 / 3 WHERE +($w) AND typeof(g) <> 0",
+            "UPDATE T AS x SET c = (SELECT count(*) FROM T y WHERE y.c $o x.$c) + (SELECT count(*) FROM T WHERE c $o $v) WHERE typeof(g) <> 0",
             "DELETE FROM T AS x WHERE $w",
         ])
     }
@@ -373,4 +373,33 @@ fn foreign_keys_convert_to_the_parents_type() {
             SELECT rowid, * FROM c"
         ));
     }
+}
+
+#[test]
+fn descending_key_orders_a_table_without_rowid() {
+    check_script(
+        "CREATE TABLE t (a PRIMARY KEY DESC) WITHOUT ROWID
+        CREATE TABLE u (b, a, c, PRIMARY KEY (a, b DESC)) WITHOUT ROWID
+        INSERT INTO t VALUES (1), ('x'), (3), (2)
+        INSERT INTO u SELECT x.a, y.a, 0 FROM t x, t y
+        SELECT * FROM t
+        SELECT * FROM t WHERE a > 1 LIMIT 2
+        SELECT * FROM u WHERE a = 2
+        DELETE FROM t RETURNING a",
+    );
+}
+
+#[test]
+fn alter_table_refuses_what_sqlite_refuses() {
+    check_script(
+        "CREATE TABLE t (a INT, b INT, CHECK (b > 0)) STRICT
+        INSERT INTO t VALUES (1, 1)
+        ALTER TABLE t ADD c TEXT DEFAULT x'31'
+        ALTER TABLE t ADD c INT DEFAULT 'x'
+        ALTER TABLE t ADD c INT PRIMARY KEY
+        ALTER TABLE t DROP b
+        ALTER TABLE t RENAME TO sqlite_t
+        ALTER TABLE t ADD c REAL DEFAULT '7'
+        SELECT * FROM t",
+    );
 }

@@ -106,13 +106,26 @@ impl Tab {
         (way, partial.filter(|_| is_partial))
     }
 
+    /// The order that SQLite asks for, or else that of a table `WITHOUT ROWID` whose key has `DESC`.
+    fn order(&self, info: &IndexInfo, asked: &[Asked]) -> Vec<SortTerm> {
+        if info.num_of_order_by() > 0 {
+            let term = |by: OrderBy<'_>| Some((self.place(by.column())?, by.is_order_by_desc()));
+            return info.order_bys().map(term).collect::<Option<_>>().unwrap_or_default();
+        }
+        let table = &self.source.table;
+        let is_fixed = |place: &usize| {
+            asked.iter().any(|asked| asked.place == VtabColumn::Column(*place) && asked.sign.is_equal())
+        };
+        let first = table.name_columns().find(|place| !is_fixed(place)).filter(|place| table.is_descending(*place));
+        Vec::from_iter(first.map(|place| (VtabColumn::Column(place), true)))
+    }
+
     /// Offers SQLite the best plan.
     pub(super) fn plan(&self, info: &mut IndexInfo) -> Result<()> {
         let request = self.source.shared.request()?;
         let (table, hints) = (&self.source.table, request.notes.hints());
         let mut asked = self.constraints(&request, info, &hints)?;
-        let term = |by: OrderBy<'_>| Some((self.place(by.column())?, by.is_order_by_desc()));
-        let order: Vec<SortTerm> = info.order_bys().map(term).collect::<Option<_>>().unwrap_or_default();
+        let order = self.order(info, &asked);
         let limit = hints.limit.filter(|_| matches!(info.distinct(), DistinctMode::Ordered));
         // A read set is made of whole rows.
         let columns = self.stored_columns(info.col_used()).filter(|_| request.notes.reads.is_none());
