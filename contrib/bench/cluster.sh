@@ -8,6 +8,8 @@ unset "${!DDB_@}"
 
 dir=$(mktemp -d)
 ports=() urls=() pids=() configs=()
+# For nodes that require logins: the local socket for commands, and the token for wrk.
+sockets=() tokens=()
 trap clean_up EXIT
 
 clean_up() {
@@ -43,18 +45,20 @@ need_binary() {
     binary=$(realpath "$1")
 }
 
+port_in_use() { grep -qs ":$(printf %04X "$1") " /proc/net/tcp /proc/net/tcp6; }
+
 # Sets $port to one that no socket has. It is below the usual range of outgoing connections, so that none of them takes
 # it while its server is down.
 choose_port() {
     while :; do
         port=$((10000 + RANDOM % 20000))
         [ -z "${ports[port]:-}" ] || continue
-        grep -qs ":$(printf %04X "$port") " /proc/net/tcp /proc/net/tcp6 || break
+        port_in_use "$port" || break
     done
     ports[port]=taken
 }
 
-ddb() { (cd "$dir" && "$binary" -e "${urls[${ddb_node:-1}]}" -q "$@"); }
+ddb() { (cd "$dir" && "$binary" -e "${sockets[${ddb_node:-1}]:-${urls[${ddb_node:-1}]}}" -q "$@"); }
 
 start_node() {
     (cd "$dir" && DDB_CONFIG=${configs[$1]:-config.json} exec "$binary" serve --id "$1") >> "$dir/node$1.log" 2>&1 &
@@ -133,7 +137,7 @@ cpu_ticks() {
 run_wrk() {
     cat > "$dir/load.lua" << 'LUA'
 local method, path, body, most
-local headers = { ["content-type"] = "application/json" }
+local headers = { ["content-type"] = "application/json", authorization = wrk.headers.authorization }
 local error_text, worker = os.getenv("WRK_ERROR"), nil
 rejected = 0
 
@@ -173,7 +177,8 @@ LUA
 
 # Runs wrk with these arguments, and turns the line "result" of its script into the output of run_wrk.
 measure_wrk() {
-    local before after
+    local before after token=${tokens[${wrk_node:-1}]:-}
+    [ -z "$token" ] || set -- -H "authorization: Bearer $token" "$@"
     before=$(cpu_ticks) || exit
     wrk --timeout 60s "$@" > "$dir/wrk.log" || fail_with_logs "wrk failed"
     after=$(cpu_ticks) || exit

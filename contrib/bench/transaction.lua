@@ -6,7 +6,7 @@ ffi.cdef("int clock_gettime(int clock, long *time);")
 
 local CLOCK_MONOTONIC = 1
 local time = ffi.new("long[2]")
-local headers = { ["content-type"] = "application/json" }
+local headers = { ["content-type"] = "application/json", authorization = wrk.headers.authorization }
 local threads, statements = {}, { "BEGIN IMMEDIATE" }
 local step, baton = 1, "null"
 local id, max_id, seconds
