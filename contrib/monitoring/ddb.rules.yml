@@ -118,8 +118,23 @@ groups:
           summary: "Node {{ $labels.node }} runs on older data, or on that of another cluster: {{ $labels.code }}."
           description: Check that the right volumes are mounted. ddb status says what to do.
 
+      - alert: DdbTransactionBlocks
+        expr: max by (job, node) (ddb_alarm{code="transaction_blocking"}) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: A transaction on node {{ $labels.node }} of {{ $labels.job }} keeps other writers waiting.
+          description: ddb txn list shows its client, and ddb txn abort ends it.
+
+      - alert: DdbDriverErrors
+        expr: sum by (job, code) (rate(ddb_driver_statements_total{code=~"SQLITE_BUSY|SQLITE_FULL|TRANSACTION_LOST|OUTCOME_UNKNOWN"}[2m])) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: Statements of drivers keep failing with {{ $labels.code }} in {{ $labels.job }}.
+          description: Look at ddb status and ddb txn list.
+
       - alert: DdbAlarm
-        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ|files_lost|cert_expires|shard_unreachable|shard_recovering|shard_lost|shard_fenced|shard_rolled_back|other_cluster"}) == 1
+        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ|files_lost|cert_expires|shard_unreachable|shard_recovering|shard_lost|shard_fenced|shard_rolled_back|other_cluster|transaction_blocking"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:

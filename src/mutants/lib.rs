@@ -145,6 +145,8 @@ pub enum Mutant {
     LockTrusted,
     /// A rollback to a savepoint keeps a write.
     SavepointKeepsWrite,
+    /// A revocation is acknowledged while a node that has missed it still has its lease.
+    LeaseNotAwaited,
     /// A commit whose answer was lost is said not to have taken effect.
     CommitNotFenced,
     /// A write changes a row without its triggers.
@@ -153,7 +155,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 71] = [
+    pub const ALL: [(&str, Mutant); 72] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -223,6 +225,7 @@ impl Mutant {
         ("lost-statement-runs-alone", Mutant::LostStatementRunsAlone),
         ("lock-trusted", Mutant::LockTrusted),
         ("savepoint-keeps-write", Mutant::SavepointKeepsWrite),
+        ("lease-not-awaited", Mutant::LeaseNotAwaited),
         ("commit-not-fenced", Mutant::CommitNotFenced),
         ("trigger-skipped", Mutant::TriggerSkipped),
     ];

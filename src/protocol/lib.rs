@@ -21,6 +21,7 @@ mod json;
 mod lines;
 mod members;
 mod moment;
+mod open_transactions;
 mod request;
 mod row_json;
 mod rows;
@@ -55,6 +56,7 @@ pub use lines::{
 };
 pub use members::{Led, encode_request, parse_leader_request, parse_members_request};
 pub use moment::Moment;
+pub use open_transactions::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
 pub use request::{
     encode_create_table, encode_create_table_in, encode_insert, encode_row_body, parse_cells, parse_create_table,
     parse_create_table_v0, parse_delete, parse_insert, parse_row_body, parse_table_shards, parse_update,

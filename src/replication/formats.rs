@@ -344,7 +344,11 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
                 Response::Locked(LockState::Granted { has_waiters: true }),
             ],
         ),
-        ("protocol-7.txt", vec![budgets::append_request()], vec![budgets::postponed_response()]),
+        (
+            "protocol-7.txt",
+            vec![budgets::append_request(), Request::AwaitApplied(300), budgets::gated_request()],
+            vec![budgets::postponed_response(), Response::LockedAt(LockState::Draining, 300), Response::Applied(true)],
+        ),
     ] {
         let frames: String = requests.iter().map(line).chain(responses.iter().map(line)).collect();
         compare(name, &frames);

@@ -110,6 +110,8 @@ pub(crate) struct GroupState {
     pub(crate) forwarded: Semaphore,
     pub(crate) write_gate: WriteGate,
     pub(crate) lock_client: LockClient,
+    pub(crate) access_lease: crate::read::AccessLease,
+    pub(crate) replica_writes: crate::write::ReplicaWrites,
     pub(crate) capacities: Mutex<Capacities>,
     pub(crate) started: Instant,
     /// Answers other nodes' questions to the layers above.
@@ -208,6 +210,13 @@ impl GroupState {
     pub(crate) fn voters(&self) -> Vec<BTreeSet<u64>> {
         let voters = self.metrics().membership_config.membership().get_joint_config().clone();
         if voters.is_empty() { vec![self.config.nodes.iter().map(|node| node.id).collect()] } else { voters }
+    }
+
+    /// Whether the writes of this disk's node wait in the leader's gate, so that locks and holds need not ask it.
+    pub(crate) fn is_gated_replica(&self, disk: u64) -> bool {
+        let members = self.raft().metrics().borrow_watched().membership_config.clone();
+        members.membership().learner_ids().any(|learner| learner == disk)
+            && self.store.view().edition() >= ddb_model::FIFTH_EDITION
     }
 
     /// The address of the node with this disk, and its role in the configuration.

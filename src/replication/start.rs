@@ -159,6 +159,8 @@ impl Group {
             alarms: Alarms::new(upgrading),
             entered: AtomicU32::default(),
             stopping: AtomicBool::new(false),
+            access_lease: Default::default(),
+            replica_writes: Default::default(),
             draining: AtomicBool::new(false),
             forwarded: Semaphore::new(MOST_FORWARDED as usize),
             started: Instant::now(),

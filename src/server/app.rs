@@ -43,7 +43,7 @@ pub(super) struct App {
 impl App {
     pub(super) fn new(group: Group, limits: Limits, live: Arc<LiveSettings>, ending: watch::Receiver<bool>) -> App {
         let (service, load) = (live.service.clone(), Load::new(group.id()));
-        group.respond_with(activity::responder(&group, &load, service.slow_log()));
+        group.respond_with(activity::responder(&group, &load, &service));
         App {
             service,
             load,

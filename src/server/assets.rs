@@ -48,7 +48,8 @@ static ASSETS: &[Asset] = &assets! {
         "access.js" "api.js" "app.js" "change.js" "cluster.js" "copy.js" "download.js"
         "exact.js" "filter.js"
         "graph.js" "grid.js" "history.js" "import.js" "live.js" "login.js" "logs.js" "parts.js" "preact.js"
-        "query.js" "route.js" "row.js" "schema.js" "shards.js" "slow.js" "sql.js" "table.js" "tables.js" "values.js";
+        "query.js" "route.js" "row.js" "schema.js" "shards.js" "slow.js" "sql.js" "table.js" "tables.js"
+        "transactions.js" "values.js";
 };
 
 /// Whether a request comes from a browser.

@@ -314,6 +314,8 @@ impl App {
             Endpoint::Dump => Box::pin(backup::dump(session, request)),
             Endpoint::QuerySql => Box::pin(sql::query(session, request)),
             Endpoint::InsertNew => Box::pin(write::insert_new(session, request)),
+            Endpoint::ListTransactions => Box::pin(activity::transactions(self, session)),
+            Endpoint::AbortTransaction => Box::pin(activity::abort_transaction(self, request)),
             Endpoint::Slow => Box::pin(activity::slow(self, request)),
             Endpoint::Load => Box::pin(activity::load(self, request)),
             Endpoint::Logs => Box::pin(activity::logs(self, request)),

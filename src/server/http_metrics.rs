@@ -16,10 +16,11 @@ const BOUNDS: [f64; 14] =
     [0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
 
 /// The help text of each metric.
-const HELP: [(&str, &str); 31] = [
+const HELP: [(&str, &str); 34] = [
     ("ddb_alarm", "1 while the alarm is on, else 0; the same alarms as in the cluster's status."),
     ("ddb_build_info", "The version that runs, as a label; always 1."),
     ("ddb_disk_free_bytes", "Free space on the disk of the data directory."),
+    ("ddb_driver_statements_total", "Statements of drivers, by the code of their error, or OK."),
     ("ddb_fsync_seconds", "How long the log took to be written and synced."),
     ("ddb_has_leader", "1 where this node knows a leader that a majority follows, else 0."),
     ("ddb_http_connections", "Open connections of clients and peers."),
@@ -32,6 +33,8 @@ const HELP: [(&str, &str); 31] = [
     ("ddb_memory_limit_bytes", "The memory limit of this node's cgroup; absent without one."),
     ("ddb_memory_used_bytes", "What counts against that limit, without the page cache."),
     ("ddb_move_rows", "Rows that this shard has copied for the move that is in progress."),
+    ("ddb_open_transactions", "Transactions that are open on this node."),
+    ("ddb_pool_evictions_total", "Idle transactions and streams that were ended to make room for others."),
     ("ddb_proposals_applied_total", "Writes applied to the store of this node."),
     ("ddb_proposals_committed_total", "Writes that this node proposed as the leader and a majority has."),
     ("ddb_replication_lag_entries", "Log entries that this node has not applied yet."),
@@ -62,6 +65,7 @@ fn recorder() -> Option<&'static PrometheusHandle> {
         let recorder = PrometheusBuilder::new().set_buckets(&BOUNDS).and_then(PrometheusBuilder::install_recorder).ok();
         // The recorder stores descriptions by name, whatever the type.
         HELP.iter().for_each(|(name, help)| describe_gauge!(*name, *help));
+        metrics::counter!("ddb_driver_statements_total", "code" => "OK").absolute(0);
         gauge!("ddb_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1);
         recorder
     };

@@ -89,6 +89,8 @@ pub(super) enum Endpoint {
     CancelMove,
     ShardCall,
     BeginTransaction,
+    ListTransactions,
+    AbortTransaction,
     KeepTransaction,
     CommitTransaction,
     RollBackTransaction,
@@ -179,7 +181,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(super) const RELEASED: usize = 88;
+pub(super) const RELEASED: usize = 90;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -301,6 +303,14 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
         params: &["mode"],
         ..write(Access::Named, Endpoint::BeginTransaction, "POST", "/v1/sql/transactions", BodyKind::Nothing)
     },
+    get(Access::Admin, Endpoint::ListTransactions, "/v1/sql/transactions", &[]),
+    write(
+        Access::Admin,
+        Endpoint::AbortTransaction,
+        "POST",
+        "/v1/sql/transactions/{transaction}/abort",
+        BodyKind::Nothing,
+    ),
     write(Access::Named, Endpoint::KeepTransaction, "PATCH", TRANSACTION, BodyKind::Nothing),
     write(Access::Named, Endpoint::CommitTransaction, "POST", TRANSACTION, BodyKind::Nothing),
     write(Access::Named, Endpoint::RollBackTransaction, "DELETE", TRANSACTION, BodyKind::Nothing),
@@ -324,6 +334,7 @@ impl Route {
                 | Endpoint::ShardCall
                 | Endpoint::BeginTransaction
                 | Endpoint::KeepTransaction
+                | Endpoint::AbortTransaction
                 | Endpoint::RollBackTransaction
         );
         self.method != "GET" && !changes_nothing && !self.is_hrana()

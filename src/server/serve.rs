@@ -151,14 +151,13 @@ async fn run_node(
         if !drain.is_zero() {
             tracing::info!("serving for {} ms more, unless a second signal comes", drain.as_millis());
         }
-        let drained = !drain.is_zero()
-            && tokio::select! {
-                biased;
-                _ = terminate.recv() => false,
-                _ = interrupt.recv() => false,
-                _ = group.failed() => false,
-                another_leads = group.drain(drain) => another_leads,
-            };
+        let drained = tokio::select! {
+            biased;
+            _ = terminate.recv() => false,
+            _ = interrupt.recv() => false,
+            _ = group.failed() => false,
+            another_leads = live.service.drain(drain) => another_leads,
+        };
         // A drained follower has no leadership to hand over, and refuses nothing while its port is open.
         if !drained {
             group.retire().await;

@@ -124,8 +124,9 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
         }
         RemoveShard => Target::Removal,
         ListTables | TableChanges | Changes | Backup | Dump | ListShards | GetAuth => Target::Cluster,
-        Status | Nodes | Verify | Upgrade | FinishUpgrade | Slow | Load | Logs | Reload | Livez | Readyz | Version
-        | Metrics | OpenApi | Root | Asset | Peer | Whoami | PreviewImport | ShardCall => Target::Node,
+        Status | Nodes | Verify | Upgrade | FinishUpgrade | ListTransactions | AbortTransaction | Slow | Load
+        | Logs | Reload | Livez | Readyz | Version | Metrics | OpenApi | Root | Asset | Peer | Whoami
+        | PreviewImport | ShardCall => Target::Node,
     };
     Ok((target, false))
 }

@@ -40,7 +40,7 @@ pub use bulk::{
 pub use ddb_ingest::Options as FileOptions;
 pub use ddb_shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
 pub use ddb_sql::{Control, Setting, Statements, each_statement};
-pub use driver::{Connection, DriverQuery, StatementOutput};
+pub use driver::{BatchResult, Connection, DriverQuery, StatementOutput};
 pub use history::PageRequest;
 pub use observe::{Access, AuditLevel, Operation, SlowLog};
 pub use request::{ByteStream, Destination, Payload, RequestOptions, Revisioned};

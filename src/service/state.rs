@@ -41,6 +41,9 @@ pub(super) const MAX_SQL_THREADS: usize = 8;
 /// How many of those may have a large text. Each needs a large stack, and leaves much memory with its thread's allocator.
 const MAX_LARGE_SQL_THREADS: usize = 2;
 
+/// The most queries that wait for their readers without a permit; each keeps its thread.
+const MAX_PAUSED_QUERIES: usize = 128;
+
 /// Delegated transactions may take half of the requests that the leader accepts on a connection; reads need the rest.
 const MAX_DELEGATED: usize = 512;
 
@@ -62,6 +65,8 @@ pub struct Service {
     pub(super) first_chunk_permits: Semaphore,
     /// Limits concurrent SQL queries.
     pub(super) query_permits: Arc<Semaphore>,
+    /// Limits the queries that have given up their permit while they wait for their reader.
+    pub(super) paused_query_permits: Arc<Semaphore>,
     /// Limits concurrent partial queries for other nodes, whose own queries wait for them.
     pub(super) partial_query_permits: Arc<Semaphore>,
     /// Limits concurrent SQL that writes.
@@ -103,6 +108,7 @@ impl Service {
             sort_permits: Semaphore::new(MAX_SORTS),
             first_chunk_permits: Semaphore::new(MAX_FIRST_CHUNKS),
             query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
+            paused_query_permits: Arc::new(Semaphore::new(ddb_memory::scaled(MAX_PAUSED_QUERIES))),
             partial_query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
             transaction_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
             large_sql_permits: Arc::new(Semaphore::new(MAX_LARGE_SQL_THREADS)),
@@ -129,6 +135,7 @@ impl Service {
     async fn expire_clients(service: Weak<Service>) {
         while let Some(service) = service.upgrade() {
             service.transactions.enforce_limits(&service.group, EXPIRY_INTERVAL);
+            service.report_transactions();
             service.streams.expire(|owner| {
                 let access = service.group.access();
                 !access.is_on() || access.principal(owner).is_some()

@@ -9,8 +9,8 @@ use super::call::{Describe, Raise};
 use super::catalog_limit::growth;
 use super::node::Shards;
 use ddb_model::{
-    AccessStep, Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, Reason, Refusal,
-    Requester, TableRight, Write, WriteOutcome, placement_key,
+    Actor, Answer, Code, Definition, Distribution, Failure, IdempotencyKey, MAIN, Need, Reason, Refusal, Requester,
+    TableRight, Write, WriteOutcome, placement_key,
 };
 use ddb_mutants::{Mutant, on};
 use ddb_replication::blocking::read_error;
@@ -26,16 +26,6 @@ fn parts(write: &Write) -> Vec<&Write> {
     match write {
         Write::Script(script) | Write::CheckedScript { script, .. } => script.writes().collect(),
         write => vec![write],
-    }
-}
-
-/// Whether it may take access away.
-fn revokes(write: &Write) -> bool {
-    match write {
-        Write::Access(AccessStep::PutUser { create, .. }) => !create,
-        Write::Access(AccessStep::ChangeUser { revoke, password, .. }) => !revoke.is_empty() || password.is_some(),
-        Write::Access(step) => !matches!(step, AccessStep::PutToken { .. } | AccessStep::Merge(_)),
-        write => matches!(write, Write::Restore(ddb_model::RestoreStep::ShowAll { .. })),
     }
 }
 
@@ -127,7 +117,7 @@ impl Shards {
             self.move_names(new_names, Distribution::whole(local.id), deadline).await?;
         }
         self.follow_command(write, deadline).await?;
-        let revokes = revokes(write) && !on(Mutant::RevokedInMainOnly);
+        let revokes = write.may_revoke() && !on(Mutant::RevokedInMainOnly);
         let grants = matches!(write, Write::Access(_));
         let room = if added > 0 && !is_retry { Some(self.reserve_catalog(added, deadline).await?) } else { None };
         let answer = self.group.propose_borrowed(actor, write, key, deadline).await;

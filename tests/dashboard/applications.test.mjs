@@ -116,3 +116,15 @@ for (const [table, type, literal, name, added] of [
     await page.context().close();
   });
 }
+
+test('a transaction that holds the write lock is shown and ended', async () => {
+  const { transaction } = await cluster.send('POST', '/v1/sql/transactions');
+  await cluster.send('POST', `/v1/sql?transaction=${transaction}`, { query: 'DELETE FROM notes', write: true });
+  const page = await open(browser, `${cluster.address(2)}/#/transactions`);
+  await page.getByRole('row', { name: /held.*notes/ }).getByRole('button').click();
+  await page.getByRole('button', { name: 'Roll it back' }).click();
+  await page.getByText('0 open transactions').waitFor();
+  assert.equal((await cluster.get('/v1/tables/notes')).rows, 1);
+  assert.deepEqual(page.faults, []);
+  await page.context().close();
+});

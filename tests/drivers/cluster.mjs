@@ -57,18 +57,31 @@ export class Cluster {
   processes = [];
   #onExit = () => this.stop();
 
-  /** @param {{ scheme?: 'http' | 'https', exact?: boolean }} options Unless `exact`, drivers create the tables of release 0.4. */
-  static async start({ scheme = 'http', exact = true } = {}) {
+  /** @param {{ scheme?: 'http' | 'https', exact?: boolean, drain_ms?: number }} options Unless `exact`, drivers create the tables of release 0.4. */
+  static async start({ scheme = 'http', exact = true, drain_ms = 0 } = {}) {
     const cluster = new Cluster();
     process.on('exit', cluster.#onExit);
     cluster.urls = (await freeAddresses(3)).map((address) => `${scheme}://${address}`);
     const nodes = cluster.urls.map((address, index) => ({ id: index + 1, address }));
-    const config = { data_dir: join(cluster.directory, 'data'), nodes, ...(exact && { default_sqlite_types: 'exact' }) };
+    const config = { data_dir: join(cluster.directory, 'data'), nodes, drain_ms, ...(exact && { default_sqlite_types: 'exact' }) };
     writeFileSync(cluster.env.DDB_CONFIG, JSON.stringify(config));
     if (scheme === 'https') await cluster.run(BINARY, ['cert', 'create']);
-    for (const { id } of nodes) cluster.spawn(BINARY, ['serve', '--id', String(id), '--until-stdin-closes']);
+    for (const { id } of nodes) cluster.serve(id);
     await cluster.ddb('wait', '--for', 'leader', '--for', 'nodes=3');
     return cluster;
+  }
+
+  /** @param {number} id */
+  serve(id) {
+    this.spawn(BINARY, ['serve', '--id', String(id), '--until-stdin-closes']);
+  }
+
+  /** @param {number} id */
+  async restart(id) {
+    await new Promise((resolve) => this.processes[id - 1].once('close', resolve).kill('SIGTERM'));
+    this.serve(id);
+    this.processes.splice(id - 1, 1, ...this.processes.splice(-1));
+    await this.run(BINARY, ['wait', '--for', 'nodes=all', '--timeout', '60s']);
   }
 
   /**

@@ -1,4 +1,4 @@
-// Sixteen clients without retries move money between ten accounts behind a round-robin haproxy, beside plain inserts.
+// Sixteen clients without retries move money between ten accounts behind haproxy, beside plain inserts.
 
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
@@ -136,8 +136,8 @@ async function audit(client, { outcomes }) {
   assert.deepEqual(outcomes.filter(({ code }, id) => !IN_DOUBT.includes(code) && ids.has(id) !== (code === 'OK')), []);
 }
 
-test('transfers get no error, and only documented ones when the leader is killed', { skip: !HAPROXY }, async (t) => {
-  const cluster = await Cluster.start();
+test('transfers get no error in a rolling restart, and only documented ones when the leader is killed', { skip: !HAPROXY }, async (t) => {
+  const cluster = await Cluster.start({ drain_ms: 2000 });
   t.after(() => cluster.stop());
   const url = await cluster.startLoadBalancer();
   const client = createClient({ url });
@@ -150,7 +150,9 @@ test('transfers get no error, and only documented ones when the leader is killed
 
   const [workload, failoverErrors] = [new Workload(url), [...NOT_APPLIED, ...IN_DOUBT]];
   try {
-    await workload.advance(5, []);
+    await workload.advance(1, []);
+    for (const id of [1, 2, 3]) await cluster.restart(id);
+    await workload.advance(1, []);
     await cluster.killLeader();
     await workload.advance(3, failoverErrors);
   } finally {

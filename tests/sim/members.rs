@@ -14,7 +14,7 @@ use crate::world::{LARGE, address, name};
 const CHANGED: Duration = Duration::from_secs(30);
 
 /// Requests a change through a node until the cluster has accepted it.
-fn change(scene: &mut Scene, through: u64, what: Value) {
+pub(crate) fn change(scene: &mut Scene, through: u64, what: Value) {
     let title = format!("the change {what} at {:?}", scene.sim.elapsed());
     // If an answer is lost, the key shows whether the change was accepted; another one may still be in progress.
     let headers = [("idempotency-key", format!("change-{}", scene.sim.elapsed().as_millis()))];

@@ -112,6 +112,9 @@ fn hunt() {
         crate::shards::a_revocation_waits_for_all_shards();
         crate::shard_recovery::a_recovered_main_goes_on_with_the_newest_catalog();
     }
+    if matches!(mutant, Mutant::LeaseNotAwaited) {
+        crate::transactions::revocations::acknowledged_revocation_holds_behind_a_partition();
+    }
     if is_of_transactions(mutant) || matches!(mutant, Mutant::RangeNotChecked) {
         crate::transactions::failures::ALL.iter().for_each(|scenario| scenario());
     }

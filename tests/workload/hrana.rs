@@ -58,6 +58,10 @@ fn plain_value(value: &Value) -> Value {
     if value["type"] == "integer" { text(&value["value"]).parse().unwrap() } else { value["value"].clone() }
 }
 
+fn plain_rows(result: &Value) -> Value {
+    list(&result["rows"]).iter().map(|row| list(row).iter().map(plain_value).collect::<Value>()).collect()
+}
+
 impl<'a, T: Transport> Stream<'a, T> {
     pub(crate) fn new(transport: &'a T, seed: u64) -> Stream<'a, T> {
         let rng = StdRng::seed_from_u64(seed);
@@ -75,7 +79,29 @@ impl<'a, T: Transport> Stream<'a, T> {
     }
 
     async fn send(&mut self, sql: &str) -> Result<Value, SqlError> {
-        let body = json!({"baton": self.baton, "requests": [{"type": "execute", "stmt": {"sql": sql}}]});
+        self.request(json!({"type": "execute", "stmt": {"sql": sql}})).await.map(|result| plain_rows(&result))
+    }
+
+    /// Sends statements that each depend on the one before, as `@libsql/client` does. Returns their rows, or the first error.
+    pub(crate) async fn batch(&mut self, statements: &[String]) -> Result<Vec<Value>, SqlError> {
+        let after = |step: usize| step.checked_sub(1).map(|step| json!({"type": "ok", "step": step}));
+        let mut steps: Vec<Value> = statements
+            .iter()
+            .enumerate()
+            .map(|(step, sql)| json!({"stmt": {"sql": sql}, "condition": after(step)}))
+            .collect();
+        steps.push(json!({"stmt": {"sql": "ROLLBACK"}, "condition": {"type": "not", "cond": after(steps.len())}}));
+        let result = self.request(json!({"type": "batch", "batch": {"steps": steps}})).await;
+        self.trace.push(format!("{statements:?} -> {result:?}"));
+        let result = result?;
+        match list(&result["step_errors"]).iter().find(|error| !error.is_null()) {
+            Some(error) => Err(SqlError::new(error, false)),
+            None => Ok(list(&result["step_results"])[..statements.len()].iter().map(plain_rows).collect()),
+        }
+    }
+
+    pub(crate) async fn request(&mut self, request: Value) -> Result<Value, SqlError> {
+        let body = json!({"baton": self.baton, "requests": [request]});
         let mut request = Request::new("POST", PIPELINE).json(body);
         request.headers.extend(self.token.iter().map(|token| ("authorization", format!("Bearer {token}"))));
         let nodes = self.transport.nodes();
@@ -92,8 +118,7 @@ impl<'a, T: Transport> Stream<'a, T> {
             if result["type"] != "ok" {
                 return Err(SqlError::new(&result["error"], false));
             }
-            let rows = list(&result["response"]["result"]["rows"]).iter();
-            return Ok(rows.map(|row| list(row).iter().map(plain_value).collect::<Value>()).collect());
+            return Ok(result["response"]["result"].clone());
         }
         Err(SqlError::new(&json!({"code": UNKNOWN, "message": "no answer"}), true))
     }

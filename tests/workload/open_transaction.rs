@@ -58,11 +58,24 @@ async fn run(
     Ok((if commits { stream.commit().await? } else { stream.roll_back().await }, sql))
 }
 
+/// As `run`, in one request.
+async fn run_batch(stream: &mut Stream<'_, impl Transport>, statements: &[String]) -> (Ending, String) {
+    let ending = match stream.batch(&[statements, &["COMMIT".into()]].concat()).await {
+        Ok(_) => Ending::Committed,
+        Err(error) if error.code == UNKNOWN => Ending::Unknown,
+        Err(_) => Ending::RolledBack,
+    };
+    (ending, statements[1..].join("; "))
+}
+
 impl<T: Transport> Workload<T> {
     pub(super) async fn run_open_transaction(&mut self, before: TableState) -> Checked {
         let statements = self.generator(&before).open_transaction();
         let mut stream = Stream::new(&self.transport, self.rng.random());
-        let (ending, sql) = run(&mut stream, &statements, self.rng.random_ratio(5, 6)).await?;
+        let (ending, sql) = match self.rng.random_range(0..8) {
+            0 | 1 => run_batch(&mut stream, &statements).await,
+            choice => run(&mut stream, &statements, choice > 2).await?,
+        };
         self.slots[self.current].trace.push(stream.trace.join("\n      "));
         if ending == Ending::Unknown {
             self.abandon_table();

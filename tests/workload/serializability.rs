@@ -85,13 +85,36 @@ struct Transaction {
     predecessors: usize,
     /// Each statement with its rows, or `None` if a constraint has refused it.
     results: Vec<(String, Option<Value>)>,
+    /// The statements of a batch whose answer was lost.
+    unseen: Vec<String>,
     ending: Ending,
     trace: String,
 }
 
 impl Transaction {
+    async fn run_batch(&mut self, stream: &mut Stream<'_, impl Transport>, rng: &mut StdRng) -> Checked<Ending> {
+        let mut statements = plan(rng, self.receipt);
+        // Without its answer, the generated id would be unknown.
+        statements.retain(|statement| !statement.starts_with("INSERT INTO payments"));
+        Ok(match stream.batch(&[&statements[..], &["COMMIT".into()]].concat()).await {
+            Ok(rows) => {
+                self.results.extend(statements.into_iter().zip(rows.into_iter().map(Some)).skip(1));
+                Ending::Committed
+            }
+            Err(error) if error.code == UNKNOWN => {
+                self.unseen = statements[1..].to_vec();
+                Ending::Unknown
+            }
+            Err(error) if error.code == CONSTRAINT || error.is_transient() => Ending::RolledBack,
+            Err(_) => return Err(stream.report("L9: a batch has an unexpected error")),
+        })
+    }
+
     /// Runs its statements in SQLite, which must give the same results.
     fn replay(&self, sqlite: &Connection) -> Checked {
+        for statement in &self.unseen {
+            try_rows(sqlite, statement).map_err(|_| format!("L9: SQLite refuses {statement}{}", self.trace))?;
+        }
         for (statement, actual) in &self.results {
             let first = actual.as_ref().and_then(|rows| rows[0][0].as_i64());
             if let Some(id) = first.filter(|_| statement.starts_with("INSERT INTO payments")) {
@@ -139,6 +162,7 @@ impl History {
                 receipt: rng.random_ratio(5, 6).then_some(self.last_receipt.get()),
                 predecessors: self.ended.borrow().len(),
                 results: Vec::new(),
+                unseen: Vec::new(),
                 ending: Ending::Committed,
                 trace: String::new(),
             };
@@ -149,7 +173,11 @@ impl History {
                 transaction.results.push((write, Some(list(&response.json["results"][0]["rows"]).into())));
             } else {
                 let mut stream = Stream::new(transport, rng.random());
-                transaction.ending = self.run_open(&mut stream, &mut rng, &mut transaction).await?;
+                transaction.ending = if rng.random_ratio(1, 4) {
+                    transaction.run_batch(&mut stream, &mut rng).await?
+                } else {
+                    self.run_open(&mut stream, &mut rng, &mut transaction).await?
+                };
                 transaction.trace = stream.report("");
             }
             self.ended.borrow_mut().push(transaction);

@@ -61,7 +61,7 @@ pub(super) fn require_equal(law: &str, expected: &Rows, actual: &Rows) -> Checke
 }
 
 impl TableState {
-    pub fn is_exact(&self) -> bool {
+    pub(super) fn is_exact(&self) -> bool {
         self.schema["exact"] == true
     }
 

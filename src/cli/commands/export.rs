@@ -120,7 +120,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 
 fn blob_warning(table: &str) -> String {
     format!(
-        "some values of table \"{table}\" do not fit their declared types, and would not be imported as they are: blobs are exported as base64, and come back as text; ddb dump keeps them"
+        "some values of table \"{table}\" would change if you import them again, because their columns are not declared with their types; ddb dump keeps all numbers, texts and blobs"
     )
 }
 
@@ -203,8 +203,19 @@ async fn into(file: &str, args: &Args, filters: &[Filter], context: &Context) ->
         ));
     }
     let mut rows = source.rows(filters, context).await?;
-    // The ids in a view may repeat.
-    let is_key = |name: &&str| matches!(source, Source::Table(_)) && [ROW_ID, "id"].contains(name);
+    let is_key = |name: &&str| match &source {
+        // SQLite would number the nulls of any other integer key.
+        Source::Table(table) if table.exact && *name != ROW_ID => {
+            table.primary_key == [*name]
+                && table
+                    .columns
+                    .iter()
+                    .any(|column| column.name == *name && (column.kind != ColumnType::Int || !column.unique))
+        }
+        Source::Table(_) => [ROW_ID, "id"].contains(name),
+        // The ids in a view may repeat.
+        Source::View(_) => false,
+    };
     let id = rows.columns().iter().map(|(name, _)| name.as_str()).find(is_key).unwrap_or_default();
     let (mut into, mut count) = (SqliteTable::begin(path, table, rows.columns(), id)?, 0);
     while let Some(rows) = rows.next().await? {

@@ -81,6 +81,22 @@ async fn insert(args: &Args, row_id: &str, context: &Context) -> Result<(), CliE
         let first = values::cells(&[row_id], &args.table, context).await.unwrap_or_default();
         let is_valid = first.iter().any(|(name, _)| cells.iter().all(|(other, _)| other != name));
         cells.splice(..0, first);
+        let has_key = schema.primary_key.iter().all(|key| cells.iter().any(|(name, _)| name == key));
+        // The nodes convert the values, and so find the name.
+        if is_valid
+            && has_key
+            && schema.exact
+            && schema.has_name_columns()
+            && !(args.upsert || args.if_not_exists)
+            && context.transaction.is_none()
+        {
+            return context.done(&written::row(
+                "inserted",
+                "into",
+                &client.insert_new(&args.table, &cells).await?,
+                context,
+            ));
+        }
         (by_key, row_id) = (true, key_among(&schema, &cells).filter(|_| is_valid).ok_or(error)?);
     }
     let (table, mode) = (args.table.clone(), if args.upsert { PutMode::Replace } else { PutMode::Insert });

@@ -25,6 +25,7 @@ pub(crate) mod lock;
 pub(crate) mod login;
 pub(crate) mod migrate;
 pub(crate) mod node;
+mod open_transactions;
 mod own_tables;
 pub(crate) mod recover;
 pub(crate) mod restore;

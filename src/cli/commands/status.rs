@@ -50,7 +50,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             tokio::time::sleep(pause).await;
         }
     }
-    let status = context.client()?.status().await?;
+    let mut status = context.client()?.status().await?;
+    super::open_transactions::name_largest_users(&mut status, &context.client()?).await;
     if !(args.check && context.quiet) {
         context.show(&view_in(&status, context))?;
     }

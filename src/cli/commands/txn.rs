@@ -1,5 +1,6 @@
 //! `ddb txn`: runs operations from a JSON Lines file, all or none. `txn_script` runs a command instead.
 
+use super::open_transactions;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, View, plural, text};
@@ -39,8 +40,10 @@ Examples:
 /// Run a script, or the operations in a file, as one transaction.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
-#[command(override_usage = "ddb txn [OPTIONS] <--file FILE|-- CMD...>")]
+#[command(override_usage = "ddb txn [OPTIONS] <--file FILE|-- CMD...|COMMAND>", subcommand_negates_reqs = true)]
 pub(crate) struct Args {
+    #[command(subcommand)]
+    action: Option<open_transactions::Action>,
     /// A file with one condition or operation per line, or - for stdin
     #[arg(short, long, value_name = "FILE", required_unless_present = "command")]
     file: Option<String>,
@@ -53,6 +56,13 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    match args.action {
+        Some(_) if args.file.is_some() || args.dry_run => {
+            return Err(usage("--file and --dry-run cannot be used with list or abort", "see: ddb txn --help"));
+        }
+        Some(action) => return open_transactions::run(action, context).await,
+        None => {}
+    }
     let Some(file) = &args.file else {
         return Err(usage("programs are not run from within the shell", "begin a transaction with BEGIN;"));
     };

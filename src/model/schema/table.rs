@@ -244,7 +244,12 @@ impl Table {
         }
         let mut own = String::new();
         id.write_json(&mut own);
-        Err(Reason::OtherId { id: own }.into())
+        Err(if self.is_exact() {
+            Reason::OtherKey { table: self.name.clone(), row_id: own }
+        } else {
+            Reason::OtherId { id: own }
+        }
+        .into())
     }
 }
 

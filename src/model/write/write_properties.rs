@@ -1,8 +1,19 @@
 //! What nodes have to know of a write before they apply it.
 
-use crate::Write;
+use crate::{AccessStep, Write};
 
 impl Write {
+    /// Whether it may take access away.
+    #[doc(hidden)]
+    pub fn may_revoke(&self) -> bool {
+        match self {
+            Write::Access(AccessStep::PutUser { create, .. }) => !create,
+            Write::Access(AccessStep::ChangeUser { revoke, password, .. }) => !revoke.is_empty() || password.is_some(),
+            Write::Access(step) => !matches!(step, AccessStep::PutToken { .. } | AccessStep::Merge(_)),
+            write => matches!(write, Write::Restore(crate::RestoreStep::ShowAll { .. })),
+        }
+    }
+
     /// Whether it only stores an answer, and changes no table.
     pub fn changes_nothing(&self) -> bool {
         match self {

@@ -225,3 +225,8 @@ pub fn http_error(failure: &Failure) -> Vec<u8> {
     failure.hint.iter().for_each(|hint| body["hint"] = hint.as_str().into());
     body.to_string().into_bytes()
 }
+
+/// The `code` of an error.
+pub fn error_code(failure: &Failure) -> &'static str {
+    codes(failure).0
+}

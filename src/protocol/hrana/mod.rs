@@ -6,5 +6,5 @@ mod outline;
 mod surrogates;
 
 pub use decode::{Condition, Cursor, Pipeline, Request, Sql, Statement, Step, parse_cursor, parse_pipeline};
-pub use encode::{Counts, RowFormat, http_error, write_description, write_error, write_head};
+pub use encode::{Counts, RowFormat, error_code, http_error, write_description, write_error, write_head};
 pub use outline::Outline;

@@ -88,3 +88,11 @@ async fn write_beyond_its_budget_changes_nothing_and_can_be_repeated() {
     ];
     assert_eq!(results, expected);
 }
+
+pub(super) fn gated_request() -> Request {
+    Request::ForwardGated {
+        item: vec![1, 2].into(),
+        scope: crate::HoldScope::All,
+        wait: std::time::Duration::from_millis(250),
+    }
+}

@@ -1,4 +1,4 @@
-//! Alarms that the layers above the group raise, about certificates and shards.
+//! Alarms that the layers above the group raise, about certificates, shards and transactions.
 //!
 //! Peers get them beside a node's status and not within it, where clients take any alarm for a failure of the node.
 
@@ -34,6 +34,10 @@ pub enum AlarmCode {
     ShardFenced,
     /// Other shards take this node for a part of their cluster, whose catalog it lacks.
     OtherCluster,
+    /// An open transaction has kept others waiting for long.
+    TransactionBlocking,
+    /// Open transactions or streams have used up their places or their memory.
+    PoolFull,
     /// An alarm of a later release.
     #[serde(other)]
     Other,
@@ -51,6 +55,8 @@ impl AlarmCode {
             AlarmCode::ShardRolledBack => "shard_rolled_back",
             AlarmCode::ShardFenced => "shard_fenced",
             AlarmCode::OtherCluster => OTHER_CLUSTER,
+            AlarmCode::TransactionBlocking => "transaction_blocking",
+            AlarmCode::PoolFull => "pool_full",
             AlarmCode::Other => "other",
         }
     }

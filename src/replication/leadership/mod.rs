@@ -5,3 +5,4 @@ pub(crate) mod elect_and_hand_back;
 pub(crate) mod failure_detector;
 pub(crate) mod formation;
 mod preferred_leader;
+mod successor;

@@ -27,6 +27,16 @@ pub(crate) fn is_holder() -> bool {
     current_writer() == Some(Writer::Holder)
 }
 
+/// Whether the current task commits an open transaction.
+pub(crate) fn is_lock_holder() -> bool {
+    current_writer() == Some(Writer::LockHolder)
+}
+
+/// Until when the writes of the current task wait for an open transaction.
+pub(crate) fn busy_deadline(deadline: Instant) -> Instant {
+    if let Some(Writer::BusyDeadline(busy)) = current_writer() { deadline.min(busy) } else { deadline }
+}
+
 /// What a holder asks of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum HoldStep {
@@ -73,7 +83,7 @@ impl Group {
         let acquire = async {
             let is_unknown = scope == HoldScope::Snapshot && self.local().edition() < FOURTH_EDITION;
             let step = HoldStep::Acquire(if is_unknown { HoldScope::All } else { scope });
-            for disk in core.disks_in_order() {
+            for disk in core.gates_in_order() {
                 while core.ask_to_hold(disk, *token, &step).await == Some(false) {
                     let is_late =
                         matches!(current_writer(), Some(Writer::BusyDeadline(busy)) if Instant::now() >= busy);
@@ -109,6 +119,16 @@ impl GroupState {
         let mut nodes: BTreeMap<u64, u64> = self.network.book().nodes().into_iter().collect();
         nodes.insert(self.id, self.disk());
         nodes.into_values().collect()
+    }
+
+    /// The nodes whose gates stop all writes.
+    pub(super) fn gates_in_order(&self) -> Vec<u64> {
+        self.disks_in_order().into_iter().filter(|disk| !self.is_gated_replica(*disk)).collect()
+    }
+
+    /// A revision that includes all writes that have left this node's gate, if that is known.
+    pub(crate) fn drained_revision(&self) -> Option<u64> {
+        self.write_gate.last_revision(self.started).map(|last| last.max(self.store.view().revision()))
     }
 
     async fn ask_all_to_hold(&self, token: u64, step: &HoldStep) {

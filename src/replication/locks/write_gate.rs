@@ -8,6 +8,7 @@
 //! last for minutes, so the holds behind it stop no writes. The writes that it has stopped pass before the next lock.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -20,6 +21,8 @@ use ddb_model::{Code, Failure, Need, RestoreStep, TableRight, Write};
 /// How long a hold lasts after its last renewal. Losing a lock may fail its transaction, so that lasts longer.
 const LEASE: Duration = Duration::from_secs(1);
 const LOCK_LEASE: Duration = Duration::from_secs(2);
+/// By then a write in doubt is applied at the leader, or was dropped.
+const DOUBT_TIME: Duration = Duration::from_secs(5);
 
 tokio::task_local! {
     /// How the writes of the current task pass the gate, if not as usual.
@@ -53,7 +56,7 @@ pub enum HoldScope {
 
 impl HoldScope {
     /// The tables that a write changes.
-    fn of(write: &Write) -> HoldScope {
+    pub(crate) fn of(write: &Write) -> HoldScope {
         if let Write::Restore(RestoreStep::Show { replace: true, .. } | RestoreStep::ShowAll { replace: true, .. }) =
             write
         {
@@ -123,12 +126,16 @@ pub(crate) struct WriteGate {
     /// Wake the waiting writes, and the waiting holds.
     for_writes: Notify,
     for_holds: Notify,
+    /// The highest revision of this node's writes, which it may not have applied yet.
+    last_revision: AtomicU64,
 }
 
 /// Writes and holds, by their positions in the order of arrival.
 #[derive(Default)]
 struct Queue {
     last: u64,
+    /// When a write last left without a known outcome.
+    last_doubt: Option<Instant>,
     in_flight: BTreeMap<u64, HoldScope>,
     waiting: BTreeMap<u64, (HoldScope, Option<Writer>)>,
     holds: BTreeMap<u64, Hold>,
@@ -236,11 +243,14 @@ impl Queue {
 pub(crate) struct WritePermit<'a> {
     gate: &'a WriteGate,
     position: u64,
+    /// Whether the write may still take effect after this is dropped.
+    pub(crate) is_in_doubt: bool,
 }
 
 impl Drop for WritePermit<'_> {
     fn drop(&mut self) {
         let mut queue = self.gate.queue();
+        queue.last_doubt = self.is_in_doubt.then(Instant::now).or(queue.last_doubt);
         queue.in_flight.remove(&self.position);
         queue.waiting.remove(&self.position);
         if !queue.holds.is_empty() {
@@ -288,15 +298,15 @@ impl WriteGate {
     ///
     /// # Errors
     /// `timeout`.
-    pub(crate) async fn admit(&self, write: &Write, deadline: Instant) -> Result<WritePermit<'_>, Failure> {
-        let (scope, writer) = (HoldScope::of(write), current_writer());
+    pub(crate) async fn admit(&self, scope: HoldScope, deadline: Instant) -> Result<WritePermit<'_>, Failure> {
+        let writer = current_writer();
         let (position, deadline) = {
             let mut queue = self.queue();
             queue.last += 1;
             let position = queue.last;
             if !queue.blocks_write(position, &scope, writer) {
                 queue.in_flight.insert(position, scope);
-                return Ok(WritePermit { gate: self, position });
+                return Ok(WritePermit { gate: self, position, is_in_doubt: false });
             }
             let deadline = match writer {
                 Some(Writer::BusyDeadline(busy)) if queue.is_locked(&scope) => deadline.min(busy),
@@ -305,7 +315,7 @@ impl WriteGate {
             queue.waiting.insert(position, (scope, writer));
             (position, deadline)
         };
-        let permit = WritePermit { gate: self, position };
+        let permit = WritePermit { gate: self, position, is_in_doubt: false };
         let is_admitted = |queue: &mut Queue| queue.in_flight.contains_key(&position);
         // Boxed, because it would make the future of every write larger.
         if !Box::pin(self.wait(&self.for_writes, is_admitted, deadline)).await {
@@ -352,6 +362,26 @@ impl WriteGate {
         let queue = self.queue();
         let lock = queue.first_lock()?.1.lock.as_ref()?;
         Some((lock.owner.clone(), lock.granted_at?.elapsed()))
+    }
+
+    pub(crate) fn record(&self, revision: u64) {
+        self.last_revision.fetch_max(revision, SeqCst);
+    }
+
+    /// `None` for a while after a write without a known outcome, and after the node has `started`.
+    pub(super) fn last_revision(&self, started: Instant) -> Option<u64> {
+        (self.queue().last_doubt.unwrap_or(started).elapsed() >= DOUBT_TIME).then(|| self.last_revision.load(SeqCst))
+    }
+
+    /// The permit of a write that passes all holds.
+    pub(crate) fn bypass(&self) -> WritePermit<'_> {
+        WritePermit { gate: self, position: 0, is_in_doubt: false }
+    }
+
+    /// The number of writes that wait for the lock.
+    pub(super) fn blocked_writes(&self) -> usize {
+        let queue = self.queue();
+        queue.waiting.values().filter(|(scope, _)| queue.is_locked(scope)).count()
     }
 
     pub(crate) fn renew(&self, token: u64) {

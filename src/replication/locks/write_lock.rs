@@ -6,11 +6,11 @@
 //!
 //! The lock only gives progress. A commit is checked against its read set whether or not the lock has held.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout_at};
@@ -85,6 +85,8 @@ struct Status {
     replaces: Option<u64>,
     /// Whether it has ended, and left its grant in the cache.
     is_cached: bool,
+    /// By disk, the revision that a node has sent with its grant of the latest tables.
+    drained: BTreeMap<u64, u64>,
 }
 
 impl Group {
@@ -106,6 +108,12 @@ impl Group {
     #[doc(hidden)]
     pub fn is_any_locked(&self, tables: &[String]) -> bool {
         self.core.write_gate.is_any_locked(tables)
+    }
+
+    /// The number of writes that wait for the write lock at this node.
+    #[doc(hidden)]
+    pub fn blocked_writes(&self) -> usize {
+        self.core.write_gate.blocked_writes()
     }
 
     /// The term in which this node leads with a quorum, if it does.
@@ -149,11 +157,12 @@ impl WriteLock {
         let lease = &self.lease;
         let is_established = lock(&lease.status).is_established;
         lock(&lease.status).tables.extend(tables.map(|name| name.to_lowercase()));
+        lock(&lease.status).drained.clear();
         loop {
             let is_granted = lock(&lease.status).is_granted_by_peers();
             let states = match is_granted {
                 true => Vec::from_iter(lease.ask(lease.core.disk(), INTERVAL).await),
-                false => lease.ask_all(INTERVAL).await,
+                false => lease.ask_all(lease.core.gates_in_order(), INTERVAL).await,
             };
             if is_established && is_outvoted(&states) {
                 return false;
@@ -165,6 +174,7 @@ impl WriteLock {
                 if !lease.queue(usize::MAX, deadline).await {
                     return false;
                 }
+                lock(&lease.status).drained.clear();
                 lock(&lease.status).tables = tables;
             } else if !states.contains(&LockState::Draining) {
                 let mut status = lock(&lease.status);
@@ -178,6 +188,16 @@ impl WriteLock {
                 return false;
             }
         }
+    }
+
+    /// Waits a moment for this node to apply all earlier writes to its tables. False if only the quorum can tell those.
+    pub async fn catch_up(&self) -> bool {
+        let (core, drained) = (&self.lease.core, lock(&self.lease.status).drained.clone());
+        let peers = core.gates_in_order().into_iter().filter(|disk| *disk != core.disk());
+        let mut revisions = peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision()]);
+        let Some(revision) = revisions.try_fold(0, |highest, own| Some(own?.max(highest))) else { return false };
+        let (mut applied, deadline) = (core.applied.clone(), Instant::now() + INTERVAL);
+        matches!(timeout_at(deadline, applied.wait_for(|_| core.store.view().revision() >= revision)).await, Ok(Ok(_)))
     }
 
     /// Runs the commit, whose write passes the lock.
@@ -219,8 +239,7 @@ impl Lease {
         }
     }
 
-    fn reachable(&self) -> Vec<u64> {
-        let mut disks = self.core.disks_in_order();
+    fn reachable(&self, mut disks: Vec<u64>) -> Vec<u64> {
         disks.retain(|disk| !lock(&self.core.lock_client.unreachable).contains(disk));
         disks
     }
@@ -229,7 +248,9 @@ impl Lease {
     async fn queue(&self, count: usize, deadline: Instant) -> bool {
         let mut previous = Vec::new();
         loop {
-            let disks: Vec<u64> = self.reachable().into_iter().take(count).collect();
+            let disks: Vec<u64> = self.reachable(self.core.gates_in_order()).into_iter().take(count).collect();
+            // A replica that reaches no voter has only its own queue.
+            let disks = if disks.is_empty() { vec![self.core.disk()] } else { disks };
             // A node that has returned comes before those at which this one has its place.
             if !previous.is_empty() && previous != disks {
                 self.release(None).await;
@@ -290,7 +311,14 @@ impl Lease {
             (status.is_held, status.is_established)
         };
         if is_held {
-            let states = self.ask_all(Duration::ZERO).await;
+            // Replicas only learn of it now, for their status.
+            let (replicas, gates) =
+                self.core.disks_in_order().into_iter().partition(|disk| self.core.is_gated_replica(*disk));
+            let (states, _) = join(
+                self.ask_all(gates, Duration::ZERO),
+                join_all(self.reachable(replicas).into_iter().map(|disk| self.ask(disk, Duration::ZERO))),
+            )
+            .await;
             let mut status = lock(&self.status);
             status.has_waiters = states.contains(&LockState::Granted { has_waiters: true });
             status.is_held &= !(is_established && is_outvoted(&states));
@@ -299,7 +327,7 @@ impl Lease {
 
     /// Releases its own leases, and those of a cached grant.
     async fn release(&self, replaces: Option<u64>) {
-        let (core, disks) = (&self.core, self.reachable());
+        let (core, disks) = (&self.core, self.reachable(self.core.disks_in_order()));
         let mut requests = Vec::new();
         for token in replaces.into_iter().chain([self.token]) {
             requests.extend(disks.iter().map(|disk| core.ask_to_hold(*disk, token, &HoldStep::Release)));
@@ -309,9 +337,9 @@ impl Lease {
         }
     }
 
-    async fn ask_all(&self, wait: Duration) -> Vec<LockState> {
+    async fn ask_all(&self, disks: Vec<u64>, wait: Duration) -> Vec<LockState> {
         lock(&self.status).grant = None;
-        let states = join_all(self.reachable().into_iter().map(|disk| self.ask(disk, wait))).await;
+        let states = join_all(self.reachable(disks).into_iter().map(|disk| self.ask(disk, wait))).await;
         lock(&self.status).replaces = None;
         states.into_iter().flatten().collect()
     }
@@ -326,6 +354,13 @@ impl Lease {
         }
         match core.network.service(disk).call(&Request::Lock(request), core.within(CALL_TIMEOUT + wait, disk)).await {
             Ok(Response::Locked(state)) => Some(state),
+            Ok(Response::LockedAt(state, revision)) => {
+                // A renewal may have been sent before the latest tables.
+                if !wait.is_zero() && matches!(state, LockState::Granted { .. }) {
+                    lock(&self.status).drained.insert(disk, revision);
+                }
+                Some(state)
+            }
             _ => {
                 if lock(&core.lock_client.unreachable).insert(disk) {
                     ddb_world::spawn(probe(Arc::downgrade(core), disk));

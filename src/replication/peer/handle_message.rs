@@ -2,14 +2,31 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+use tokio::time::Instant;
+
 use super::wire::{Refusal, Request, Response};
 use crate::directory::SpaceLeft;
 use crate::group_state::GroupState;
 use crate::leadership::formation;
+use crate::raft::Answers;
 use crate::write::Batcher;
 use ddb_model::Code;
 
 impl GroupState {
+    async fn accept_forwarded(&self, items: Bytes, count: usize, local: &Batcher) -> Result<Answers, Refusal> {
+        if self.is_fenced() {
+            return Err(Refusal::NotLeader(None));
+        }
+        let check_accepts_writes = self.check_accepts_writes().and_then(|()| self.takes(SpaceLeft::Reserve));
+        match (check_accepts_writes, self.forwarded.try_acquire()) {
+            (Ok(()), Ok(_under_way)) => local.submit(items, count).await,
+            (Err(failure), _) if failure.code != Code::ShuttingDown => Err(Refusal::Refused(failure)),
+            // The sender waits for the next leader.
+            _ => Err(Refusal::NotLeader(None)),
+        }
+    }
+
     /// Handles a message from `peer`, except those of snapshots, which belong to a connection.
     pub(crate) async fn answer(self: Arc<GroupState>, peer: u64, request: Request, local: &Batcher) -> Response {
         let fault = |e: String| Response::Fault(e);
@@ -19,7 +36,6 @@ impl GroupState {
             return fault(why);
         }
         match request {
-            Request::Forward(..) if self.is_fenced() => Response::Forward(Err(Refusal::NotLeader(None))),
             // Without space, no entries are accepted. Heartbeats have none, so they still pass.
             Request::Append(rpc) if self.has_no_room() && !rpc.entries.is_empty() => {
                 fault(format!("the disk of node {} is nearly full", self.id))
@@ -40,14 +56,20 @@ impl GroupState {
                 self.raft().handle_transfer_leader(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Transfer)
             }
             Request::Forward(count, batch) => {
-                let check_accepts_writes = self.check_accepts_writes().and_then(|()| self.takes(SpaceLeft::Reserve));
-                Response::Forward(match (check_accepts_writes, self.forwarded.try_acquire()) {
-                    (Ok(()), Ok(_under_way)) => local.submit(batch.items, count as usize).await,
-                    (Err(failure), _) if failure.code != Code::ShuttingDown => Err(Refusal::Refused(failure)),
-                    // The sender waits for the next leader.
-                    _ => Err(Refusal::NotLeader(None)),
+                Response::Forward(self.accept_forwarded(batch.items, count as usize, local).await)
+            }
+            Request::ForwardGated { item, scope, wait } => {
+                Response::Forward(match Box::pin(self.write_gate.admit(scope, Instant::now() + wait)).await {
+                    Ok(mut permit) => {
+                        permit.is_in_doubt = true;
+                        let answers = Box::pin(self.accept_forwarded(item, 1, local)).await;
+                        permit.is_in_doubt = matches!(answers, Err(Refusal::Unknown(_)));
+                        answers
+                    }
+                    Err(failure) => Err(Refusal::Refused(failure)),
                 })
             }
+            Request::AwaitApplied(index) => Response::Applied(Box::pin(self.applies_in_time(index)).await),
             Request::Voted => {
                 self.voted_term().await.map_or_else(|| fault("Raft has stopped here".into()), Response::Voted)
             }
@@ -64,7 +86,10 @@ impl GroupState {
             Request::Digest(token) => Response::Digest(self.own_digest(token)),
             Request::Checksum(index) => Response::Checksum(self.hashes.checksum_up_to(index)),
             Request::Hold(token, step) => Response::Held(Box::pin(self.hold(token, &step)).await),
-            Request::Lock(request) => Response::Locked(Box::pin(self.write_gate.lock(request)).await),
+            Request::Lock(request) => {
+                let state = Box::pin(self.write_gate.lock(request)).await;
+                self.drained_revision().map_or(Response::Locked(state), |revision| Response::LockedAt(state, revision))
+            }
             Request::Delegate(request) => Response::Delegated(self.run_delegated(request).await),
             Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd => {
                 fault("a snapshot message out of place".into())

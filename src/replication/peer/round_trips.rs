@@ -118,6 +118,7 @@ pub(crate) async fn measure(core: Arc<GroupState>, peer: u64) {
             }
             return;
         }
+        core.metrics().membership_config.log_id().iter().for_each(|id| _ = core.observe_membership(id.index));
         let (asked, applied) = (Instant::now(), core.applied_mark());
         let status = core.describe(peer, asked + ANSWER_TIMEOUT).await.ok();
         if let (Some(status), Some(applied)) = (&status, applied) {

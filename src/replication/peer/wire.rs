@@ -71,6 +71,10 @@ pub(crate) enum Request {
     Delegate(Bytes),
     /// Queue for the write lock, or renew it; `Hold` releases it. Since protocol 6.
     Lock(LockRequest),
+    /// Waits a moment for the entry with this index to be applied. Since protocol 7.
+    AwaitApplied(u64),
+    /// A replica's write, which waits this long in the leader's gate. Since protocol 7.
+    ForwardGated { item: Bytes, scope: HoldScope, wait: std::time::Duration },
 }
 
 /// An answer.
@@ -120,6 +124,10 @@ pub(crate) enum Response {
     Delegated(Result<Bytes, Refusal>),
     /// To `Lock`.
     Locked(LockState),
+    /// As `Locked`, with a revision that includes all writes that have left the node's gate. Since protocol 7.
+    LockedAt(LockState, u64),
+    /// Answers `AwaitApplied`.
+    Applied(bool),
 }
 
 impl Response {
@@ -129,6 +137,7 @@ impl Response {
             Response::Forward(Ok(Answers(answers))) if protocol >= 5 && answers.iter().any(Result::is_err) => {
                 Response::ForwardDetailed(answers.into_iter().map(|answer| answer.map_err(Into::into)).collect())
             }
+            Response::LockedAt(state, _) if protocol < 7 => Response::Locked(state),
             other => other,
         }
     }
@@ -201,6 +210,7 @@ impl Request {
     /// The first protocol that has this request: the sender must make sure that the peer knows it.
     pub(crate) fn protocol(&self) -> u32 {
         match self {
+            Request::AwaitApplied(_) | Request::ForwardGated { .. } => 7,
             Request::Delegate(_) | Request::Lock(_) | Request::Hold(_, HoldStep::Acquire(HoldScope::Snapshot)) => 6,
             Request::Checksum(_) | Request::Hold(..) => 5,
             Request::Describe | Request::Upgrade { .. } | Request::Ask(_) | Request::Join(_) | Request::Order(_) => 4,
@@ -212,6 +222,7 @@ impl Request {
     /// Its approximate size in bytes.
     pub(crate) fn size(&self) -> usize {
         let payload = match self {
+            Request::ForwardGated { item, .. } => item.len(),
             Request::Append(append) => append.entries.iter().map(entry_size).sum(),
             Request::Forward(_, batch) => batch.items.len(),
             Request::SnapshotChunk(bytes) | Request::Delegate(bytes) => bytes.len(),

@@ -6,12 +6,14 @@
 
 use std::future::Future;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{maybe_done, select};
+use futures::future::{BoxFuture, maybe_done, select};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
+use super::overlap::Overlap;
 use crate::write::{Timer, yield_to_ready_tasks};
 use ddb_model::{Code, Failure};
 
@@ -56,6 +58,8 @@ struct Waiter {
 #[derive(Clone)]
 pub(crate) struct Barrier {
     queue: mpsc::Sender<Waiter>,
+    overlap: Arc<Overlap>,
+    round: Arc<dyn Fn() -> BoxFuture<'static, Result<u64, Failure>> + Send + Sync>,
 }
 
 impl Barrier {
@@ -66,13 +70,20 @@ impl Barrier {
         F: Future<Output = Result<u64, Failure>> + Send + 'static,
     {
         let (queue, waiting) = mpsc::channel(QUEUE);
-        ddb_world::spawn(answer(waiting, round));
-        Barrier { queue }
+        let (round, overlap) = (Arc::new(round), Arc::<Overlap>::default());
+        let shared = round.clone();
+        ddb_world::spawn(answer(waiting, overlap.clone(), move || shared()));
+        Barrier { queue, overlap, round: Arc::new(move || Box::pin(round())) }
     }
 
     /// The log index that must be applied before a read that begins now is answered; `ReadIndexError::Late` shortly
     /// after `until` at the latest.
     pub(crate) async fn index(&self, until: Instant) -> Answer {
+        let read = self.overlap.enter();
+        if read.has_own_round {
+            let index = Box::pin(timeout_at(until, (self.round)())).await;
+            return index.map_err(|_| ReadIndexError::Late)?.map_err(ReadIndexError::Failed);
+        }
         let (answer, waits) = oneshot::channel();
         if self.queue.try_send(Waiter { until, answer }).is_err() {
             let full = Failure::new(Code::Overloaded, "too many reads are waiting").hint("try again in a moment");
@@ -86,7 +97,7 @@ impl Barrier {
 type Ended = (Vec<Waiter>, Answer);
 
 /// Answers reads, with one round for all that are waiting, or for half of them if there are many.
-async fn answer<F>(mut queue: mpsc::Receiver<Waiter>, round: impl Fn() -> F)
+async fn answer<F>(mut queue: mpsc::Receiver<Waiter>, overlap: Arc<Overlap>, round: impl Fn() -> F)
 where
     F: Future<Output = Result<u64, Failure>>,
 {
@@ -122,6 +133,7 @@ where
         }
         let outcome = round.take_output().expect("the round has completed").map_err(ReadIndexError::Failed);
         took = began.elapsed();
+        overlap.record_round(took);
         let before = std::mem::replace(&mut waiters, later);
         take(&mut queue, &mut waiters);
         if waiters.len() < MANY / 2 {

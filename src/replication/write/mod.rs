@@ -20,4 +20,5 @@ pub(crate) use applier::Applier;
 pub(crate) use batcher::{InFlightPermit, yield_to_ready_tasks};
 pub(crate) use capacity::{Capacities, Capacity, reached_by_majority};
 pub(crate) use delegation::Delegate;
+pub(crate) use forward_to_leader::ReplicaWrites;
 pub(crate) use timer::Timer;

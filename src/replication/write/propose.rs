@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::directory::SpaceLeft;
 use crate::group::{Group, LEADER_CHECK_INTERVAL, LEADER_WAIT};
-use crate::locks::is_holder;
+use crate::locks::{HoldScope, is_holder, is_lock_holder};
 use crate::peer::Refusal;
 use crate::raft::Item;
 use ddb_disk::fail_point;
@@ -54,11 +54,29 @@ impl Group {
         }
         // The second round of a snapshot is what its hold waits for.
         let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
-        let _permit = if passes { None } else { Some(self.core.write_gate.admit(write, deadline).await?) };
+        let (mut permit, gated) = match (!passes).then(|| HoldScope::of(write)) {
+            Some(scope) if is_lock_holder() || !self.core.is_gated_replica(self.core.disk()) => {
+                (self.core.write_gate.admit(scope, deadline).await?, None)
+            }
+            scope => (self.core.write_gate.bypass(), scope),
+        };
+        permit.is_in_doubt = true;
         let repeatable = key.is_some_and(|key| !key.is_for_fence());
         let proposal = (write, key, self.core.world.clock.now_ms());
         let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.store.view().edition() };
-        self.propose_encoded(Item::encode_write(actor, proposal, edition), repeatable, deadline).await
+        let answer = self
+            .propose_encoded(Item::encode_write(actor, proposal, edition), gated.as_ref(), repeatable, deadline)
+            .await;
+        answer.iter().for_each(|applied| self.core.write_gate.record(applied.revision));
+        permit.is_in_doubt = answer.as_ref().is_err_and(|failure| failure.fate == WriteOutcome::Unknown);
+        drop(permit);
+        // A refusal may be that of a repetition, after an attempt that has not waited.
+        if write.may_revoke()
+            && answer.as_ref().err().is_none_or(|failure| !failure.retryable && failure.fate != WriteOutcome::Unknown)
+        {
+            Box::pin(self.await_access_leases()).await;
+        }
+        answer
     }
 
     /// Lets a batch that is ready leave first, so that it is replicated while the caller prepares its write.
@@ -70,10 +88,16 @@ impl Group {
     /// Proposes an item until there is an answer or the deadline has passed. Tries again only if the item is certainly
     /// in no log, or may be repeated.
     pub(crate) async fn propose_item(&self, item: Item, repeatable: bool, deadline: Instant) -> Answer {
-        self.propose_encoded(item.encode(), repeatable, deadline).await
+        self.propose_encoded(item.encode(), None, repeatable, deadline).await
     }
 
-    async fn propose_encoded(&self, item: postcard::Result<Bytes>, repeatable: bool, deadline: Instant) -> Answer {
+    async fn propose_encoded(
+        &self,
+        item: postcard::Result<Bytes>,
+        gated: Option<&HoldScope>,
+        repeatable: bool,
+        deadline: Instant,
+    ) -> Answer {
         self.core.check_accepts_writes()?;
         self.core.check_split(true)?;
         fail_point("propose").map_err(|e| Failure::internal(format!("{e}; nothing was written")))?;
@@ -98,7 +122,7 @@ impl Group {
                     None => self.no_leader("nothing was written").await,
                 });
             };
-            match self.attempt(leader, bytes.clone(), deadline).await {
+            match self.attempt(leader, bytes.clone(), gated, deadline).await {
                 Ok(Err(failure))
                     if matches!(failure.reason(), Some(Reason::Postponed {})) && back_off(began, deadline).await =>
                 {
@@ -141,18 +165,30 @@ impl Group {
         }
     }
 
-    /// One attempt through `leader`.
-    async fn attempt(&self, leader: u64, item: Bytes, deadline: Instant) -> Result<Answer, Refusal> {
+    /// One attempt through `leader`. A `gated` write has yet to pass that node's gate.
+    async fn attempt(
+        &self,
+        leader: u64,
+        item: Bytes,
+        gated: Option<&HoldScope>,
+        deadline: Instant,
+    ) -> Result<Answer, Refusal> {
         let way = if leader == self.core.disk() {
             self.core.takes(SpaceLeft::Reserve).map_err(Refusal::Refused)?;
             &self.local
         } else {
             &self.remote
         };
+        let submit = async {
+            match gated.filter(|_| leader != self.core.disk()) {
+                Some(scope) => Box::pin(self.core.forward_gated(item, scope, deadline)).await,
+                None => way.submit(item, 1).await,
+            }
+        };
         let unknown = |why: &str| Err(Refusal::Unknown(why.into()));
         tokio::select! {
             biased;
-            answers = timeout_at(deadline, way.submit(item, 1)) => match answers {
+            answers = timeout_at(deadline, submit) => match answers {
                 Ok(Ok(mut answers)) => answers.0.pop().map_or_else(|| unknown("the answer is missing"), Ok),
                 Ok(Err(refusal)) => Err(refusal),
                 Err(_) => unknown("no answer came in time"),

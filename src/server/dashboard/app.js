@@ -13,16 +13,17 @@ import { html, render, useEffect, useRef, useState } from './preact.js';
 import { go, link, useRoute } from './route.js';
 import { ConfirmValues } from './row.js';
 import { SlowPage } from './slow.js';
+import { TransactionsPage } from './transactions.js';
 import { Sql } from './sql.js';
 import { TablePage } from './table.js';
 import { Sidebar, Tables } from './tables.js';
 
 /** The pages: the first part of their address, their name, the key that follows `g`, and what the node must be able to. @type {Array<[string, string, string, ('history' | 'logins')?]>} */
-const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live', 'v', 'history'], ['sql', 'SQL', 's'], ['slow', 'Slow', 'w'], ['logs', 'Logs', 'l'], ['access', 'Access', 'a', 'logins']];
+const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live', 'v', 'history'], ['sql', 'SQL', 's'], ['transactions', 'Transactions', 'x'], ['slow', 'Slow', 'w'], ['logs', 'Logs', 'l'], ['access', 'Access', 'a', 'logins']];
 
 /** The list of keyboard shortcuts. */
 const KEYS = [
-  ['?', 'shows these keys'], ['g, then c t v s w l a', 'cluster, tables, live, SQL, slow requests, logs, access'], ['/', 'filters a table, or finds one'], ['n', 'a new row, or a new table'],
+  ['?', 'shows these keys'], ['g, then c t v s x w l a', 'cluster, tables, live, SQL, transactions, slow requests, logs, access'], ['/', 'filters a table, or finds one'], ['n', 'a new row, or a new table'],
   ['arrows, Home, End', 'move between the cells of a table, or in the list of tables'], ['Enter or F2', 'edits a cell, or opens a row; on a primary or foreign key Enter opens and F2 edits'], ['Enter, Escape', 'in a cell: saves, or leaves it as it was'],
   ['Ctrl Enter', 'runs a query'], ['Ctrl Space', 'completes a name in a query'],
 ];
@@ -36,6 +37,7 @@ function Page({ route }) {
   if (first === 'sql') return html`<${Sql} query=${route.query} />`;
   if (first === 'live') return html`<${Live} query=${route.query} />`;
   if (first === 'access') return html`<${AccessPage} />`;
+  if (first === 'transactions') return html`<${TransactionsPage} />`;
   if (first === 'slow') return html`<${SlowPage} />`;
   if (first === 'logs') return html`<${Logs} query=${route.query} />`;
   if (first === '') return html`<${Cluster} />`;

@@ -111,6 +111,7 @@ export function troubles(status) {
 function commandFor({ code, node, hint }) {
   if (code === 'node_silent') return `ddb serve --id ${node}`;
   if (code === 'disk_full' || code === 'disk_low') return ddb('table', 'list', '--sizes');
+  if (code === 'transaction_blocking' || code === 'pool_full') return ddb('txn', 'list');
   if (code === 'upgrade_unfinished') return ddb('upgrade');
   // Its hint is the command: ddb node add 4
   return code === 'node_waiting' ? ddb(...hint.split(' ').slice(1)) : undefined;

@@ -1,5 +1,5 @@
-//! Reports the recent activity of all nodes: their load, logs and slow requests. This needs no quorum; nodes that do
-//! not answer are left out.
+//! Reports the recent activity of all nodes: their load, logs, slow requests and open transactions. This needs no
+//! quorum; nodes that do not answer are left out.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -13,10 +13,10 @@ use crate::load_history::{Load, NodeLoad, STEP_S};
 use crate::recent_log::ToldLine;
 use crate::request::RequestContext;
 use crate::{recent_log, reply};
-use ddb_model::{Code, Failure, excerpt};
-use ddb_protocol::SlowRequests;
+use ddb_model::{Code, Failure, NODES_PER_SHARD, excerpt};
+use ddb_protocol::{LockStatus, SlowRequests, TransactionList};
 use ddb_replication::{Group, Responder};
-use ddb_service::SlowLog;
+use ddb_service::{Service, Session};
 
 /// The timeout for the other nodes.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -27,16 +27,22 @@ enum Question {
     Load { minutes: u64 },
     Logs { level: Option<String>, since: u64 },
     Slow,
+    Transactions,
+    AbortTransaction { id: String },
 }
 
 /// Answers the questions of other nodes. The group owns it, so it must not own anything that owns the group.
-pub(crate) fn responder(group: &Group, load: &Arc<Load>, slow: &Arc<SlowLog>) -> Responder {
-    let (node, load, slow): (u64, Weak<Load>, Weak<SlowLog>) = (group.id(), Arc::downgrade(load), Arc::downgrade(slow));
+pub(crate) fn responder(group: &Group, load: &Arc<Load>, service: &Arc<Service>) -> Responder {
+    let (node, load, service): (u64, Weak<Load>, Weak<Service>) =
+        (group.id(), Arc::downgrade(load), Arc::downgrade(service));
     Box::new(move |question| {
-        let slow = slow.upgrade()?;
+        let service = service.upgrade()?;
+        let slow = service.slow_log();
         let answer = match serde_json::from_str(question).ok()? {
             Question::Load { minutes } => serde_json::to_string(&load.upgrade()?.latest(minutes, slow.now_ms())),
             Question::Logs { level, since } => serde_json::to_string(&recent_log::lines(node, level.as_deref(), since)),
+            Question::Transactions => serde_json::to_string(&service.list_transactions()),
+            Question::AbortTransaction { id } => serde_json::to_string(&(node, service.abort_transaction(&id))),
             Question::Slow => serde_json::to_string(&slow.latest()),
         };
         answer.ok()
@@ -92,4 +98,36 @@ pub(crate) async fn slow(app: &App, ask: RequestContext) -> Result<Response, Fai
         told.requests.sort_by(|a, b| b.time.cmp(&a.time));
     }
     reply::encoded(200, &told)
+}
+
+/// `GET /v1/sql/transactions`.
+pub(crate) async fn transactions(app: &App, session: &Session) -> Result<Response, Failure> {
+    let mut all = TransactionList::default();
+    for list in ask_nodes::<TransactionList>(app, &Question::Transactions).await? {
+        all.transactions.extend(list.transactions);
+        all.nodes.extend(list.nodes);
+    }
+    let shard = |node: u64| if session.is_sharded() { node / NODES_PER_SHARD } else { 0 };
+    for holder in all.transactions.iter_mut().filter(|transaction| transaction.lock == LockStatus::Held) {
+        holder.waiters =
+            all.nodes.iter().filter(|node| shard(node.node) == shard(holder.node)).map(|node| node.waiting).sum();
+    }
+    all.transactions.sort_by_key(|transaction| (transaction.lock, std::cmp::Reverse(transaction.age_ms)));
+    reply::encoded(200, &all)
+}
+
+/// `POST /v1/sql/transactions/{transaction}/abort`.
+pub(crate) async fn abort_transaction(app: &App, request: RequestContext) -> Result<Response, Failure> {
+    let (id, hint) = (excerpt(&request.table, 80), "list them with: ddb txn list");
+    let host =
+        id.split_once('-').filter(|(_, number)| number.len() == 8).and_then(|(node, _)| node.parse::<u64>().ok());
+    let answers: Vec<(u64, bool)> = ask_nodes(app, &Question::AbortTransaction { id: id.clone() }).await?;
+    match host.map(|host| answers.iter().find(|(node, _)| *node == host).ok_or(host)) {
+        Some(Ok((_, true))) => Ok(reply::json(200, "{}")),
+        Some(Err(host)) => Err(Failure {
+            retryable: false,
+            ..Failure::new(Code::Timeout, format!("node {host} does not answer")).hint(hint)
+        }),
+        _ => Err(Failure::new(Code::NotFound, format!("transaction \"{id}\" is not open")).hint(hint)),
+    }
 }

@@ -28,6 +28,7 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
         E::History | E::ListTables | E::Status | E::Nodes | E::Version | E::OpenApi => (LOGIN, "", none),
         E::AllCommands | E::ListShards | E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
         E::Hrana2 | E::Hrana3 => (NOTHING, "", none),
+        E::ListTransactions | E::AbortTransaction => ("admin", "", none),
         E::BeginTransaction => (LOGIN, "mode=deferred", none),
         E::KeepTransaction | E::CommitTransaction | E::RollBackTransaction => (LOGIN, "", none),
         // The refusals of their statements come with status 200.

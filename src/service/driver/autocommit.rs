@@ -9,7 +9,7 @@ use crate::request::{Payload, RequestOptions, Revisioned};
 use crate::session::Session;
 use crate::sql::RowEncoder;
 use crate::transactions::{Committed, STATEMENT_TIMEOUT, wait_for_leader};
-use ddb_model::{Code, Failure, SqlColumn, SqlContext, SqlQuery, Value, WriteOutcome};
+use ddb_model::{Code, Failure, Level, SqlColumn, SqlContext, SqlQuery, Value, WriteOutcome};
 use ddb_sql::{DriverStatement, Statements};
 
 /// Gives an encoder SQLite's own values and column names.
@@ -39,15 +39,20 @@ impl<E: RowEncoder> RowEncoder for (Arc<DriverStatement>, E) {
 }
 
 impl Session {
+    /// With `is_confirmed`, the node is known to have all writes from before the request.
     pub(super) async fn query_for_driver(
         &self,
         query: Arc<SqlQuery>,
         encoder: impl RowEncoder,
         context: SqlContext,
+        is_confirmed: bool,
     ) -> Result<Revisioned<Payload>, Failure> {
+        let mut local = is_confirmed.then(|| Box::new(self.clone()));
+        local.iter_mut().for_each(|session| session.consistency.level = Level::Stale);
+        let session = local.as_deref().unwrap_or(self);
         let busy_deadline = Instant::now() + context.busy_timeout();
         let Revisioned { value, revision } = loop {
-            match self.query(query.clone(), encoder.clone(), &RequestOptions::new(STATEMENT_TIMEOUT)).await {
+            match session.query(query.clone(), encoder.clone(), &RequestOptions::new(STATEMENT_TIMEOUT)).await {
                 Err(failure) if wait_for_leader(&failure, busy_deadline).await => {}
                 result => break result.map_err(as_read_error)?,
             }

@@ -10,7 +10,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use super::baton::{Attachment, Baton, StreamId};
-use crate::driver::open_streams::{StoredSql, StreamReply, StreamRequest, stored_bytes};
+use crate::driver::open_streams::{OpenStreams, StoredSql, StreamReply, StreamRequest, stored_bytes};
 use crate::observe::Trace;
 use crate::request::ReservedMemory;
 use crate::session::Session;
@@ -42,6 +42,8 @@ pub struct Connection {
     pub begins_immediately: bool,
     /// That of the latest statement.
     pub(super) trace: Option<Arc<Trace>>,
+    /// When a query of this request last asked the quorum, if only queries have followed.
+    pub(super) confirmed: Option<Instant>,
     /// What this request has found out about a detached transaction.
     pub(super) settled: Option<(u128, Failure)>,
     stored: StoredSql,
@@ -95,6 +97,7 @@ impl Session {
             begins_immediately,
             trace,
             settled: None,
+            confirmed: None,
             stored,
             changes,
             room,
@@ -104,7 +107,25 @@ impl Session {
     }
 
     pub(crate) fn answer_stream(&self, CallStream { actor, stream, request }: CallStream) -> StreamReply {
-        self.service.streams.serve((stream.id, stream.nonce), &actor, request)
+        let streams = &self.service.streams;
+        if matches!(request, StreamRequest::Open) {
+            let user = self.service.user_of(&actor);
+            let Ok(slot) = streams.reserve(user.as_deref()) else { return StreamReply::Missing };
+            streams.insert(stream.id, stream.nonce, (actor.clone(), user), slot);
+        }
+        streams.serve((stream.id, stream.nonce), &actor, request)
+    }
+
+    async fn open_stream(&self, slot: OwnedSemaphorePermit) -> StreamId {
+        let (service, actor) = (&self.service, &self.requester.actor);
+        let stream = StreamId { home: service.shards.node_id(), id: ddb_world::random_u64(), nonce: new_secret() };
+        if let Some(stream) = service.successor().await.map(|home| StreamId { home, ..stream })
+            && let StreamReply::Open { .. } = self.ask_stream(stream, StreamRequest::Open).await
+        {
+            return stream;
+        }
+        service.streams.insert(stream.id, stream.nonce, (actor.clone(), service.user_of(actor)), slot);
+        stream
     }
 
     async fn ask_stream(&self, stream: StreamId, request: StreamRequest) -> StreamReply {
@@ -158,7 +179,8 @@ impl Connection {
     /// Makes sure that it can keep state until its next request.
     pub(super) fn reserve_slot(&mut self) -> Result<(), Failure> {
         if self.baton.stream.is_none() && self.slot.is_none() && !self.will_close {
-            self.slot = Some(self.session.service.streams.reserve()?);
+            let service = &self.session.service;
+            self.slot = Some(service.streams.reserve(service.user_of(&self.session.requester.actor).as_deref())?);
         }
         Ok(())
     }
@@ -169,6 +191,10 @@ impl Connection {
             return Err(Failure::new(Code::BadRequest, format!("SQL text {id} is already stored")));
         } else if !self.will_close {
             self.reserve_slot()?;
+            let (service, actor) = (&self.session.service, &self.session.requester.actor);
+            if service.streams.make_room(|| service.user_of(actor)) {
+                self.room = self.room.max(OpenStreams::usual_room());
+            }
             let too_much =
                 || Failure::new(Code::TooLarge, "too much stored SQL").hint("close texts that are no longer needed");
             self.room = self.room.checked_sub(stored_bytes(&text)).ok_or_else(too_much)?;
@@ -237,10 +263,7 @@ impl Connection {
     pub async fn suspend(&mut self) -> String {
         let (session, has_state) = (&self.session, self.baton.is_attached() || !self.stored.is_empty());
         if let Some(slot) = self.slot.take().filter(|_| has_state) {
-            let stream =
-                StreamId { home: session.service.shards.node_id(), id: ddb_world::random_u64(), nonce: new_secret() };
-            session.service.streams.insert(stream.id, stream.nonce, session.requester.actor.clone(), slot);
-            self.baton.stream = Some(stream);
+            self.baton.stream = Some(Box::pin(session.open_stream(slot)).await);
         }
         if let Some(stream) = self.baton.stream.filter(|_| !has_state || !self.changes.is_empty()) {
             let request =

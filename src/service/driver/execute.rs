@@ -1,6 +1,7 @@
 //! Runs one statement of a driver: on its connection's settings, in its transaction, or alone.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -17,6 +18,9 @@ use ddb_model::{
 };
 use ddb_mutants::{Mutant, on};
 use ddb_sql::{Control, DriverStatement, Setting, Statements, in_sqlite_words};
+
+/// How long the queries of a request share one question to the quorum. A long request must notice revocations.
+const MAX_ROUND_AGE: Duration = Duration::from_millis(500);
 
 /// A statement with its arguments.
 #[derive(Default)]
@@ -40,6 +44,15 @@ pub enum StatementOutput {
 /// With the revision for the audit log.
 type Output = (StatementOutput, Option<u64>);
 
+impl Session {
+    /// Logs a statement with its revision or its error.
+    pub(super) fn finish_statement(&self, result: Result<Option<u64>, &Failure>, status: fn(Code) -> u16) {
+        let (error, revision, operation) = (result.err(), result.ok().flatten(), &self.trace.operation);
+        let status = error.map_or(200, |failure| status(failure.code));
+        self.finish(&Outcome { verb: operation.verb, object: operation.object, status, error, revision }, Vec::new);
+    }
+}
+
 impl Connection {
     pub(super) fn deadline(&self) -> Instant {
         Instant::now() + self.baton.context.busy_timeout() + STATEMENT_TIMEOUT
@@ -54,15 +67,13 @@ impl Connection {
     ) -> Result<StatementOutput, Failure> {
         let session = self.session.for_statement();
         self.trace = Some(session.trace.clone());
+        let confirmed = self.confirmed.take().filter(|time| time.elapsed() < MAX_ROUND_AGE && !session.is_sharded());
         let result = match Control::parse(&query.text) {
             Ok(Some(control)) => Box::pin(self.control(&session, control)).await,
-            Ok(None) => self.run(&session, query, encoder).await,
+            Ok(None) => self.run(&session, query, encoder, confirmed).await,
             Err(failure) => Err(failure),
         };
-        let (error, operation) = (result.as_ref().err(), &session.trace.operation);
-        let (status, revision) =
-            (error.map_or(200, |failure| status(failure.code)), result.as_ref().ok().and_then(|output| output.1));
-        session.finish(&Outcome { verb: operation.verb, object: operation.object, status, error, revision }, Vec::new);
+        session.finish_statement(result.as_ref().map(|output| output.1), status);
         result.map(|(output, _)| output).map_err(|failure| in_sqlite_words(failure, None))
     }
 
@@ -71,6 +82,7 @@ impl Connection {
         session: &Session,
         query: DriverQuery,
         encoder: impl RowEncoder,
+        confirmed: Option<Instant>,
     ) -> Result<Output, Failure> {
         let (DriverQuery { text, listed, named }, deadline) = (query, self.deadline());
         let bind = session.analyze(text.len(), deadline, move || {
@@ -79,13 +91,20 @@ impl Connection {
         });
         let (query, statement) = bind.await?;
         if self.is_autocommit() && statement.is_query {
-            match session.query_for_driver(query.clone(), (statement.clone(), encoder), self.baton.context).await {
+            match session
+                .query_for_driver(query.clone(), (statement.clone(), encoder), self.baton.context, confirmed.is_some())
+                .await
+            {
                 // Only statements know the connection's settings, by which an unknown name in double quotes is a text.
                 Err(failure)
                     if failure.code == Code::UnknownColumn
                         && query.text.contains('"')
                         && self.table_kind() == TableKind::Exact => {}
-                rows => return rows.map(|rows| (StatementOutput::Encoded(rows.value), Some(rows.revision))),
+                rows => {
+                    let rows = rows?;
+                    self.confirmed = confirmed.or_else(|| Some(Instant::now()));
+                    return Ok((StatementOutput::Encoded(rows.value), Some(rows.revision)));
+                }
             }
         }
         let statements = session.parse_in(&query, self.baton.context, deadline).await?;
@@ -108,7 +127,7 @@ impl Connection {
     }
 
     /// Updates `changes()` and `last_insert_rowid()`, and returns the statement's own result.
-    fn record_write(&mut self, statements: &Statements, results: Vec<SqlResult>) -> SqlResult {
+    pub(super) fn record_write(&mut self, statements: &Statements, results: Vec<SqlResult>) -> SqlResult {
         let (context, mut results) = (&mut self.baton.context, results.into_iter());
         let result = results.next().unwrap_or_default();
         if let Some(changed) = result.changed.filter(|_| !statements.declare()) {
@@ -218,7 +237,7 @@ impl Connection {
         result
     }
 
-    fn end_transaction(&mut self) {
+    pub(super) fn end_transaction(&mut self) {
         (self.baton.transaction, self.baton.context.key_mode.is_deferred) = (None, false);
     }
 

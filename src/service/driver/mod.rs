@@ -4,12 +4,14 @@
 //! statement by the state of its transaction, and `autocommit` one outside of any. The wire format is not known here.
 
 mod autocommit;
+mod batch;
 mod baton;
 mod connection;
 mod describe;
 mod execute;
 mod open_streams;
 
+pub use batch::BatchResult;
 pub use connection::Connection;
 pub use execute::{DriverQuery, StatementOutput};
 

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use crate::transactions::{IDLE_TIMEOUT, lock};
+use crate::transactions::{Evictions, IDLE_TIMEOUT, Occupant, lock};
 use ddb_memory::scaled;
 use ddb_model::{Actor, Code, Failure};
 
@@ -34,6 +35,8 @@ pub(crate) enum StreamRequest {
     },
     Update(StoredSql),
     Close,
+    /// Creates the stream, for a node that is about to stop. Since protocol 7.
+    Open,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -50,6 +53,7 @@ pub(crate) enum StreamReply {
 
 struct Stream {
     owner: Actor,
+    user: Option<String>,
     nonce: u128,
     last_request: Instant,
     /// Each text with its share of the node's bytes.
@@ -57,20 +61,30 @@ struct Stream {
     _slot: OwnedSemaphorePermit,
 }
 
+impl Stream {
+    fn bytes(&self) -> usize {
+        self.stored.values().map(|(_, bytes)| bytes.num_permits()).sum()
+    }
+}
+
 pub(crate) struct OpenStreams {
     streams: Mutex<BTreeMap<u64, Stream>>,
     slots: Arc<Semaphore>,
     bytes: Arc<Semaphore>,
+    pub(crate) evictions: Evictions,
 }
 
 impl OpenStreams {
     pub(crate) fn new() -> OpenStreams {
         let [slots, bytes] = [MAX_STREAMS, scaled(MAX_TOTAL_BYTES)].map(|permits| Arc::new(Semaphore::new(permits)));
-        OpenStreams { streams: Mutex::default(), slots, bytes }
+        OpenStreams { streams: Mutex::default(), slots, bytes, evictions: Evictions::default() }
     }
 
     /// The place for a new stream.
-    pub(crate) fn reserve(&self) -> Result<OwnedSemaphorePermit, Failure> {
+    pub(crate) fn reserve(&self, user: Option<&str>) -> Result<OwnedSemaphorePermit, Failure> {
+        if self.slots.available_permits() == 0 {
+            self.evict(user, |_| 1);
+        }
         self.slots.clone().try_acquire_owned().map_err(|_| {
             let message =
                 format!("too many streams with a transaction or stored SQL on this node (limit {MAX_STREAMS})");
@@ -78,14 +92,49 @@ impl OpenStreams {
         })
     }
 
+    /// Forgets a stream to make room for one of `user`, if that is due.
+    fn evict(&self, user: Option<&str>, share: impl Fn(&Stream) -> usize) -> bool {
+        let mut streams = lock(&self.streams);
+        let occupants = streams.iter().map(|(id, stream)| Occupant {
+            key: *id,
+            user: stream.user.as_deref(),
+            share: share(stream),
+            idle: Some(stream.last_request.elapsed()),
+        });
+        self.evictions.choose("streams", user, occupants).is_some_and(|id| streams.remove(&id).is_some())
+    }
+
+    /// Enough for the stored SQL of a usual request.
+    pub(crate) fn usual_room() -> usize {
+        scaled(MAX_TOTAL_BYTES) / 64
+    }
+
+    /// Frees the usual room if it is missing, as far as that is due. Returns whether it has done so.
+    pub(crate) fn make_room(&self, user: impl Fn() -> Option<String>) -> bool {
+        let is_full = || self.bytes.available_permits() < OpenStreams::usual_room();
+        let was_full = is_full();
+        while is_full() && self.evict(user().as_deref(), Stream::bytes) {}
+        was_full && !is_full()
+    }
+
+    pub(crate) fn was_used_within(&self, time: Duration) -> bool {
+        lock(&self.streams).values().any(|stream| stream.last_request.elapsed() < time)
+    }
+
     /// How many more bytes a stream may store that has `used` some.
     pub(crate) fn room(&self, used: usize) -> usize {
         MAX_STREAM_BYTES.saturating_sub(used).min(self.bytes.available_permits())
     }
 
-    pub(crate) fn insert(&self, id: u64, nonce: u128, owner: Actor, _slot: OwnedSemaphorePermit) {
+    pub(crate) fn insert(
+        &self,
+        id: u64,
+        nonce: u128,
+        (owner, user): (Actor, Option<String>),
+        _slot: OwnedSemaphorePermit,
+    ) {
         lock(&self.streams)
-            .insert(id, Stream { owner, nonce, last_request: Instant::now(), stored: BTreeMap::new(), _slot });
+            .insert(id, Stream { owner, user, nonce, last_request: Instant::now(), stored: BTreeMap::new(), _slot });
     }
 
     pub(crate) fn serve(&self, (id, nonce): (u64, u128), actor: &Actor, request: StreamRequest) -> StreamReply {
@@ -112,16 +161,14 @@ impl OpenStreams {
                     Some((id, (text?, self.bytes.clone().try_acquire_many_owned(bytes).ok()?)))
                 }));
             }
+            StreamRequest::Open => {}
             StreamRequest::Close => {
                 streams.remove(&id);
                 return StreamReply::Missing;
             }
         }
         stream.last_request = Instant::now();
-        StreamReply::Open {
-            stored,
-            room: self.room(stream.stored.values().map(|(_, bytes)| bytes.num_permits()).sum()),
-        }
+        StreamReply::Open { stored, room: self.room(stream.bytes()) }
     }
 
     /// Forgets idle streams, somewhat later than their transactions, and those whose login has ended.
@@ -138,8 +185,8 @@ mod tests {
     #[test]
     fn streams_of_an_ended_login_free_their_slots() {
         let streams = OpenStreams::new();
-        streams.insert(1, 0, Actor::Trusted, streams.reserve().unwrap());
-        streams.insert(2, 0, Actor::Anonymous, streams.reserve().unwrap());
+        streams.insert(1, 0, (Actor::Trusted, None), streams.reserve(None).unwrap());
+        streams.insert(2, 0, (Actor::Anonymous, None), streams.reserve(None).unwrap());
         streams.expire(|owner| *owner == Actor::Trusted);
         assert_eq!(streams.slots.available_permits(), MAX_STREAMS - 1);
     }

@@ -44,6 +44,18 @@ impl Behavior {
 pub(crate) struct TextHash(u64);
 
 impl TextHash {
+    /// As `of`, for the statements of a batch.
+    pub(crate) fn of_batch(queries: &[SqlQuery]) -> Option<TextHash> {
+        let bytes =
+            queries.iter().map(|query| query.text.len() + query.params.values().map(Value::size).sum::<usize>());
+        let hash =
+            || queries.iter().fold(1, |seed, query| xxhash_rust::xxh3::xxh3_64_with_seed(query.text.as_bytes(), seed));
+        let longest = queries.iter().max_by_key(|query| query.text.len())?;
+        TextHash::of(longest)
+            .filter(|_| bytes.sum::<usize>() <= MAX_TEXT_BYTES + MAX_PARAMETER_BYTES)
+            .map(|_| TextHash(hash() << 2))
+    }
+
     /// `None` for a large request. A simulation also takes every third for one, so that it tries both ways.
     pub(crate) fn of(query: &SqlQuery) -> Option<TextHash> {
         let parameter_bytes: usize = query.params.values().map(Value::size).sum();

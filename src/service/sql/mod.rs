@@ -3,6 +3,7 @@
 mod cluster_catalog;
 mod inline_sql;
 mod memory_backoff;
+mod query_permit;
 mod sql;
 
 pub use sql::RowEncoder;

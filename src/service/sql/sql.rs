@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::inline_sql::{Behavior, TextHash};
 use super::memory_backoff::wait_for_memory;
+use super::query_permit::QueryPermit;
 use crate::history::Scope;
 use crate::observe::Trace;
 use crate::request::{ByteStream, CHUNK_BYTES, Destination, Payload, RequestOptions, Revisioned, read_error};
@@ -259,7 +260,8 @@ impl Session {
         };
         let cluster_catalog = self.cluster_catalog(&query, options.deadline).await?;
         let permit = self.thread_permit(&self.service.query_permits, query.text.len());
-        let permit = timeout_at(options.deadline, permit).await.map_err(busy)?;
+        let [large, running] = timeout_at(options.deadline, permit).await.map_err(busy)?;
+        let permit = QueryPermit { running, paused: self.service.paused_query_permits.clone() };
         let local = |view: View| (view.revision(), view, None);
         let (revision, view, remote) = match latest {
             Some(view) => local(view),
@@ -272,11 +274,11 @@ impl Session {
         let (chunks, receiver) = channel(BUFFERED_CHUNKS);
         let (trace, shared) = (self.trace.clone(), cancellation.0.clone());
         let buffer = BufferSink { encoder, revision, out: Vec::new(), rows: 0 };
-        let sink = ChunkSink { buffer, has_sent: false, chunks, cancellation: shared, trace, cluster_catalog };
+        let sink = ChunkSink { buffer, has_sent: false, chunks, permit, cancellation: shared, trace, cluster_catalog };
         let is_simulated = ddb_world::simulated() && remote.is_none();
         let thread = tokio::task::spawn_blocking(move || {
             sink.run((view, remote), (text, query), &service);
-            drop(permit);
+            drop(large);
         });
         // A real thread would race with simulated tasks, and a seed would not repeat.
         while is_simulated && !thread.is_finished() && receiver.capacity() > 0 {
@@ -373,6 +375,7 @@ struct ChunkSink<E> {
     buffer: BufferSink<E>,
     has_sent: bool,
     chunks: Sender<Chunk>,
+    permit: QueryPermit,
     cancellation: Arc<QueryCancellation>,
     trace: Arc<Trace>,
     cluster_catalog: Option<Arc<ddb_sql::ClusterCatalog>>,
@@ -416,8 +419,7 @@ impl<E: RowEncoder> ChunkSink<E> {
         self.trace.record_scans(&cancellation.scans());
         self.trace.add_rows(0, rows);
         self.trace.pause();
-        // The client may have gone.
-        let _ = self.chunks.blocking_send(last);
+        self.permit.send(&self.chunks, last, true);
     }
 }
 
@@ -445,7 +447,7 @@ impl<E: RowEncoder> Sink for ChunkSink<E> {
         self.has_sent = true;
         let chunk = Chunk::More(std::mem::take(&mut self.buffer.out).into());
         self.trace.pause();
-        let is_read = self.cancellation.waiting(|| self.chunks.blocking_send(chunk)).is_ok();
+        let is_read = self.cancellation.waiting(|| self.permit.send(&self.chunks, chunk, false));
         self.trace.resume();
         ddb_memory::reclaim_remote_frees();
         is_read

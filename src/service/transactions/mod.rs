@@ -25,8 +25,8 @@ pub use transaction::Transaction;
 pub(crate) use contention::Contention;
 pub(crate) use fenced_commit::{new_secret, wait_for_leader, with_leader};
 pub(crate) use open::{
-    CallTransaction, IDLE_TIMEOUT, OpenTransactions, Reply, Request, STATEMENT_TIMEOUT, already_committed, lock, lost,
-    outcome_unknown, wrong_state,
+    CallTransaction, Evictions, IDLE_TIMEOUT, Occupant, OpenTransactions, Reply, Request, STATEMENT_TIMEOUT,
+    already_committed, lock, lost, outcome_unknown, wrong_state,
 };
 pub(crate) use remote_sql::ExecuteSql;
 pub(crate) use table_locks::TableLocks;

@@ -44,6 +44,8 @@ struct Runs {
     /// Its text, if it may run inline.
     text: Option<TextHash>,
     conflicts: u32,
+    /// After how many conflicts it gives up before its deadline.
+    max_conflicts: Option<u32>,
     /// The tables that they used, in lower case.
     tables: BTreeSet<String>,
     /// Whether one could not be checked, because too much was written to any tables.
@@ -180,6 +182,20 @@ impl Session {
         Ok(committed)
     }
 
+    /// Runs a driver's batch on this node, unless it becomes large or keeps conflicting.
+    pub(crate) async fn commit_batch(
+        &self,
+        batch: &Arc<Statements>,
+        text: Option<TextHash>,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
+        let busy_deadline = Instant::now() + batch.context.busy_timeout();
+        let runs =
+            Runs { text, max_conflicts: Some(PIPELINED_RUNS), busy_deadline: Some(busy_deadline), ..Runs::default() };
+        let options = RequestOptions { deadline, ..RequestOptions::new(Duration::ZERO) };
+        Group::with_busy_deadline(busy_deadline, self.run_until_committed(batch, None, runs, &options)).await
+    }
+
     /// Waits until a new cluster has left edition 1, in which a declared table would lose its primary key.
     async fn await_initial_edition(&self, deadline: Instant) -> Result<(), Failure> {
         let group = self.group();
@@ -212,7 +228,11 @@ impl Session {
             };
             match result {
                 Err(failure) if failure.fate == WriteOutcome::Unknown => return Err(failure),
-                Err(failure) if failure.code == Code::Conflict && Instant::now() < deadline => {
+                Err(failure)
+                    if failure.code == Code::Conflict
+                        && Instant::now() < deadline
+                        && runs.max_conflicts != Some(runs.conflicts) =>
+                {
                     runs.conflicts += 1;
                     service.contention.record_conflict(&tables);
                     runs.was_outrun |= matches!(failure.detail(), Some(Detail::Refusal(Reason::ReadTooOld {})));

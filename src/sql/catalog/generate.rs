@@ -230,6 +230,12 @@ fn terms(table: &Table, index: &Index) -> String {
         Some(definition) => {
             without_affinity(&definition.terms.iter().map(|term| table.term_sql(term)).collect::<Vec<_>>().join(", "))
         }
+        None if table.clustered_key() == Some(index) => {
+            let term = |place: usize| {
+                list([&*table.columns[place].name]) + if table.is_descending(place) { " DESC" } else { "" }
+            };
+            table.name_columns().map(term).collect::<Vec<_>>().join(", ")
+        }
         None => list(table.index_columns(index)),
     }
 }

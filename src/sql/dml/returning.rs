@@ -13,6 +13,9 @@ use ddb_model::{Code, ColumnType, Failure, MAX_TRANSACTION_BYTES, SqlResult, Tab
 
 /// The most that one query answers.
 const MAX_ANSWER_BYTES: usize = 4 * MAX_TRANSACTION_BYTES;
+/// The same in an open transaction, as for any response to a driver.
+const MAX_READ_BYTES: usize = 128 << 20;
+const READ_HINT: &str = "read the rows in pages";
 
 /// The result of a statement that writes, as it grows.
 pub(crate) struct Returning<'s> {
@@ -88,13 +91,23 @@ impl Executor<'_> {
         has_ids: bool,
     ) -> Result<Vec<Vec<Value>>, SqlError> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
+        let is_open_read = self.is_interactive && self.statements.writes_nothing();
+        let limit =
+            if is_open_read { ddb_memory::scaled(MAX_READ_BYTES).max(MAX_ANSWER_BYTES) } else { MAX_ANSWER_BYTES };
         self.bind(query, inputs)?;
         query.for_each(|row, columns| {
             self.answers.grow(size_of::<Vec<Value>>())?;
             let mut values = Vec::with_capacity(columns.len());
             for (at, column) in columns.iter().enumerate() {
                 let value = row.get_ref(at).unwrap_or(ValueRef::Null);
-                self.answers.grow(value::answer_bytes(value))?;
+                // The response to a driver is counted as it is written.
+                let size = match is_open_read && self.statements.context.is_driver {
+                    true => size_of::<Value>() + value.as_bytes().map_or(0, <[u8]>::len),
+                    false => value::answer_bytes(value),
+                };
+                self.answers.grow(size).map_err(|failure| {
+                    if is_open_read && failure.code == Code::TooLarge { failure.hint(READ_HINT) } else { failure }
+                })?;
                 values.push(if self.statements.context.is_driver {
                     value::verbatim(value)
                 } else {
@@ -104,7 +117,7 @@ impl Executor<'_> {
             bytes += values.iter().skip(has_ids.into()).map(Value::size).sum::<usize>();
             rows.push(values);
             self.steps.check_count(if has_ids { rows.len() } else { 0 })?;
-            if bytes > MAX_ANSWER_BYTES { Err(answers_too_much()) } else { Ok(()) }
+            if bytes > limit { Err(answers_too_much(is_open_read.then_some(limit))) } else { Ok(()) }
         })?;
         Ok(rows)
     }
@@ -120,7 +133,12 @@ pub(super) fn has_rows(query: &mut Query<'_>) -> Result<bool, SqlError> {
     Ok(rows > 0)
 }
 
-fn answers_too_much() -> SqlError {
+fn answers_too_much(read_limit: Option<usize>) -> SqlError {
+    if let Some(limit) = read_limit {
+        return Failure::new(Code::TooLarge, format!("the response is larger than {} MiB", limit >> 20))
+            .hint(READ_HINT)
+            .into();
+    }
     Failure::new(Code::TooLarge, "the statements answer too much at once; nothing was written")
         .hint("send the SELECT alone: then its rows come as they are read")
         .into()

@@ -128,6 +128,30 @@ impl SqliteFile {
         Ok(columns.into_iter().filter_map(|(name, declared)| Some((name, kind(&declared)?))).collect())
     }
 
+    /// A column that has a blob and is not declared for blobs, so that `read` makes a text of it.
+    #[doc(hidden)]
+    pub fn column_with_stray_blob(&self, table: &str) -> Option<String> {
+        let name = self.find(table).ok()?;
+        let mut columns = self.connection.prepare("SELECT name, type FROM pragma_table_info(?1)").ok()?;
+        let columns =
+            columns.query_map([&name], |row| Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?))).ok()?;
+        let others: Vec<String> = columns
+            .flatten()
+            .filter(|(_, declared)| kind(declared) != Some(ColumnType::Bytes))
+            .map(|(name, _)| name)
+            .collect();
+        let cases: String = others
+            .iter()
+            .zip(0..)
+            .map(|(column, index)| format!(" WHEN typeof({}) THEN {index}", quoted(column)))
+            .collect();
+        let query = format!(
+            "SELECT n FROM (SELECT CASE 'blob'{cases} END AS n FROM {}) WHERE n IS NOT NULL LIMIT 1",
+            quoted(&name)
+        );
+        others.get(self.connection.query_row(&query, [], |row| row.get::<_, u16>(0)).ok().map(usize::from)?).cloned()
+    }
+
     /// The rows of a table as CSV with a header: texts are quoted, numbers are not, blobs are base64.
     ///
     /// # Errors

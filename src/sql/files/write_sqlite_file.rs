@@ -126,7 +126,12 @@ fn kept(value: &Value, kind: ColumnType) -> ToSqlOutput<'_> {
             value.write_json(&mut json);
             ToSqlOutput::from(json)
         }
-        Value::Text(text) if kind == ColumnType::Bytes => ToSqlOutput::from(decode_base64(text).unwrap_or_default()),
+        Value::Text(text)
+            if kind == ColumnType::Bytes
+                && let Some(bytes) = decode_base64(text) =>
+        {
+            ToSqlOutput::from(bytes)
+        }
         Value::Bytes(bytes) => ToSqlOutput::from(bytes.as_slice()),
         Value::Decimal(number) => ToSqlOutput::from(number.to_float()),
         Value::Bool(truth) => ToSqlOutput::from(*truth),

@@ -5,6 +5,7 @@
 //! and `parse_view` parse changes of the schema. Every clause stays the user's own text: nothing is printed from a
 //! syntax tree.
 
+mod batch;
 mod clauses;
 mod column_text;
 mod control;

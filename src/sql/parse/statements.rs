@@ -44,6 +44,8 @@ pub struct Statements {
     /// The request's budget, and the part of it that these statements take.
     pub(crate) budget: Budget,
     _memory: Reservation,
+    /// In a driver's batch, the statements that run in their place.
+    pub(crate) parts: Vec<Statements>,
 }
 
 impl Deref for Statements {
@@ -133,6 +135,7 @@ impl Statements {
             pool_key,
             budget,
             _memory: memory,
+            parts: Vec::new(),
         })
     }
 

@@ -194,6 +194,15 @@ impl ScanPlan {
         }
     }
 
+    /// A lookup by rowid in a join costs several scanned rows. Otherwise a large child would always be scanned first.
+    pub(crate) fn least_join_cost(&self, table: &Table) -> f64 {
+        if table.is_exact() && self.index.is_none() && self.taken.iter().any(|taken| taken.is_join) {
+            1.0 + LOOKUP_COST
+        } else {
+            0.0
+        }
+    }
+
     /// Its cost with a hash index for these conditions. SQLite knows no cost of building one, so a part is in each lookup.
     pub(crate) fn hashed_cost(&self, hashed: &[Asked]) -> f64 {
         let rows = hashed.iter().fold(self.rows, |rows, asked| asked.narrow(rows));

@@ -41,7 +41,7 @@ pub(crate) struct Workspace {
     pub(super) draft: Draft,
     pub(super) read_set: Arc<ReadSet>,
     pub(crate) write_set: WriteSet,
-    last: LastWrite,
+    pub(super) last: LastWrite,
     pub(super) index_owners: Option<IndexOwners>,
     /// The memory for the results, and for the draft.
     pub(super) result_memory: Reservation,

@@ -146,10 +146,14 @@ impl Transaction {
             self.workspace = Workspace::new(&self.view, &self.budget, self.now_ms)?;
             self.warnings.clear();
         }
-        let results = self.with_executor(statements, cancellation, |executor| {
-            executor.is_single_statement = statements.count() == 1;
-            executor.run()
-        })?;
+        let results = if statements.parts.is_empty() {
+            self.with_executor(statements, cancellation, |executor| {
+                executor.is_single_statement = statements.count() == 1;
+                executor.run()
+            })?
+        } else {
+            self.run_batch(statements, cancellation)?
+        };
         if !statements.rolls_back {
             check_keys(&mut self.workspace.draft, true)?;
         }
@@ -161,6 +165,28 @@ impl Transaction {
             (output.script.steps, output.pieces) = (Vec::new(), None);
         }
         Ok((output, ids))
+    }
+
+    fn run_batch(
+        &mut self,
+        batch: &Statements,
+        cancellation: &Arc<QueryCancellation>,
+    ) -> Result<Vec<SqlResult>, SqlError> {
+        let (last, mut results, mut rows_read) = (self.workspace.last.clone(), Vec::new(), 0);
+        last.resume(&batch.context);
+        for part in &batch.parts {
+            // An executor begins with the counts that the connection had before the batch.
+            let restore = last.checkpoint();
+            let own = self.with_executor(part, cancellation, |executor| {
+                restore();
+                executor.run()
+            })?;
+            let (mut counts, total) =
+                (last.to_result(), cancellation.scans().values().map(|scan| scan.rows as i64).sum::<i64>());
+            counts.rows[0].push(ddb_model::Value::Int(total - std::mem::replace(&mut rows_read, total)));
+            results.extend([own.into_iter().next().unwrap_or_default(), counts]);
+        }
+        Ok(results)
     }
 
     fn warn_of_side_effects(&mut self, statements: &Statements, results: &[SqlResult]) {

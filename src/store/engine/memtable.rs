@@ -17,6 +17,7 @@ use hashbrown::HashTable;
 
 use super::arena::{Arena, ArenaOffset};
 use super::database::ChangeRef;
+use super::deleted_run::RunCache;
 
 mod scan;
 
@@ -271,6 +272,8 @@ pub(crate) struct MemTable {
     /// Held during a sort. Of two sorts, the quicker would wait to write `map`, and so block all its readers until the
     /// slower ends, which may be a checkpoint of low priority.
     sorting: Mutex<()>,
+    /// Only drafts use it.
+    deleted_run: Mutex<RunCache>,
     bytes: AtomicUsize,
     /// The size of the largest commit of a large transaction in it, with its change record.
     pub(super) large_bytes: AtomicUsize,
@@ -297,6 +300,10 @@ impl MemTable {
 
     /// Adds versions of keys, visible to readers at `seq` and later.
     pub(crate) fn insert(&self, seq: u64, changes: impl IntoIterator<Item = Hashed>) {
+        let mut cache = self.deleted_run();
+        cache.newest_seq = seq;
+        let changes =
+            changes.into_iter().inspect(|change| change.value.iter().for_each(|_| cache.exclude(&change.key)));
         self.in_turns(changes, |map, Hashed { hash, key, value }| {
             let change = (&*key, value.as_deref());
             map.insert(seq, hash, change);
@@ -306,6 +313,7 @@ impl MemTable {
 
     /// Removes the versions after `seq` from the memtable of a draft. Their memory stays in use.
     pub(crate) fn truncate(&self, seq: u64) {
+        *self.deleted_run() = RunCache { newest_seq: seq, run: None };
         let map = &mut *self.write();
         let mut kept = 0;
         // Entries are in the order of their first versions.
@@ -412,6 +420,10 @@ impl MemTable {
         };
     }
 
+    pub(super) fn deleted_run(&self) -> std::sync::MutexGuard<'_, RunCache> {
+        self.deleted_run.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn read(&self) -> RwLockReadGuard<'_, Map> {
         self.map.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -463,35 +475,4 @@ impl MemTable {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use super::*;
-
-    fn keys(memtable: &Arc<MemTable>, seq: u64) -> Vec<u8> {
-        let walk = |backwards| MemTableScan::new(memtable.clone(), vec![0], vec![255], seq, backwards);
-        let (scan, back) = (walk(false), walk(true).collect::<Vec<_>>());
-        let there: Vec<_> = scan.collect();
-        assert!(there.iter().eq(back.iter().rev()));
-        there.into_iter().map(|(key, _)| key[0]).collect()
-    }
-
-    #[test]
-    fn a_scan_orders_what_was_there_at_its_time_and_no_more() {
-        let memtable = Arc::new(MemTable::default());
-        let hashed = |seq, key| Hashed { hash: memtable.hash(&[key]), key: vec![key], value: Some(vec![seq as u8]) };
-        let insert = |seq, keys: &[u8]| memtable.insert(seq, keys.iter().map(|key| hashed(seq, *key)));
-        insert(1, &[9, 3, 7, 1, 30, 20]);
-        assert_eq!(keys(&memtable, 1), [1, 3, 7, 9, 20, 30]);
-        insert(2, &[8, 3]);
-        assert_eq!(keys(&memtable, 1), [1, 3, 7, 9, 20, 30], "what came later is not seen");
-        assert_eq!(memtable.read().in_order.len(), 6, "nor put in order for it");
-        assert_eq!(keys(&memtable, 2), [1, 3, 7, 8, 9, 20, 30]);
-        insert(3, &[2]);
-        assert_eq!(keys(&memtable, 2), [1, 3, 7, 8, 9, 20, 30]);
-        assert_eq!(keys(&memtable, 3), [1, 2, 3, 7, 8, 9, 20, 30]);
-        let look = |key, seq| memtable.look(memtable.hash(&[key]), &[key], seq, |value| value.map(<[u8]>::to_vec));
-        assert_eq!(look(3, 1), Some(Some(vec![1])));
-        assert_eq!(look(8, 1), None);
-    }
-}
+mod tests;

@@ -11,6 +11,7 @@ mod backend;
 mod base_scan;
 mod change_log;
 mod database;
+mod deleted_run;
 mod free_space;
 mod memory_budget;
 mod memtable;

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::base_scan::{BaseScan, Pair};
 use super::change_log::LogTail;
 use super::database::ReadTransaction;
+use super::deleted_run::{DeletedRun, MIN_RUN};
 use super::memtable::{MemTable, MemTableScan};
 use crate::error::StoreError;
 use crate::tables::{CatalogSummary, CommitState, decode_table, keys, users};
@@ -153,7 +154,16 @@ impl Snapshot {
 
     /// The pairs from `from` (inclusive) to `to` (exclusive), in key order.
     pub(crate) fn range(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Merge, StoreError> {
-        self.merge(from, to, false)
+        let is_plain = self.lower_draft.is_none() && self.past.is_none();
+        let Some((draft, draft_seq)) =
+            self.draft.clone().filter(|(draft, _)| is_plain && from < to && !draft.is_empty())
+        else {
+            return self.merge(from, to, false);
+        };
+        let mut run = DeletedRun { to: from.clone(), from, draft_seq, store_seq: self.seq };
+        draft.deleted_run().extend(&mut run);
+        let merge = self.merge((&run.to).min(&to).clone(), to, false)?;
+        Ok(Merge { leading_run: Some(Box::new((draft, run))), ..merge })
     }
 
     /// As `range`, in reverse key order.
@@ -179,6 +189,7 @@ impl Snapshot {
             certain: 0,
             changed: None,
             backwards,
+            leading_run: None,
         })
     }
 
@@ -225,6 +236,8 @@ pub(crate) struct Merge {
     /// The current pair, if it comes from a memtable and not from the file.
     changed: Option<(Vec<u8>, Vec<u8>)>,
     backwards: bool,
+    /// In a draft, the deleted keys before the first pair, until that is found.
+    leading_run: Option<Box<(Arc<MemTable>, DeletedRun)>>,
 }
 
 /// The state of the iterator over the file.
@@ -252,6 +265,16 @@ impl Merge {
     }
 
     fn advance_by_comparison(&mut self) -> Result<bool, StoreError> {
+        let mut deleted = 0;
+        let is_found = self.pass_deleted(&mut deleted)?;
+        if let Some(leading) = self.leading_run.take().filter(|_| is_found && deleted >= MIN_RUN) {
+            let (draft, run) = *leading;
+            draft.deleted_run().insert(DeletedRun { to: self.key().to_vec(), ..run });
+        }
+        Ok(is_found)
+    }
+
+    fn pass_deleted(&mut self, deleted: &mut usize) -> Result<bool, StoreError> {
         self.changed = None;
         loop {
             if self.next == Next::Unread {
@@ -284,6 +307,7 @@ impl Merge {
                 self.changed = Some((key, value));
                 return Ok(true);
             }
+            *deleted += 1;
         }
     }
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use super::view::View;
 use crate::StoreError;
 use ddb_model::{
-    Cell, Change, Check, Condition, Failure, KeyRange, LooseBound, Operation, PutMode, Table, TimeBounds, TimeFormat,
-    Write,
+    Cell, Change, Check, Condition, Failure, KeyRange, LooseBound, Operation, PutMode, RowLocator, Table, TimeBounds,
+    TimeFormat, Value, Write,
 };
 
 /// How many rows at each end of a table are searched for the format of a time.
@@ -75,7 +75,8 @@ impl View {
         now_ms: u64,
         uuid: &dyn Fn() -> String,
     ) -> Result<Result<Vec<String>, Failure>, StoreError> {
-        let warnings = self.convert_cells(write, now_ms)?;
+        let mut warnings = self.convert_cells(write, now_ms)?;
+        warnings.extend(self.misfit_in_name(write));
         let (checks, is_keyed) = match write {
             Write::InsertNew { table, row_id, .. }
                 if self.schema_for_write(table).is_some_and(|table| table.has_sqlite_types()) =>
@@ -113,6 +114,17 @@ impl View {
             }
         }
         Ok(Ok(warnings))
+    }
+
+    /// The warning about the name of a new row of an exact table, which is stored as it is written.
+    fn misfit_in_name(&self, write: &Write) -> Option<String> {
+        let Write::Put { table, row_id, mode: PutMode::Insert | PutMode::Replace, .. } = write else { return None };
+        let table = self.schema_for_write(table).filter(|table| table.has_named_rows())?;
+        let Ok(RowLocator::Key(values)) = table.parse_row_name(row_id) else { return None };
+        table.name_columns().find_map(|place| match &values[place] {
+            Value::Text(word) => table.convert_input(place, &mut Cell::Text(word.clone())),
+            _ => None,
+        })
     }
 
     fn new_text_id(&self, table: &str, uuid: &dyn Fn() -> String) -> String {

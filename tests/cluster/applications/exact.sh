@@ -186,3 +186,19 @@ new_cluster_can_start_exact() {
     ok ddb init --sqlite-types=exact --config new.json 127.0.0.1:1
     exits 0 '"default_sqlite_types": "exact"' cat new.json
 }
+
+keys_and_views_are_read_by_their_declared_types() {
+    exact_sql "CREATE TABLE t (who TEXT, day DATE, at DATETIME, PRIMARY KEY (who, day)); CREATE VIEW v AS SELECT * FROM t"
+    ok ddb insert t 'who=Doe, J' day=now at=1700000000000
+    exits 0 'warning.*"day"' ddb insert t ada,now at=4102444800000
+    rows 1 "SELECT count(*) FROM t WHERE who = 'Doe, J' AND day LIKE '2%'"
+    for bound in 2025-01-01 -30d; do prints ada csv search v "at.gt=$bound" --columns who; done
+}
+
+sqlite_file_gets_the_real_key() {
+    exact_sql "CREATE TABLE t (nr INTEGER PRIMARY KEY, id INT, b BLOB); INSERT INTO t VALUES (1, 50, 'no blob'), (2, NULL, NULL), (5, 50, NULL)"
+    exits 0 'warning.*ddb dump' ddb export t --into t.db
+    ddb table drop t --yes
+    ok ddb import --all t.db --sqlite-types=exact
+    rows '1,50,no blob 2,, 5,50,' 'SELECT rowid, id, b FROM t'
+}

@@ -37,6 +37,8 @@ shell_tests!("values":
 );
 shell_tests!("exact":
     rows_are_named_by_their_key,
+    keys_and_views_are_read_by_their_declared_types,
+    sqlite_file_gets_the_real_key,
     feed_and_history_follow_the_name,
     misfits_and_rowids_survive,
     kind_is_chosen_and_kept,
@@ -50,6 +52,7 @@ shell_tests!("exact":
 );
 shell_tests!("untidy":
     null_keys_get_generated_ones,
+    hung_transaction_is_listed_and_ended,
     key_with_orphans_stays_unenforced,
     import_names_every_table_that_does_not_fit,
     harmless_statements_succeed

@@ -53,3 +53,12 @@ harmless_statements_succeed() {
         exits 2 PRAGMA ddb sql --write "PRAGMA $promise"
     done
 }
+
+hung_transaction_is_listed_and_ended() {
+    ddb table create t id:int n:int
+    end='unset DDB_TRANSACTION; ddb txn list -o csv | tail -n 1 >listed; ddb txn abort "$(cut -d , -f 1 listed)"'
+    exits 6 'an admin has ended it' ddb txn -- sh -ec "ddb insert t 1 n=1; $end"
+    prints 127.0.0.1,held,0,t cut -d , -f 4,5,8,9 listed
+    rows 0 'SELECT count(*) FROM t'
+    exits 4 'is not open' ddb txn abort "$(cut -d , -f 1 listed)"
+}

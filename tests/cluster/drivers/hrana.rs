@@ -57,7 +57,7 @@ const CREATE: (&str, &str) = ("CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)",
 const INSERT: &str = "INSERT INTO t (v) VALUES ('a')";
 const COUNT: &str = "SELECT count(*) FROM t";
 
-fn series(rows: usize, values: &str) -> String {
+pub(crate) fn series(rows: usize, values: &str) -> String {
     format!("WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < {rows}) SELECT {values} FROM c")
 }
 

@@ -3,5 +3,6 @@
 mod hrana;
 mod hrana_catalog;
 mod hrana_oracle;
+mod production;
 
 pub(crate) use hrana::Stream;

@@ -123,7 +123,7 @@ async fn legacy_alter_table_lasts_into_later_files_and_runs() {
 async fn errors_have_the_column_of_the_file() {
     let cluster = Cluster::start(1).await;
     for (comment, line) in [("", 1), ("-- a comment\n", 2)] {
-        write(&cluster, "1.sql", &format!("{comment}CREATE TABLE t (a TEXT); UPDATE t SET a = \"x\";"));
+        write(&cluster, "1.sql", &format!("{comment}CREATE TABLE t (a TEXT); UPDATE t SET a = x;"));
         let error = stderr_of(&cluster, "ddb migrate m --sqlite-types --enforce-keys", 8);
         assert!(error.contains(&format!("at line {line} column 26")), "{error}");
     }

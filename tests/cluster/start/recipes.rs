@@ -170,6 +170,7 @@ fn is_runnable(example: &str) -> bool {
         "/etc/",
         "my-test",
         "ddb txn -f - ",
+        "ddb txn abort",
         "transfer.sh",
         "ddb generate",
         "127.0.0.1:8080",

@@ -141,7 +141,7 @@ fn a_delayed_commit_has_no_effect_once_it_was_called_lost() {
 }
 
 /// Logs in as an admin, and returns the token of the user `app`, who may write `a` and read `b`.
-async fn require_logins(cluster: &Cluster) -> String {
+pub(super) async fn require_logins(cluster: &Cluster) -> String {
     let [admin, token] = [1, 2].map(|byte| new_token([byte; 32]));
     let root = json!({"rights": ["admin"], "password": "correct horse battery"});
     for (user, body, token) in [("root", root, &admin), ("app", json!({"rights": ["write:a", "read:b"]}), &token)] {

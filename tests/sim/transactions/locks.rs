@@ -12,7 +12,7 @@ use crate::workload::hrana::BUSY;
 const HOLD: &str = "BEGIN IMMEDIATE; UPDATE a SET n = 1 WHERE id = 1";
 
 /// A scenario of many minutes, on a single node with a coarse clock.
-fn long_scenario(steps: impl AsyncFnOnce(&Cluster) + 'static) {
+pub(super) fn long_scenario(steps: impl AsyncFnOnce(&Cluster) + 'static) {
     play_with_tick(1, 1, Duration::from_millis(100), |scene| run_in(scene, steps));
 }
 

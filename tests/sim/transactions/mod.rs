@@ -1,9 +1,13 @@
 //! Open transactions over Hrana: law L9 under random faults, and scenarios for their locks, failures and shards.
 //! `triggers` has their law, and large transactions.
 
+mod batches;
 pub(crate) mod failures;
 mod locks;
 pub(crate) mod random;
+pub(crate) mod revocations;
+mod round_trips;
 mod scenario;
 mod shards;
+mod supervision;
 pub(crate) mod triggers;

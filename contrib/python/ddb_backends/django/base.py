@@ -101,11 +101,13 @@ class DatabaseWrapper(base.DatabaseWrapper):
         return Cursor(self.connection)
 
     def check_constraints(self, table_names: Iterable[str] | None = None) -> None:
-        """The base class looks up an invalid row by its rowid, which only tables with an integer key have."""
+        """The base class looks up an invalid row by its rowid, which not all tables have."""
         arguments = [""] if table_names is None else [f"({self.ops.quote_name(name)})" for name in table_names]
         with self.cursor() as cursor:
             for argument in arguments:
-                for table, row_id, parent, _ in cursor.execute(f"PRAGMA foreign_key_check{argument}"):
+                for table, row_id, parent, _ in cursor.execute(f"PRAGMA foreign_key_check{argument}").fetchall():
+                    if isinstance(row_id, int):
+                        super().check_constraints([table])
                     raise IntegrityError(f'row {row_id} of table "{table}" refers to a missing row of table "{parent}"')
 
     def is_usable(self) -> bool:

@@ -179,6 +179,7 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
             told.push(format!("table \"{from}\" of a SQLite file"));
             let opened = SqliteFile::open(Path::new(file))?;
             declared = opened.types(from)?;
+            warning = opened.column_with_stray_blob(from).map(|column| format!("the blobs in column \"{column}\" are read as base64 text; import --all --sqlite-types=exact keeps them")).or(warning);
             (Box::new(opened.read(from)?), true)
         }
         _ => (Box::new(whole), false),

@@ -283,12 +283,10 @@ impl Migrator<'_> {
     async fn send_with(&self, text: String, settings: SqlContext) -> Result<u64, CliError> {
         match self.send_after(if self.enforce_keys { ENFORCE_KEYS } else { "" }, text.clone(), settings).await {
             Err(error) if settings.sqlite_types && error.has_code(Code::UnknownColumn) && text.contains('"') => {
-                let is_unknown = |again: &CliError| {
-                    failure_of(again).is_some_and(|failure| failure.message.contains("no such PRAGMA"))
-                };
+                // Nodes of release 0.4 refuse the PRAGMA.
                 self.send_after(QUOTED_TEXT, text, settings)
                     .await
-                    .map_err(|again| if is_unknown(&again) { error } else { again })
+                    .map_err(|again| if again.has_code(Code::BadSql) { error } else { again })
             }
             result => result,
         }

@@ -4,8 +4,8 @@ use super::sql_view::{SqlView, quoted};
 use crate::error::CliError;
 use ddb_client::Search;
 use ddb_model::{
-    ColumnSpec, ColumnType, Condition, Failure, Filter, Op, Order, Row, RowKey, SortPosition, Table, TimeBounds, Value,
-    column_name, decode_base64,
+    ColumnSpec, ColumnType, Condition, Failure, Filter, Op, Order, Row, RowKey, SortPosition, Table, TableFlags,
+    TableOption, TableSource, TimeBounds, Value, column_name, decode_base64,
 };
 
 /// Conditions and an order, bound to a table that has the columns which they name.
@@ -25,6 +25,7 @@ struct Operand {
     position: usize,
     kind: ColumnType,
     nocase: bool,
+    declared: Option<String>,
 }
 
 /// The name of a column in the bound table. In a view, `id` and `row_id` are ordinary columns.
@@ -39,7 +40,7 @@ impl Criteria {
     pub(super) async fn new(view: &SqlView, search: &Search) -> Result<Criteria, CliError> {
         let (mut criteria, mut filters, mut terms) = (Criteria::default(), Vec::new(), Vec::new());
         for filter in &search.filters {
-            let &Operand { position, kind, nocase } = criteria.add_operand(view, &filter.column).await?;
+            let &Operand { position, kind, nocase, .. } = criteria.add_operand(view, &filter.column).await?;
             criteria.push_down(filter, kind);
             let text =
                 if nocase && filter.op != Op::Null { filter.text.to_ascii_lowercase() } else { filter.text.clone() };
@@ -53,7 +54,8 @@ impl Criteria {
             return Ok(criteria);
         }
         let table = criteria.table(view)?;
-        let has_times = criteria.operands.iter().any(|operand| operand.kind == ColumnType::Timestamp);
+        let has_times =
+            criteria.operands.iter().any(|operand| operand.kind == ColumnType::Timestamp || operand.declared.is_some());
         let now_ms = if has_times { view.client.version().await?.time_ms.unwrap_or(0) } else { 0 };
         let filters = ddb_model::spelling::normalize_filters(&filters, &table);
         criteria.conditions = Condition::bind_all_at(&filters, &table, now_ms).map_err(Failure::from)?;
@@ -72,6 +74,7 @@ impl Criteria {
                 position,
                 kind: view.columns[position].1,
                 nocase: view.is_nocase(position).await?,
+                declared: view.declared_type(position).await,
             });
         }
         Ok(&self.operands[index])
@@ -85,7 +88,17 @@ impl Criteria {
         for (column, operand) in table.columns.iter_mut().zip(&self.operands) {
             column.name = operand_name(view, operand.position);
         }
-        Ok(table)
+        let types = table
+            .columns
+            .iter()
+            .zip(&self.operands)
+            .filter_map(|(column, operand)| Some((column.id, operand.declared.clone()?)))
+            .collect();
+        let flags = TableFlags { sqlite_types: true, ordinary_id: false };
+        Ok(table.with_options(vec![
+            TableOption::Flags(flags),
+            TableOption::Source(TableSource { types, ..TableSource::default() }.into()),
+        ]))
     }
 
     /// Adds a filter to the query if SQL compares as it does.

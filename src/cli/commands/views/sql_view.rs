@@ -80,6 +80,15 @@ impl SqlView {
         Ok(self.count_from(&union).await? == 1)
     }
 
+    /// The declared type of a `variant` column, by which filters read times. The past has no catalog.
+    pub(super) async fn declared_type(&self, position: usize) -> Option<String> {
+        let (name, ColumnType::Variant) = &self.columns[position] else { return None };
+        let params = vec![Value::Text(self.name.clone()), Value::Text(name.clone())];
+        let mut answer =
+            self.query("SELECT type FROM pragma_table_info(?) WHERE name = ?".into(), params).await.ok()?;
+        if let Value::Text(declared) = answer.next().await.ok()??.pop()?.pop()? { Some(declared) } else { None }
+    }
+
     /// Shows its query and its columns.
     pub(crate) fn show(&self, context: &Context) -> Result<(), CliError> {
         let rows = self.columns.iter().map(|(name, kind)| vec![text(name), text(kind.to_string()), text("")]);

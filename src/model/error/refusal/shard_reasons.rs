@@ -111,7 +111,7 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// The cells of a new row have another key than its name.
     OtherKey { table: String, row_id: String } TypeMismatch
         "row \"{row_id}\" of table \"{table}\" is given another primary key than its name" nothing written
-        hint "leave the key out of the row; ddb update can change it";
+        hint "leave the key out of the row; UPDATE in SQL can change it";
     /// Marks the error of a conflict that ends its transaction. It is never stored.
     RolledBack {} TransactionLost "a conflict has rolled the transaction back";
 } } }

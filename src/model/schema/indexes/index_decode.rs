@@ -49,12 +49,14 @@ mod tests {
 
     #[test]
     fn values_come_back_exactly_or_not_at_all() {
-        let ints =
-            [0, -1, 7, (1 << 53) + 1, i64::MIN, i64::MIN + 1, i64::MAX].map(|n| (ColumnType::Int, Value::Int(n)));
+        let ints = [0, -1, 7, (1 << 53) + 1, i64::MIN + 1, i64::MAX].map(|n| (ColumnType::Int, Value::Int(n)));
         let texts = ["", "007", "Zo\u{eb}", &"x".repeat(512)].map(|text| (ColumnType::Text, Value::Text(text.into())));
         let others = [(ColumnType::Bool, Value::Bool(true)), (ColumnType::Date, Value::Null)];
         for (kind, value) in ints.into_iter().chain(texts).chain(others) {
             assert_eq!(round_trip(kind, &value), Some(value));
+        }
+        for number in [Value::Int(i64::MIN), Value::Float(1.5)] {
+            assert_eq!(round_trip(ColumnType::Variant, &number), None);
         }
         for text in ["a\0\u{1}", &"x".repeat(513)] {
             assert_eq!(round_trip(ColumnType::Text, &Value::Text(text.into())), None);

@@ -16,12 +16,12 @@ fn in_a_minute() -> Instant {
 async fn writes_and_holds_of_a_table_take_turns() {
     let (gate, write_a) = (WriteGate::default(), write("A"));
     let scope = HoldScope::Tables(["a".to_string()].into());
-    let in_flight = gate.admit(&write_a, in_a_minute()).await.unwrap();
+    let in_flight = gate.admit(HoldScope::of(&write_a), in_a_minute()).await.unwrap();
     let mut first = Box::pin(gate.acquire(1, &scope, in_a_minute()));
-    let mut later = Box::pin(gate.admit(&write_a, in_a_minute()));
+    let mut later = Box::pin(gate.admit(HoldScope::of(&write_a), in_a_minute()));
     let mut second = Box::pin(gate.acquire(2, &scope, in_a_minute()));
     assert!(poll!(&mut first).is_pending() && poll!(&mut later).is_pending() && poll!(&mut second).is_pending());
-    let _other_table = gate.admit(&write("b"), Instant::now()).await.unwrap();
+    let _other_table = gate.admit(HoldScope::of(&write("b")), Instant::now()).await.unwrap();
     drop(in_flight);
     assert!(poll!(&mut first).is_ready() && poll!(&mut later).is_pending());
     gate.release(1);
@@ -33,12 +33,15 @@ async fn writes_and_holds_of_a_table_take_turns() {
 async fn a_hold_ends_unless_it_is_renewed() {
     let (gate, began) = (WriteGate::default(), Instant::now());
     assert!(gate.acquire(1, &HoldScope::All, began).await);
-    assert_eq!(gate.admit(&write("a"), began + LEASE / 2).await.err().map(|failure| failure.code), Some(Code::Timeout));
+    assert_eq!(
+        gate.admit(HoldScope::of(&write("a")), began + LEASE / 2).await.err().map(|failure| failure.code),
+        Some(Code::Timeout)
+    );
     gate.renew(1);
-    assert!(gate.admit(&write("a"), in_a_minute()).await.is_ok());
+    assert!(gate.admit(HoldScope::of(&write("a")), in_a_minute()).await.is_ok());
     assert_eq!(began.elapsed(), LEASE * 3 / 2);
     gate.renew(1);
-    assert!(gate.admit(&write("a"), Instant::now()).await.is_ok(), "a late renewal begins no hold");
+    assert!(gate.admit(HoldScope::of(&write("a")), Instant::now()).await.is_ok(), "a late renewal begins no hold");
 }
 
 async fn lock(gate: &WriteGate, token: u64, tables: &[&str]) -> LockState {
@@ -51,7 +54,7 @@ async fn blocked_writes_pass_between_two_lock_holders() {
     let (gate, write_a) = (WriteGate::default(), write("a"));
     assert_eq!(lock(&gate, 1, &["a"]).await, LockState::Granted { has_waiters: false });
     assert_eq!(lock(&gate, 2, &["a"]).await, LockState::Queued);
-    let mut blocked = Box::pin(gate.admit(&write_a, in_a_minute()));
+    let mut blocked = Box::pin(gate.admit(HoldScope::of(&write_a), in_a_minute()));
     assert!(poll!(&mut blocked).is_pending());
     assert_eq!(lock(&gate, 1, &["a", "b"]).await, LockState::Granted { has_waiters: true });
     gate.release(1);
@@ -66,9 +69,9 @@ async fn hold_behind_the_lock_blocks_neither_writes_nor_snapshots() {
     lock(&gate, 1, &["a"]).await;
     assert!(!gate.acquire(2, &HoldScope::All, now).await);
     assert!(gate.acquire(3, &HoldScope::Snapshot, now).await);
-    assert!(WRITER.scope(Writer::LockHolder, gate.admit(&write("a"), now)).await.is_err());
+    assert!(WRITER.scope(Writer::LockHolder, gate.admit(HoldScope::of(&write("a")), now)).await.is_err());
     gate.release(3);
-    let in_flight = gate.admit(&write("b"), now).await.unwrap();
+    let in_flight = gate.admit(HoldScope::of(&write("b")), now).await.unwrap();
     gate.release(1);
     assert!(!gate.acquire(2, &HoldScope::All, now).await);
     drop(in_flight);
@@ -79,7 +82,7 @@ async fn hold_behind_the_lock_blocks_neither_writes_nor_snapshots() {
 async fn expired_lock_loses_its_place() {
     let gate = WriteGate::default();
     lock(&gate, 1, &["a"]).await;
-    drop(gate.admit(&write("a"), in_a_minute()).await.unwrap());
+    drop(gate.admit(HoldScope::of(&write("a")), in_a_minute()).await.unwrap());
     assert_eq!(lock(&gate, 2, &[]).await, LockState::Granted { has_waiters: false });
     assert_eq!(lock(&gate, 1, &["a"]).await, LockState::Queued);
 }
@@ -89,8 +92,8 @@ async fn replacing_a_lease_keeps_its_place_and_frees_unused_tables() {
     let (gate, write_a, write_b) = (WriteGate::default(), write("a"), write("b"));
     lock(&gate, 1, &["a", "b"]).await;
     lock(&gate, 3, &[]).await;
-    let mut used = Box::pin(gate.admit(&write_a, in_a_minute()));
-    let mut unused = Box::pin(gate.admit(&write_b, in_a_minute()));
+    let mut used = Box::pin(gate.admit(HoldScope::of(&write_a), in_a_minute()));
+    let mut unused = Box::pin(gate.admit(HoldScope::of(&write_b), in_a_minute()));
     assert!(poll!(&mut used).is_pending() && poll!(&mut unused).is_pending());
     let (owner, tables) = (LockOwner { node: 1, user: None }, ["a".to_string()].into());
     let request = LockRequest { token: 2, owner, tables, wait: Duration::ZERO, replaces: Some(1) };

@@ -8,6 +8,7 @@ use futures::future::{Either, select};
 use futures::{FutureExt as _, SinkExt as _, StreamExt as _, stream};
 use warp::reply::Response;
 
+use super::batch::Batch;
 use super::runner::{Runner, decode};
 use crate::reply;
 use crate::request::RequestContext;
@@ -20,18 +21,18 @@ const CONTENT_TYPE: &str = "application/x-ndjson";
 pub(crate) async fn cursor(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let (Cursor { baton, mut steps }, refusal) = decode(request, parse_cursor)?;
     let texts: Vec<&Sql> = steps.iter().map(|step| &step.statement.sql).collect();
-    let (mut runner, mut outcomes) = (Runner::new(session, baton.as_deref(), &texts, refusal).await?, Vec::new());
+    let mut runner = Runner::new(session, baton.as_deref(), &texts, refusal).await?;
     if let Err(failure) = runner.check_admitted(!steps.is_empty()) {
         runner.out.extend(br#"{"type":"error","error":"#);
         write_error(&mut runner.out, &failure);
         runner.out.extend(b"}\n");
     }
-    runner.plan_batch(&steps);
+    let mut batch = runner.begin_batch(&steps).await;
     let mut queries =
         steps.split_off(steps.iter().rposition(|step| !runner.is_select(step)).map_or(0, |last| last + 1));
-    runner.run_steps(steps, &mut outcomes).await;
+    runner.run_steps(steps, &mut batch).await;
     if !runner.connection.is_autocommit() {
-        runner.run_steps(std::mem::take(&mut queries), &mut outcomes).await;
+        runner.run_steps(std::mem::take(&mut queries), &mut batch).await;
     }
     let mut head = vec![b'{'];
     write_head(&mut head, Some(&runner.connection.suspend().await));
@@ -39,7 +40,7 @@ pub(crate) async fn cursor(session: &Session, request: RequestContext) -> Result
     let (mut sender, mut chunks) = channel(0);
     runner.chunks = Some(sender.clone());
     let rest = Box::pin(async move {
-        runner.run_steps(queries, &mut outcomes).await;
+        runner.run_steps(queries, &mut batch).await;
         runner.out.extend(b"{\"type\":\"replication_index\",\"replication_index\":null}\n");
         runner.into_body()
     });
@@ -54,17 +55,15 @@ pub(crate) async fn cursor(session: &Session, request: RequestContext) -> Result
 }
 
 impl Runner {
-    async fn run_steps(&mut self, steps: Vec<Step>, outcomes: &mut Vec<Option<bool>>) {
+    async fn run_steps(&mut self, steps: Vec<Step>, batch: &mut Batch) {
         for step in steps {
-            let index = outcomes.len();
-            let result =
-                if self.is_due(&step, outcomes) { Some(self.execute(step.statement, Some(index)).await) } else { None };
+            let index = batch.outcomes.len();
+            let result = self.run_step(batch, step, Some(index)).await;
             if let Some(Err(failure)) = &result {
                 self.out.extend(format!(r#"{{"type":"step_error","step":{index},"error":"#).as_bytes());
                 write_error(&mut self.out, failure);
                 self.out.extend(b"}\n");
             }
-            outcomes.push(result.map(|result| result.is_ok()));
         }
     }
 }

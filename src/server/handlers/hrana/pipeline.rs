@@ -72,15 +72,13 @@ impl Runner {
     }
 
     async fn batch(&mut self, steps: Vec<Step>) {
-        self.plan_batch(&steps);
+        let (mut batch, mut errors) = (self.begin_batch(&steps).await, Vec::new());
         self.out.extend(br#""batch","result":{"step_results":["#);
-        let (mut outcomes, mut errors) = (Vec::with_capacity(steps.len()), Vec::new());
         for step in steps {
-            let comma = (!outcomes.is_empty()).then_some(b',');
+            let comma = (!batch.outcomes.is_empty()).then_some(b',');
             self.out.extend(comma);
             errors.extend(comma);
-            let result =
-                if self.is_due(&step, &outcomes) { Some(self.execute(step.statement, None).await) } else { None };
+            let result = self.run_step(&mut batch, step, None).await;
             match &result {
                 Some(Err(failure)) => write_error(&mut errors, failure),
                 _ => errors.extend(b"null"),
@@ -88,7 +86,6 @@ impl Runner {
             if !matches!(result, Some(Ok(()))) {
                 self.out.extend(b"null");
             }
-            outcomes.push(result.map(|result| result.is_ok()));
         }
         self.out.extend([br#"],"step_errors":["#, &errors[..], b"]}"].into_iter().flatten());
         self.connection.begins_immediately = false;

@@ -1,7 +1,7 @@
 //! Runs the statements of a request, and writes their results into its response.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use futures::channel::mpsc::Sender;
@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use crate::request::RequestContext;
 use crate::status_codes::status;
-use ddb_model::{Code, Failure, SqlColumn, Value};
-use ddb_protocol::hrana::{Counts, Outline, RowFormat, Sql, Statement, Step};
+use ddb_model::{Code, Failure, SqlColumn, SqlResult, Value};
+use ddb_protocol::hrana::{Counts, Outline, RowFormat, Sql, Statement, Step, error_code};
 use ddb_service::{Connection, Control, DriverQuery, Payload, RowEncoder, Session, StatementOutput};
 
 /// A cursor sends its lines in chunks of this size.
@@ -51,6 +51,15 @@ impl RowEncoder for Encoder {
     fn error(&self, _: &Failure) -> Option<Vec<u8>> {
         None
     }
+}
+
+/// Counts a statement by its outcome, which the HTTP status does not tell.
+pub(super) fn count_statement(result: Result<(), Failure>) -> Result<(), Failure> {
+    const NAME: &str = "ddb_driver_statements_total";
+    static SUCCESSES: LazyLock<metrics::Counter> = LazyLock::new(|| metrics::counter!(NAME, "code" => "OK"));
+    result
+        .inspect(|()| SUCCESSES.increment(1))
+        .inspect_err(|failure| metrics::counter!(NAME, "code" => error_code(failure)).increment(1))
 }
 
 /// Whether a text may commit a transaction. A wrong yes only costs a question about a lost one.
@@ -120,21 +129,6 @@ impl Runner {
         }
     }
 
-    /// A batch that is a whole transaction and writes takes the lock at once, so that it cannot fail by a stale read.
-    pub(super) fn plan_batch(&mut self, steps: &[Step]) {
-        let control = |step: &Step| match &step.statement.sql {
-            Sql::Text(text) => Control::parse(text).ok().flatten(),
-            Sql::Stored(_) => None,
-        };
-        self.connection.begins_immediately = steps.iter().skip(2).any(|step| control(step) == Some(Control::Commit))
-            && steps.iter().any(|step| !self.is_select(step) && control(step).is_none());
-    }
-
-    /// Whether a step runs after steps with these outcomes.
-    pub(super) fn is_due(&self, step: &Step, outcomes: &[Option<bool>]) -> bool {
-        step.condition.as_ref().is_none_or(|condition| condition.holds(outcomes, self.connection.is_autocommit()))
-    }
-
     pub(super) async fn take_turns(&mut self) {
         self.statements += 1;
         if self.statements.is_multiple_of(STATEMENTS_PER_TURN) {
@@ -150,7 +144,7 @@ impl Runner {
         if result.is_err() && self.chunks.is_none() {
             self.out.truncate(start);
         }
-        result
+        count_statement(result)
     }
 
     async fn try_execute(&mut self, statement: Statement, step: Option<usize>) -> Result<(), Failure> {
@@ -169,19 +163,30 @@ impl Runner {
             }
             StatementOutput::Values(result) => {
                 rows_written = result.changed.unwrap_or(0);
-                format.begin(&mut self.out, &result.columns);
-                for (index, row) in result.rows.into_iter().enumerate() {
-                    format.row(&mut self.out, &row, index == 0);
-                    if index % 64 == 63 {
-                        self.take_turns().await;
-                        // A write has taken effect, so its result must not become an error.
-                        self.flush().await.or_else(|failure| result.changed.map(drop).ok_or(failure))?;
-                    }
-                }
+                let has_written = result.changed.is_some();
+                self.write_rows(format, result, has_written).await?;
             }
         }
         let (rows_read, last_insert_rowid) = (self.connection.rows_read(), self.connection.last_insert_rowid());
         format.end(&mut self.out, &Counts { rows_written, rows_read, last_insert_rowid, duration: began.elapsed() });
+        Ok(())
+    }
+
+    /// Once a write has taken effect, its result must not become an error.
+    pub(super) async fn write_rows(
+        &mut self,
+        format: RowFormat,
+        result: SqlResult,
+        has_written: bool,
+    ) -> Result<(), Failure> {
+        format.begin(&mut self.out, &result.columns);
+        for (index, row) in result.rows.into_iter().enumerate() {
+            format.row(&mut self.out, &row, index == 0);
+            if index % 64 == 63 {
+                self.take_turns().await;
+                self.flush().await.or_else(|failure| has_written.then_some(()).ok_or(failure))?;
+            }
+        }
         Ok(())
     }
 

@@ -62,6 +62,11 @@ impl Session {
         let (host, began_ms) = (self.service.shards.node_id(), self.group().majority_time_ms());
         let (id, began_with_savepoint) = (TransactionId { host, began_ms, secret: new_secret() }, savepoint.is_some());
         let begin = Request::Begin { mode, savepoints: savepoint.into_iter().collect(), began_with_savepoint };
+        if let Some(id) = self.service.successor().await.map(|host| TransactionId { host, secret: new_secret(), ..id })
+            && let Reply::Begun(_) = self.send(id, begin.clone(), context, deadline).await?
+        {
+            return Ok(id);
+        }
         self.send(id, begin, context, deadline).await.map(|_| id)
     }
 

@@ -11,7 +11,7 @@ use crate::request::Route;
 use crate::session::Session;
 use crate::transactions::fenced_commit::with_leader;
 use ddb_model::{Code, Detail, Failure, Reason, ShardId, SqlContext, SqlResult, TransactionMode, TypedResults};
-use ddb_replication::{DetailedFailure, WriteLock};
+use ddb_replication::DetailedFailure;
 use ddb_shards::{Caller, NodeId};
 
 /// How often the first statement follows its rows to another shard.
@@ -19,6 +19,16 @@ const MAX_REDIRECTS: usize = 4;
 
 fn done() -> Reply {
     Reply::Done(Executed::default())
+}
+
+/// The error of all later requests, if this one has ended the transaction.
+fn ending_after(failure: &Failure, begins: bool) -> Option<Failure> {
+    match failure.reason() {
+        _ if begins || failure.code == Code::TransactionLost => Some(failure.clone()),
+        Some(Reason::TriggerRolledBack { .. }) => Some(lost("a trigger has rolled it back")),
+        Some(Reason::RolledBack {}) => Some(lost("a conflict has rolled it back")),
+        _ => None,
+    }
 }
 
 impl Session {
@@ -55,7 +65,14 @@ impl Session {
             }
             Some(entry) if entry.owner == self.requester.actor => entry,
             Some(_) => return Err(Failure::new(Code::Forbidden, "the transaction was begun under another login")),
-            None if begins => transactions.insert(id.secret, self.requester.actor.clone())?,
+            None if begins => {
+                let actor = &self.requester.actor;
+                transactions.insert(
+                    id.secret,
+                    self.group().id(),
+                    (actor.clone(), self.service.user_of(actor), self.origin),
+                )?
+            }
             None => return self.ending_of(id),
         };
         entry.release_lock_unless(|open| self.may_keep_lock(open));
@@ -75,28 +92,32 @@ impl Session {
         };
         context = open.overrides.apply(context);
         let busy_deadline = deadline.min(Instant::now() + context.busy_timeout());
-        let mut turn = Turn { session: self, id, entry: &entry, open: &mut open, context, busy_deadline, deadline };
+        let mut turn = Turn {
+            session: self,
+            id,
+            entry: &entry,
+            open: &mut open,
+            context,
+            busy_deadline,
+            deadline,
+            trusts_lease: true,
+        };
         let reply = match relay() {
             Some(node) if !matches!(request, Request::Set(..)) => Box::pin(turn.relay(node, request)).await,
-            _ => turn.serve(request).await,
+            _ => tokio::select! {
+                biased;
+                reply = turn.serve(request) => reply,
+                () = entry.aborted.notified() => return self.ending_of(id),
+            },
         };
         match &reply {
-            Err(failure) if begins || failure.code == Code::TransactionLost => {
-                transactions.abort(id.secret, failure.clone())
-            }
-            Err(failure) if matches!(failure.reason(), Some(Reason::TriggerRolledBack { .. })) => {
-                transactions.abort(id.secret, lost("a trigger has rolled it back"))
-            }
-            Err(failure) if matches!(failure.reason(), Some(Reason::RolledBack {})) => {
-                transactions.abort(id.secret, lost("a conflict has rolled it back"))
+            Err(failure) if let Some(ending) = ending_after(failure, begins) => {
+                drop(transactions.abort(id.secret, ending))
             }
             Ok(Reply::Missing | Reply::Committed(_)) => drop(transactions.remove(id.secret)),
             _ if transactions.get(id.secret).is_none() => {}
             _ => {
-                let mut activity = lock(&entry.activity);
-                activity.last_request = Instant::now();
-                activity.snapshot = open.draft.as_ref().map(|draft| draft.snapshot().clone());
-                activity.has_waiters = open.lock.as_ref().is_some_and(WriteLock::has_waiters);
+                lock(&entry.activity).update(&open);
                 *state = Some(open);
             }
         }

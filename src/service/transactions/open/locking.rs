@@ -8,14 +8,15 @@ use std::collections::BTreeSet;
 use futures::future::join;
 use tokio::time::Instant;
 
-use super::open_transactions::{OpenTransaction, busy, lost};
+use super::open_transactions::{OpenTransaction, busy, lock, lost};
 use super::statement::Turn;
 use crate::request::{Route, read_error};
 use crate::routing::expand_views;
 use crate::session::Session;
 use crate::transactions::fenced_commit::with_leader;
-use ddb_model::{AuthMode, Code, Failure, Need, Principal, TableRight, TransactionMode, check_table_name};
-use ddb_replication::{ReadWant, WriteLock};
+use ddb_model::{AuthMode, Code, Failure, Need, TableRight, TransactionMode, check_table_name};
+use ddb_protocol::LockStatus;
+use ddb_replication::WriteLock;
 use ddb_sql::{SqlError, Statements, TableReferences};
 use ddb_store::{LocalShard, View, VisibleSchemas};
 
@@ -40,8 +41,7 @@ impl Session {
     }
 
     pub(crate) async fn acquire_write_lock(&self, deadline: Instant) -> Result<WriteLock, Failure> {
-        let principal = self.group().access().principal(&self.requester.actor);
-        let user = principal.as_ref().and_then(Principal::user).map(String::from);
+        let user = self.service.user_of(&self.requester.actor);
         self.group().write_lock(user, deadline).await.ok_or_else(busy)
     }
 
@@ -90,7 +90,11 @@ impl Session {
 
 impl Turn<'_> {
     pub(super) async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
-        self.session.acquire_write_lock(self.busy_deadline).await
+        lock(&self.entry.activity).lock = LockStatus::Waiting;
+        self.session
+            .acquire_write_lock(self.busy_deadline)
+            .await
+            .inspect(|_| lock(&self.entry.activity).lock = LockStatus::Held)
     }
 
     /// Leaves the transaction with a draft on which the statements can run.
@@ -205,24 +209,24 @@ impl Turn<'_> {
     async fn lock_and_read(&mut self, new: &BTreeSet<String>, locks: bool, uses_tables: bool) -> Result<View, Failure> {
         let Turn { session, deadline, busy_deadline, .. } = *self;
         let group = session.group();
-        let read = || {
-            with_leader(busy_deadline, move || session.service.read(&session.requester, ReadWant::default(), deadline))
+        let read = || with_leader(busy_deadline, move || group.read_with_lease(&session.requester, deadline));
+        let lacks_rights = group.auth_mode() == AuthMode::On && !(self.trusts_lease && group.has_access_lease());
+        let needs_quorum = uses_tables && (self.open.draft.is_none() || lacks_rights);
+        let has_locked = match (locks, needs_quorum) {
+            (false, true) => return read().await,
+            (true, true) => {
+                let term = group.leader_term();
+                let (has_locked, confirmed) = join(self.lock_tables(new), Box::pin(read())).await;
+                self.open.leader_term = confirmed.map(|_| term)?;
+                has_locked?
+            }
+            (_, false) => locks && self.lock_tables(new).await?,
         };
-        let needs_quorum = uses_tables && (self.open.draft.is_none() || group.auth_mode() == AuthMode::On);
-        // A leader that the quorum has confirmed once has applied each write that has ended since, so it need not ask again.
-        let term = (locks && needs_quorum).then(|| group.leader_term()).flatten();
-        let has_locked = if term.is_some() {
-            let (has_locked, confirmed) = join(self.lock_tables(new), Box::pin(read())).await;
-            self.open.leader_term = confirmed.map(|_| term)?;
-            has_locked?
-        } else {
-            locks && self.lock_tables(new).await?
-        };
-        let is_behind = has_locked && self.open.leader_term.is_none_or(|term| Some(term) != group.leader_term());
-        if is_behind || needs_quorum && term.is_none() {
-            read().await
-        } else {
-            group.local().seen_by(&session.requester)
+        // A leader that the quorum has confirmed once has applied each write that has ended since.
+        let may_be_behind = has_locked && self.open.leader_term.is_none_or(|term| Some(term) != group.leader_term());
+        match self.open.lock.as_ref().filter(|_| may_be_behind) {
+            Some(lock) if !Box::pin(lock.catch_up()).await => read().await,
+            _ => group.local().seen_by(&session.requester),
         }
     }
 

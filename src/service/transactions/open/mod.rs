@@ -2,20 +2,23 @@
 //!
 //! A transaction lives on the node that began it. Any node is a `client` that sends it `messages`, which the `host` serves.
 //! If its first table is in another shard, the host relays them to a node there. `statement` runs SQL in it, after `locking`
-//! has brought its lock and its snapshot up to date, and `finish` commits it.
+//! has brought its lock and its snapshot up to date, and `finish` commits it. `supervision` is for operators.
 //!
 //! Not supported: transactions across shards, and moving one to another node.
 
 mod client;
+mod eviction;
 mod finish;
 mod host;
 mod locking;
 mod messages;
 mod open_transactions;
 mod statement;
+mod supervision;
 
 pub use messages::TransactionId;
 
+pub(crate) use eviction::{Evictions, Occupant};
 pub(crate) use messages::{
     CallTransaction, Reply, Request, STATEMENT_TIMEOUT, already_committed, outcome_unknown, wrong_state,
 };

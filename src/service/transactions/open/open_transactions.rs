@@ -5,16 +5,21 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::eviction::{Evictions, Occupant};
 use ddb_memory::scaled;
 use ddb_model::{Actor, Code, Failure, SqlAction, TransactionMode};
+use ddb_protocol::LockStatus;
 use ddb_replication::{Group, WriteLock};
 use ddb_shards::NodeId;
 use ddb_sql::InteractiveTransaction;
 use ddb_store::{LocalShard, View};
+use ddb_world::Origin;
 
 const MAX_OPEN: usize = 1_000;
+const MAX_LISTED_TABLES: usize = 20;
 
 /// How many ended transactions are remembered.
 const MAX_ENDINGS: usize = 4_096;
@@ -28,7 +33,7 @@ const MAX_CHANGED_BYTES: u64 = 512 << 20;
 const MAX_CHANGED_BYTES_ON_FULL_DISK: u64 = 4 << 20;
 
 /// An idle holder gives up the lock after this long, if others wait.
-const IDLE_LOCK_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const IDLE_LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 const MAX_BLOCKING_TIME: Duration = Duration::from_secs(300);
 
@@ -44,7 +49,7 @@ pub(crate) fn lost(reason: &str) -> Failure {
 
 pub(crate) fn busy() -> Failure {
     Failure::new(Code::Timeout, "database is locked")
-        .hint("another transaction has the write lock; ddb status names it")
+        .hint("another transaction has the write lock; ddb txn list shows it")
 }
 
 /// The state of a transaction.
@@ -74,6 +79,13 @@ pub(crate) struct OpenTransaction {
 
 pub(crate) struct Entry {
     pub(crate) owner: Actor,
+    /// Its id for admins and logs, which is no secret.
+    pub(super) name: String,
+    pub(super) user: Option<String>,
+    pub(super) origin: Origin,
+    pub(super) began: Instant,
+    /// Cancels the request that works on it.
+    pub(super) aborted: Notify,
     /// A request takes it out while it works, so it stays `None` if that is cancelled.
     pub(crate) state: tokio::sync::Mutex<Option<OpenTransaction>>,
     pub(crate) activity: Mutex<Activity>,
@@ -87,14 +99,42 @@ pub(crate) struct Activity {
     pub(crate) snapshot: Option<View>,
     /// Whether others wait for its lock, and for how long they have in total.
     pub(crate) has_waiters: bool,
-    blocking_time: Duration,
+    pub(super) blocking_time: Duration,
+    pub(super) lock: LockStatus,
+    /// As `last_request`, without those that only keep it alive.
+    pub(super) last_statement: Instant,
+    pub(super) tables: Vec<String>,
     /// The node of another shard that runs it. This node only relays its requests.
     pub(crate) relay: Option<NodeId>,
 }
 
+impl Activity {
+    /// Records the end of a request.
+    pub(super) fn update(&mut self, open: &OpenTransaction) {
+        self.last_request = Instant::now();
+        self.last_statement = self.last_request;
+        self.snapshot = open.draft.as_ref().map(|draft| draft.snapshot().clone());
+        if self.tables.len() != open.tables.len().min(MAX_LISTED_TABLES) {
+            self.tables = open.tables.iter().take(MAX_LISTED_TABLES).cloned().collect();
+        }
+        self.update_lock(open);
+    }
+
+    fn update_lock(&mut self, open: &OpenTransaction) {
+        self.has_waiters = open.lock.as_ref().is_some_and(WriteLock::has_waiters);
+        self.lock = if open.lock.is_some() { LockStatus::Held } else { LockStatus::None };
+    }
+}
+
 impl Entry {
+    /// `None` while a request works on it.
+    pub(super) fn idle(&self) -> Option<Duration> {
+        let is_idle = self.state.try_lock().is_ok();
+        is_idle.then(|| lock(&self.activity).last_request.elapsed())
+    }
+
     /// Sets its share of the memory for open transactions.
-    pub(crate) fn resize(&self, bytes: usize) -> Result<(), Failure> {
+    fn resize(&self, bytes: usize) -> Result<(), Failure> {
         let (before, limit) = (self.bytes.load(Relaxed), scaled(MAX_DRAFT_BYTES));
         let fits = |total: usize| Some(total - before + bytes).filter(|total| *total <= limit || bytes <= before);
         if self.total_bytes.fetch_update(Relaxed, Relaxed, fits).is_err() {
@@ -122,7 +162,7 @@ impl Entry {
                 return Some("a request was cancelled");
             };
             open.lock.take_if(|lock| !lock.is_held() || lock.has_waiters() && idle >= IDLE_LOCK_TIMEOUT);
-            activity.has_waiters = open.lock.as_ref().is_some_and(WriteLock::has_waiters);
+            activity.update_lock(open);
             if idle >= IDLE_TIMEOUT {
                 return Some("it was idle for 10 minutes");
             }
@@ -151,10 +191,19 @@ pub(crate) struct OpenTransactions {
     /// The one that was the last to become large.
     large: Mutex<Option<u128>>,
     bytes: Arc<AtomicUsize>,
+    pub(super) evictions: Evictions,
 }
 
 impl OpenTransactions {
-    pub(crate) fn insert(&self, secret: u128, owner: Actor) -> Result<Arc<Entry>, Failure> {
+    pub(crate) fn insert(
+        &self,
+        secret: u128,
+        node: u64,
+        (owner, user, origin): (Actor, Option<String>, Origin),
+    ) -> Result<Arc<Entry>, Failure> {
+        if lock(&self.open).len() >= MAX_OPEN {
+            self.evict(user.as_deref(), |_| 1);
+        }
         let mut open = lock(&self.open);
         if open.len() >= MAX_OPEN {
             let message = format!("too many open transactions on this node (limit {MAX_OPEN})");
@@ -163,6 +212,11 @@ impl OpenTransactions {
         let (last_request, blocking_time) = (Instant::now(), Duration::ZERO);
         let entry = Arc::new(Entry {
             owner,
+            name: format!("{node}-{:08x}", ddb_world::random_u64() as u32),
+            user,
+            origin,
+            began: last_request,
+            aborted: Notify::new(),
             state: Some(OpenTransaction::default()).into(),
             activity: Mutex::new(Activity {
                 last_request,
@@ -170,12 +224,43 @@ impl OpenTransactions {
                 has_waiters: false,
                 blocking_time,
                 relay: None,
+                lock: LockStatus::None,
+                last_statement: last_request,
+                tables: Vec::new(),
             }),
             bytes: AtomicUsize::new(0),
             total_bytes: self.bytes.clone(),
         });
         open.insert(secret, entry.clone());
         Ok(entry)
+    }
+
+    /// Sets a transaction's share of the memory, for which idle ones may have to end.
+    pub(super) fn resize(&self, entry: &Entry, bytes: usize) -> Result<(), Failure> {
+        let share = |other: &Entry| if std::ptr::eq(other, entry) { bytes } else { other.bytes.load(Relaxed) };
+        loop {
+            match entry.resize(bytes) {
+                Err(failure) if failure.code == Code::Overloaded && self.evict(entry.user.as_deref(), share) => {}
+                result => return result,
+            }
+        }
+    }
+
+    /// Ends a transaction to make room for one of `user`, if that is due.
+    fn evict(&self, user: Option<&str>, share: impl Fn(&Entry) -> usize) -> bool {
+        let entries = self.all();
+        let occupants = entries.iter().map(|(secret, entry)| Occupant {
+            key: *secret,
+            user: entry.user.as_deref(),
+            share: share(entry),
+            idle: entry.idle(),
+        });
+        let victim = self.evictions.choose("transactions", user, occupants);
+        victim.is_some_and(|secret| self.terminate(secret, "it was idle, and its node needed the room"))
+    }
+
+    pub(super) fn all(&self) -> BTreeMap<u128, Arc<Entry>> {
+        lock(&self.open).clone()
     }
 
     pub(crate) fn get(&self, secret: u128) -> Option<Arc<Entry>> {
@@ -188,10 +273,21 @@ impl OpenTransactions {
     }
 
     /// Rolls a transaction back, unless its commit has begun. The ending of a relayed one is not known here.
-    pub(crate) fn abort(&self, secret: u128, failure: Failure) {
-        if self.remove(secret).is_some_and(|entry| lock(&entry.activity).relay.is_none()) {
+    pub(crate) fn abort(&self, secret: u128, failure: Failure) -> Option<Arc<Entry>> {
+        let entry = self.remove(secret)?;
+        if lock(&entry.activity).relay.is_none() {
             self.record(secret, Err(failure));
+            entry.aborted.notify_one();
         }
+        Some(entry)
+    }
+
+    /// As `abort`, against the will of its client. Returns whether it was open.
+    pub(super) fn terminate(&self, secret: u128, reason: &str) -> bool {
+        let Some(entry) = self.abort(secret, lost(reason)) else { return false };
+        let user = entry.user.as_ref().map_or(String::new(), |user| format!(" of user \"{user}\""));
+        tracing::warn!("rolled back transaction {}{user} from {}: {reason}", entry.name, entry.origin);
+        true
     }
 
     /// Rolls back the large transaction, if one is open, as only one may have that memory.
@@ -200,7 +296,7 @@ impl OpenTransactions {
         earlier
             .into_iter()
             .filter(|earlier| Some(*earlier) != secret)
-            .for_each(|earlier| self.abort(earlier, lost("it was idle, and another large one needed its memory")));
+            .for_each(|earlier| _ = self.terminate(earlier, "it was idle, and another large one needed its memory"));
     }
 
     pub(crate) fn record(&self, secret: u128, ending: Ending) {
@@ -215,10 +311,10 @@ impl OpenTransactions {
 
     /// Ends the transactions that exceed a limit; `elapsed` is the time since the last call.
     pub(crate) fn enforce_limits(&self, group: &Group, elapsed: Duration) {
-        let (entries, mut snapshots) = (lock(&self.open).clone(), Vec::new());
+        let (entries, mut snapshots) = (self.all(), Vec::new());
         for (secret, entry) in entries {
             match entry.check_times(elapsed).or(group.is_stopping().then_some("its node is shutting down")) {
-                Some(reason) => self.abort(secret, lost(reason)),
+                Some(reason) => _ = self.terminate(secret, reason),
                 None => snapshots.extend(lock(&entry.activity).snapshot.clone().map(|view| (secret, view))),
             }
         }
@@ -235,7 +331,7 @@ impl OpenTransactions {
         {
             retained += bytes;
             if retained > scaled(MAX_RETAINED_BYTES) + large_bytes || latest.changed_bytes_since(view) > max_changed {
-                self.abort(*secret, lost("its snapshot is too old, and kept too much memory or disk space"));
+                self.terminate(*secret, "its snapshot is too old, and kept too much memory or disk space");
             }
         }
     }

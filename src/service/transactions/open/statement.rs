@@ -35,6 +35,8 @@ pub(super) struct Turn<'a> {
     /// Until when it waits for the lock, or for a leader.
     pub(super) busy_deadline: Instant,
     pub(super) deadline: Instant,
+    /// Whether the node's own rights suffice while it has the access lease. They may lack a new grant.
+    pub(super) trusts_lease: bool,
 }
 
 pub(super) enum Placed {
@@ -75,6 +77,7 @@ impl Turn<'_> {
             let view = draft.view();
             references.tables.retain(|name| !view.named_ignoring_case(name).iter().any(|table| table.is_temporary()));
         }
+        self.trusts_lease &= !references.reads_catalog;
         let is_first = self.open.draft.is_none();
         loop {
             self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
@@ -104,6 +107,7 @@ impl Turn<'_> {
                 Some(Detail::Refusal(Reason::OtherShard { shard })) => {
                     return self.elsewhere(ShardId::try_from(*shard).unwrap_or(0));
                 }
+                _ if failure.code == Code::Forbidden && std::mem::take(&mut self.trusts_lease) => {}
                 _ if is_misplaced && Box::pin(self.session.is_outdated(&route, failure, self.busy_deadline)).await => {}
                 _ => return result.map(Placed::Here),
             }
@@ -243,6 +247,9 @@ impl Turn<'_> {
         let OpenTransaction { draft, savepoints, tables, .. } = &*self.open;
         let savepoints: usize =
             savepoints.iter().map(|name| SAVEPOINT_BYTES + name.len() + tables.len() * size_of::<String>()).sum();
-        self.entry.resize(draft.as_ref().map_or(0, |draft| draft.bytes()) + savepoints + tables.len() * TABLE_BYTES)
+        self.session.service.transactions.resize(
+            self.entry,
+            draft.as_ref().map_or(0, |draft| draft.bytes()) + savepoints + tables.len() * TABLE_BYTES,
+        )
     }
 }

@@ -186,7 +186,7 @@ impl Tab {
         };
         info.set_idx_num(way.number);
         info.set_estimated_rows((way.matching_rows(&asked) * pattern_selectivity(info)).max(1.0) as i64);
-        info.set_estimated_cost(way.hashed_cost(&hashed));
+        info.set_estimated_cost(way.hashed_cost(&hashed).max(way.least_join_cost(table)));
         self.offer(plan, info);
         Ok(())
     }

@@ -52,7 +52,7 @@ class BackendTest(TestCase):
 
     def test_invalid_foreign_keys_are_reported(self):
         loan = Loan(id=1, book_id=99, day="2025-01-01", time="10:00", period=timedelta())
-        for row, message in (Author(id=7, mentor_id=99), 'row 7 of table "library_author"'), (loan, f"row {1:032} of"):
+        for row, message in (Author(id=7, mentor_id=99), "primary key '7'"), (loan, f"primary key '{1:032}'"):
             for tables in None, [row._meta.db_table]:
                 with self.assertRaisesMessage(IntegrityError, message), transaction.atomic():
                     row.save()

@@ -1,0 +1,126 @@
+//! What operators see of a node's open transactions, and how these end when they say so or the node stops.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::open_transactions::{Entry, IDLE_LOCK_TIMEOUT, lock};
+use crate::state::Service;
+use ddb_model::{Actor, FIFTH_EDITION, Principal};
+use ddb_protocol::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
+use ddb_replication::{AlarmCode, AlarmReport};
+use ddb_shards::NodeId;
+
+const BLOCKING_ALARM_TIME: Duration = Duration::from_secs(30);
+/// How long a stopping node waits for its transactions, and how often it looks.
+const MAX_FINISH_TIME: Duration = Duration::from_secs(10);
+const FINISH_INTERVAL: Duration = Duration::from_millis(20);
+
+impl Service {
+    pub(crate) fn user_of(&self, actor: &Actor) -> Option<String> {
+        self.group.access().principal(actor).as_ref().and_then(Principal::user).map(String::from)
+    }
+
+    fn pool_filler(&self) -> Option<Option<String>> {
+        self.transactions.evictions.recent().or_else(|| self.streams.evictions.recent())
+    }
+
+    /// The transactions that run on this node.
+    #[doc(hidden)]
+    pub fn list_transactions(&self) -> TransactionList {
+        let node = self.group.id();
+        let transactions: Vec<_> = self.transactions.all().values().filter_map(|entry| describe(entry, node)).collect();
+        let queued = transactions.iter().filter(|transaction| transaction.lock == LockStatus::Waiting).count();
+        let waiting = (queued + self.group.blocked_writes()) as u64;
+        TransactionList {
+            transactions,
+            nodes: vec![TransactionNode { node, waiting, filled_by: self.pool_filler().flatten() }],
+        }
+    }
+
+    /// Rolls back the transaction with this id in the list. False if it is not open here, or its commit has begun.
+    #[doc(hidden)]
+    pub fn abort_transaction(&self, id: &str) -> bool {
+        let found = self
+            .transactions
+            .all()
+            .into_iter()
+            .find(|(_, entry)| entry.name == id && lock(&entry.activity).relay.is_none());
+        found.is_some_and(|(secret, _)| self.transactions.terminate(secret, "an admin has ended it"))
+    }
+
+    /// Updates the alarms and the metric of open transactions.
+    pub(crate) fn report_transactions(&self) {
+        let (node, entries) = (self.group.id(), self.transactions.all());
+        metrics::gauge!("ddb_open_transactions").set(entries.len() as f64);
+        let blocking = entries.values().find_map(|entry| {
+            let activity = lock(&entry.activity);
+            (activity.lock == LockStatus::Held && activity.blocking_time >= BLOCKING_ALARM_TIME).then(|| AlarmReport {
+                node,
+                message: format!(
+                    "a transaction on node {node} has kept others waiting for {} s",
+                    activity.blocking_time.as_secs()
+                ),
+                hint: format!("see it with ddb txn list, and end it with: ddb txn abort {}", entry.name),
+            })
+        });
+        self.group.report_alarms(AlarmCode::TransactionBlocking, blocking.as_slice());
+        let full = self.pool_filler().map(|_| AlarmReport {
+            node,
+            message: format!("node {node} has run out of room for open transactions or streams"),
+            hint: "find the client that leaves them open with: ddb txn list".into(),
+        });
+        self.group.report_alarms(AlarmCode::PoolFull, full.as_slice());
+    }
+
+    /// The node that gets new transactions and streams in place of this one, which is about to stop.
+    pub(crate) async fn successor(&self) -> Option<NodeId> {
+        if !self.group.is_ending() || self.group.local().edition() < FIFTH_EDITION {
+            return None;
+        }
+        self.group.successor().await.map(|node| NodeId { node, ..self.shards.node_id() })
+    }
+
+    fn has_active_clients(&self) -> bool {
+        let is_active = |entry: &Entry| entry.idle().is_none_or(|idle| idle < IDLE_LOCK_TIMEOUT);
+        self.transactions.all().values().any(|entry| is_active(entry))
+            || self.streams.was_used_within(IDLE_LOCK_TIMEOUT)
+    }
+
+    /// Serves for `time` before the node stops, and longer for active transactions. Returns whether another node leads.
+    #[doc(hidden)]
+    pub async fn drain(&self, time: Duration) -> bool {
+        let deadline = Instant::now() + MAX_FINISH_TIME;
+        let another_leads = !time.is_zero() && self.group.drain(time).await;
+        if !self.has_active_clients() {
+            return another_leads;
+        }
+        tracing::info!("waiting for open transactions, unless a second signal comes");
+        let finished = async {
+            while self.has_active_clients() {
+                sleep(FINISH_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            another_leads = self.group.drain(deadline.saturating_duration_since(Instant::now())) => another_leads,
+            () = finished => self.group.drain(Duration::ZERO).await,
+        }
+    }
+}
+
+/// `None` if this node only relays its requests.
+fn describe(entry: &Entry, node: u64) -> Option<TransactionInfo> {
+    let (is_idle, activity) = (entry.idle().is_some(), lock(&entry.activity));
+    activity.relay.is_none().then(|| TransactionInfo {
+        id: entry.name.clone(),
+        node,
+        user: entry.user.clone(),
+        client: entry.origin.to_string(),
+        lock: activity.lock,
+        age_ms: entry.began.elapsed().as_millis() as u64,
+        idle_ms: if is_idle { activity.last_statement.elapsed().as_millis() as u64 } else { 0 },
+        tables: activity.tables.clone(),
+        waiters: 0,
+    })
+}
