@@ -141,7 +141,16 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) async fn create_tables(transport: &impl Transport) -> Checked {
-        execute(transport, 1, SCHEMA, "accounts".into()).await.map(drop)
+        History::create_with_exact(transport, &[]).await
+    }
+
+    /// As `create_tables`, with these tables exact, so that a foreign key may join two kinds.
+    pub(crate) async fn create_with_exact(transport: &impl Transport, exact: &[&str]) -> Checked {
+        let declare = |line: &str| match exact.iter().any(|table| line.contains(&format!("TABLE {table}"))) {
+            true => format!("PRAGMA sqlite_types = EXACT; {line} PRAGMA sqlite_types = OFF;"),
+            false => line.into(),
+        };
+        execute(transport, 1, &SCHEMA.lines().map(declare).collect::<String>(), "accounts".into()).await.map(drop)
     }
 
     /// How many open transactions have written and were acknowledged.

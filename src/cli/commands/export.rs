@@ -127,10 +127,14 @@ fn blob_warning(table: &str) -> String {
 /// Warns if a value would change when it is imported again, or may. The export is complete, whatever fails here.
 async fn warn_of_blobs(client: &Client, (table, keeps_numbers): (&str, bool), context: &Context) {
     let client = client.until(client.timeout());
-    let (columns, is_exact) =
-        client.schema_then(table).await.map(|table| (table.columns, table.exact)).unwrap_or_default();
-    if is_exact {
-        let misfits = columns.iter().map(|column| misfit_condition(column, keeps_numbers)).collect();
+    let (columns, key) = client
+        .schema_then(table)
+        .await
+        .map(|table| (table.columns, table.exact.then_some(table.primary_key)))
+        .unwrap_or_default();
+    if let Some(key) = key {
+        let misfits =
+            columns.iter().map(|column| misfit_condition(column, key.contains(&column.name), keeps_numbers)).collect();
         return warn_if_any(&client, table, misfits, context).await;
     }
     warn_of_blobs_in(&client, table, columns.into_iter().map(|column| (column.name, column.kind)).collect(), context)
@@ -144,13 +148,17 @@ async fn warn_of_blobs_in(client: &Client, table: &str, columns: Vec<(String, Co
 }
 
 /// The condition for a value in an exact table that its declared type does not read back.
-fn misfit_condition(column: &ddb_model::ColumnSpec, keeps_numbers: bool) -> String {
+fn misfit_condition(column: &ddb_model::ColumnSpec, is_key: bool, keeps_numbers: bool) -> String {
     let name = quote_if_needed(&column.name);
     let classes = match column.kind {
         ColumnType::Bool => return format!("{name} NOT IN (0, 1)"),
         ColumnType::Int => "'integer'",
         ColumnType::Float => "'real'",
         ColumnType::Bytes => "'blob'",
+        // In a key, a text that spells a number is read as that number.
+        ColumnType::Any if is_key && !keeps_numbers => {
+            return format!("typeof({name}) = 'blob' OR {name} = ({name} + 0) || ''");
+        }
         ColumnType::Any if !keeps_numbers => "'text'",
         _ => "'integer', 'real', 'text'",
     };

@@ -155,7 +155,8 @@ impl Filter {
         let is_like_name = match self.op {
             Op::Null | Op::Ne | Op::Contains => false,
             Op::Prefix => table.columns[place].kind.is_searched_as_text(),
-            _ => true,
+            // There a word equals both a number and a text, of which only one has it as its name.
+            _ => table.columns[place].kind != ColumnType::Exact(ExactType::Untyped),
         };
         (is_like_name && !self.text.contains(ROWID_PREFIX)).then_some(place)
     }

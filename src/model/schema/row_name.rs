@@ -110,6 +110,9 @@ impl Table {
                 (Value::Text(stored), Value::Text(wanted)) if self.is_nocase(place) => {
                     stored.eq_ignore_ascii_case(wanted)
                 }
+                (Value::Int(whole), Value::Float(float)) | (Value::Float(float), Value::Int(whole)) => {
+                    float.fract() == 0.0 && *float as i128 == i128::from(*whole)
+                }
                 (stored, wanted) => stored == wanted,
             }),
         }

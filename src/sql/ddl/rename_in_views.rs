@@ -29,8 +29,8 @@ impl Executor<'_> {
                 scratch.sql_of(&view.name)
             })? {
                 Ok(text) if text == table_sql(view) => {}
+                _ if !before.may_see(&view.name) => return Err(bad("a view depends on the name").into()),
                 Ok(text) => self.replace_view(view, &text)?,
-                Err(_) if !before.may_see(&view.name) => return Err(bad("a view depends on the name").into()),
                 Err(error) => return Err(bad(&said(&error).0).hint("drop the view first").into()),
             }
         }

@@ -104,7 +104,8 @@ impl OrderedSearch {
     fn new(table: &Table, request: &Fetch, walk: Option<Walk>, now_ms: u64) -> Option<OrderedSearch> {
         let is_descending = walk? != Walk::Forward;
         let mut filters: Vec<Filter> = request.tests.iter().filter_map(|test| test.to_filter(table, now_ms)).collect();
-        if matches!(request.rows, RowIdPlan::Point(_)) || !is_descending && filters.is_empty() {
+        // In an exact table, a search names rows by their key, and compares by the declared types.
+        if table.is_exact() || matches!(request.rows, RowIdPlan::Point(_)) || !is_descending && filters.is_empty() {
             return None;
         }
         if let RowIdPlan::Range(KeyRange { from, to }) = &request.rows {

@@ -154,4 +154,27 @@ commands_in_another_shard() {
     check_table prisma_millis serial move_table
     SQLITE_TYPES=EXACT
     check_table django slug move_table
+    ddb sql --write -q --sqlite-types=exact 'CREATE TABLE far (k INT PRIMARY KEY, v INT); CREATE TABLE near (x);
+        INSERT INTO far VALUES (30, 1), (10, 1), (20, 1); INSERT INTO near VALUES (1)'
+    ddb table move far --shards 1 --yes
+    rows '1,30 2,10' 'SELECT rowid, k FROM far WHERE v = 1 AND rowid <= 2 AND EXISTS (SELECT 1 FROM near) ORDER BY rowid LIMIT 5'
+}
+
+foreign_keys_across_kinds() {
+    for kinds in EXACT,OFF OFF,EXACT EXACT,ON ON,EXACT; do
+        for key in 'id INTEGER' 'nr INT' 'code TEXT'; do
+            ddb sql --write -q "PRAGMA sqlite_types = ${kinds%,*}; CREATE TABLE p ($key PRIMARY KEY, v TEXT);
+                PRAGMA sqlite_types = ${kinds#*,};
+                CREATE TABLE c (name TEXT PRIMARY KEY, p ${key#* } REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE)"
+            for parent in 2 1; do ok ddb insert p --key "$parent" && ok ddb insert c --key "c$parent" "p=$parent"; done
+            exits 5 . ddb insert c --key c3 p=3
+            ok ddb delete p --key 2
+            rows c1,1 'SELECT * FROM c'
+            ok ddb undo "$(revision)" --yes
+            ok ddb insert p --key 2 v=new --upsert
+            ok ddb sql --write "UPDATE p SET ${key% *} = '9' WHERE v = 'new'"
+            rows 'c1,1 c2,9' 'SELECT * FROM c ORDER BY name'
+            ddb sql --write --yes -q 'DROP TABLE c; DROP TABLE p'
+        done
+    done
 }

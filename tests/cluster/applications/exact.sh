@@ -31,6 +31,11 @@ rows_are_named_by_their_key() {
     prints 7,x csv get members x,7
     prints 7,number csv get loose 7
     prints 7,text csv get loose rowid:2
+    prints 7,number csv search loose row_id=7
+    exits 0 'warning.*ddb dump' ddb export loose -o csv
+    exact_sql "INSERT INTO loose VALUES (2.0, 'float'); CREATE TABLE halves (k INT PRIMARY KEY); INSERT INTO halves VALUES (1), (2.5)"
+    exits 0 float ddb history loose 2
+    prints 3 ddb insert halves --generate-id
     prints +/8= csv get blobs +/8=
     prints 'row_id,id 1,x 2,x' ddb export plain -o csv
     ok ddb insert numbered 5 id=five
@@ -49,6 +54,7 @@ feed_and_history_follow_the_name() {
     exact_sql "UPDATE t SET k = 'x' WHERE k = 'a'; UPDATE t SET k = 'a' WHERE k = 'b'; UPDATE t SET k = 'b' WHERE k = 'x'"
     prints 'delete:a delete:b insert:b insert:a' changes t "$start"
     exact_sql "REPLACE INTO t VALUES ('a', 3)"
+    exits 5 'row "k=b"' ddb undo "$((start + 1))" --yes
     ok ddb delete t a
     prints 'delete update update insert' sh -c "ddb history t a -o jsonl | sed 's/.*\"op\":\"\([a-z]*\)\".*/\1/'"
     prints a,1 csv get t a --at "$start"
@@ -150,6 +156,9 @@ views_follow_a_rename_by_command() {
     ok ddb table alter t rename a to c
     ok ddb table rename t u
     rows 1 'SELECT * FROM v'
+    require_logins
+    token app schema:u
+    exits 2 'a view depends' env DDB_TOKEN_FILE=app ddb sql --write 'ALTER TABLE u RENAME c TO d'
 }
 
 finished_migrations_run() {

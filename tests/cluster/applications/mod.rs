@@ -50,6 +50,7 @@ shell_tests!("exact":
     bytes_beside_text_are_refused_in_other_tables,
     new_cluster_can_start_exact
 );
+shell_tests!("every_table": foreign_keys_across_kinds);
 shell_tests!("untidy":
     null_keys_get_generated_ones,
     hung_transaction_is_listed_and_ended,

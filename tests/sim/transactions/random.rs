@@ -25,7 +25,11 @@ const COMMITS: usize = 25;
 const MAX_TIME: Duration = Duration::from_secs(300);
 
 async fn run_clients(mut rng: StdRng, is_sharded: bool) -> Checked {
-    History::create_tables(&CLUSTER).await?;
+    match rng.random_range(0..4) {
+        0 => History::create_tables(&CLUSTER).await?,
+        1 => History::create_with_exact(&CLUSTER, &TABLES).await?,
+        choice => History::create_with_exact(&CLUSTER, &[TABLES[choice - 2]]).await?,
+    }
     let history = History::default();
     let is_over = || history.commits() >= COMMITS;
     let clients = try_join_all((0..CLIENTS).map(|_| history.run_client(&CLUSTER, StdRng::from_rng(&mut rng), is_over)));

@@ -354,7 +354,9 @@ impl Judge {
             Some(row) => span.exists && (row.revision == span.last || Some(values_hash(&row.values)?) == span.values),
             None => !span.exists,
         };
-        let mut revert = Revert { table, key, current, target: None };
+        // Messages name a deleted row by the key that it had.
+        let target = before.as_ref().ok().filter(|_| current.is_none() && !is_as_written).cloned().flatten();
+        let mut revert = Revert { table, key, current, target };
         let changed = |revert: &Revert, when: &str| {
             let message = format!("{} has changed {when}; nothing was written", revert.name());
             Failure::new(Code::ConditionFailed, message).hint(SKIP)

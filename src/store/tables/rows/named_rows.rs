@@ -7,7 +7,6 @@ use crate::tables::{RowRecord, keys, row_of};
 use crate::{StoreError, View};
 use ddb_model::{
     Cell, Effect, ExactType, IndexSpan, Precondition, PutMode, Reason, Refusal, Row, RowKey, RowLocator, Table, Value,
-    decode_indexed,
 };
 
 /// The row with a name; `get` reads a pair of the store.
@@ -155,11 +154,17 @@ impl WriteExecutor<'_, '_> {
                 let (prefix, mut numbers) = (keys::index(table.id, index.id), IndexSpan::not_null());
                 numbers.narrow(&Value::Int(i64::MAX), false, true, false);
                 let range = numbers.entries(&prefix).unwrap_or_default();
-                match self
+                let last = self
                     .batch
                     .last(&range.from, &range.to.unwrap_or_default())?
-                    .and_then(|(entry, _)| Some(decode_indexed(&entry[prefix.len()..])?.0))
+                    .and_then(|(entry, value)| row_of(entry, &value));
+                match last
+                    .map(|key| self.row(table, &key))
+                    .transpose()?
+                    .flatten()
+                    .map(|(mut row, _)| row.values.swap_remove(place))
                 {
+                    Some(Value::Float(last)) => Value::Int((last.floor() as i64).saturating_add(1)),
                     Some(Value::Int(last)) => Value::Int(last + 1),
                     _ => Value::Int(1),
                 }
