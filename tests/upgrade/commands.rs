@@ -153,7 +153,8 @@ async fn earlier_client_reaches_the_rows_of_exact_tables_by_key() {
             run(&new, &format!("sql|{rows}|-o|csv"))
         );
         for words in [format!("get|{table}|{third}|-o|json"), format!("search|{table}|v=c|-o|json")] {
-            assert!(holds(&run(&new, &words), &run(&old, &words)), "{words}");
+            // It also prints the name as `row_id`.
+            assert!(holds(&run(&old, &words), &run(&new, &words)), "{words}");
         }
     }
 }
