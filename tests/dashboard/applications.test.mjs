@@ -118,7 +118,7 @@ for (const [table, type, literal, name, added] of [
 }
 
 test('a transaction that holds the write lock is shown and ended', async () => {
-  const { transaction } = await cluster.send('POST', '/v1/sql/transactions');
+  const { transaction } = JSON.parse(await cluster.send('POST', '/v1/sql/transactions'));
   await cluster.send('POST', `/v1/sql?transaction=${transaction}`, { query: 'DELETE FROM notes', write: true });
   const page = await open(browser, `${cluster.address(2)}/#/transactions`);
   await page.getByRole('row', { name: /held.*notes/ }).getByRole('button').click();

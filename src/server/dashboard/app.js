@@ -3,6 +3,7 @@
  */
 
 import { AccessPage } from './access.js';
+import { SlowPage, TransactionsPage } from './activity.js';
 import { away, cluster, follow, here, locked, relayed, skills, token, useSignal } from './api.js';
 import { Cluster, verdict } from './cluster.js';
 import { Live } from './live.js';
@@ -12,8 +13,6 @@ import { attempt, changes, close, Copy, CopyButton, Dialog, messages, tell, useK
 import { html, render, useEffect, useRef, useState } from './preact.js';
 import { go, link, useRoute } from './route.js';
 import { ConfirmValues } from './row.js';
-import { SlowPage } from './slow.js';
-import { TransactionsPage } from './transactions.js';
 import { Sql } from './sql.js';
 import { TablePage } from './table.js';
 import { Sidebar, Tables } from './tables.js';
