@@ -120,7 +120,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 
 fn blob_warning(table: &str) -> String {
     format!(
-        "some values of table \"{table}\" would change if you import them again, because their columns are not declared with their types; ddb dump keeps all numbers, texts and blobs"
+        "some values of table \"{table}\" would change if you import them again, such as a blob that returns as base64 text, or a number in CSV without a declared type; ddb dump keeps them"
     )
 }
 
