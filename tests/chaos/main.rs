@@ -113,7 +113,8 @@ async fn run(seed: u64, time: Duration, only: &str) {
     println!(
         "seed {seed}, {size} nodes: {rate} acknowledged writes and {syncs} syncs of the disk a second before the faults"
     );
-    let mut tally = Tally::new(seed, rate, syncs);
+    // A short run, as in CI, does not judge the speed of its machine.
+    let mut tally = Tally::new(seed, rate, (time > WARM_UP).then_some(syncs));
     let addresses = load.clone();
     let mixed = Background::start(seed, Release::Current, move || addresses.urls.read().unwrap().clone());
 

@@ -274,25 +274,45 @@ impl Victim {
         if slowest >= SLOW { Ok(()) } else { Err(format!("syncs took no longer than {slowest:?}")) }
     }
 
+    /// The log is purged only after a checkpoint, which has low priority. So the follower stays away longer each time
+    /// that it catches up without a snapshot.
     async fn snapshot(&mut self) -> Result<(), String> {
-        let leader = self.leader().await;
-        let mut followers = self.cluster.ids();
-        followers.retain(|id| *id != leader);
-        let away = *followers.choose(&mut self.random).expect("a follower");
-        self.cluster.kill(away);
-        self.see_writes().await;
-        let sent = |victim: &Victim| {
-            let line = format!("sending {} a snapshot", victim.cluster.node(away).address);
-            victim.cluster.ids().into_iter().map(|id| victim.cluster.log(id).matches(&line).count()).sum::<usize>()
+        for rounds in [1, 2, 4, 8, 16, 32] {
+            let leader = self.leader().await;
+            let mut followers = self.cluster.ids();
+            followers.retain(|id| *id != leader);
+            let away = *followers.choose(&mut self.random).expect("a follower");
+            self.cluster.kill(away);
+            for _ in 0..rounds {
+                self.see_writes().await;
+            }
+            let sent = |victim: &Victim| {
+                let line = format!("sending {} a snapshot", victim.cluster.node(away).address);
+                victim.cluster.ids().into_iter().map(|id| victim.cluster.log(id).matches(&line).count()).sum::<usize>()
+            };
+            let (before, installed) = (sent(self), installs(&self.cluster, away));
+            self.cluster.spawn(away);
+            tokio::select! {
+                () = eventually("a snapshot is sent", async || (sent(self) > before).then_some(())) => {}
+                () = self.catches_up(away) => {}
+            }
+            self.cluster.kill(away);
+            self.cluster.spawn(away);
+            self.catches_up(away).await;
+            if installs(&self.cluster, away) > installed {
+                return Ok(());
+            }
+            println!("         node {away} has caught up without a snapshot");
+        }
+        Err("no follower needed a snapshot".into())
+    }
+
+    /// Waits until a node answers a linearizable read.
+    async fn catches_up(&self, id: u64) {
+        let read = async || {
+            self.cluster.try_request(id, "GET", "/v1/tables/t", None).await.ok().filter(|answer| answer.status == 200)
         };
-        let (before, installed) = (sent(self), installs(&self.cluster, away));
-        self.cluster.spawn(away);
-        eventually("a snapshot is sent", async || (sent(self) > before).then_some(())).await;
-        self.cluster.kill(away);
-        self.cluster.spawn(away);
-        let whole = async || (installs(&self.cluster, away) > installed).then_some(());
-        eventually("the snapshot is installed", whole).await;
-        Ok(())
+        eventually(&format!("node {id} catches up"), read).await;
     }
 
     async fn lose_disk(&mut self) -> Result<(), String> {

@@ -70,8 +70,15 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    pub(crate) fn new(seed: u64, rate: u64, syncs: u64) -> Tally {
-        Tally { seed, rate, least: LEAST_RATE.min(syncs / 20), suffered: BTreeMap::new(), wrong: Vec::new() }
+    /// Without `syncs`, any rate above zero will do.
+    pub(crate) fn new(seed: u64, rate: u64, syncs: Option<u64>) -> Tally {
+        Tally {
+            seed,
+            rate,
+            least: syncs.map_or(1, |syncs| LEAST_RATE.min(syncs / 20)),
+            suffered: BTreeMap::new(),
+            wrong: Vec::new(),
+        }
     }
 
     /// Records a fault and whether it had an effect.

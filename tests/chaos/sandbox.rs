@@ -165,14 +165,18 @@ impl Sandbox {
     /// Fills a node's disk except for `left` bytes; `empty` undoes it. A further call takes what was freed since.
     pub(crate) fn fill(cluster: &Cluster, id: u64, left: u64) -> Result<(), String> {
         let data = cluster.data(id);
-        let space = rustix::fs::statvfs(&data).map_err(|e| e.to_string())?;
-        let size = (space.f_bavail * space.f_frsize).saturating_sub(left);
         let filler = data.join("filler");
         let offset = fs::metadata(&filler).map_or(0, |file| file.len());
-        if size == 0 {
-            return Ok(());
-        }
-        run(&format!("fallocate -o {offset} -l {size} {}", filler.display())).map(|_| ())
+        let attempt = || {
+            run(&format!("truncate -s {offset} {}", filler.display()))?;
+            let space = rustix::fs::statvfs(&data).map_err(|e| e.to_string())?;
+            match (space.f_bavail * space.f_frsize).saturating_sub(left) {
+                0 => Ok(()),
+                size => run(&format!("fallocate -o {offset} -l {size} {}", filler.display())).map(|_| ()),
+            }
+        };
+        // The node may take some of the space after it was measured.
+        (0..4).fold(attempt(), |result, _| result.or_else(|_| attempt()))
     }
 
     /// Frees the space, and waits until it is available.

@@ -73,6 +73,7 @@ compose_cluster() {
     local -x DDB_ENDPOINTS=http://127.0.0.1:8080
     local leader writer
     compose up -d
+    pin_bridge_address test_default
     ddb wait --for nodes=all --for leader
     ddb table create t id:int
     touch acknowledged

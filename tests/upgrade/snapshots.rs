@@ -55,7 +55,7 @@ async fn a_node_that_fell_behind_gets_a_snapshot_from_a_leader_of_the_other_rele
     cluster.post(1, "/v1/tables", json!({"name": "long", "columns": ["id", "x"]})).await.expect(201);
     for id in 0..4 {
         let row = json!({"data": {"x": "y".repeat(900_000)}});
-        cluster.request(1, "PUT", &format!("/v1/tables/long/rows/{id}"), Some(row)).await.expect(201);
+        cluster.request(1, "PUT", &format!("/v1/tables/long/rows/{id}?timeout=19s"), Some(row)).await.expect(201);
     }
     installs_a_snapshot(&mut cluster, 3, &new, &mut refusals).await;
     stop(&mut cluster, 1);

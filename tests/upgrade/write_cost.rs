@@ -12,7 +12,7 @@ async fn upgraded_node_refuses_a_costly_write_in_a_mixed_cluster() {
     cluster.type_in("table create d id:int n:int body", 0);
     let row = json!({"data": {"n": 0, "body": "x".repeat(900_000)}});
     for id in 0..20 {
-        cluster.request(1, "PUT", &format!("/v1/tables/d/rows/{id}"), Some(row.clone())).await.expect(201);
+        cluster.request(1, "PUT", &format!("/v1/tables/d/rows/{id}?timeout=19s"), Some(row.clone())).await.expect(201);
     }
     stop(&mut cluster, 2);
     cluster.before = vec!["env".into(), "DDB_TRANSACTION_MB=32".into()];
