@@ -85,6 +85,7 @@ test('cells are edited by keyboard, exact to the last digit, and undone', async 
   assert.match(await exact(rows('exact')), /"doc":\{"b":2.50,"10":\[\],"9":0.10\}/);
   await page.getByRole('button', { name: 'Undo' }).click();
   await until('the value of before', async () => (await exact(rows('exact'))).includes('"doc":{"b":1.50,"10":2,"9":1}'));
+  await cell(1, 4).getByText('{"b":1.50').waitFor();
   // Null and an empty text are two things, and each can be typed.
   await cell(1, 5).dblclick();
   await page.getByRole('button', { name: 'null', exact: true }).click();
@@ -143,6 +144,7 @@ test('what was not shown comes back too, and line ends stay', async () => {
   await page.getByText('Added wide 1').waitFor();
   assert.ok((await exact(`${rows('wide')}/1`)).includes(whole), await exact(`${rows('wide')}/1`));
   await page.goto(`${cluster.address(2)}/#/tables/wide?columns=note`);
+  await cell(1, 2).getByText(/^a/).waitFor();
   await cell(1, 2).dblclick();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('!');

@@ -11,7 +11,7 @@ import { Grid } from './grid.js';
 import { undoOf } from './history.js';
 import { Import } from './import.js';
 import { attempt, changes, Confirm, Copy, counted, Failed, Menu, size, tell, useKeys, useLoad, Warnings } from './parts.js';
-import { html, useEffect, useState } from './preact.js';
+import { html, useLayoutEffect, useState } from './preact.js';
 import { go, link, Title } from './route.js';
 import { NewRow, RowPage } from './row.js';
 import { DropTable, Schema } from './schema.js';
@@ -85,7 +85,7 @@ function Rows({ table, query }) {
         <${Columns} table=${table} chosen=${search.columns} set=${(/** @type {string} */ columns) => set({ columns })} />
         <${Copy} ...${searchCommands(table.name, search)} />
       </div>
-      <${Grid} key=${JSON.stringify(search.filters)} table=${table} search=${search} sort=${(/** @type {string} */ order) => set({ order })} />`}
+      <${Grid} key=${JSON.stringify([search.filters, search.columns])} table=${table} search=${search} sort=${(/** @type {string} */ order) => set({ order })} />`}
     ${open === 'new' && html`<${NewRow} table=${table} close=${shut} done=${() => { shut(); changes.set(changes.value + 1); }} />`}
     ${open === 'import' && html`<${Import} table=${table} close=${shut} />`}
     ${open === 'drop' && html`<${DropTable} table=${table} close=${shut} />`}
@@ -97,7 +97,7 @@ export const dropped = { file: null };
 
 /** Calls `take` when a file is dropped on the page. @param {boolean} inside whether a window is open then @param {() => void} take */
 export function useDrop(inside, take) {
-  useEffect(() => {
+  useLayoutEffect(() => {
     /** @param {DragEvent} event */
     const over = (event) => event.preventDefault();
     /** @param {DragEvent} event */
