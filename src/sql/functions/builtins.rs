@@ -74,6 +74,19 @@ impl Builtins {
         statement.query_row(arguments, |row| row.get_ref(0).map(Output::from))
     }
 
+    /// An argument as an integer; `None` for null.
+    pub(super) fn integer(&self, value: ValueRef<'_>) -> Result<Option<i64>> {
+        Ok(match value {
+            ValueRef::Null => None,
+            ValueRef::Integer(number) => Some(number),
+            ValueRef::Real(number) => Some(number as i64),
+            _ => match self.evaluate("CAST(? AS INTEGER)", &[value])? {
+                Output::Integer(number) => Some(number),
+                _ => None,
+            },
+        })
+    }
+
     /// An argument as text; `None` for null. A long one also checks whether the request has ended.
     pub(super) fn text<'v>(&self, value: ValueRef<'v>) -> Result<Option<Cow<'v, [u8]>>> {
         Ok(match value {

@@ -80,7 +80,7 @@ impl Total {
 }
 
 /// The number at the beginning of a text, or 0, as SQLite reads it.
-fn leading_number(text: &str) -> f64 {
+pub(super) fn leading_number(text: &str) -> f64 {
     let length = text.bytes().take(64).take_while(|byte| byte.is_ascii_digit() || b"+-.eE".contains(byte)).count();
     (1..=length).rev().find_map(|end| text[..end].parse().ok()).unwrap_or(0.0)
 }

@@ -7,7 +7,7 @@ use rusqlite::{Connection, Result};
 use sqlite3_parser::dialect::TokenType::{TK_COLLATE, TK_CONCAT, TK_DOT, TK_LIKE_KW, TK_PTR, TK_STRING, TK_VARIABLE};
 
 use super::builtins::Builtins;
-use super::{base64, decimal_sum, json, math, pattern, text};
+use super::{base64, decimal_sum, digest, json, math, padding, pattern, regexp, text, time, variance};
 use crate::limits::QueryCancellation;
 use crate::text::Tokens;
 use ddb_model::{ColumnType, Table};
@@ -25,7 +25,11 @@ fn names() -> impl Iterator<Item = &'static str> {
         .chain(pattern::NAMES)
         .chain(json::WITH_PATHS)
         .chain(json::OTHERS)
-        .chain([base64::NAME])
+        .chain(digest::NAMES)
+        .chain(padding::NAMES)
+        .chain(time::NAMES)
+        .chain(variance::NAMES)
+        .chain([base64::NAME, regexp::NAME])
 }
 
 impl Functions {
@@ -69,6 +73,7 @@ impl Functions {
                     tokens.items(arguments).count() > json::MAX_QUICK_ARGUMENTS
                 }
                 Some(_) => tokens.is_word(at),
+                None if tokens.is_any(at, &[regexp::NAME]) => true,
                 None => tokens.kind(at) == TK_LIKE_KW && !self.is_quick_pattern(tokens, at + 1),
             };
             if is_needed {
@@ -93,6 +98,11 @@ impl Functions {
         match name {
             _ if !self.registered.insert(name) => Ok(()),
             base64::NAME => base64::register(connection),
+            regexp::NAME => regexp::register(connection, self.builtins.clone()),
+            _ if digest::NAMES.contains(&name) => digest::register(connection, name, self.builtins.clone()),
+            _ if padding::NAMES.contains(&name) => padding::register(connection, name, &self.builtins),
+            _ if time::NAMES.contains(&name) => time::register(connection, name, self.builtins.clone()),
+            _ if variance::NAMES.contains(&name) => variance::register(connection, name),
             _ if text::NAMES.contains(&name) => text::register(connection, name, self.builtins.clone()),
             _ if pattern::NAMES.contains(&name) => pattern::register(connection, name, &self.builtins),
             _ if name.starts_with("json") => json::register(connection, name, self.builtins.clone()),

@@ -47,7 +47,7 @@ fn call(name: &str, context: &Context<'_>, builtins: &Builtins) -> Result<Output
 }
 
 /// The bytes of each character.
-fn characters(text: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
+pub(super) fn characters(text: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
     text.chunk_by(|byte, next| !byte.is_ascii() && next & 0xc0 == 0x80)
 }
 

@@ -6,6 +6,7 @@
 mod allocator;
 pub(crate) mod authorizer;
 mod cancellation;
+mod heap_charge;
 mod memory;
 pub(crate) mod value_limit;
 mod watchdog;
@@ -18,5 +19,6 @@ pub use memory::{Reservation, transaction_too_large};
 
 pub(crate) use allocator::install;
 pub(crate) use cancellation::Ended;
+pub(crate) use heap_charge::HeapCharge;
 pub(crate) use memory::Budget;
 pub(crate) use watchdog::{spare_next_allocation, supervise};

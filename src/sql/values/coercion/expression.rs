@@ -354,10 +354,17 @@ impl Analyzer<'_, '_> {
                 as_text.try_for_each(|(_, argument)| self.use_as_text(argument))?;
                 computed(Kind::Text, arguments)
             }
-            "abs" | "avg" | "round" | "sum" | "total" => computed(self.use_as_numbers([first]), arguments),
+            "abs" | "avg" | "round" | "sum" | "total" | "stddev_pop" | "stddev_samp" | "var_pop" | "var_samp" => {
+                computed(self.use_as_numbers([first]), arguments)
+            }
+            "lpad" | "rpad" | "repeat" => {
+                self.use_as_text(first)?;
+                computed(Kind::Text, arguments)
+            }
             "strftime" if is_numeric_format(&self.tokens.name(first.range.start)) => computed(Kind::Digits, arguments),
             "concat" | "concat_ws" | "group_concat" | "string_agg" | "instr" | "length" | "lower" | "upper"
-            | "trim" | "ltrim" | "rtrim" | "replace" | "substr" | "substring" => {
+            | "trim" | "ltrim" | "rtrim" | "replace" | "substr" | "substring" | "reverse" | "md5" | "sha1"
+            | "sha224" | "sha256" | "sha384" | "sha512" => {
                 let texts = if function.starts_with("substr") { &arguments[..1] } else { arguments };
                 texts.iter().try_for_each(|argument| self.use_as_text(argument))?;
                 computed(result_kind(function), arguments)

@@ -1,0 +1,79 @@
+//! Named time zones and microseconds, which SQLite's date functions lack. The zones are part of the program, so that
+//! all nodes of a release agree.
+
+use std::sync::Arc;
+
+use jiff::civil::{DateTime, Time, date};
+use jiff::fmt::temporal::{DateTimeParser, Pieces};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+use jiff::{SignedDuration, Timestamp};
+use rusqlite::functions::Context;
+use rusqlite::{Connection, Error, Result};
+
+use super::builtins::{Builtins, Output, PURE};
+use ddb_model::excerpt;
+
+pub(super) const NAMES: [&str; 3] = ["convert_tz", "timestamp_micros", "unix_micros"];
+
+const EPOCH: DateTime = date(1970, 1, 1).at(0, 0, 0, 0);
+const MICROS_PER_SECOND: i64 = 1_000_000;
+
+/// Registers a function of `NAMES`.
+pub(super) fn register(connection: &Connection, name: &'static str, builtins: Arc<Builtins>) -> Result<()> {
+    let arity = if name == "convert_tz" { 3 } else { 1 };
+    connection.create_scalar_function(name, arity, PURE, move |context| call(name, context, &builtins))
+}
+
+fn call(name: &str, context: &Context<'_>, builtins: &Builtins) -> Result<Option<Output>> {
+    let text = |at: usize| builtins.text(context.get_raw(at));
+    let zone = |at: usize| text(at)?.map(|name| parse_zone(&name)).transpose();
+    Ok(match name {
+        "timestamp_micros" => builtins.integer(context.get_raw(0))?.and_then(format_time),
+        "unix_micros" => text(0)?.and_then(|time| parse_time(&time, &TimeZone::UTC)).map(Output::Integer),
+        _ => match (text(0)?, zone(1)?, zone(2)?) {
+            (Some(time), Some(from), Some(to)) => parse_time(&time, &from).and_then(|micros| {
+                // Timestamps end a day before the year 9999 does.
+                let instant = Timestamp::from_second(micros.div_euclid(MICROS_PER_SECOND)).unwrap_or(Timestamp::MAX);
+                format_time(micros + offset_micros(to.to_offset(instant)))
+            }),
+            _ => None,
+        },
+    })
+}
+
+/// A name or an offset. POSIX's form is refused, in which `UTC+3` lies west of Greenwich.
+fn parse_zone(name: &[u8]) -> Result<TimeZone> {
+    let name = String::from_utf8_lossy(name);
+    let zone =
+        if name.starts_with(['+', '-']) { DateTimeParser::new().parse_time_zone(&*name) } else { TimeZone::get(&name) };
+    zone.map_err(|_| Error::UserFunctionError(format!("time zone \"{}\" not recognized", excerpt(&name, 60)).into()))
+}
+
+fn offset_micros(offset: Offset) -> i64 {
+    i64::from(offset.seconds()) * MICROS_PER_SECOND
+}
+
+/// Microseconds since 1970. A time without an offset is in `zone`; where that changes, the earlier offset applies.
+fn parse_time(text: &[u8], zone: &TimeZone) -> Option<i64> {
+    let (time, offset) = match text {
+        // As in SQLite, a bare time is on the first day of 2000.
+        [_, _, b':', ..] => return parse_time(&[b"2000-01-01 ", text].concat(), zone),
+        [_, _, _, _, b'-', ..] => {
+            let pieces = Pieces::parse(text).ok().filter(|pieces| pieces.time_zone_annotation().is_none())?;
+            (pieces.date().to_datetime(pieces.time().unwrap_or(Time::MIN)), pieces.to_numeric_offset())
+        }
+        _ => return None,
+    };
+    let offset = offset.unwrap_or_else(|| match zone.to_ambiguous_timestamp(time).offset() {
+        AmbiguousOffset::Unambiguous { offset } => offset,
+        AmbiguousOffset::Gap { before, .. } | AmbiguousOffset::Fold { before, .. } => before,
+    });
+    Some(time.duration_since(EPOCH).as_nanos().div_euclid(1_000) as i64 - offset_micros(offset))
+}
+
+/// Like SQLite's `datetime`, with six more digits unless they are zero. `None` outside the years 0 to 9999.
+fn format_time(micros: i64) -> Option<Output> {
+    let time = EPOCH.checked_add(SignedDuration::from_micros(micros)).ok().filter(|time| time.year() >= 0)?;
+    let digits = if micros % MICROS_PER_SECOND == 0 { 0 } else { 6 };
+    Some(Output::Text(format!("{} {:.digits$}", time.date(), time.time()).into_bytes()))
+}
