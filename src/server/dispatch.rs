@@ -243,7 +243,7 @@ impl App {
         }
     }
 
-    /// Refuses requests that a web page may not make.
+    /// Refuses requests that a web page may not make, and WebSockets.
     fn check_page<S>(&self, route: Option<&Route>, request: &Request<S>) -> Result<(), Failure> {
         let (pages, host) = (self.live.pages(), host(&request.headers, request.connection.http10)?);
         if let Some(host) = host
@@ -252,7 +252,12 @@ impl App {
             // Health checks may use any host name and reveal no data; peers use the node's address.
             pages.check_name(host)?;
         }
-        pages.check(&request.method, request.upgrade.is_some(), &request.headers, host)
+        pages.check(&request.method, request.upgrade.is_some(), &request.headers, host)?;
+        if request.upgrade.is_some() && request.headers.get("upgrade").is_some_and(|name| name == "websocket") {
+            return Err(Failure::new(Code::BadRequest, "WebSocket is not supported")
+                .hint("use https:// in place of wss://, or http:// in place of ws://"));
+        }
+        Ok(())
     }
 
     /// The handler's future, boxed: inside another future it would be as large as the largest handler, and moved with

@@ -384,6 +384,8 @@ async fn a_page_of_another_site_changes_nothing() {
         assert_eq!((seen.header("access-control-allow-origin"), seen.header("vary")), (None, None));
     }
     assert_eq!(everything(&cluster).await, before);
+    let reply = send(&cluster, "GET", "/", &["connection: upgrade", "upgrade: websocket"], b"").await;
+    refused(&reply, false, "400 bad_request", "WebSocket", "https://");
     // The node's own pages, addresses typed by users, and programs that send their origin.
     row_of_page(&cluster, "3", &["sec-fetch-site: same-origin", "origin: http://elsewhere"]).await.expect(201);
     row_of_page(&cluster, "4", &["sec-fetch-site: none"]).await.expect(201);
